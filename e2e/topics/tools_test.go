@@ -209,7 +209,7 @@ var masks = []javatools.Mask{
 	{Found: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Instead: `"${1}DIR`},
 	{Found: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Instead: "ADDRESS"},
 	// what each says more than the other
-	{Found: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it where the node is started| \(group\.[a-z., ]*\)`), Instead: ""},
+	{Found: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`), Instead: ""},
 }
 
 // learns is how long what the tools see may take to be the same.

@@ -78,7 +78,7 @@ const telemetryCleanupKey = "client metrics"
 // immediately if it is already closed.
 func (c *Call) removeTelemetryClientOnClose() {
 	closed, receiver := c.Connection.Closed, c.Cluster.ClientMetrics()
-	if ended(closed) {
+	if isClosed(closed) {
 		receiver.Leave(closed)
 		return
 	}

@@ -36,8 +36,8 @@ func alterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterConfigsResponse)
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		counts := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configured {
-			return configuredBy(r.ResourceType, r.ResourceName)
+		counts := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configResourceKey {
+			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.AlterConfigsResponseResource, len(request.Resources))
@@ -47,7 +47,7 @@ func alterConfigs(c *Call) {
 			for _, config := range want.Configs {
 				set[config.Name] = config.Value
 			}
-			err := c.checkAlterable(configuredBy(want.ResourceType, want.ResourceName), counts, syncErr)
+			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
 				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
 			}
@@ -68,14 +68,14 @@ func incrementalAlterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		ctx, cancel := c.timeout(alterTimeoutMS)
 		defer cancel()
-		counts := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configured {
-			return configuredBy(r.ResourceType, r.ResourceName)
+		counts := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configResourceKey {
+			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
 		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
-			err := c.checkAlterable(configuredBy(want.ResourceType, want.ResourceName), counts, syncErr)
+			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
 				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
 			}
@@ -89,7 +89,7 @@ func incrementalAlterConfigs(c *Call) {
 
 // syncMetadataIfNeeded calls syncMetadata if any resource that appears exactly once in the request
 // needs fresh metadata.
-func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configured]int) *protocol.Error {
+func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configResourceKey]int) *protocol.Error {
 	for r, n := range counts {
 		if n == 1 && c.needsFreshMetadata(r) {
 			return catchUp(ctx, c.Cluster)
@@ -100,7 +100,7 @@ func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configured]i
 
 // needsFreshMetadata reports whether the client is authorized to alter r and the outcome depends on
 // the metadata image.
-func (c *Call) needsFreshMetadata(r configured) bool {
+func (c *Call) needsFreshMetadata(r configResourceKey) bool {
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return c.may(authz.AlterConfigs, authz.Topic, r.name)
@@ -112,7 +112,7 @@ func (c *Call) needsFreshMetadata(r configured) bool {
 
 // checkAlterable returns an error if r is duplicated in the request, or needs fresh metadata and
 // the sync failed with syncErr.
-func (c *Call) checkAlterable(r configured, counts map[configured]int, syncErr *protocol.Error) error {
+func (c *Call) checkAlterable(r configResourceKey, counts map[configResourceKey]int, syncErr *protocol.Error) error {
 	switch {
 	case counts[r] > 1:
 		return errDuplicateResource
@@ -176,7 +176,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return c.alterSubscription(ctx, name, a)
 	}
-	target, err := c.resourceOf(authz.AlterConfigs, kind, name)
+	target, err := c.resolveConfigResource(authz.AlterConfigs, kind, name)
 	if err != nil {
 		return err
 	}
@@ -189,10 +189,10 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		return err
 	}
 	if target.topic != nil {
-		if err := checkPairs(c.Cluster, target.topic.Name, changed(target.topic.Configs, a.set, a.replace)); err != nil {
+		if err := checkCompactionLagRange(c.Cluster, target.topic.Name, mergeConfigs(target.topic.Configs, a.set, a.replace)); err != nil {
 			return err
 		}
-		notePairs(a, target.topic.Configs)
+		addCompactionLagPrecondition(a, target.topic.Configs)
 	}
 	if a.validateOnly {
 		return nil
@@ -207,7 +207,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 }
 
 // checkSetting validates a topic or broker setting, and replaces *value with its canonical text.
-func checkSetting(target resource, name string, value *string, replace bool) *protocol.Error {
+func checkSetting(target configResource, name string, value *string, replace bool) *protocol.Error {
 	if value == nil && replace {
 		return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 	}
@@ -266,7 +266,7 @@ const (
 )
 
 // checkUnknownSettingLimits enforces the limits on the number and size of unknown broker settings.
-func checkUnknownSettingLimits(image *metadata.Image, target resource, set map[string]*string) *protocol.Error {
+func checkUnknownSettingLimits(image *metadata.Image, target configResource, set map[string]*string) *protocol.Error {
 	if target.topic != nil {
 		return nil
 	}
@@ -308,7 +308,7 @@ func (c *Call) newSettingLookup(want kmsg.IncrementalAlterConfigsRequestResource
 			return configdef.ClientMetrics(name), overrides[name]
 		}, nil
 	}
-	target, err := c.resourceOf(authz.AlterConfigs, want.ResourceType, want.ResourceName)
+	target, err := c.resolveConfigResource(authz.AlterConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
 		return nil, err
 	}

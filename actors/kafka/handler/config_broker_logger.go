@@ -35,7 +35,7 @@ func checkLogger(c LocalNode, name string) *protocol.Error {
 
 // describeLogger returns the current log level, or nil if names excludes the root logger.
 func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsResponseResourceConfig {
-	if !asksFor(names, rootLogger) {
+	if !isSettingRequested(names, rootLogger) {
 		return nil
 	}
 	level := strings.ToUpper(c.LogLevel())

@@ -27,12 +27,12 @@ func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want k
 	overrides := c.Cluster.Image().ClientMetrics[want.ResourceName]
 	for i := range configdef.ClientMetricsSettings {
 		d := &configdef.ClientMetricsSettings[i]
-		if !asksFor(want.ConfigNames, d.Name) {
+		if !isSettingRequested(want.ConfigNames, d.Name) {
 			continue
 		}
-		synonyms := []layer{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
+		synonyms := []configSynonym{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
 		if value, ok := overrides[d.Name]; ok {
-			synonyms = append([]layer{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, synonyms...)
+			synonyms = append([]configSynonym{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, synonyms...)
 		}
 		out = append(out, describeConfig(request, d, synonyms))
 	}
@@ -58,7 +58,7 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 			}
 		}
 	}
-	if err := clientmetrics.Check(changed(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
+	if err := clientmetrics.Check(mergeConfigs(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err
 	}
 	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition}}

@@ -17,24 +17,24 @@ import (
 //	1  sources and synonyms (KIP-226)
 //	3  types and documentation (KIP-569)
 
-// describeConfigs lists the settings of topics, brokers and whatever else has some.
+// describeConfigs handles DescribeConfigs for all resource types.
 func describeConfigs(c *Call) {
 	request := c.Body.(*kmsg.DescribeConfigsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
-	resources := distinct(request.Resources, func(r kmsg.DescribeConfigsRequestResource) configured {
-		return configuredBy(r.ResourceType, r.ResourceName)
+	resources := distinct(request.Resources, func(r kmsg.DescribeConfigsRequestResource) configResourceKey {
+		return newConfigResourceKey(r.ResourceType, r.ResourceName)
 	})
-	made := 0 // see mostGroupsMade
+	unconfiguredCount := 0 // limited by maxUnconfiguredResources
 	for _, want := range resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = want.ResourceType, want.ResourceName
-		bare := bare(c.Cluster.Image(), want)
-		if bare {
-			made++
+		unconfigured := isUnconfiguredResource(c.Cluster.Image(), want)
+		if unconfigured {
+			unconfiguredCount++
 		}
 		err := error(errTooManyGroups)
-		if !bare || made <= mostGroupsMade {
-			out.Configs, err = c.describe(request, want)
+		if !unconfigured || unconfiguredCount <= maxUnconfiguredResources {
+			out.Configs, err = c.describeResourceConfigs(request, want)
 		}
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		r.Resources = append(r.Resources, out)
@@ -42,8 +42,8 @@ func describeConfigs(c *Call) {
 	c.Answer(r)
 }
 
-// describe lists the settings of one resource.
-func (c *Call) describe(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+// describeResourceConfigs authorizes access to one resource and returns its settings.
+func (c *Call) describeResourceConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 		if err := c.ClusterWide(authz.DescribeConfigs); err != nil {
 			return nil, err
@@ -59,46 +59,47 @@ func (c *Call) describe(request *kmsg.DescribeConfigsRequest, want kmsg.Describe
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return c.describeSubscription(request, want)
 	}
-	at, err := c.resourceOf(authz.DescribeConfigs, want.ResourceType, want.ResourceName)
+	target, err := c.resolveConfigResource(authz.DescribeConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
 		return nil, err
 	}
-	return describeResource(c, request, want.ConfigNames, at), nil
+	return describeTopicOrBrokerConfigs(c, request, want.ConfigNames, target), nil
 }
 
-// asksFor reports whether a request names a setting, or all: no names are all, as in Kafka, whether
-// the list is null or empty.
-func asksFor(names []string, name string) bool {
+// isSettingRequested reports whether names selects the setting. As in Kafka, a null or empty list
+// selects all settings.
+func isSettingRequested(names []string, name string) bool {
 	return len(names) == 0 || slices.Contains(names, name)
 }
 
-func describeResource(c *Call, request *kmsg.DescribeConfigsRequest, names []string, at resource) []kmsg.DescribeConfigsResponseResourceConfig {
+func describeTopicOrBrokerConfigs(c *Call, request *kmsg.DescribeConfigsRequest, names []string, target configResource) []kmsg.DescribeConfigsResponseResourceConfig {
 	all := configdef.BrokerSettings
-	values := func(d *configdef.Setting) []layer { return brokerLayers(c.Cluster, at.node, d) }
-	if at.topic != nil {
+	values := func(d *configdef.Setting) []configSynonym { return brokerSynonyms(c.Cluster, target.node, d) }
+	if target.topic != nil {
 		all = configdef.TopicSettings
-		values = func(d *configdef.Setting) []layer { return topicLayers(c.Cluster, at.topic, d) }
+		values = func(d *configdef.Setting) []configSynonym { return topicSynonyms(c.Cluster, target.topic, d) }
 	}
 	var out []kmsg.DescribeConfigsResponseResourceConfig
 	for i := range all {
 		d := &all[i]
-		if !asksFor(names, d.Name) {
+		if !isSettingRequested(names, d.Name) {
 			continue
 		}
 		synonyms := values(d)
-		if at.topic == nil && at.node == metadata.DefaultNode && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
-			continue // of all brokers together only what was set for all is told
+		if target.topic == nil && target.node == metadata.DefaultNode && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
+			continue // The cluster-wide default resource lists only explicitly configured values.
 		}
 		out = append(out, describeConfig(request, d, synonyms))
 	}
-	if at.topic == nil {
-		out = append(out, describeForeign(c.Cluster.Image(), names, at.node)...)
+	if target.topic == nil {
+		out = append(out, describeUnknownSettings(c.Cluster.Image(), names, target.node)...)
 	}
 	return out
 }
 
-// describeConfig tells of a setting by its values, the one that counts first.
-func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []layer) kmsg.DescribeConfigsResponseResourceConfig {
+// describeConfig builds the response entry for one setting and redacts secrets. synonyms is in
+// order of precedence, starting with the effective value.
+func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []configSynonym) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
 	out.IsDefault = synonyms[0].source == kmsg.ConfigSourceDefaultConfig
@@ -120,20 +121,20 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 	return out
 }
 
-// describeForeign tells of broker settings that were set and that nothing here knows. Their values
-// are not shown: they may be secrets, as far as anybody here can tell.
-func describeForeign(image *metadata.Image, names []string, node metadata.NodeID) (out []kmsg.DescribeConfigsResponseResourceConfig) {
+// describeUnknownSettings lists the dynamic broker settings that Troupe does not define. Their
+// values are hidden because they may be secrets.
+func describeUnknownSettings(image *metadata.Image, names []string, node metadata.NodeID) (out []kmsg.DescribeConfigsResponseResourceConfig) {
 	source := kmsg.ConfigSourceDynamicBrokerConfig
 	if node == metadata.DefaultNode {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.NodeConfigs[node])) {
-		if configdef.Broker(name) != nil || !asksFor(names, name) {
+		if configdef.Broker(name) != nil || !isSettingRequested(names, name) {
 			continue
 		}
-		one := kmsg.NewDescribeConfigsResponseResourceConfig()
-		one.Name, one.ReadOnly, one.Source, one.IsSensitive = name, true, source, true
-		out = append(out, one)
+		config := kmsg.NewDescribeConfigsResponseResourceConfig()
+		config.Name, config.ReadOnly, config.Source, config.IsSensitive = name, true, source, true
+		out = append(out, config)
 	}
 	return out
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// groupLayers returns the values of a group's setting, the one that counts first: its own, then
-// those of the broker setting that is for all groups.
-func groupLayers(c Cluster, id string, d *configdef.Setting) (all []layer) {
-	if own, ok := c.Image().GroupOverride(id, d.Name); ok {
-		all = append(all, layer{d.Name, own.Text(), kmsg.ConfigSourceGroupConfig})
+// groupSynonyms returns the values of a group setting in order of precedence: the group's override,
+// then the values of the corresponding broker setting.
+func groupSynonyms(c Cluster, id string, d *configdef.Setting) (all []configSynonym) {
+	if override, ok := c.Image().GroupOverride(id, d.Name); ok {
+		all = append(all, configSynonym{d.Name, override.Text(), kmsg.ConfigSourceGroupConfig})
 	}
 	if d.Broker == "" {
-		return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+		return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
 	}
-	return append(all, brokerLayers(c, c.Self(), configdef.Broker(d.Broker))...)
+	return append(all, brokerSynonyms(c, c.Self(), configdef.Broker(d.Broker))...)
 }
 
 // GroupSetting returns the effective value of an integer group setting.
@@ -30,8 +30,8 @@ func GroupSetting(c Cluster, id, name string) int64 { return groupValue(c, id, n
 
 // groupValue returns the group's own value, or else the broker's value, or else the default.
 func groupValue(c Cluster, id, name string) configdef.Value {
-	if own, ok := c.Image().GroupOverride(id, name); ok {
-		return own
+	if override, ok := c.Image().GroupOverride(id, name); ok {
+		return override
 	}
 	d := configdef.Group(name)
 	if d.Broker == "" {
@@ -42,7 +42,7 @@ func groupValue(c Cluster, id, name string) configdef.Value {
 
 var errNoGroupName = protocol.Errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
 
-// describeGroupConfigs lists the settings of a group, whether or not there is one of this id.
+// describeGroupConfigs returns a group's settings. The group does not have to exist.
 func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	if !c.decide(authz.DescribeConfigs, authz.Group, want.ResourceName) {
 		return nil, errGroupDenied
@@ -51,14 +51,15 @@ func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want k
 		return nil, errNoGroupName
 	}
 	for i := range configdef.GroupSettings {
-		if d := &configdef.GroupSettings[i]; asksFor(want.ConfigNames, d.Name) {
-			out = append(out, describeConfig(request, d, groupLayers(c.Cluster, want.ResourceName, d)))
+		if d := &configdef.GroupSettings[i]; isSettingRequested(want.ConfigNames, d.Name) {
+			out = append(out, describeConfig(request, d, groupSynonyms(c.Cluster, want.ResourceName, d)))
 		}
 	}
 	return out, nil
 }
 
-// alterGroupConfigs checks and submits a change; a nil value removes the setting.
+// alterGroupConfigs authorizes, validates and commits a change to a group's settings. A nil value
+// deletes the setting.
 func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]*string, replace, validateOnly bool) error {
 	if !c.decide(authz.AlterConfigs, authz.Group, id) {
 		return errGroupDenied
@@ -85,7 +86,7 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 // its canonical text.
 func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Error {
 	if value == nil {
-		return nil // only what remains is checked, as in Kafka
+		return nil // As in Kafka, deletions are not validated.
 	}
 	d := configdef.Group(name)
 	if d == nil {
@@ -105,15 +106,15 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if d.Broker == "" || low == "" && high == "" {
 		return nil
 	}
-	least, limit := int64(0), int64(math.MaxInt64)
+	minValue, maxValue := int64(0), int64(math.MaxInt64)
 	if low != "" {
-		least = setting(c, low)
+		minValue = setting(c, low)
 	}
 	if high != "" {
-		limit = setting(c, high)
+		maxValue = setting(c, high)
 	}
-	if n := v.Int(); n < least || n > limit {
-		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, least, limit, low, high)
+	if n := v.Int(); n < minValue || n > maxValue {
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, minValue, maxValue, low, high)
 	}
 	return nil
 }

@@ -14,9 +14,10 @@ import (
 
 // Version notes
 //
-//	1  the types that are asked for; before, subscriptions of client metrics only (KIP-1142)
+//	1  resource type filter; version 0 lists only client metrics subscriptions (KIP-1142)
 
-// listConfigResources names what has a configuration.
+// listConfigResources handles ListConfigResources. It returns the names of the configuration
+// resources of the requested types.
 func listConfigResources(c *Call) {
 	request := c.Body.(*kmsg.ListConfigResourcesRequest)
 	r := request.ResponseKind().(*kmsg.ListConfigResourcesResponse)
@@ -31,29 +32,29 @@ func listConfigResources(c *Call) {
 	case request.Version == 0:
 		kinds = []int8{int8(kmsg.ConfigResourceTypeClientMetrics)}
 	case len(kinds) == 0:
-		kinds = listed
+		kinds = listableResourceTypes
 	}
 	image := c.Cluster.Image()
 	for _, kind := range distinct(kinds, func(k int8) int8 { return k }) {
-		if !slices.Contains(listed, kind) {
+		if !slices.Contains(listableResourceTypes, kind) {
 			r.ErrorCode, r.ConfigResources = kerr.UnsupportedVersion.Code, nil
 			break
 		}
-		for _, name := range configNames(image, kmsg.ConfigResourceType(kind)) {
-			one := kmsg.NewListConfigResourcesResponseConfigResource()
-			one.Name, one.Type = name, kind
-			r.ConfigResources = append(r.ConfigResources, one)
+		for _, name := range configResourceNames(image, kmsg.ConfigResourceType(kind)) {
+			entry := kmsg.NewListConfigResourcesResponseConfigResource()
+			entry.Name, entry.Type = name, kind
+			r.ConfigResources = append(r.ConfigResources, entry)
 		}
 	}
 	c.Answer(r)
 }
 
-// listed are the types of resources that can be listed.
-var listed = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeBrokerLogger),
+// listableResourceTypes are the resource types that ListConfigResources supports.
+var listableResourceTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeBrokerLogger),
 	int8(kmsg.ConfigResourceTypeClientMetrics), int8(kmsg.ConfigResourceTypeGroupConfig)}
 
-// configNames are the resources of one type, in order.
-func configNames(image *metadata.Image, kind kmsg.ConfigResourceType) (names []string) {
+// configResourceNames returns the sorted names of all resources of one type.
+func configResourceNames(image *metadata.Image, kind kmsg.ConfigResourceType) (names []string) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		return topicNames(image)

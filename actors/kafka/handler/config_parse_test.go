@@ -10,9 +10,9 @@ import (
 
 func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	const set, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpSubtract
-	topic, broker := configured{kmsg.ConfigResourceTypeTopic, "t"}, configured{kmsg.ConfigResourceTypeBroker, ""}
-	group := configured{kmsg.ConfigResourceTypeGroupConfig, "g"}
-	metrics := configured{kmsg.ConfigResourceTypeClientMetrics, "m"}
+	topic, broker := configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
+	group := configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "g"}
+	metrics := configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "m"}
 	c := &bounded{operate(t, 3), 1000}
 	for _, step := range []struct {
 		edit
@@ -33,7 +33,7 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	} {
 		err := step.at(t, c)
 		i := c.Image()
-		got := map[configured]map[string]string{
+		got := map[configResourceKey]map[string]string{
 			topic: i.Topics["t"].Configs, broker: i.NodeConfigs[metadata.DefaultNode],
 			group: i.GroupConfigs["g"], metrics: i.ClientMetrics["m"],
 		}[step.of][step.name]

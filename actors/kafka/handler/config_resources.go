@@ -12,68 +12,71 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// resource is what configs belong to: a topic, or a broker (DefaultNode for all).
-type resource struct {
+// configResource identifies a topic or, if topic is nil, a broker. metadata.DefaultNode selects the
+// defaults for all brokers.
+type configResource struct {
 	topic *metadata.Topic
 	node  metadata.NodeID
 }
 
-// resourceOf finds the resource that a request names to do something to its configs.
-func (c *Call) resourceOf(o authz.Operation, kind kmsg.ConfigResourceType, name string) (resource, *protocol.Error) {
+// resolveConfigResource authorizes operation o on a topic or broker resource and looks it up.
+func (c *Call) resolveConfigResource(o authz.Operation, kind kmsg.ConfigResourceType, name string) (configResource, *protocol.Error) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		t, err := c.Topic(name, [16]byte{}, false, o)
 		if invalid := metadata.ValidateTopicName(name); invalid != nil && err != errTopicDenied {
-			return resource{}, invalid
+			return configResource{}, invalid
 		}
-		return resource{topic: t}, err
+		return configResource{topic: t}, err
 	case kmsg.ConfigResourceTypeBroker:
 		if err := c.ClusterWide(o); err != nil {
-			return resource{}, err
+			return configResource{}, err
 		}
 		if name == "" {
-			return resource{node: metadata.DefaultNode}, nil
+			return configResource{node: metadata.DefaultNode}, nil
 		}
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			return resource{}, protocol.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)
+			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)
 		}
 		if c.Cluster.Image().Nodes[metadata.NodeID(id)] == nil {
-			return resource{}, protocol.Errorf(kerr.InvalidRequest, "there is no broker %q", name)
+			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "broker %q does not exist", name)
 		}
-		return resource{node: metadata.NodeID(id)}, nil
+		return configResource{node: metadata.NodeID(id)}, nil
 	}
-	return resource{}, protocol.Errorf(kerr.InvalidRequest, "Unexpected resource type %s: topics, brokers, groups and client metrics have configs here", kind)
+	return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Unexpected resource type %s: the supported types are topics, brokers, groups and client metrics", kind)
 }
 
-// configured is a resource that has configs, as a key: however a request writes its name.
-type configured struct {
+// configResourceKey is a resource type and normalized name, used to detect duplicates in a request.
+type configResourceKey struct {
 	kind kmsg.ConfigResourceType
 	name string
 }
 
-// configuredBy returns the resource that is meant by a name. Nodes are numbers: 1, 01 and +1 are
-// the same one.
-func configuredBy(kind kmsg.ConfigResourceType, name string) configured {
+// newConfigResourceKey returns the key of a resource. Broker IDs are normalized, so 1, 01 and +1
+// are equal.
+func newConfigResourceKey(kind kmsg.ConfigResourceType, name string) configResourceKey {
 	if kind == kmsg.ConfigResourceTypeBroker || kind == kmsg.ConfigResourceTypeBrokerLogger {
 		if id, err := strconv.ParseInt(name, 10, 32); err == nil {
 			name = strconv.FormatInt(id, 10)
 		}
 	}
-	return configured{kind, name}
+	return configResourceKey{kind, name}
 }
 
-// mostGroupsMade is the most groups, and subscriptions of client metrics, without settings of their
-// own that one request may describe. Any name is one of those, and each has an answer of thousands
-// of bytes for a few that are asked; of topics, nodes and groups with settings there are only so
-// many.
-const mostGroupsMade = 1000
+// maxUnconfiguredResources is the maximum number of groups and client metrics subscriptions without
+// overrides in one DescribeConfigs request. Any name is valid for these types, and a few request
+// bytes produce kilobytes of response. Other resources must exist, so their number is already
+// bounded.
+const maxUnconfiguredResources = 1000
 
 var errTooManyGroups = protocol.Errorf(kerr.PolicyViolation,
-	"One request describes at most %d groups without settings of their own: ask for the others in another one", mostGroupsMade)
+	"A request may describe at most %d groups without configuration overrides: split it "+
+		"into several requests", maxUnconfiguredResources)
 
-// bare reports whether a resource is one that only its name has made.
-func bare(i *metadata.Image, r kmsg.DescribeConfigsRequestResource) bool {
+// isUnconfiguredResource reports whether r is a group or client metrics subscription with no stored
+// settings.
+func isUnconfiguredResource(i *metadata.Image, r kmsg.DescribeConfigsRequestResource) bool {
 	switch r.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return i.GroupConfigs[r.ResourceName] == nil
@@ -83,56 +86,55 @@ func bare(i *metadata.Image, r kmsg.DescribeConfigsRequestResource) bool {
 	return false
 }
 
-// layer is a value that a setting has somewhere: by whose name, and who set it.
-type layer struct {
+// configSynonym is the name and value of a setting in one configuration source (KIP-226).
+type configSynonym struct {
 	name   string
 	value  string
 	source kmsg.ConfigSource
 }
 
-// topicLayers returns the values of a topic's setting, the one that counts first: the topic's own,
-// then those of the broker setting that is its default.
-func topicLayers(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []layer) {
-	if own, ok := d.Stored(t.Configs); ok {
-		all = append(all, layer{d.Name, own.Text(), kmsg.ConfigSourceDynamicTopicConfig})
+// topicSynonyms returns the values of a topic setting in order of precedence: the topic's override,
+// then the values of the corresponding broker setting.
+func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []configSynonym) {
+	if override, ok := d.Stored(t.Configs); ok {
+		all = append(all, configSynonym{d.Name, override.Text(), kmsg.ConfigSourceDynamicTopicConfig})
 	}
 	b := configdef.Broker(d.Broker)
 	if b == nil {
-		return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+		return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
 	}
-	all = append(all, brokerLayers(c, c.Self(), b)...)
+	all = append(all, brokerSynonyms(c, c.Self(), b)...)
 	if all[0].source != kmsg.ConfigSourceDynamicTopicConfig {
-		// some follow a second broker setting, as retention.ms does
+		// Some defaults, such as retention.ms, depend on more than one broker setting.
 		all[0].value = c.TopicSetting(t, d.Name).Text()
 	}
 	return all
 }
 
-// brokerLayers returns the values that a broker setting has for a node, the one that counts first.
-func brokerLayers(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []layer) {
+// brokerSynonyms returns a node's values for a broker setting in order of precedence.
+func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []configSynonym) {
 	image := c.Image()
-	own, of := image.NodeConfigs[node], image.NodeConfigs[metadata.DefaultNode]
-	if v, ok := d.Stored(own); ok && node != metadata.DefaultNode {
-		all = append(all, layer{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})
+	override, clusterDefaults := image.NodeConfigs[node], image.NodeConfigs[metadata.DefaultNode]
+	if v, ok := d.Stored(override); ok && node != metadata.DefaultNode {
+		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})
 	}
-	if v, ok := d.Stored(of); ok {
-		all = append(all, layer{d.Name, v.Text(), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+	if v, ok := d.Stored(clusterDefaults); ok {
+		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
 	if v, ok := c.StaticSetting(d.Name); ok && node == c.Self() {
-		all = append(all, layer{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})
+		all = append(all, configSynonym{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})
 	}
-	return append(all, layer{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+	return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
 }
 
-// topicValue returns the value of a topic setting that counts, and where it comes from.
+// topicValue returns the effective value of a topic setting and its source.
 func topicValue(c Cluster, t *metadata.Topic, d *configdef.Setting) (string, kmsg.ConfigSource) {
-	l := topicLayers(c, t, d)[0]
+	l := topicSynonyms(c, t, d)[0]
 	return l.value, l.source
 }
 
-// brokerValue returns the value of a broker setting that counts for a node, and where it comes
-// from.
+// brokerValue returns a node's effective value for a broker setting and its source.
 func brokerValue(c Cluster, node metadata.NodeID, d *configdef.Setting) (string, kmsg.ConfigSource) {
-	l := brokerLayers(c, node, d)[0]
+	l := brokerSynonyms(c, node, d)[0]
 	return l.value, l.source
 }

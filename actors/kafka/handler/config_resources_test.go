@@ -41,7 +41,7 @@ func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
 			t.Fatalf("group %s: %v", r.ResourceName, kerr.ErrorForCode(r.ErrorCode))
 		}
 	}
-	if described != mostGroupsMade+1 {
+	if described != maxUnconfiguredResources+1 {
 		t.Errorf("%d groups are described", described)
 	}
 }

@@ -31,112 +31,114 @@ import (
 //	17  replica directory id
 //	18  high watermark of the replica
 
-// fetching is a fetch on its way.
-type fetching struct {
+// fetchState tracks an in-flight Fetch request.
+type fetchState struct {
 	call        *Call
 	request     *kmsg.FetchRequest
 	session     *fetchSession
-	epoch       int32   // of the session while this is its newest fetch
-	ends        *ending // when it no longer is, or there is no memory for it to wait
-	partitions  int     // that it reads
-	bytes       int64   // about what it takes while it waits
+	epoch       int32         // session epoch; differs from session.epoch once the fetch is superseded
+	cancel      *cancelSignal // fired when the fetch is superseded or evicted
+	partitions  int           // number of partitions to read
+	bytes       int64         // estimated memory usage while waiting
 	incremental bool
 	sessions    *fetchSessions
-	// set if there was no room for the answer: closed when it is worth another try
-	later  <-chan struct{}
-	early  atomic.Bool // there is no memory for it to wait
-	growth growth
+	// memoryAvailable is set if no response memory could be reserved. It is closed when the
+	// reservation should be retried.
+	memoryAvailable <-chan struct{}
+	evicted         atomic.Bool // set by fetchWaiters to end the wait and free memory
+	shortfall       fetchShortfall
 }
 
-// fetch answers at once if there is enough, an error, or no time to wait; else it waits on a
-// goroutine of its own.
+// fetch handles a Fetch request. It responds immediately if MinBytes are available, an error occurs
+// or MaxWaitMillis is not positive. Otherwise it waits on a new goroutine.
 func (s *fetchSessions) fetch(c *Call) {
-	f := &fetching{call: c, request: c.Body.(*kmsg.FetchRequest), sessions: s}
-	if err := f.open(); err != nil {
-		f.refuse(err)
+	f := &fetchState{call: c, request: c.Body.(*kmsg.FetchRequest), sessions: s}
+	if err := f.openSession(); err != nil {
+		f.reject(err)
 		return
 	}
-	s.books.Acquire(inflight.Fetches, 1)
-	if answer := f.try(f.request.MaxWaitMillis <= 0); answer != nil {
-		f.finish(answer)
+	s.counters.Acquire(inflight.Fetches, 1)
+	if response := f.tryComplete(f.request.MaxWaitMillis <= 0); response != nil {
+		f.finish(response)
 		return
 	}
-	f.rests()
-	s.crowd.enter(f)
+	f.releaseRequestMemory()
+	s.waiters.register(f)
 	c.Go(f.wait)
 }
 
-// rests lets others have the memory of the request, which may wait for as long as its client likes.
-// The session has what it said.
-func (f *fetching) rests() {
+// releaseRequestMemory frees the request's memory before a wait whose duration the client controls.
+// The session retains the partition list.
+func (f *fetchState) releaseRequestMemory() {
 	r := f.request
 	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags = nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
-	f.call.waits()
+	f.call.releaseRequestMemory()
 }
 
-// open finds or makes the session that the fetch belongs to. A fetch without a session gets one
-// that is not kept (id 0).
-func (f *fetching) open() *protocol.Error {
+// openSession resumes or creates the fetch session. A sessionless fetch uses an uncached session
+// with ID 0.
+func (f *fetchState) openSession() *protocol.Error {
 	r := f.request
 	if f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1; f.incremental {
-		return f.resume()
+		return f.resumeSession()
 	}
 	if r.SessionID != 0 {
 		f.sessions.close(r.SessionID)
 	}
 	f.session = newFetchSession()
-	if n := asked(r); n > f.sessions.most() {
-		return protocol.Errorf(kerr.InvalidRequest, "a fetch of %d partitions is more than the %d that there is memory for", n, f.sessions.most())
+	if n := countFetchPartitions(r); n > f.sessions.maxPartitionsPerFetch() {
+		return protocol.Errorf(kerr.InvalidRequest, "fetch of %d partitions exceeds the memory-based limit of %d partitions", n, f.sessions.maxPartitionsPerFetch())
 	}
 	f.session.update(r)
 	if r.Version >= 7 && r.SessionEpoch == 0 {
-		f.sessions.watch(f.call)
-		f.sessions.keep(f.session, f.call.Connection.Closed)
+		f.sessions.removeOnDisconnect(f.call)
+		f.sessions.tryInsert(f.session, f.call.Connection.Closed)
 	}
-	f.belongs()
+	f.captureSessionState()
 	return nil
 }
 
-// belongs notes what the fetch has of its session, whose mutex the caller holds if others know it.
-func (f *fetching) belongs() {
-	f.epoch, f.ends, f.partitions = f.session.epoch, f.session.ends, f.session.order.Len()
+// captureSessionState copies the session's epoch, cancel signal and size into f. If the session is
+// shared, the caller must hold f.session.mu.
+func (f *fetchState) captureSessionState() {
+	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, f.session.order.Len()
 	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack))
 }
 
-// asked is how many partitions a request names.
-func asked(r *kmsg.FetchRequest) (n int) {
+// countFetchPartitions returns the number of partitions listed in r.
+func countFetchPartitions(r *kmsg.FetchRequest) (n int) {
 	for _, t := range r.Topics {
 		n += len(t.Partitions)
 	}
 	return n
 }
 
-// resume goes on with a session. One that is to become larger than there is memory for ends; its
-// client begins anew.
-func (f *fetching) resume() (err *protocol.Error) {
+// resumeSession applies an incremental fetch to its session. If the session would exceed the memory
+// limit, it is deleted and the client must create a new one.
+func (f *fetchState) resumeSession() (err *protocol.Error) {
 	r := f.request
-	f.sessions.watch(f.call)
+	f.sessions.removeOnDisconnect(f.call)
 	if f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed); err != nil {
 		return err
 	}
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
-	if err := f.session.advance(r.SessionEpoch); err != nil {
+	if err := f.session.advanceEpoch(r.SessionEpoch); err != nil {
 		return err
 	}
-	before, limit := f.session.bytes, f.session.additions(r)
-	if !f.sessions.grow(f.session, limit) {
+	before, reserved := f.session.bytes, f.session.maxGrowthBytes(r)
+	if !f.sessions.resizeReservation(f.session, reserved) {
 		return errNoSession(r.SessionID)
 	}
 	f.session.update(r)
-	f.sessions.grow(f.session, f.session.bytes-before-limit) // what is forgotten, and named twice
-	f.belongs()
+	f.sessions.resizeReservation(f.session, f.session.bytes-before-reserved) // Release removed and duplicate partitions.
+	f.captureSessionState()
 	return nil
 }
 
-func (f *fetching) refuse(err *protocol.Error) {
-	r := f.response()
-	if f.request.Version < 7 { // has no place for an error of the whole
+func (f *fetchState) reject(err *protocol.Error) {
+	r := f.newResponse()
+	if f.request.Version < 7 { // These versions have no top-level error code.
 		f.call.Refuse(err)
 		return
 	}
@@ -144,161 +146,166 @@ func (f *fetching) refuse(err *protocol.Error) {
 	f.call.Answer(r)
 }
 
-// finish answers.
-func (f *fetching) finish(r *protocol.Fetched) {
-	f.sessions.crowd.leave(f)
-	f.sessions.books.Release(inflight.Fetches, 1)
+// finish releases the fetch's resources and sends the response.
+func (f *fetchState) finish(r *protocol.Fetched) {
+	f.sessions.waiters.unregister(f)
+	f.sessions.counters.Release(inflight.Fetches, 1)
 	f.call.Answer(r)
 }
 
-// gathered is what one look at the partitions brings.
-type gathered struct {
-	response *protocol.Fetched
-	topics   map[fetchKey]int // index in response.Topics, by topic
-	blocks   bufpool.Arena    // that records were read into
-	room     int              // most bytes of records
-	bytes    int
-	cut      int // bytes that there was room for and batches did not fill, though more follow
-	// a partition has something to say that does not wait: an error, or another replica to read from
-	failed bool
-	seen   reached
-	handed []tracing.Span // of the traced batches among the records
-	moved  []*fetched     // gave records: they go last next time
+// fetchResult accumulates the result of one pass over a fetch's partitions.
+type fetchResult struct {
+	response       *protocol.Fetched
+	topics         map[fetchKey]int // index in response.Topics, by topic
+	blocks         bufpool.Arena    // buffers that hold the records
+	maxBytes       int              // maximum record bytes in the response
+	bytes          int
+	truncatedBytes int // capacity left unused because the next batch did not fit
+	// respondNow is set if a partition has an error, a diverging epoch or a preferred read replica,
+	// which must be returned without waiting.
+	respondNow bool
+	progress   logProgress
+	spans      []tracing.Span     // spans for the traced batches in the response
+	served     []*cachedPartition // partitions that returned records; read last by the next fetch
 }
 
-// try looks at all partitions once if that may bring enough. It returns nil if the client would
-// rather wait; last says that there is no time left. Without a partition there is nothing to wait
-// for: so clients end their sessions.
-func (f *fetching) try(last bool) *protocol.Fetched {
+// tryComplete returns the response, or nil if the fetch should keep waiting. It skips the read if
+// MinBytes cannot have been reached. expired means that the wait time is over. A fetch without
+// partitions, which clients use to close a session, never waits.
+func (f *fetchState) tryComplete(expired bool) *protocol.Fetched {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
-	last = last || f.partitions == 0
+	expired = expired || f.partitions == 0
 	image := f.call.Cluster.Image()
 	switch {
 	case f.session.epoch != f.epoch:
-		return f.superseded()
-	case !last && f.vain(image):
-		f.later = nil // of a look before: closed, it would wake the fetch at once
+		return f.supersededResponseLocked()
+	case !expired && f.canSkipRead(image):
+		f.memoryAvailable = nil // A closed channel from an earlier attempt would cause a busy loop.
 		return nil
 	}
-	return f.gather(image, last)
+	return f.readPartitions(image, expired)
 }
 
-// gather looks at all partitions. The caller holds the session's mutex.
-func (f *fetching) gather(image *metadata.Image, last bool) *protocol.Fetched {
+// readPartitions reserves response memory and reads all partitions. It returns nil if the fetch
+// must wait for memory or more records. The caller must hold f.session.mu.
+func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protocol.Fetched {
 	begin := f.call.look()
-	var room int
+	var maxBytes int
 	if f.call.isOverFetchQuota() {
-		last = true // it is told at once, without records, for how long to be silent
-	} else if room, f.later = f.call.pending.Room(f.call.maxFetchBytes(f.request.MaxBytes)); room == 0 && (!last || !f.early.Load() && !f.call.pending.First()) {
+		expired = true // Return the throttle time immediately, without records.
+	} else if maxBytes, f.memoryAvailable = f.call.pending.Room(f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 && (!expired || !f.evicted.Load() && !f.call.pending.First()) {
 		return nil
 	}
-	g := &gathered{response: f.response(), topics: make(map[fetchKey]int), room: room, blocks: bufpool.Arena{InFlight: f.call.Cluster.InFlight()}}
+	g := &fetchResult{response: f.newResponse(), topics: make(map[fetchKey]int), maxBytes: maxBytes, blocks: bufpool.Arena{InFlight: f.call.Cluster.InFlight()}}
 	g.response.SessionID = f.session.id
-	var parts []part
+	var parts []partitionFetchResult
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
-		parts = append(parts, f.partition(image, e.Value.(*fetched), g, last))
+		parts = append(parts, f.readPartition(image, e.Value.(*cachedPartition), g, expired))
 	}
 	f.call.pending.Took(g.bytes)
-	if !last && !g.failed && !g.enough(int(f.request.MinBytes)) {
+	if !expired && !g.respondNow && !g.hasMinBytes(int(f.request.MinBytes)) {
 		f.call.pending.Took(0)
 		g.blocks.Release()
-		f.growth = growth{int64(g.missing(int(f.request.MinBytes))), g.seen}
+		f.shortfall = fetchShortfall{int64(g.missingBytes(int(f.request.MinBytes))), g.progress}
 		return nil
 	}
 	for _, p := range parts {
-		f.add(g, p)
+		f.addToResponse(g, p)
 		if n := p.records.Len(); n > 0 {
 			p.ref.AddFetchedBytes(n)
 		}
 	}
-	for _, h := range g.handed {
+	for _, h := range g.spans {
 		h.Begin = begin
 		f.call.pending.Hand(h)
 	}
-	for _, want := range g.moved {
-		f.session.order.MoveToBack(want.element)
+	for _, cached := range g.served {
+		f.session.order.MoveToBack(cached.element)
 	}
 	g.blocks.AttachToResponse(g.response, g.bytes)
 	return g.response
 }
 
-// enough reports whether there is what the client waits for. Only whole batches are returned: a
-// partition that has more than it may bring counts as if it had brought as much as that.
-func (g *gathered) enough(least int) bool {
-	least = min(least, g.room)
-	return g.bytes >= least || g.bytes > 0 && g.bytes+g.cut >= least
+// hasMinBytes reports whether the result satisfies the request's MinBytes. Only whole batches are
+// returned, so a partition with more data than its size limit counts as having reached that limit.
+func (g *fetchResult) hasMinBytes(minBytes int) bool {
+	minBytes = min(minBytes, g.maxBytes)
+	return g.bytes >= minBytes || g.bytes > 0 && g.bytes+g.truncatedBytes >= minBytes
 }
 
-// missing is how much more there has to be until there is enough, one byte at least.
-func (g *gathered) missing(least int) int { return max(min(least, g.room)-g.bytes-g.cut, 1) }
+// missingBytes returns the additional bytes needed to satisfy minBytes. The result is at least 1.
+func (g *fetchResult) missingBytes(minBytes int) int {
+	return max(min(minBytes, g.maxBytes)-g.bytes-g.truncatedBytes, 1)
+}
 
-// outdated answers a fetch that nobody waits for any more.
-func (f *fetching) outdated() *protocol.Fetched {
+// supersededResponse locks the session and returns the error response for a fetch that the client
+// has abandoned.
+func (f *fetchState) supersededResponse() *protocol.Fetched {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
-	return f.superseded()
+	return f.supersededResponseLocked()
 }
 
-// superseded answers a fetch after which its session has had another one. The caller holds the
-// session's mutex.
-func (f *fetching) superseded() *protocol.Fetched {
-	r := f.response()
-	r.ErrorCode = errEpoch(f.session.epoch, f.epoch).Kafka.Code
+// supersededResponseLocked returns INVALID_FETCH_SESSION_EPOCH for a fetch whose session has
+// received a newer request. The caller must hold f.session.mu.
+func (f *fetchState) supersededResponseLocked() *protocol.Fetched {
+	r := f.newResponse()
+	r.ErrorCode = errSessionEpoch(f.session.epoch, f.epoch).Kafka.Code
 	return r
 }
 
-// response returns an empty answer.
-func (f *fetching) response() *protocol.Fetched {
+// newResponse returns an empty response of the request's version.
+func (f *fetchState) newResponse() *protocol.Fetched {
 	return &protocol.Fetched{FetchResponse: f.request.ResponseKind().(*kmsg.FetchResponse)}
 }
 
-// part is one partition's answer.
-type part struct {
-	want    *fetched
-	got     kmsg.FetchResponseTopicPartition
-	records protocol.Pieces
-	ref     *replica.Ref // that it was read from
+// partitionFetchResult is the result of reading one partition.
+type partitionFetchResult struct {
+	cached   *cachedPartition
+	response kmsg.FetchResponseTopicPartition
+	records  protocol.Pieces
+	ref      *replica.Ref // replica that served the read
 }
 
-// partition reads one partition as far as the answer has room.
-func (f *fetching) partition(image *metadata.Image, want *fetched, g *gathered, last bool) part {
-	p := part{want: want, got: kmsg.NewFetchResponseTopicPartition()}
-	out := &p.got
-	out.Partition, out.PreferredReadReplica = want.key.partition, -1
+// readPartition authorizes and reads one partition, up to the response's remaining capacity.
+func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartition, g *fetchResult, expired bool) partitionFetchResult {
+	p := partitionFetchResult{cached: cached, response: kmsg.NewFetchResponseTopicPartition()}
+	out := &p.response
+	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
-	t, err := f.topic(image, want.key)
+	t, err := f.authorizedTopic(image, cached.key)
 	var l led
 	if err == nil {
-		l, err = reading(f.call.Cluster, t, want.key.partition, want.want.CurrentLeaderEpoch, f.request.Version)
+		l, err = reading(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
 	}
 	if err != nil {
-		g.failed = true
+		g.respondNow = true
 		out.ErrorCode = err.Kafka.Code
-		f.hint(l.partition, out, g)
+		f.addLeaderHint(l.partition, out, g)
 		return p
 	}
-	g.seen.add(l.view)
+	g.progress.add(l.view)
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.view.HighWatermark, l.view.LastStable, l.view.LogStart
-	if near, ok := f.nearer(image, l); ok {
-		g.failed, out.PreferredReadReplica = true, int32(near)
+	if near, ok := f.preferredReadReplica(image, l); ok {
+		g.respondNow, out.PreferredReadReplica = true, int32(near)
 		return p
 	}
-	if l.view.Role != replica.Leader && want.want.FetchOffset > l.view.HighWatermark && !last {
-		return p // the leader has told this consumer of more than has come here: it comes soon
+	if l.view.Role != replica.Leader && cached.request.FetchOffset > l.view.HighWatermark && !expired {
+		return p // This follower lags the high watermark that the consumer saw on the leader. Wait for it.
 	}
 	p.ref = l.ref
-	if want.want.FetchOffset > l.view.HighWatermark && want.want.FetchOffset <= l.view.LogEnd() {
-		return p // another replica knew sooner that they are committed (see LogEnd)
+	if cached.request.FetchOffset > l.view.HighWatermark && cached.request.FetchOffset <= l.view.LogEnd() {
+		return p // Another replica learned of the commit first (see LogEnd).
 	}
-	p.records = f.read(l.view, want, out, g)
-	g.trace(l.view, l.partition, want.want.FetchOffset, p.records)
+	p.records = f.readRecords(l.view, cached, out, g)
+	g.trace(l.view, l.partition, cached.request.FetchOffset, p.records)
 	return p
 }
 
-// nearer returns another node that the consumer should read from because it is in its rack; the
-// leader alone sends anybody anywhere.
-func (f *fetching) nearer(image *metadata.Image, l led) (metadata.NodeID, bool) {
+// preferredReadReplica returns another node in the consumer's rack from which it should fetch
+// (KIP-392). Only the leader redirects consumers.
+func (f *fetchState) preferredReadReplica(image *metadata.Image, l led) (metadata.NodeID, bool) {
 	c := f.call.Cluster
 	if f.request.Version < 11 || f.request.Rack == "" || l.view.Role != replica.Leader || !image.Broker().RackAware {
 		return 0, false
@@ -306,23 +313,25 @@ func (f *fetching) nearer(image *metadata.Image, l led) (metadata.NodeID, bool) 
 	return nearest(image, l, f.request.Rack, f.call.ClientID, c.Self(), c.Alive)
 }
 
-func (f *fetching) read(v *replica.View, want *fetched, out *kmsg.FetchResponseTopicPartition, g *gathered) protocol.Pieces {
+// readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
+// first batch of a response may exceed the size limits.
+func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) protocol.Pieces {
 	upto := v.HighWatermark
-	if f.request.IsolationLevel == committedOnly {
+	if f.request.IsolationLevel == isolationReadCommitted {
 		upto = v.LastStable
 		out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	}
-	room := min(int(want.want.PartitionMaxBytes), g.room-g.bytes)
-	if g.room == 0 || room <= 0 && g.bytes > 0 {
+	maxBytes := min(int(cached.request.PartitionMaxBytes), g.maxBytes-g.bytes)
+	if g.maxBytes == 0 || maxBytes <= 0 && g.bytes > 0 {
 		return nil
 	}
-	if diverging(v, want.want, out) {
-		g.failed = true
+	if checkDivergingEpoch(v, cached.request, out) {
+		g.respondNow = true
 		return nil
 	}
-	chunks, aborted, err := f.chunks(v, want.want.FetchOffset, logreader.Limits{MaxBytes: room, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks})
+	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks})
 	if err != nil {
-		g.failed = true
+		g.respondNow = true
 		out.ErrorCode = protocol.Code(err)
 		return nil
 	}
@@ -336,66 +345,66 @@ func (f *fetching) read(v *replica.View, want *fetched, out *kmsg.FetchResponseT
 	n := records.Len()
 	if n > 0 {
 		g.bytes += n
-		g.moved = append(g.moved, want)
+		g.served = append(g.served, cached)
 	}
-	if n < room && g.bytes < int(f.request.MinBytes) && behind(want.want.FetchOffset, chunks) < upto {
-		g.cut += room - n
+	if n < maxBytes && g.bytes < int(f.request.MinBytes) && nextOffset(cached.request.FetchOffset, chunks) < upto {
+		g.truncatedBytes += maxBytes - n
 	}
 	return records
 }
 
-// behind is the offset behind what was read from one on.
-func behind(from int64, chunks []logreader.Chunk) int64 {
+// nextOffset returns the offset after the last batch in chunks, or from if chunks is empty.
+func nextOffset(from int64, chunks []logreader.Chunk) int64 {
 	if len(chunks) == 0 {
 		return from
 	}
 	return logreader.ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})
 }
 
-// committedOnly is the isolation level of consumers who see nothing of a transaction before it is
-// committed.
-const committedOnly = 1
+// isolationReadCommitted is the wire value of the read_committed isolation level.
+const isolationReadCommitted = 1
 
-// chunks reads a view at the level that the client wants, with the transactions that it is to pass
-// over.
-func (f *fetching) chunks(v *replica.View, offset int64, limits logreader.Limits) ([]logreader.Chunk, []partition.Aborted, error) {
-	if f.request.IsolationLevel == committedOnly {
+// readChunks reads from v at the request's isolation level. For read_committed, it also returns the
+// aborted transactions that the client must skip.
+func (f *fetchState) readChunks(v *replica.View, offset int64, limits logreader.Limits) ([]logreader.Chunk, []partition.Aborted, error) {
+	if f.request.IsolationLevel == isolationReadCommitted {
 		return v.ReadCommitted(offset, limits)
 	}
 	chunks, err := v.Read(offset, limits)
 	return chunks, nil, err
 }
 
-// add puts a partition into the answer; in an incremental one only if the client does not know it
-// all.
-func (f *fetching) add(g *gathered, p part) {
-	changed := !p.want.told || p.got.ErrorCode != 0 || p.got.PreferredReadReplica >= 0 || len(p.records) > 0 || p.got.DivergingEpoch.Epoch >= 0 ||
-		p.want.hw != p.got.HighWatermark || p.want.start != p.got.LogStartOffset || p.want.lso != p.got.LastStableOffset
+// addToResponse appends a partition result to the response. Incremental responses omit unchanged
+// partitions.
+func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
+	changed := !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 || len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
+		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset || p.cached.lso != p.response.LastStableOffset
 	if f.incremental && !changed {
 		return
 	}
-	p.want.told = p.got.ErrorCode == 0
-	p.want.hw, p.want.start, p.want.lso = p.got.HighWatermark, p.got.LogStartOffset, p.got.LastStableOffset
-	key := fetchKey{topic: p.want.key.topic, id: p.want.key.id}
-	at, ok := g.topics[key]
+	p.cached.offsetsSent = p.response.ErrorCode == 0
+	p.cached.hw, p.cached.logStart, p.cached.lso = p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
+	key := fetchKey{topic: p.cached.key.topic, id: p.cached.key.id}
+	index, ok := g.topics[key]
 	if !ok {
 		t := kmsg.NewFetchResponseTopic()
 		t.Topic, t.TopicID = key.topic, key.id
-		at = g.response.AddTopic(t)
-		g.topics[key] = at
+		index = g.response.AddTopic(t)
+		g.topics[key] = index
 	}
-	g.response.Add(at, p.got, p.records)
+	g.response.Add(index, p.response, p.records)
 }
 
-// hint tells the client where to go instead.
-func (f *fetching) hint(at *metadata.Partition, out *kmsg.FetchResponseTopicPartition, g *gathered) {
+// addLeaderHint adds the current leader to a leadership error (version 12), and the leader's
+// endpoint to the response (version 16, KIP-951).
+func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) {
 	if out.ErrorCode != kerr.NotLeaderForPartition.Code && out.ErrorCode != kerr.FencedLeaderEpoch.Code {
 		return
 	}
 	if f.request.Version < 12 {
 		return
 	}
-	h := f.call.hintFor(at)
+	h := f.call.hintFor(p)
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
 	if f.request.Version < 16 || h.node < 0 {
 		return

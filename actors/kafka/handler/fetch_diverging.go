@@ -8,14 +8,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// diverging compares what a reader says that it fetched last, by epoch (from version 12 on; -1 if
-// it does not say), with the log, and reports whether the log goes another way: out then says where
-// the two part, or why nobody knows. As Kafka's Partition.fetchRecords.
-func diverging(v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) bool {
+// checkDivergingEpoch reports whether the client's LastFetchedEpoch (version 12 and later; -1 if
+// unset) and fetch offset diverge from the log. If so, it sets the divergence point in out, or an
+// error if the epoch is unknown. It follows Kafka's Partition.fetchRecords.
+func checkDivergingEpoch(v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) bool {
 	requested, offset := want.LastFetchedEpoch, want.FetchOffset
 	if requested < 0 || offset < v.LogStart || v.Role != replica.Leader && offset > v.HighWatermark {
-		// a follower may know less of the log than the reader, and what lies before the start is out of
-		// range in any case
+		// A follower may lag the client, and an offset before the log start is out of range anyway.
 		return false
 	}
 	epoch, end := v.EpochEnd(requested)

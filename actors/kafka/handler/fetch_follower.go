@@ -8,12 +8,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// topic finds a topic to read from. Who fetches as a broker follows, which none does here, needs
-// the right of a broker instead of one on the topic; it is told no more than others.
-func (f *fetching) topic(image *metadata.Image, key fetchKey) (*metadata.Topic, *protocol.Error) {
+// authorizedTopic authorizes the fetch and returns the topic. A follower fetch, which Troupe nodes
+// never send, requires ClusterAction instead of Read on the topic. It returns the same data as a
+// consumer fetch.
+func (f *fetchState) authorizedTopic(image *metadata.Image, key fetchKey) (*metadata.Topic, *protocol.Error) {
 	byID := f.request.Version >= 13
 	switch {
-	case !follows(f.request):
+	case !isFollowerFetch(f.request):
 		return f.call.TopicOf(image, key.topic, key.id, byID, authz.Read)
 	case f.call.ClusterWide(authz.ClusterAction) != nil:
 		return nil, errTopicDenied
@@ -21,5 +22,5 @@ func (f *fetching) topic(image *metadata.Image, key fetchKey) (*metadata.Topic, 
 	return topicBy(image, key.topic, key.id, byID)
 }
 
-// follows reports whether a fetch is one as of a broker.
-func follows(r *kmsg.FetchRequest) bool { return r.ReplicaID >= 0 || r.ReplicaState.ID >= 0 }
+// isFollowerFetch reports whether r has a replica ID, which identifies the sender as a broker.
+func isFollowerFetch(r *kmsg.FetchRequest) bool { return r.ReplicaID >= 0 || r.ReplicaState.ID >= 0 }

@@ -23,8 +23,8 @@ func TestFollowersNeedClusterAction(t *testing.T) {
 				if r.Version = version; broker {
 					as(r, 2)
 				}
-				f := &fetching{request: r, call: &Call{Request: &server.Request{}, Cluster: c}}
-				got, err := f.topic(c.Image(), fetchKey{topic: "t", id: c.Image().Topics["t"].ID})
+				f := &fetchState{request: r, call: &Call{Request: &server.Request{}, Cluster: c}}
+				got, err := f.authorizedTopic(c.Image(), fetchKey{topic: "t", id: c.Image().Topics["t"].ID})
 				if want := (may.Operation == authz.ClusterAction) == broker; (got != nil) != want || (err == errTopicDenied) == want {
 					t.Errorf("version %d as a broker (%v) with %v: %v, %v", version, broker, may, got, err)
 				}

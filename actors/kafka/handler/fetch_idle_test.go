@@ -16,13 +16,13 @@ func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int,
 	request, session := kmsg.NewPtrFetchRequest(), newFetchSession()
 	request.Version, request.MaxWaitMillis = 12, int32(limit.Milliseconds())
 	call := &Call{Cluster: c, Request: &server.Request{Connection: &server.Connection{Closed: connection}}, pending: server.NewPending()}
-	f := &fetching{
-		call: call, request: request, sessions: s, session: session, epoch: session.epoch, ends: session.ends, partitions: partitions, bytes: int64(partitions) * readBytes,
-		growth: growth{missing: 1},
+	f := &fetchState{
+		call: call, request: request, sessions: s, session: session, epoch: session.epoch, cancel: session.cancel, partitions: partitions, bytes: int64(partitions) * readBytes,
+		shortfall: fetchShortfall{missing: 1},
 	}
 	start, took := time.Now(), make(chan time.Duration, 1)
-	s.books.Acquire(inflight.Fetches, 1)
-	s.crowd.enter(f)
+	s.counters.Acquire(inflight.Fetches, 1)
+	s.waiters.register(f)
 	go func() {
 		f.wait()
 		took <- time.Since(start)
@@ -39,14 +39,14 @@ func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
 	greedy, modest := make(chan struct{}), make(chan struct{})
 	var filling []<-chan time.Duration
 	for range 4 {
-		filling = append(filling, idle(c, s, greedy, s.most()*2/3, forever))
+		filling = append(filling, idle(c, s, greedy, s.maxPartitionsPerFetch()*2/3, forever))
 	}
 	if took := <-idle(c, s, modest, 10, wait); took < wait {
 		t.Errorf("a fetch that may wait for %s is answered after %s because of others", wait, took)
 	}
 	select {
 	case took := <-filling[0]:
-		if took < crowdedPause {
+		if took < minEvictedFetchDuration {
 			t.Errorf("who has too many fetches is answered after %s: its client asks again at once", took)
 		}
 	case <-time.After(20 * time.Second):
@@ -56,7 +56,7 @@ func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
 	for _, took := range filling[1:] {
 		<-took
 	}
-	if open := s.books.Read().Outstanding(); open != "" || s.crowd.bytes != 0 || len(s.crowd.by) != 0 {
-		t.Errorf("all are answered, and %d connections have %d bytes; the ledger has %s", len(s.crowd.by), s.crowd.bytes, open)
+	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.bytes != 0 || len(s.waiters.byConnection) != 0 {
+		t.Errorf("all are answered, and %d connections have %d bytes; the ledger has %s", len(s.waiters.byConnection), s.waiters.bytes, open)
 	}
 }

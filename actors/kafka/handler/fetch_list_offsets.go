@@ -12,7 +12,7 @@ import (
 
 // Version notes
 //
-//	 1  one offset a partition
+//	 1  one offset per partition
 //	 2  isolation level
 //	 4  leader epochs
 //	 7  max timestamp (KIP-734)
@@ -20,7 +20,7 @@ import (
 //	 9  last tiered offset (KIP-1005)
 //	11  earliest pending upload offset (KIP-1023)
 
-// Timestamps that stand for a place.
+// Special timestamps that select a log position.
 const (
 	latestOffset        = -1
 	earliestOffset      = -2
@@ -30,22 +30,22 @@ const (
 	pendingUploadOffset = -6
 )
 
-// errNamedTwice is for a partition that a request names again, as in Kafka: to look for a time
-// takes the disk.
-var errNamedTwice = protocol.Errorf(kerr.InvalidRequest, "the partition is named twice")
+// errDuplicateOffsetLookup rejects a repeated partition, as Kafka does. Each timestamp lookup may
+// read from disk.
+var errDuplicateOffsetLookup = protocol.Errorf(kerr.InvalidRequest, "duplicate partition in request")
 
-// listOffsets looks up offsets by time or place. Looking into the log may take a while, so it
-// leaves the reader goroutine, and ends with the connection.
+// listOffsets handles ListOffsets. Timestamp lookups may scan the log, so they run on a separate
+// goroutine and stop when the connection closes.
 func listOffsets(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.ListOffsetsRequest)
-		r, named := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(mentions)
+		r, seen := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(mentions)
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
 			out.Topic = t.Topic
 			topic, unknown := c.Topic(t.Topic, [16]byte{}, false, authz.Describe)
 			for _, p := range t.Partitions {
-				if ended(c.Connection.Closed) {
+				if isClosed(c.Connection.Closed) {
 					c.Answer(r)
 					return
 				}
@@ -54,12 +54,12 @@ func listOffsets(c *Call) {
 				err := error(nil)
 				if unknown != nil {
 					err = unknown
-				} else if !named.first(t.Topic, p.Partition) {
-					err = errNamedTwice
+				} else if !seen.first(t.Topic, p.Partition) {
+					err = errDuplicateOffsetLookup
 				} else if l, rejected := leading(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
-					err = offsetAt(c, l.view, p.Timestamp, request.IsolationLevel == committedOnly, &part)
+					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted, &part)
 				}
 				part.ErrorCode = protocol.Code(err)
 				out.Partitions = append(out.Partitions, part)
@@ -70,12 +70,12 @@ func listOffsets(c *Call) {
 	})
 }
 
-// offsetAt answers for one partition.
-func offsetAt(c *Call, v *replica.View, at int64, stable bool, part *kmsg.ListOffsetsResponseTopicPartition) error {
-	switch at {
+// lookupOffset resolves a real or special timestamp in one partition and stores the result in part.
+func lookupOffset(c *Call, v *replica.View, timestamp int64, readCommitted bool, part *kmsg.ListOffsetsResponseTopicPartition) error {
+	switch timestamp {
 	case latestOffset:
 		part.Offset = v.HighWatermark
-		if stable {
+		if readCommitted {
 			part.Offset = v.LastStable
 		}
 		part.LeaderEpoch = v.Epoch
@@ -84,18 +84,20 @@ func offsetAt(c *Call, v *replica.View, at int64, stable bool, part *kmsg.ListOf
 		part.Offset, part.LeaderEpoch = v.LogStart, v.EpochOf(v.LogStart)
 		return nil
 	case latestTieredOffset, pendingUploadOffset:
-		return nil // there is no remote storage: nothing lies there
+		return nil // Troupe has no tiered storage.
 	}
-	if at < pendingUploadOffset {
-		return protocol.Errorf(kerr.InvalidRequest, "timestamp %d", at)
+	if timestamp < pendingUploadOffset {
+		return protocol.Errorf(kerr.InvalidRequest, "invalid timestamp %d", timestamp)
 	}
-	look := func(gone <-chan struct{}) (logreader.TimestampOffset, bool, error) { return v.OffsetForTime(at, gone) }
-	if at == maxTimestampOffset {
-		look = v.MaxTimestamp
+	search := func(closed <-chan struct{}) (logreader.TimestampOffset, bool, error) {
+		return v.OffsetForTime(timestamp, closed)
 	}
-	found, ok, err := look(c.Connection.Closed)
-	if stable && found.Offset >= v.LastStable {
-		ok = false // as in Kafka: a later time is not known to be committed, so none is
+	if timestamp == maxTimestampOffset {
+		search = v.MaxTimestamp
+	}
+	found, ok, err := search(c.Connection.Closed)
+	if readCommitted && found.Offset >= v.LastStable {
+		ok = false // As in Kafka, offsets at or after the last stable offset are reported as not found.
 	}
 	if err == nil && ok {
 		part.Offset, part.Timestamp, part.LeaderEpoch = found.Offset, found.Timestamp, found.Epoch

@@ -11,12 +11,12 @@ import (
 func TestAFetchThatWaitsForNewsIsNotWokenByRoom(t *testing.T) {
 	later := make(chan struct{})
 	close(later)
-	f := &fetching{
+	f := &fetchState{
 		call: &Call{Cluster: operate(t, 3)}, request: kmsg.NewPtrFetchRequest(), session: newFetchSession(),
-		partitions: 1, growth: growth{missing: 1}, later: later,
+		partitions: 1, shortfall: fetchShortfall{missing: 1}, memoryAvailable: later,
 	}
 	f.epoch = f.session.epoch
-	if answer := f.try(false); answer != nil || f.later != nil {
-		t.Errorf("it is answered with %v, and waits for room: %v", answer, f.later != nil)
+	if answer := f.tryComplete(false); answer != nil || f.memoryAvailable != nil {
+		t.Errorf("it is answered with %v, and waits for room: %v", answer, f.memoryAvailable != nil)
 	}
 }

@@ -14,16 +14,15 @@ import (
 //	3  replica id
 //	4  flexible
 
-// offsetForLeaderEpoch tells where an epoch ends, so that a consumer can see whether its records
-// are still there. An epoch that was trimmed away ends where the log begins (see
-// partition.EpochEnd).
+// offsetForLeaderEpoch returns the end offset of a leader epoch, which consumers use to detect
+// truncation. A trimmed epoch ends at the log start offset (see partition.EpochEnd).
 func offsetForLeaderEpoch(c *Call) {
 	request := c.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	r := request.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	for _, t := range request.Topics {
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
-		topic, unknown := c.epochsOf(t.Topic)
+		topic, unknown := c.topicForEpochLookup(t.Topic)
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			part.Partition, part.LeaderEpoch, part.EndOffset = p.Partition, -1, -1
@@ -41,9 +40,9 @@ func offsetForLeaderEpoch(c *Call) {
 	c.Answer(r)
 }
 
-// epochsOf finds a topic whose epochs the client may be told: as a member of the cluster of any,
-// else of what it may describe.
-func (c *Call) epochsOf(name string) (*metadata.Topic, *protocol.Error) {
+// topicForEpochLookup returns a topic if the client has ClusterAction on the cluster or Describe on
+// the topic.
+func (c *Call) topicForEpochLookup(name string) (*metadata.Topic, *protocol.Error) {
 	if c.mayAll(authz.ClusterAction) {
 		return c.anyTopic(name, metadata.TopicID{}, false)
 	}

@@ -15,29 +15,27 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// fetchSessions remember what consumers fetch, so that they need only say what changes (KIP-227).
-// Both their number and their memory are bounded: who finds no room is answered without a session,
-// and says all with every fetch.
+// fetchSessions is the cache of incremental fetch sessions (KIP-227). It is bounded by session
+// count and memory. When it is full, new clients get no session and must send full fetch requests.
 type fetchSessions struct {
-	slots func() int   // the most sessions (max.incremental.fetch.session.cache.slots)
-	limit func() int64 // the most bytes that sessions hold together
-	now   func() time.Time
-	books *inflight.Counters
+	maxSessions func() int   // max.incremental.fetch.session.cache.slots
+	maxBytes    func() int64 // memory limit for all sessions
+	now         func() time.Time
+	counters    *inflight.Counters
 
-	crowd *fetchCrowd
+	waiters *fetchWaiters
 
 	mu    sync.Mutex
 	byID  map[int32]*list.Element
-	used  *list.List // of *fetchSession, the one used last in front
-	bytes int64      // that the sessions in used hold: the sum of their held
+	lru   *list.List // of *fetchSession, most recently used first
+	bytes int64      // sum of reservedBytes over lru
 }
 
-// evictAfter is how long a session must not have been used, or must be old, to make room for
-// another one (Kafka's MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS).
+// evictAfter is the minimum idle time or age at which a session may be evicted (Kafka's
+// MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS).
 const evictAfter = 2 * time.Minute
 
-// What a partition of a session, the name of a topic in it, and to wait for news of a partition
-// take in memory, about.
+// Estimated memory usage of a cached partition, a cached topic and a partition watch.
 const (
 	partitionBytes = 400
 	topicBytes     = 100
@@ -46,31 +44,30 @@ const (
 )
 
 func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters) *fetchSessions {
-	crowd := &fetchCrowd{limit: func() int64 { return 4 * limit() }, by: make(map[<-chan struct{}]*fetcher)}
-	return &fetchSessions{slots: slots, limit: limit, now: now, books: counters, crowd: crowd, byID: make(map[int32]*list.Element), used: list.New()}
+	waiters := &fetchWaiters{limit: func() int64 { return 4 * limit() }, byConnection: make(map[<-chan struct{}]*connectionFetches)}
+	return &fetchSessions{maxSessions: slots, maxBytes: limit, now: now, counters: counters, waiters: waiters, byID: make(map[int32]*list.Element), lru: list.New()}
 }
 
-// find returns the session of an incremental fetch; the connection that the fetch came by owns it
-// from then on.
-func (s *fetchSessions) find(id int32, by <-chan struct{}) (*fetchSession, *protocol.Error) {
+// find returns the session with the given ID and makes the requesting connection its owner.
+func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, ok := s.byID[id]
 	if !ok {
 		return nil, errNoSession(id)
 	}
-	s.used.MoveToFront(e)
+	s.lru.MoveToFront(e)
 	session := e.Value.(*fetchSession)
-	session.last, session.owner = s.now(), by
-	if ended(by) {
-		s.drop(e)
+	session.lastUsed, session.owner = s.now(), connClosed
+	if isClosed(connClosed) {
+		s.removeLocked(e)
 	}
 	return session, nil
 }
 
-// ended reports whether a connection has ended. A request of it may still be worked on, after its
-// sessions were forgotten: what that one leaves would be forgotten by nobody.
-func ended(connection <-chan struct{}) bool {
+// isClosed reports whether a connection has closed. A request can still be running after the
+// connection's cleanup, and must then not create state, which would leak.
+func isClosed(connection <-chan struct{}) bool {
 	select {
 	case <-connection:
 		return true
@@ -80,15 +77,16 @@ func ended(connection <-chan struct{}) bool {
 }
 
 func errNoSession(id int32) *protocol.Error {
-	return protocol.Errorf(kerr.FetchSessionIDNotFound, "there is no fetch session %d", id)
+	return protocol.Errorf(kerr.FetchSessionIDNotFound, "fetch session %d not found", id)
 }
 
-// keep gives a new session an id and keeps it, if there is room for it.
-func (s *fetchSessions) keep(session *fetchSession, by <-chan struct{}) {
+// tryInsert assigns an ID to a new session and caches it. It does nothing if the cache is full or
+// the connection is closed.
+func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	session.created, session.last, session.owner, session.held = s.now(), s.now(), by, session.bytes
-	if ended(by) || !s.makeRoom(session) {
+	session.created, session.lastUsed, session.owner, session.reservedBytes = s.now(), s.now(), connClosed, session.bytes
+	if isClosed(connClosed) || !s.evictForLocked(session) {
 		return
 	}
 	id := randomID()
@@ -96,125 +94,126 @@ func (s *fetchSessions) keep(session *fetchSession, by <-chan struct{}) {
 		id = randomID()
 	}
 	session.id = id
-	s.byID[id] = s.used.PushFront(session)
-	s.books.Acquire(inflight.Sessions, 1)
-	s.count(session.held)
+	s.byID[id] = s.lru.PushFront(session)
+	s.counters.Acquire(inflight.Sessions, 1)
+	s.addBytesLocked(session.reservedBytes)
 }
 
-// count notes bytes more that sessions hold. The caller holds mu.
-func (s *fetchSessions) count(bytes int64) {
+// addBytesLocked adjusts the cache's memory usage. The caller must hold s.mu.
+func (s *fetchSessions) addBytesLocked(bytes int64) {
 	s.bytes += bytes
-	s.books.Acquire(inflight.SessionBytes, bytes)
+	s.counters.Acquire(inflight.SessionBytes, bytes)
 }
 
-// makeRoom reports whether a new session may be kept, and drops others for it by Kafka's rules:
-// those that were not used for a while, or the smallest of the old ones if it is smaller. The
-// caller holds mu.
-func (s *fetchSessions) makeRoom(session *fetchSession) bool {
+// evictForLocked evicts sessions until the new session fits, and reports whether it does. Like
+// Kafka, it evicts idle sessions first, then the smallest old session if that is smaller than the
+// new session. The caller must hold s.mu.
+func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 	for {
-		slot, fits := s.used.Len() < s.slots(), s.bytes+session.held <= s.limit()
+		slot, fits := s.lru.Len() < s.maxSessions(), s.bytes+session.reservedBytes <= s.maxBytes()
 		if slot && fits {
 			return true
 		}
-		oldest := s.used.Back()
+		oldest := s.lru.Back()
 		switch {
 		case oldest == nil:
 			return false
-		case s.since(oldest.Value.(*fetchSession).last) > evictAfter:
-			s.drop(oldest)
+		case s.since(oldest.Value.(*fetchSession).lastUsed) > evictAfter:
+			s.removeLocked(oldest)
 		default:
-			smaller := s.smallest()
-			if !fits || smaller == nil || smaller.Value.(*fetchSession).held >= session.held {
+			smaller := s.smallestEvictableLocked()
+			if !fits || smaller == nil || smaller.Value.(*fetchSession).reservedBytes >= session.reservedBytes {
 				return false
 			}
-			s.drop(smaller)
+			s.removeLocked(smaller)
 		}
 	}
 }
 
 func (s *fetchSessions) since(t time.Time) time.Duration { return s.now().Sub(t) }
 
-// smallest returns the smallest of the sessions that are old enough to make room for a larger one.
-// The caller holds mu.
-func (s *fetchSessions) smallest() (least *list.Element) {
-	for e := s.used.Front(); e != nil; e = e.Next() {
+// smallestEvictableLocked returns the smallest session older than evictAfter, or nil. The caller
+// must hold s.mu.
+func (s *fetchSessions) smallestEvictableLocked() (smallest *list.Element) {
+	for e := s.lru.Front(); e != nil; e = e.Next() {
 		session := e.Value.(*fetchSession)
-		if s.since(session.created) > evictAfter && (least == nil || session.held < least.Value.(*fetchSession).held) {
-			least = e
+		if s.since(session.created) > evictAfter && (smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes) {
+			smallest = e
 		}
 	}
-	return least
+	return smallest
 }
 
-// grow reserves memory for a session that becomes larger; false drops the session, for which there
-// is none.
-func (s *fetchSessions) grow(session *fetchSession, by int64) bool {
+// resizeReservation changes a session's memory reservation by delta bytes. If that would exceed the
+// limit, it deletes the session and returns false.
+func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e, kept := s.byID[session.id]
-	if !kept || e.Value != session {
-		return true // somebody else's fetch has just taken its place: this one is its last
+	e, ok := s.byID[session.id]
+	if !ok || e.Value != session {
+		return true // The session was evicted concurrently, so this is its last fetch.
 	}
-	if by > 0 && s.bytes+by > s.limit() {
-		s.drop(e)
+	if delta > 0 && s.bytes+delta > s.maxBytes() {
+		s.removeLocked(e)
 		return false
 	}
-	session.held += by
-	s.count(by)
+	session.reservedBytes += delta
+	s.addBytesLocked(delta)
 	return true
 }
 
-// drop forgets a session. The caller holds mu.
-func (s *fetchSessions) drop(e *list.Element) {
+// removeLocked deletes a session from the cache. The caller must hold s.mu.
+func (s *fetchSessions) removeLocked(e *list.Element) {
 	session := e.Value.(*fetchSession)
 	delete(s.byID, session.id)
-	s.used.Remove(e)
-	s.books.Release(inflight.Sessions, 1)
-	s.count(-session.held)
+	s.lru.Remove(e)
+	s.counters.Release(inflight.Sessions, 1)
+	s.addBytesLocked(-session.reservedBytes)
 }
 
-// close forgets the session with an id, if there is one.
+// close deletes the session with the given ID, if it exists.
 func (s *fetchSessions) close(id int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e, ok := s.byID[id]; ok {
-		s.drop(e)
+		s.removeLocked(e)
 	}
 }
 
-// watched marks connections whose end is waited for.
-const watched = "fetch sessions"
+// fetchCleanupKey is set in Connection.Values once cleanup of the connection's fetch sessions is
+// scheduled.
+const fetchCleanupKey = "fetch sessions"
 
-// watch has the sessions of a connection forgotten when it ends: clients begin a new session on a
-// new connection. It is called on the connection's reader goroutine.
-func (s *fetchSessions) watch(c *Call) {
-	if c.Connection.Values[watched] != nil {
+// removeOnDisconnect deletes the connection's sessions when it closes, since clients create a new
+// session after reconnecting. It must run on the connection's reader goroutine.
+func (s *fetchSessions) removeOnDisconnect(c *Call) {
+	if c.Connection.Values[fetchCleanupKey] != nil {
 		return
 	}
-	c.Connection.Values[watched] = true
+	c.Connection.Values[fetchCleanupKey] = true
 	closed := c.Connection.Closed
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)
-		s.left(closed)
+		s.removeByConnection(closed)
 	})
 }
 
-// left forgets the sessions of a connection that has ended.
-func (s *fetchSessions) left(owner <-chan struct{}) {
+// removeByConnection deletes all sessions owned by a closed connection.
+func (s *fetchSessions) removeByConnection(owner <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for e := s.used.Front(); e != nil; {
+	for e := s.lru.Front(); e != nil; {
 		next := e.Next()
 		if e.Value.(*fetchSession).owner == owner {
-			s.drop(e)
+			s.removeLocked(e)
 		}
 		e = next
 	}
 }
 
-// most is how many partitions one fetch may read: what half of the memory for fetches that wait
-// holds.
-func (s *fetchSessions) most() int { return int(s.crowd.limit() / 2 / readBytes) }
+// maxPartitionsPerFetch returns the partition limit of a single fetch, which may use half of the
+// memory budget for waiting fetches.
+func (s *fetchSessions) maxPartitionsPerFetch() int { return int(s.waiters.limit() / 2 / readBytes) }
 
 func randomID() int32 {
 	var b [4]byte
@@ -222,45 +221,47 @@ func randomID() int32 {
 	return int32(binary.BigEndian.Uint32(b[:]) >> 1)
 }
 
-// fetchKey names a partition in a session; by id from version 13 on, by name before.
+// fetchKey identifies a partition in a session. It uses the topic ID in version 13 and later, and
+// otherwise the topic name.
 type fetchKey struct {
 	topic     string
 	id        [16]byte
 	partition int32
 }
 
-// fetched is a partition in a session: what is wanted, and what the client was told last.
-type fetched struct {
-	key     fetchKey
-	want    kmsg.FetchRequestTopicPartition
-	hw      int64
-	lso     int64
-	start   int64
-	told    bool
-	element *list.Element
+// cachedPartition holds a session's fetch parameters for one partition, and the high watermark,
+// last stable offset and log start offset last sent to the client.
+type cachedPartition struct {
+	key         fetchKey
+	request     kmsg.FetchRequestTopicPartition
+	hw          int64
+	lso         int64
+	logStart    int64
+	offsetsSent bool
+	element     *list.Element
 }
 
-// fetchSession is one consumer's. Its partitions take turns in being first, so that none starves
-// behind a full answer.
+// fetchSession is one consumer's incremental fetch state. The partition order rotates so that the
+// response size limit starves no partition.
 type fetchSession struct {
-	id int32 // 0 if it is not kept
+	id int32 // 0 if the session is not cached
 
-	// held while the partitions are looked through, never while somebody waits
+	// mu is held while reading the partitions, but never while waiting for records.
 	mu         sync.Mutex
-	epoch      int32   // of the next request
-	ends       *ending // of the request under way: the next one tells it
-	partitions map[fetchKey]*fetched
-	order      *list.List // of *fetched
+	epoch      int32         // expected epoch of the next request
+	cancel     *cancelSignal // cancels the in-flight fetch when the next request arrives
+	partitions map[fetchKey]*cachedPartition
+	order      *list.List // of *cachedPartition, in read order
 	topics     map[string]*sessionTopic
-	bytes      int64 // about what all of it takes
+	bytes      int64 // estimated memory usage
 
 	// Guarded by the mutex of fetchSessions.
-	created, last time.Time
-	owner         <-chan struct{} // the end of the connection that it was used on last
-	held          int64           // what it is counted with
+	created, lastUsed time.Time
+	owner             <-chan struct{} // Closed channel of the connection that last used the session
+	reservedBytes     int64           // contribution to fetchSessions.bytes
 }
 
-// sessionTopic is a topic of a session. Its name is kept once, however often it was sent.
+// sessionTopic is a reference-counted topic name shared by a session's partitions.
 type sessionTopic struct {
 	name       string
 	partitions int
@@ -268,12 +269,13 @@ type sessionTopic struct {
 
 func newFetchSession() *fetchSession {
 	return &fetchSession{
-		epoch: 1, ends: newEnding(), partitions: make(map[fetchKey]*fetched), order: list.New(), topics: make(map[string]*sessionTopic),
+		epoch: 1, cancel: newCancelSignal(), partitions: make(map[fetchKey]*cachedPartition), order: list.New(), topics: make(map[string]*sessionTopic),
 	}
 }
 
-// additions is how much a session may grow by a request. The caller holds mu.
-func (s *fetchSession) additions(r *kmsg.FetchRequest) (bytes int64) {
+// maxGrowthBytes returns an upper bound on the memory that r adds to the session. The caller must
+// hold s.mu.
+func (s *fetchSession) maxGrowthBytes(r *kmsg.FetchRequest) (bytes int64) {
 	for _, t := range r.Topics {
 		if s.topics[t.Topic] == nil {
 			bytes += topicBytes + int64(len(t.Topic))
@@ -287,14 +289,14 @@ func (s *fetchSession) additions(r *kmsg.FetchRequest) (bytes int64) {
 	return bytes
 }
 
-// update takes what a request adds, changes and forgets. The caller holds mu.
+// update adds, changes and removes partitions as specified by r. The caller must hold s.mu.
 func (s *fetchSession) update(r *kmsg.FetchRequest) {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			p.UnknownTags = kmsg.Tags{} // parts of the request, all of which they would keep
+			p.UnknownTags = kmsg.Tags{} // Tags alias the request buffer and would keep it alive.
 			key := fetchKey{t.Topic, t.TopicID, p.Partition}
-			if have := s.partitions[key]; have != nil {
-				have.want = p
+			if cached := s.partitions[key]; cached != nil {
+				cached.request = p
 				continue
 			}
 			s.add(key, p)
@@ -302,8 +304,8 @@ func (s *fetchSession) update(r *kmsg.FetchRequest) {
 	}
 	for _, t := range r.ForgottenTopics {
 		for _, n := range t.Partitions {
-			if have := s.partitions[fetchKey{t.Topic, t.TopicID, n}]; have != nil {
-				s.remove(have)
+			if cached := s.partitions[fetchKey{t.Topic, t.TopicID, n}]; cached != nil {
+				s.remove(cached)
 			}
 		}
 	}
@@ -318,13 +320,13 @@ func (s *fetchSession) add(key fetchKey, want kmsg.FetchRequestTopicPartition) {
 	}
 	topic.partitions++
 	key.topic = topic.name
-	f := &fetched{key: key, want: want}
+	f := &cachedPartition{key: key, request: want}
 	f.element = s.order.PushBack(f)
 	s.partitions[key] = f
 	s.bytes += partitionBytes
 }
 
-func (s *fetchSession) remove(f *fetched) {
+func (s *fetchSession) remove(f *cachedPartition) {
 	s.order.Remove(f.element)
 	delete(s.partitions, f.key)
 	s.bytes -= partitionBytes
@@ -335,20 +337,20 @@ func (s *fetchSession) remove(f *fetched) {
 	}
 }
 
-// advance counts a request of the session; an unexpected epoch is an error. The one before, if it
-// is not answered yet, ends: its client does not wait for it any more. The caller holds mu.
-func (s *fetchSession) advance(epoch int32) *protocol.Error {
+// advanceEpoch validates the request's epoch, increments the session epoch and cancels any previous
+// fetch that is still waiting. The caller must hold s.mu.
+func (s *fetchSession) advanceEpoch(epoch int32) *protocol.Error {
 	if epoch != s.epoch {
-		return errEpoch(s.epoch, epoch)
+		return errSessionEpoch(s.epoch, epoch)
 	}
 	if s.epoch++; s.epoch < 0 {
 		s.epoch = 1
 	}
-	s.ends.tell()
-	s.ends = newEnding()
+	s.cancel.fire()
+	s.cancel = newCancelSignal()
 	return nil
 }
 
-func errEpoch(session, request int32) *protocol.Error {
-	return protocol.Errorf(kerr.InvalidFetchSessionEpoch, "the session is at epoch %d, the request at %d", session, request)
+func errSessionEpoch(session, request int32) *protocol.Error {
+	return protocol.Errorf(kerr.InvalidFetchSessionEpoch, "invalid fetch session epoch: expected %d, got %d", session, request)
 }

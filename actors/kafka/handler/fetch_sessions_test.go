@@ -33,7 +33,7 @@ func fetchOf(topic string, from, n int32) *kmsg.FetchRequest {
 func kept(s *fetchSessions, r *kmsg.FetchRequest, owner chan struct{}) *fetchSession {
 	session := newFetchSession()
 	session.update(r)
-	s.keep(session, owner)
+	s.tryInsert(session, owner)
 	return session
 }
 
@@ -83,8 +83,8 @@ func TestSessionsAreBoundedByTheirMemory(t *testing.T) {
 		r := fetchOf("nope", epoch*500, 500)
 		r.SessionID, r.SessionEpoch = id, epoch
 		code := answer[*kmsg.FetchResponse](t, c, s.fetch, r).ErrorCode
-		if s.bytes > limit || s.crowd.bytes != 0 {
-			t.Fatalf("sessions hold %d bytes of %d, fetches %d", s.bytes, limit, s.crowd.bytes)
+		if s.bytes > limit || s.waiters.bytes != 0 {
+			t.Fatalf("sessions hold %d bytes of %d, fetches %d", s.bytes, limit, s.waiters.bytes)
 		}
 		if code == 0 {
 			continue
@@ -121,9 +121,9 @@ func TestASessionKeepsNoRequest(t *testing.T) {
 		}
 		session.update(body.(*kmsg.FetchRequest))
 	}
-	first := session.order.Front().Value.(*fetched).key.topic
+	first := session.order.Front().Value.(*cachedPartition).key.topic
 	for key, partition := range session.partitions {
-		if n := partition.want.UnknownTags.Len(); n != 0 {
+		if n := partition.request.UnknownTags.Len(); n != 0 {
 			t.Errorf("partition %d keeps %d tags of its request", key.partition, n)
 		}
 		for _, name := range []string{key.topic, partition.key.topic} {
@@ -149,16 +149,16 @@ func TestWhatSessionsForgetIsGivenBack(t *testing.T) {
 	if last.bytes != 0 || len(last.topics) != 0 {
 		t.Errorf("a session without partitions is counted with %d bytes, %d topics", last.bytes, len(last.topics))
 	}
-	s.left(owner)
-	if len(s.byID) != 1 || s.bytes != last.held {
+	s.removeByConnection(owner)
+	if len(s.byID) != 1 || s.bytes != last.reservedBytes {
 		t.Errorf("%d sessions are left after a connection, with %d bytes", len(s.byID), s.bytes)
 	}
 	s.close(last.id)
-	if open := s.books.Read().Outstanding(); open != "" {
+	if open := s.counters.Read().Outstanding(); open != "" {
 		t.Errorf("the ledger has %s", open)
 	}
-	if s.bytes != 0 || s.used.Len() != 0 {
-		t.Errorf("%d bytes are held by %d sessions", s.bytes, s.used.Len())
+	if s.bytes != 0 || s.lru.Len() != 0 {
+		t.Errorf("%d bytes are held by %d sessions", s.bytes, s.lru.Len())
 	}
 }
 
@@ -169,14 +169,14 @@ func TestAConnectionThatEndedLeavesNoSession(t *testing.T) {
 	alive, ends := make(chan struct{}), make(chan struct{})
 	taken := kept(s, fetchOf("taken over", 0, 1), alive)
 	close(ends)
-	s.left(ends)
+	s.removeByConnection(ends)
 	if late := kept(s, fetchOf("new", 0, 1), ends); late.id != 0 {
 		t.Error("a session is kept for a connection that has ended")
 	}
 	if _, err := s.find(taken.id, ends); err != nil {
 		t.Fatal(err)
 	}
-	if open := s.books.Read().Outstanding(); open != "" {
+	if open := s.counters.Read().Outstanding(); open != "" {
 		t.Errorf("the ledger has %s", open)
 	}
 }

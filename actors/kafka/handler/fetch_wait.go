@@ -9,48 +9,48 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// wait looks again whenever one of the partitions shows something new, until there is enough or the
-// time is up.
-func (f *fetching) wait() {
-	news := make(chan struct{}, 1)
+// wait retries the fetch whenever a partition changes, until it completes, times out or is
+// canceled.
+func (f *fetchState) wait() {
+	changed := make(chan struct{}, 1)
 	wake := func() {
 		select {
-		case news <- struct{}{}:
+		case changed <- struct{}{}:
 		default:
 		}
 	}
-	for _, ref := range f.refs() {
+	for _, ref := range f.localReplicas() {
 		defer ref.Watch(wake)()
 	}
 	r := f.call.Cluster.Runtime()
 	start := r.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
-	for why := somethingCame; ; {
-		if answer := f.try(why != somethingCame); answer != nil {
-			f.finish(answer)
+	for reason := somethingCame; ; {
+		if response := f.tryComplete(reason != somethingCame); response != nil {
+			f.finish(response)
 			return
 		}
-		why = f.call.await(max(end.Sub(r.Now()), 0), news, f.later, f.ends.told)
+		reason = f.call.await(max(end.Sub(r.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
 		switch {
-		case f.early.Load():
-			f.pause(start, end)
-			why = timeIsUp
-		case why == nobodyWaits:
-			f.finish(f.outdated())
+		case f.evicted.Load():
+			f.delayEvictedResponse(start, end)
+			reason = timeIsUp
+		case reason == nobodyWaits:
+			f.finish(f.supersededResponse())
 			return
 		}
 	}
 }
 
-// refs are the replicas that the fetch reads from.
-func (f *fetching) refs() []*replica.Ref {
+// localReplicas returns the local replicas of the session's authorized partitions.
+func (f *fetchState) localReplicas() []*replica.Ref {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
 	image := f.call.Cluster.Image()
 	var refs []*replica.Ref
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
-		key := e.Value.(*fetched).key
-		if t, err := f.topic(image, key); err == nil {
+		key := e.Value.(*cachedPartition).key
+		if t, err := f.authorizedTopic(image, key); err == nil {
 			if p, err := partitionOf(t, key.partition); err == nil {
 				if ref := f.call.Cluster.Replica(p.RaftGroup); ref != nil {
 					refs = append(refs, ref)
@@ -61,158 +61,159 @@ func (f *fetching) refs() []*replica.Ref {
 	return refs
 }
 
-// growth is how far the partitions of a fetch had come when it looked at them and did not find
-// enough. To look again reads everything again: that is of no use before what was missing can have
-// come.
-type growth struct {
-	missing int64 // bytes; 0 before the first look
-	seen    reached
+// fetchShortfall records the last read that did not reach MinBytes. A retry rereads all records, so
+// it is skipped until the missing bytes may have been written.
+type fetchShortfall struct {
+	missing  int64 // bytes; 0 before the first read
+	progress logProgress
 }
 
-// reached is how far some partitions have come, all together.
-type reached struct {
+// logProgress sums the bytes written, leader epochs and last stable offsets of a set of partitions.
+type logProgress struct {
 	written int64
-	epochs  int64 // the sum of their leader epochs
-	// hidden tells that there is something behind the first open transaction of one, which may appear
-	// at once when the sum of those places moves
-	hidden bool
-	stable int64
+	epochs  int64 // changes after any leader change
+	// hasOpenTxn is set if a partition has records beyond its last stable offset. Any amount of
+	// data may then become readable when stable changes.
+	hasOpenTxn bool
+	stable     int64
 }
 
-// add adds a partition.
-func (r *reached) add(v *replica.View) {
+// add includes one partition's view in the sums.
+func (r *logProgress) add(v *replica.View) {
 	r.written += v.Written()
 	r.epochs += int64(v.Epoch)
 	r.stable += v.LastStable
-	r.hidden = r.hidden || v.LastStable < v.HighWatermark
+	r.hasOpenTxn = r.hasOpenTxn || v.LastStable < v.HighWatermark
 }
 
-// vain reports whether a look at the partitions would not find enough for sure. Whatever there is
-// to say of one that does not wait is a reason to look. The caller holds the session's mutex.
-func (f *fetching) vain(image *metadata.Image) bool {
-	if f.growth.missing == 0 {
+// canSkipRead reports whether another read is certain to return less than MinBytes. It returns
+// false if any partition has an error or a redirect to report. The caller must hold f.session.mu.
+func (f *fetchState) canSkipRead(image *metadata.Image) bool {
+	if f.shortfall.missing == 0 {
 		return false
 	}
-	var now reached
+	var now logProgress
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
-		want := e.Value.(*fetched)
-		t, err := f.topic(image, want.key)
+		cached := e.Value.(*cachedPartition)
+		t, err := f.authorizedTopic(image, cached.key)
 		if err != nil {
 			return false
 		}
-		l, err := reading(f.call.Cluster, t, want.key.partition, want.want.CurrentLeaderEpoch, f.request.Version)
-		if err != nil || want.want.FetchOffset < l.view.LogStart {
+		l, err := reading(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
+		if err != nil || cached.request.FetchOffset < l.view.LogStart {
 			return false
 		}
-		if _, elsewhere := f.nearer(image, l); elsewhere {
+		if _, redirect := f.preferredReadReplica(image, l); redirect {
 			return false
 		}
 		now.add(l.view)
 	}
-	seen := f.growth.seen
-	shown := f.request.IsolationLevel == committedOnly && seen.hidden && now.stable != seen.stable
-	return now.epochs == seen.epochs && !shown && now.written-seen.written < f.growth.missing
+	seen := f.shortfall.progress
+	stableAdvanced := f.request.IsolationLevel == isolationReadCommitted && seen.hasOpenTxn && now.stable != seen.stable
+	return now.epochs == seen.epochs && !stableAdvanced && now.written-seen.written < f.shortfall.missing
 }
 
-// fetchCrowd is the fetches that wait for records, or for other answers of their connection. What
-// they take together is bounded. Where that is not enough, fetches end early of the connection that
-// has most, so that nobody fills it for others.
-type fetchCrowd struct {
-	limit func() int64 // the most bytes that they take
+// fetchWaiters limits the memory of fetches that wait for records or for earlier responses on their
+// connection. Above the limit, it evicts fetches from the connection with the highest usage, so
+// that one client cannot starve the rest.
+type fetchWaiters struct {
+	limit func() int64 // memory limit in bytes
 
-	mu    sync.Mutex
-	bytes int64
-	by    map[<-chan struct{}]*fetcher // by the end of their connection
-	last  uint64
+	mu           sync.Mutex
+	bytes        int64
+	byConnection map[<-chan struct{}]*connectionFetches // keyed by Connection.Closed
+	lastSeq      uint64
 }
 
-// fetcher is a connection with fetches that wait.
-type fetcher struct {
-	number uint64 // who came later has a larger one
-	bytes  int64
-	waits  []*fetching // the one that came first in front
+// connectionFetches holds the waiting fetches of one connection.
+type connectionFetches struct {
+	seq     uint64 // arrival order, used to break ties
+	bytes   int64
+	fetches []*fetchState // oldest first
 }
 
-// crowdedPause is how long a fetch takes at least that ends early, if it may: its client asks again
-// at once.
-const crowdedPause = 100 * time.Millisecond
+// minEvictedFetchDuration is the minimum latency of an evicted fetch, unless its MaxWaitMillis is
+// shorter. It prevents a busy loop, because clients fetch again immediately.
+const minEvictedFetchDuration = 100 * time.Millisecond
 
-// enter counts a fetch that is about to wait, and ends others early, or that one, if they are too
-// many.
-func (c *fetchCrowd) enter(f *fetching) {
+// register adds a fetch that is about to wait. It then evicts fetches, possibly including f, until
+// memory usage is within the limit.
+func (c *fetchWaiters) register(f *fetchState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	by := f.call.Connection.Closed
-	from := c.by[by]
-	if from == nil {
-		c.last++
-		from = &fetcher{number: c.last}
-		c.by[by] = from
+	connClosed := f.call.Connection.Closed
+	conn := c.byConnection[connClosed]
+	if conn == nil {
+		c.lastSeq++
+		conn = &connectionFetches{seq: c.lastSeq}
+		c.byConnection[connClosed] = conn
 	}
-	from.waits = append(from.waits, f)
-	c.count(from, f.bytes)
+	conn.fetches = append(conn.fetches, f)
+	c.addBytesLocked(conn, f.bytes)
 	for c.bytes > c.limit() {
-		end := c.largest().waits[0]
-		c.remove(end)
-		end.early.Store(true)
-		end.ends.tell()
+		victim := c.largestConnectionLocked().fetches[0]
+		c.removeLocked(victim)
+		victim.evicted.Store(true)
+		victim.cancel.fire()
 	}
 }
 
-// leave tells that a fetch is answered, whether or not it has waited.
-func (c *fetchCrowd) leave(f *fetching) {
+// unregister removes a completed fetch. It is a no-op if f is not registered.
+func (c *fetchWaiters) unregister(f *fetchState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.remove(f)
+	c.removeLocked(f)
 }
 
-// remove counts a fetch no more, if it is counted. The caller holds mu.
-func (c *fetchCrowd) remove(f *fetching) {
-	by := f.call.Connection.Closed
-	from := c.by[by]
-	if from == nil {
+// removeLocked removes f if it is registered. The caller must hold c.mu.
+func (c *fetchWaiters) removeLocked(f *fetchState) {
+	connClosed := f.call.Connection.Closed
+	conn := c.byConnection[connClosed]
+	if conn == nil {
 		return
 	}
-	at := slices.Index(from.waits, f)
-	if at < 0 {
+	i := slices.Index(conn.fetches, f)
+	if i < 0 {
 		return
 	}
-	from.waits = slices.Delete(from.waits, at, at+1)
-	if c.count(from, -f.bytes); len(from.waits) == 0 {
-		delete(c.by, by)
+	conn.fetches = slices.Delete(conn.fetches, i, i+1)
+	if c.addBytesLocked(conn, -f.bytes); len(conn.fetches) == 0 {
+		delete(c.byConnection, connClosed)
 	}
 }
 
-func (c *fetchCrowd) count(from *fetcher, bytes int64) {
-	from.bytes += bytes
+func (c *fetchWaiters) addBytesLocked(conn *connectionFetches, bytes int64) {
+	conn.bytes += bytes
 	c.bytes += bytes
 }
 
-// largest returns the connection whose fetches take most. The caller holds mu.
-func (c *fetchCrowd) largest() (limit *fetcher) {
-	for _, from := range c.by {
-		if limit == nil || from.bytes > limit.bytes || from.bytes == limit.bytes && from.number > limit.number {
-			limit = from
+// largestConnectionLocked returns the connection whose waiting fetches use the most memory. The
+// caller must hold c.mu.
+func (c *fetchWaiters) largestConnectionLocked() (largest *connectionFetches) {
+	for _, conn := range c.byConnection {
+		if largest == nil || conn.bytes > largest.bytes || conn.bytes == largest.bytes && conn.seq > largest.seq {
+			largest = conn
 		}
 	}
-	return limit
+	return largest
 }
 
-// pause has a fetch that ends early take some time nevertheless.
-func (f *fetching) pause(start, end time.Time) {
+// delayEvictedResponse blocks until minEvictedFetchDuration after start, until end or until the
+// connection closes, whichever is first.
+func (f *fetchState) delayEvictedResponse(start, end time.Time) {
 	r := f.call.Cluster.Runtime()
-	if least := start.Add(crowdedPause); least.Before(end) {
-		end = least
+	if earliest := start.Add(minEvictedFetchDuration); earliest.Before(end) {
+		end = earliest
 	}
 	r.Wait(max(end.Sub(r.Now()), 0), f.call.Connection.Closed)
 }
 
-// ending is an end that is told once, whoever does so first.
-type ending struct {
+// cancelSignal closes its channel on the first call to fire. It is safe for concurrent use.
+type cancelSignal struct {
 	once sync.Once
-	told chan struct{}
+	done chan struct{}
 }
 
-func newEnding() *ending { return &ending{told: make(chan struct{})} }
+func newCancelSignal() *cancelSignal { return &cancelSignal{done: make(chan struct{})} }
 
-func (e *ending) tell() { e.once.Do(func() { close(e.told) }) }
+func (e *cancelSignal) fire() { e.once.Do(func() { close(e.done) }) }

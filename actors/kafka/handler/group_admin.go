@@ -16,16 +16,16 @@ import (
 // offsetDelete deletes committed offsets of a group.
 func offsetDelete(c *Call) {
 	request := c.Body.(*kmsg.OffsetDeleteRequest)
-	some := len(request.Topics) > 0
-	denied := c.keepDeletable(request)
-	if some && len(request.Topics) == 0 && c.may(authz.Delete, authz.Group, request.Group) {
+	hadTopics := len(request.Topics) > 0
+	denied := c.filterOffsetDeleteTopics(request)
+	if hadTopics && len(request.Topics) == 0 && c.may(authz.Delete, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		r.Topics = denied
-		c.Answer(r) // nothing is left to be deleted
+		c.Answer(r) // All topics were denied.
 		return
 	}
-	c.Group(request.Group, authz.Delete).Do(func(_ int64, core *group.Coordinator) {
-		core.DeleteOffsets(request, func(r kmsg.Response) {
+	c.Group(request.Group, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
+		coord.DeleteOffsets(request, func(r kmsg.Response) {
 			out := r.(*kmsg.OffsetDeleteResponse)
 			out.Topics = append(out.Topics, denied...)
 			c.Answer(out)
@@ -37,9 +37,9 @@ func offsetDelete(c *Call) {
 	})
 }
 
-// keepDeletable leaves of a request the topics that the client may read, and returns the answers
-// for the others.
-func (c *Call) keepDeletable(request *kmsg.OffsetDeleteRequest) (denied []kmsg.OffsetDeleteResponseTopic) {
+// filterOffsetDeleteTopics removes the topics that the client may not read from the request, and
+// returns error entries for them.
+func (c *Call) filterOffsetDeleteTopics(request *kmsg.OffsetDeleteRequest) (denied []kmsg.OffsetDeleteResponseTopic) {
 	request.Topics = slices.DeleteFunc(request.Topics, func(t kmsg.OffsetDeleteRequestTopic) bool {
 		if c.decide(authz.Read, authz.Topic, t.Topic) {
 			return false
@@ -55,58 +55,58 @@ func (c *Call) keepDeletable(request *kmsg.OffsetDeleteRequest) (denied []kmsg.O
 	return denied
 }
 
-// describeGroups describes groups.
+// describeGroups handles DescribeGroups, which describes classic groups.
 func describeGroups(c *Call) {
 	request := c.Body.(*kmsg.DescribeGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeGroupsResponse)
-	how := describing[kmsg.DescribeGroupsResponseGroup]{
-		as: func(core *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
-			out := core.Classic.Describe(id, request.Version)
+	describer := groupDescriber[kmsg.DescribeGroupsResponseGroup]{
+		describe: func(coord *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
+			out := coord.Classic.Describe(id, request.Version)
 			if out.ErrorCode == 0 {
 				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
-		not: func(id string, why *protocol.Error) kmsg.DescribeGroupsResponseGroup {
+		errorEntry: func(id string, err *protocol.Error) kmsg.DescribeGroupsResponseGroup {
 			out := kmsg.NewDescribeGroupsResponseGroup()
-			out.Group, out.ErrorCode, out.AuthorizedOperations = id, why.Kafka.Code, math.MinInt32
+			out.Group, out.ErrorCode, out.AuthorizedOperations = id, err.Kafka.Code, math.MinInt32
 			return out
 		},
 	}
-	describeEach(c, request.Groups, how, func(all []kmsg.DescribeGroupsResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) { r.Groups = all; c.Answer(r) })
 }
 
-// listGroups lists the groups that this node coordinates (KIP-518, KIP-848), as far as the client
-// may describe them, or the cluster.
+// listGroups lists the groups that this node coordinates (KIP-518, KIP-848). A client without
+// Describe on the cluster sees only the groups that it may describe.
 func listGroups(c *Call) {
 	request := c.Body.(*kmsg.ListGroupsRequest)
 	r := request.ResponseKind().(*kmsg.ListGroupsResponse)
-	all := &several{left: 1, done: func() { c.Answer(r) }}
-	// Answers may come before it is known how many there will be, so the count starts at what cannot
-	// be reached.
-	all.left = math.MaxInt32
-	whole := c.mayAll(authz.Describe)
+	all := &resultCollector{remaining: 1, done: func() { c.Answer(r) }}
+	// Results may arrive before the number of coordinators is known. Start with a count that cannot
+	// reach zero, and correct it below.
+	all.remaining = math.MaxInt32
+	describeAll := c.mayAll(authz.Describe)
 	states, types := offsets.NamesOf(request.StatesFilter), offsets.NamesOf(request.TypesFilter)
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
-		return !whole && !c.may(authz.Describe, authz.Group, g.Group)
+		return !describeAll && !c.may(authz.Describe, authz.Group, g.Group)
 	}
-	requested := c.Coordinators(func(_ int64, core *group.Coordinator) {
-		groups := slices.DeleteFunc(core.List(states, types), hidden)
-		core.AfterCommitAll(func(err *kerr.Error) {
-			all.one(func() {
+	requested := c.Coordinators(func(_ int64, coord *group.Coordinator) {
+		groups := slices.DeleteFunc(coord.List(states, types), hidden)
+		coord.AfterCommitAll(func(err *kerr.Error) {
+			all.collect(func() {
 				if err == nil {
 					r.Groups = append(r.Groups, groups...)
 				}
 			})
 		})
 	}, func(err *protocol.Error) {
-		all.one(func() {
+		all.collect(func() {
 			if err.Kafka == kerr.CoordinatorLoadInProgress {
 				r.ErrorCode = err.Kafka.Code
 			}
 		})
 	})
-	all.one(func() { all.left -= math.MaxInt32 - requested - 1 })
+	all.collect(func() { all.remaining -= math.MaxInt32 - requested - 1 })
 }
 
 // deleteGroups deletes groups without members.
@@ -114,23 +114,23 @@ func deleteGroups(c *Call) {
 	request := c.Body.(*kmsg.DeleteGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	r.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(request.Groups))
-	all := &several{left: len(request.Groups) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(request.Groups) + 1, done: func() { c.Answer(r) }}
 	for i, id := range request.Groups {
 		out := &r.Groups[i]
 		*out = kmsg.NewDeleteGroupsResponseGroup()
 		out.Group = id
 		reject := func(err *protocol.Error) {
-			all.one(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
+			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
 		var remove Command
-		remove = func(_ int64, core *group.Coordinator) {
-			// what a share group has done with partitions goes before the group, by which it is found
-			if begun, vacant := core.Share.Begun(id); vacant && len(begun) > 0 {
-				c.forsake(id, begun, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
+		remove = func(_ int64, coord *group.Coordinator) {
+			// Delete share-partition state first, because it can be found only through the group.
+			if initialized, empty := coord.Share.Begun(id); empty && len(initialized) > 0 {
+				c.forsake(id, initialized, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
 				return
 			}
-			core.Delete(id, func(err *kerr.Error) {
-				all.one(func() {
+			coord.Delete(id, func(err *kerr.Error) {
+				all.collect(func() {
 					if err != nil {
 						out.ErrorCode, out.ErrorMessage = err.Code, &err.Description
 					}
@@ -139,5 +139,5 @@ func deleteGroups(c *Call) {
 		}
 		c.Group(id, authz.Delete).Do(remove, reject)
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group"
 )
 
-// joinGroup has a member join its group.
-func joinGroup(c *Call, seen *coordinator.TopicTracker) {
+// joinGroup handles JoinGroup. The response may wait for the rebalance.
+func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		if core.Consumer.JoinAny(now, c.client(), request, surroundings(c, seen, request.Group), c.Answer) {
-			c.waits()
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		if coord.Consumer.JoinAny(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Answer) {
+			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.JoinGroupResponse)
@@ -24,12 +24,13 @@ func joinGroup(c *Call, seen *coordinator.TopicTracker) {
 	})
 }
 
-// syncGroup gives a member its assignment, and takes the leader's.
+// syncGroup handles SyncGroup. It stores the assignment sent by the group leader and returns the
+// member's part.
 func syncGroup(c *Call) {
 	request := c.Body.(*kmsg.SyncGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		if core.Consumer.SyncAny(now, request, c.Answer) {
-			c.waits()
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		if coord.Consumer.SyncAny(now, request, c.Answer) {
+			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.SyncGroupResponse)
@@ -38,15 +39,16 @@ func syncGroup(c *Call) {
 	})
 }
 
-// waits lets others have the memory of a request that waits for members of its group, or for
-// records: that may take as long as they like, also after its client is gone.
-func (c *Call) waits() { c.pending.Keep(len(c.ClientID)) }
+// releaseRequestMemory releases the request's memory reservation, except for the client ID. Call it
+// before waiting for group members or records: clients control the duration of these waits, which
+// can outlast the connection.
+func (c *Call) releaseRequestMemory() { c.pending.Keep(len(c.ClientID)) }
 
 // heartbeat keeps a member's session alive.
-func heartbeat(c *Call, seen *coordinator.TopicTracker) {
+func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.HeartbeatRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		core.Consumer.HeartbeatAny(now, request, surroundings(c, seen, request.Group), c.Answer)
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		coord.Consumer.HeartbeatAny(now, request, lazyGroupEnv(c, tracker, request.Group), c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.HeartbeatResponse)
 		r.ErrorCode = err.Kafka.Code
@@ -54,11 +56,11 @@ func heartbeat(c *Call, seen *coordinator.TopicTracker) {
 	})
 }
 
-// leaveGroup takes members out of their group.
+// leaveGroup handles LeaveGroup, which removes members from a group.
 func leaveGroup(c *Call) {
 	request := c.Body.(*kmsg.LeaveGroupRequest)
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		core.Consumer.LeaveAny(now, request, c.Answer)
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		coord.Consumer.LeaveAny(now, request, c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.LeaveGroupResponse)
 		r.ErrorCode = err.Kafka.Code

@@ -10,41 +10,42 @@ import (
 
 // Version notes
 //
-//	1  by which protocol a member takes part (KIP-1099)
+//	1  member type: classic or consumer protocol (KIP-1099)
 
 // consumerGroupDescribe describes groups of the consumer protocol.
 func consumerGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.ConsumerGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	image := c.Cluster.Image()
-	how := describing[kmsg.ConsumerGroupDescribeResponseGroup]{
-		as: func(core *group.Coordinator, id string) (kmsg.ConsumerGroupDescribeResponseGroup, *protocol.Error) {
-			out := core.Consumer.Describe(id, topicsByID(image))
+	describer := groupDescriber[kmsg.ConsumerGroupDescribeResponseGroup]{
+		describe: func(coord *group.Coordinator, id string) (kmsg.ConsumerGroupDescribeResponseGroup, *protocol.Error) {
+			out := coord.Consumer.Describe(id, topicsByID(image))
 			switch {
 			case out.ErrorCode != 0:
-			case !c.seesAll(out):
+			case !c.canDescribeGroupTopics(out):
 				return out, errTopicDenied
 			default:
 				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
-		not: func(id string, why *protocol.Error) kmsg.ConsumerGroupDescribeResponseGroup {
+		errorEntry: func(id string, err *protocol.Error) kmsg.ConsumerGroupDescribeResponseGroup {
 			out := kmsg.NewConsumerGroupDescribeResponseGroup()
-			out.Group, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
+			out.Group, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
 			return out
 		},
 	}
 	if !image.AtLevelExtended() {
-		r.Groups = describeNone(request.Groups, how, errClassicOnly)
+		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
 		c.Answer(r)
 		return
 	}
-	describeEach(c, request.Groups, how, func(all []kmsg.ConsumerGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
 }
 
-// seesAll reports whether the client may know of all topics that a group's members read or have.
-func (c *Call) seesAll(g kmsg.ConsumerGroupDescribeResponseGroup) bool {
+// canDescribeGroupTopics reports whether the client may describe every topic in the members'
+// subscriptions and assignments.
+func (c *Call) canDescribeGroupTopics(g kmsg.ConsumerGroupDescribeResponseGroup) bool {
 	names := make(map[string]bool)
 	for _, m := range g.Members {
 		for _, t := range m.SubscribedTopics {

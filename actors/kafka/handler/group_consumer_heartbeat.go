@@ -19,14 +19,16 @@ import (
 
 // Version notes
 //
-//	1  members make their own ids (KIP-1082); regular expressions
+//	1  client-generated member IDs (KIP-1082); regex subscriptions
 
-// errClassicOnly is for clusters whose earlier builds could not read what consumer groups write.
-var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer group protocol is not enabled: the cluster works at a level of %s below %d. "+
-	"Raise it once every node runs this build, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
+// errClassicOnly is returned while the feature level permits older nodes, which cannot read
+// consumer group records.
+var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer group protocol is not enabled: feature %s is below level %d. Raise it "+
+	"after upgrading all nodes, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
 
-// consumerGroupHeartbeat keeps a member in its group and tells it what it is to read (KIP-848).
-func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
+// consumerGroupHeartbeat handles ConsumerGroupHeartbeat (KIP-848). It renews the member's session
+// and returns its assignment.
+func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
@@ -44,191 +46,197 @@ func consumerGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		reject(errTopicDenied)
 		return
 	}
-	at := c.Group(request.Group, authz.Read)
-	c.attend(attendee{at, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms")})
-	(&beat{Call: c, at: at, seen: seen, line: c.beats(), refuse: reject}).begin()
+	handle := c.Group(request.Group, authz.Read)
+	c.trackMemberConnection(connectedMember{handle, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms")})
+	(&pendingHeartbeat{Call: c, group: handle, tracker: tracker, queue: c.heartbeatQueue(), reject: reject}).begin()
 }
 
-// beat is a heartbeat on its way to its coordinator.
-type beat struct {
+// pendingHeartbeat is a ConsumerGroupHeartbeat request that the coordinator has not yet applied.
+type pendingHeartbeat struct {
 	*Call
-	at     Coordinated
-	seen   *coordinator.TopicTracker
-	line   *beats
-	refuse func(*protocol.Error)
+	group   Coordinated
+	tracker *coordinator.TopicTracker
+	queue   *heartbeatQueue
+	reject  func(*protocol.Error)
 
-	image *metadata.Image // what topics are to be looked for in; nil if there is no need
-	found *member.Found   // which, once that is done
+	image *metadata.Image // image to match the regex against; nil if no matching is needed
+	found *member.Found   // the regex and, after resolveRegex, its matching topics
 }
 
-// begin gives a heartbeat to its coordinator. If topics have to be looked for first, that is done
-// before the coordinator is asked again.
-func (b *beat) begin() {
-	b.at.Do(func(now int64, core *group.Coordinator) {
-		if b.line.busy() || !b.taken(now, core) {
-			b.line.add(b)
+// begin sends the heartbeat to its coordinator. The heartbeat is queued if its regex must be
+// resolved first or earlier heartbeats are pending.
+func (b *pendingHeartbeat) begin() {
+	b.group.Do(func(now int64, coord *group.Coordinator) {
+		if b.queue.hasPending() || !b.tryApply(now, coord) {
+			b.queue.add(b)
 		}
-	}, b.refuse)
+	}, b.reject)
 }
 
-// taken has the coordinator take a heartbeat, unless topics have to be looked for. It goes by the
-// newest image: what others read is not to be decided by one that they have seen the next of.
-func (b *beat) taken(now int64, core *group.Coordinator) bool {
+// tryApply applies the heartbeat, or returns false if its regex must be resolved first. It uses the
+// latest image, so that assignments are never computed from metadata older than other members have
+// seen.
+func (b *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 	request, image := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest), b.Cluster.Image()
-	around := surroundingsBy(image, b.Call, b.seen, request.Group)
-	around.Found = b.found
-	if regex := core.Consumer.Seeks(now, request, around); regex != "" {
-		b.image, b.found = image, &member.Found{Regex: regex, Version: around.Version, Rights: around.Rights}
+	env := newGroupEnv(image, b.Call, b.tracker, request.Group)
+	env.Found = b.found
+	if regex := coord.Consumer.Seeks(now, request, env); regex != "" {
+		b.image, b.found = image, &member.Found{Regex: regex, Version: env.Version, Rights: env.Rights}
 		return false
 	}
-	core.Consumer.Heartbeat(now, b.client(), request, around, b.Answer)
+	coord.Consumer.Heartbeat(now, b.groupClient(), request, env, b.Answer)
 	return true
 }
 
-// errGone is told to nobody.
-var errGone = protocol.Errorf(kerr.NetworkException, "the connection is gone")
+// errConnectionClosed completes a request whose client has disconnected. No client receives it.
+var errConnectionClosed = protocol.Errorf(kerr.NetworkException, "connection closed")
 
-// finish has topics looked for until the coordinator takes a heartbeat. Who is gone meanwhile can
-// leave, but not join: nobody would miss it for a whole session.
-func (b *beat) finish() {
-	leaves := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch < 0
-	for over := false; !over; {
-		b.search()
+// resolveAndApply resolves the regex and retries until the coordinator applies or rejects the
+// heartbeat. A disconnected client may leave but not join, because its absence would go undetected
+// for a full session timeout.
+func (b *pendingHeartbeat) resolveAndApply() {
+	leaving := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch < 0
+	for finished := false; !finished; {
+		b.resolveRegex()
 		actors.AwaitAll(b.Cluster.Runtime(), func(done func()) {
 			reject := func(err *protocol.Error) {
-				over = true
-				b.refuse(err)
+				finished = true
+				b.reject(err)
 				done()
 			}
-			b.at.Do(func(now int64, core *group.Coordinator) {
-				if !leaves && ended(b.Connection.Closed) {
-					reject(errGone)
+			b.group.Do(func(now int64, coord *group.Coordinator) {
+				if !leaving && isClosed(b.Connection.Closed) {
+					reject(errConnectionClosed)
 					return
 				}
-				over = b.taken(now, core)
+				finished = b.tryApply(now, coord)
 				done()
 			}, reject)
 		})
 	}
 }
 
-func (b *beat) search() {
+func (b *pendingHeartbeat) resolveRegex() {
 	if b.image == nil {
 		return
 	}
-	what := coordinator.TopicQuery{Image: b.image, Regex: b.found.Regex, Client: b.From}
-	b.found.Topics = b.seen.Search(b.Cluster.Runtime(), what, b.Connection.Closed, func(name string) bool {
+	query := coordinator.TopicQuery{Image: b.image, Regex: b.found.Regex, Client: b.From}
+	b.found.Topics = b.tracker.Search(b.Cluster.Runtime(), query, b.Connection.Closed, func(name string) bool {
 		return b.may(authz.Describe, authz.Topic, name)
 	})
 }
 
-// beats are the heartbeats of a connection for which topics are looked for, and those behind
-// them. They are taken one after the other: a leave must not overtake the join before it. Nobody
-// waits longer for that, as answers leave in this order anyway.
-type beats struct {
-	mu  sync.Mutex
-	all []*beat // the first is under way
+// heartbeatQueue holds a connection's heartbeats that await regex resolution, and all later
+// heartbeats. They are applied in order, so that a leave cannot overtake a join. This adds no
+// latency, because responses are sent in request order.
+type heartbeatQueue struct {
+	mu      sync.Mutex
+	pending []*pendingHeartbeat // the first element is in progress
 }
 
-// beatsMark is where a connection has them.
-const beatsMark = "beats"
+// heartbeatQueueKey is the key of the heartbeatQueue in Connection.Values.
+const heartbeatQueueKey = "heartbeat queue"
 
-// beats is called on the connection's reader goroutine.
-func (c *Call) beats() *beats {
-	line, known := c.Connection.Values[beatsMark].(*beats)
+// heartbeatQueue returns the connection's queue, creating it if needed. It must run on the
+// connection's reader goroutine.
+func (c *Call) heartbeatQueue() *heartbeatQueue {
+	queue, known := c.Connection.Values[heartbeatQueueKey].(*heartbeatQueue)
 	if !known {
-		line = new(beats)
-		c.Connection.Values[beatsMark] = line
+		queue = new(heartbeatQueue)
+		c.Connection.Values[heartbeatQueueKey] = queue
 	}
-	return line
+	return queue
 }
 
-func (l *beats) busy() bool {
+func (l *heartbeatQueue) hasPending() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.all) > 0
+	return len(l.pending) > 0
 }
 
-func (l *beats) add(b *beat) {
+func (l *heartbeatQueue) add(b *pendingHeartbeat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.all = append(l.all, b); len(l.all) > 1 {
+	if l.pending = append(l.pending, b); len(l.pending) > 1 {
 		return
 	}
 	b.Go(func() {
 		for ; b != nil; b = l.next() {
-			b.finish()
+			b.resolveAndApply()
 		}
 	})
 }
 
-// next returns the heartbeat behind the one that is over, nil if there is none.
-func (l *beats) next() *beat {
+// next removes the completed heartbeat and returns its successor, or nil if the queue is empty.
+func (l *heartbeatQueue) next() *pendingHeartbeat {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.all = slices.Delete(l.all, 0, 1); len(l.all) == 0 {
+	if l.pending = slices.Delete(l.pending, 0, 1); len(l.pending) == 0 {
 		return nil
 	}
-	return l.all[0]
+	return l.pending[0]
 }
 
-// attendee is a member that was heard by a connection.
-type attendee struct {
-	at         Coordinated
+// connectedMember identifies the group member that last sent a heartbeat on a connection.
+type connectedMember struct {
+	group      Coordinated
 	member     string
-	intervalMS int64 // how often it comes
+	intervalMS int64 // heartbeat interval
 }
 
-// attendeeMark is where a connection has the last one. Clients have a connection for each.
-const attendeeMark = "member"
+// connectedMemberKey is the key of the connectedMember in Connection.Values. One entry suffices,
+// because clients use a separate connection per member.
+const connectedMemberKey = "member"
 
-// attend has a member's coordinator know when the connection is gone by which it is heard: a
-// process that dies closes its connections, long before its session ends. It is called on the
-// connection's reader goroutine.
-func (c *Call) attend(who attendee) {
-	if (member.Sender{Group: who.at.id, ID: who.member, Unnamed: true}).Refused() != nil {
-		return // no group has it, and its names may be as long as a request
+// trackMemberConnection notifies the member's coordinator when this connection closes. This detects
+// a crashed client long before its session times out. It must run on the connection's reader
+// goroutine.
+func (c *Call) trackMemberConnection(m connectedMember) {
+	if (member.Sender{Group: m.group.id, ID: m.member, Unnamed: true}).Refused() != nil {
+		return // Invalid IDs match no member and may be too large to retain.
 	}
-	last, watched := c.Connection.Values[attendeeMark].(*atomic.Pointer[attendee])
+	last, watched := c.Connection.Values[connectedMemberKey].(*atomic.Pointer[connectedMember])
 	if watched {
-		if was := last.Load(); was.at.id != who.at.id || was.member != who.member || was.intervalMS != who.intervalMS {
-			last.Store(&who)
+		if previous := last.Load(); previous.group.id != m.group.id || previous.member != m.member || previous.intervalMS != m.intervalMS {
+			last.Store(&m)
 		}
 		return
 	}
-	last = new(atomic.Pointer[attendee])
-	last.Store(&who)
-	c.Connection.Values[attendeeMark] = last
+	last = new(atomic.Pointer[connectedMember])
+	last.Store(&m)
+	c.Connection.Values[connectedMemberKey] = last
 	runtime, connection := c.Cluster.Runtime(), c.Connection
 	runtime.Go(func() {
 		runtime.Wait(actors.Forever, connection.Closed)
-		last.Load().lost(connection.ID)
+		last.Load().notifyDisconnected(connection.ID)
 	})
 }
 
-// lost tells the coordinator, if it is still on this node: any other has not heard the member here.
-func (a *attendee) lost(connection uint64) {
-	a.at.Do(func(now int64, core *group.Coordinator) {
-		core.Consumer.Lost(now, a.at.id, a.member, connection, a.intervalMS)
+// notifyDisconnected reports the closed connection to the coordinator, if it is still local. A
+// coordinator on another node has received no heartbeats on this connection.
+func (a *connectedMember) notifyDisconnected(connection uint64) {
+	a.group.Do(func(now int64, coord *group.Coordinator) {
+		coord.Consumer.Lost(now, a.group.id, a.member, connection, a.intervalMS)
 	}, func(*protocol.Error) {})
 }
 
-// surroundings are what a group's coordinator is told of the cluster, if it asks.
-func surroundings(c *Call, seen *coordinator.TopicTracker, id string) func() member.Surroundings {
-	return func() member.Surroundings { return surroundingsBy(c.Cluster.Image(), c, seen, id) }
+// lazyGroupEnv returns a function that provides the coordinator with the current topics,
+// permissions and group settings on demand.
+func lazyGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) func() member.Surroundings {
+	return func() member.Surroundings { return newGroupEnv(c.Cluster.Image(), c, tracker, id) }
 }
 
-func surroundingsBy(image *metadata.Image, c *Call, seen *coordinator.TopicTracker, id string) member.Surroundings {
-	around := member.Surroundings{
-		Version: seen.Version(image),
-		// of members who may know more than this client
+func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTracker, id string) member.Surroundings {
+	env := member.Surroundings{
+		Version: tracker.Version(image),
+		// Unfiltered, because other members may have more permissions than this client.
 		Topics:              anyTopics(image),
 		Visible:             func() []string { return c.TopicsOf(image, authz.Describe) },
 		SessionTimeoutMS:    GroupSetting(c.Cluster, id, "consumer.session.timeout.ms"),
 		HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "consumer.heartbeat.interval.ms"),
 	}
 	if rules, on := c.Cluster.Authorizer().(*authz.Rules); on {
-		around.Rights = member.Rights(rules.Edition(c.From.Principal))
+		env.Rights = member.Rights(rules.Edition(c.From.Principal))
 	}
-	return around
+	return env
 }

@@ -9,43 +9,44 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Command is something to do with the groups of a partition.
+// Command is a function that runs on the group coordinator of one __consumer_offsets partition.
 type Command = coordinator.Command[*group.Coordinator]
 
-// Groups are the group coordinators of this node; coordinator.Host is them.
+// Groups provides access to this node's group coordinators. It is implemented by coordinator.Host.
 type Groups interface {
-	// Do runs a command at a group's coordinator, or tells refuse why this node cannot: exactly one of
-	// the two, once.
+	// Do calls run on the group's coordinator, or reject if this node cannot serve the group.
+	// Exactly one of them is called, once.
 	Do(id string, run Command, reject func(*protocol.Error))
-	// DoLinearizable is Do for a command that tells what was committed: it runs once a majority has said that
-	// this node coordinates.
+	// DoLinearizable is like Do, but first confirms with a quorum that this node is still the
+	// coordinator. Use it to read committed state.
 	DoLinearizable(id string, run Command, reject func(*protocol.Error))
-	// DoAll runs a command at every coordinator on this node, or refuse for it, and returns how many
-	// there are.
+	// DoAll calls run or reject once for each local coordinator, and returns the number of
+	// coordinators.
 	DoAll(run Command, reject func(*protocol.Error)) int
 }
 
-// client is who a call comes from, as groups show it.
-func (c *Call) client() member.Client {
+// groupClient returns the client identity that is recorded for a group member.
+func (c *Call) groupClient() member.Client {
 	return member.Client{ID: c.ClientID, Host: "/" + hostOf(c.Client), Connection: c.Connection.ID}
 }
 
-// several waits for the answers of several coordinators.
-type several struct {
-	mu   sync.Mutex
-	left int
-	done func()
+// resultCollector serializes a known number of asynchronous results and calls done after the last.
+type resultCollector struct {
+	mu        sync.Mutex
+	remaining int
+	done      func()
 }
 
-// more waits for another answer, before the last has come.
-func (s *several) more() { s.one(func() { s.left += 2 }) }
+// expectOneMore increases the number of expected results by one. It must be called before the last
+// result arrives.
+func (s *resultCollector) expectOneMore() { s.collect(func() { s.remaining += 2 }) }
 
-// one notes an answer, under the lock, and calls done after the last.
-func (s *several) one(set func()) {
+// collect records one result by calling set with s.mu held. It calls done after the last result.
+func (s *resultCollector) collect(set func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	set()
-	if s.left--; s.left == 0 {
+	if s.remaining--; s.remaining == 0 {
 		s.done()
 	}
 }

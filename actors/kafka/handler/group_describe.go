@@ -8,43 +8,44 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group"
 )
 
-// describing is how groups of a kind are described: G is what an answer has of one.
-type describing[G any] struct {
-	// as describes a group on its coordinator's turn, or tells why the client may not see it.
-	as func(core *group.Coordinator, id string) (G, *protocol.Error)
-	// not is the description of one that there is none of.
-	not func(id string, why *protocol.Error) G
+// groupDescriber builds the describe response entries, of type G, for one group type.
+type groupDescriber[G any] struct {
+	// describe runs on the coordinator. It returns an error if the client may not see the
+	// description.
+	describe func(coord *group.Coordinator, id string) (G, *protocol.Error)
+	// errorEntry builds the entry for a group that could not be described.
+	errorEntry func(id string, cause *protocol.Error) G
 }
 
-// describeEach has groups described by their coordinators, each once, and calls done with all of
-// them in order. What a description rests on is committed then.
-func describeEach[G any](c *Call, ids []string, how describing[G], done func([]G)) {
+// describeEachGroup describes each distinct group on its coordinator. It calls done with the
+// entries in request order once the described state is committed.
+func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G], done func([]G)) {
 	ids = distinct(ids, func(id string) string { return id })
 	out := make([]G, len(ids))
-	all := &several{left: len(ids) + 1, done: func() { done(out) }}
+	all := &resultCollector{remaining: len(ids) + 1, done: func() { done(out) }}
 	for i, id := range ids {
-		not := func(why *protocol.Error) { all.one(func() { out[i] = how.not(id, why) }) }
-		c.Group(id, authz.Describe).Do(func(_ int64, core *group.Coordinator) {
-			g, why := how.as(core, id)
-			core.AfterCommit(id, func(err *kerr.Error) {
+		fail := func(cause *protocol.Error) { all.collect(func() { out[i] = describer.errorEntry(id, cause) }) }
+		c.Group(id, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
+			g, cause := describer.describe(coord, id)
+			coord.AfterCommit(id, func(err *kerr.Error) {
 				switch {
 				case err != nil:
-					not(&protocol.Error{Kafka: err})
-				case why != nil:
-					not(why)
+					fail(&protocol.Error{Kafka: err})
+				case cause != nil:
+					fail(cause)
 				default:
-					all.one(func() { out[i] = g })
+					all.collect(func() { out[i] = g })
 				}
 			})
-		}, not)
+		}, fail)
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
-// describeNone answers that no group is described, and why.
-func describeNone[G any](ids []string, how describing[G], why *protocol.Error) (out []G) {
+// groupErrorEntries returns an error entry for each distinct group ID.
+func groupErrorEntries[G any](ids []string, describer groupDescriber[G], cause *protocol.Error) (out []G) {
 	for _, id := range distinct(ids, func(id string) string { return id }) {
-		out = append(out, how.not(id, why))
+		out = append(out, describer.errorEntry(id, cause))
 	}
 	return out
 }

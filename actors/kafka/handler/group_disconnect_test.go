@@ -30,31 +30,31 @@ func (s heeding) Do(id string, do Command, failed func(*protocol.Error)) {
 // A process that dies closes its connections: the session of the member that was heard last by one
 // ends sooner then, and nobody else's.
 func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
-	core := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
 	topics := func(string) ([16]byte, int) { return [16]byte{1}, 2 }
-	closed, coordinator := make(chan struct{}), heeding{one{core: core}, make(chan struct{})}
+	closed, coordinator := make(chan struct{}), heeding{one{core: coord}, make(chan struct{})}
 	connection := &server.Connection{ID: 7, Closed: closed, Values: map[string]any{}}
 	c := &Call{Cluster: waitingRoom{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
 	for _, id := range []string{"stays", "dies"} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		core.Consumer.Heartbeat(1, c.client(), r, member.Surroundings{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
+		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.Surroundings{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
 			if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatalf("%s is refused: %d", id, code)
 			}
 		})
-		core.Committed(1, len(core.TakeWrites()))
+		coord.Committed(1, len(coord.TakeWrites()))
 	}
 	at := Coordinated{id: "g", groups: coordinator}
 	for _, id := range []string{"stays", "dies", "dies"} {
-		c.attend(attendee{at, id, 2000})
+		c.trackMemberConnection(connectedMember{at, id, 2000})
 	}
-	if next := core.NextDeadline(); next != 45_001 {
+	if next := coord.NextDeadline(); next != 45_001 {
 		t.Fatalf("all are there, and something is due at %d", next)
 	}
 	close(closed)
 	<-coordinator.when
-	if next := core.NextDeadline(); next != 15_001 {
+	if next := coord.NextDeadline(); next != 15_001 {
 		t.Errorf("the connection is gone, and its member is missed at %d", next)
 	}
 }
@@ -65,9 +65,9 @@ func TestNoConnectionKeepsNamesThatNobodyCanHave(t *testing.T) {
 	defer close(closed)
 	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
 	long := strings.Repeat("x", 1<<20)
-	for _, who := range []attendee{{Coordinated{id: long, groups: elsewhere}, "m", 2000}, {Coordinated{id: "g", groups: elsewhere}, long, 2000}} {
-		if c.attend(who); len(c.Connection.Values) != 0 {
-			t.Errorf("a group of %d bytes and a member of %d are remembered", len(who.at.id), len(who.member))
+	for _, who := range []connectedMember{{Coordinated{id: long, groups: elsewhere}, "m", 2000}, {Coordinated{id: "g", groups: elsewhere}, long, 2000}} {
+		if c.trackMemberConnection(who); len(c.Connection.Values) != 0 {
+			t.Errorf("a group of %d bytes and a member of %d are remembered", len(who.group.id), len(who.member))
 		}
 	}
 }

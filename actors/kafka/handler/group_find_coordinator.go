@@ -14,60 +14,61 @@ import (
 
 // Version notes
 //
-//	1  kinds of coordinators
+//	1  coordinator types
 //	4  several keys (KIP-699)
 //	6  share groups (KIP-932)
 
-// coordinators are what is coordinated on the partitions of an internal topic.
-type coordinators struct {
-	topic                string
-	partitions, replicas string // the settings of them
-	kind                 authz.Kind
-	what                 string
+// coordinatorType describes a type of coordinator and the internal topic that stores its state.
+type coordinatorType struct {
+	topic                              string
+	partitionsSetting, replicasSetting string // names of the broker settings that size the topic
+	kind                               authz.Kind
+	keyName                            string
 }
 
-// The kinds of coordinators, by Kafka's numbers.
+// The coordinator types. The map is keyed by FindCoordinator's key type.
 var (
-	groupCoordinators       = coordinators{metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor", authz.Group, "group"}
-	transactionCoordinators = coordinators{
+	groupCoordinators       = coordinatorType{metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor", authz.Group, "group"}
+	transactionCoordinators = coordinatorType{
 		metadata.TransactionState, "transaction.state.log.num.partitions", "transaction.state.log.replication.factor", authz.TransactionalID, "transactional id",
 	}
-	kindsOfCoordinators = map[int8]*coordinators{0: &groupCoordinators, 1: &transactionCoordinators}
+	coordinatorTypes = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
 )
 
-// internalTimeoutMS bounds the creation of an internal topic.
-const internalTimeoutMS = 10_000
+// internalTopicTimeoutMS is the timeout for creating an internal topic, in milliseconds.
+const internalTopicTimeoutMS = 10_000
 
-// findCoordinator tells which node coordinates something. The first who asks has the internal topic
-// created.
+// findCoordinator returns the coordinator of each group or transactional ID. The first authorized
+// request creates the internal topic.
 func findCoordinator(c *Call) {
 	request := c.Body.(*kmsg.FindCoordinatorRequest)
-	kind := kindsOfCoordinators[request.CoordinatorType]
-	if kind == nil || !c.seesSome(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
-		c.Answer(found(c, request))
+	kind := coordinatorTypes[request.CoordinatorType]
+	if kind == nil || !c.canDescribeAnyKey(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
+		c.Answer(buildFindCoordinatorResponse(c, request))
 		return
 	}
-	c.withTopicOf(*kind, func(*metadata.Topic) { c.Answer(found(c, request)) })
+	c.withCoordinatorTopic(*kind, func(*metadata.Topic) { c.Answer(buildFindCoordinatorResponse(c, request)) })
 }
 
-// withTopicOf goes on with the topic of coordinators, which is created if it is not there; nil if
-// that fails: then the client is to ask again.
-func (c *Call) withTopicOf(kind coordinators, then func(*metadata.Topic)) {
+// withCoordinatorTopic calls then with the coordinator's internal topic, creating it if necessary.
+// If creation fails, the topic is nil and the client should retry.
+func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.Topic)) {
 	if t, missing := topicNamed(c.Cluster.Image(), kind.topic); missing == nil {
 		then(t)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(internalTimeoutMS)
+		ctx, cancel := c.timeout(internalTopicTimeoutMS)
 		defer cancel()
-		_ = internalTopic(ctx, c.Cluster, kind.topic, kind.partitions, kind.replicas)
+		_ = internalTopic(ctx, c.Cluster, kind.topic, kind.partitionsSetting, kind.replicasSetting)
 		t, _ := topicNamed(c.Cluster.Image(), kind.topic)
 		then(t)
 	})
 }
 
-// seesSome reports whether a client may be told the coordinator of something that it asks for.
-func (c *Call) seesSome(kind *coordinators, request *kmsg.FindCoordinatorRequest) bool {
+// canDescribeAnyKey reports whether the client may describe at least one requested group or
+// transactional ID.
+func (c *Call) canDescribeAnyKey(kind *coordinatorType, request *kmsg.FindCoordinatorRequest) bool {
 	keys := request.CoordinatorKeys
 	if request.Version < 4 {
 		keys = []string{request.CoordinatorKey}
@@ -75,44 +76,45 @@ func (c *Call) seesSome(kind *coordinators, request *kmsg.FindCoordinatorRequest
 	return slices.ContainsFunc(keys, func(key string) bool { return c.may(authz.Describe, kind.kind, key) })
 }
 
-func found(c *Call, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
+func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	r := request.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if request.Version < 4 {
-		one := coordinatorOf(c, request.CoordinatorType, request.CoordinatorKey)
-		r.ErrorCode, r.ErrorMessage, r.NodeID, r.Host, r.Port = one.ErrorCode, one.ErrorMessage, one.NodeID, one.Host, one.Port
+		entry := coordinatorEntry(c, request.CoordinatorType, request.CoordinatorKey)
+		r.ErrorCode, r.ErrorMessage, r.NodeID, r.Host, r.Port = entry.ErrorCode, entry.ErrorMessage, entry.NodeID, entry.Host, entry.Port
 		return r
 	}
 	for _, key := range request.CoordinatorKeys {
-		r.Coordinators = append(r.Coordinators, coordinatorOf(c, request.CoordinatorType, key))
+		r.Coordinators = append(r.Coordinators, coordinatorEntry(c, request.CoordinatorType, key))
 	}
 	return r
 }
 
-func coordinatorOf(c *Call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+func coordinatorEntry(c *Call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	out := kmsg.NewFindCoordinatorResponseCoordinator()
 	out.Key, out.NodeID, out.Port = key, -1, -1
-	at, node, err := locate(c, kind, key)
+	addr, node, err := locateCoordinator(c, kind, key)
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	out.NodeID, out.Host, out.Port = int32(node), at.Host, at.Port
+	out.NodeID, out.Host, out.Port = int32(node), addr.Host, addr.Port
 	return out
 }
 
-// locate finds the node that leads the partition of a group or a transactional id.
-func locate(c *Call, number int8, key string) (metadata.Listener, metadata.NodeID, *protocol.Error) {
-	kind, image := kindsOfCoordinators[number], c.Cluster.Image()
+// locateCoordinator returns the endpoint and ID of the node that leads the internal topic partition
+// for a group or transactional ID.
+func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, metadata.NodeID, *protocol.Error) {
+	kind, image := coordinatorTypes[keyType], c.Cluster.Image()
 	switch {
-	case number == 0 && !c.decide(authz.Describe, authz.Group, key):
+	case keyType == 0 && !c.decide(authz.Describe, authz.Group, key):
 		return metadata.Listener{}, -1, errGroupDenied
-	case number == 1 && c.TransactionalID(key, authz.Describe) != nil:
+	case keyType == 1 && c.TransactionalID(key, authz.Describe) != nil:
 		return metadata.Listener{}, -1, errTransactionalDenied
-	case number == 1 && !image.AtLevelExtended():
+	case keyType == 1 && !image.AtLevelExtended():
 		return metadata.Listener{}, -1, errNoTransactions
 	case kind == nil:
-		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidRequest, "coordinators of type %d are not kept", number)
-	case key == "" && number == 0:
+		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidRequest, "unsupported coordinator type %d", keyType)
+	case key == "" && keyType == 0:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidGroupID, "the group id is empty")
 	}
 	t, missing := topicNamed(image, kind.topic)
@@ -122,8 +124,8 @@ func locate(c *Call, number int8, key string) (metadata.Listener, metadata.NodeI
 	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
 	node := image.Nodes[l.Node]
 	if !l.Known || node == nil {
-		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "the %s's partition of %s has no leader now", kind.what, kind.topic)
+		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}
-	at, _ := endpoint(node, c.Listener)
-	return at, l.Node, nil
+	addr, _ := endpoint(node, c.Listener)
+	return addr, l.Node, nil
 }

@@ -19,33 +19,34 @@ func offsetCommit(c *Call) {
 	request := c.Body.(*kmsg.OffsetCommitRequest)
 	topics := c.topics(authz.Read)
 	if request.Version >= 10 {
-		nameTopics(c, request)
+		resolveCommitTopicNames(c, request)
 	}
 	all := request.Topics
-	denied := c.keepReadable(request)
+	denied := c.filterOffsetCommitTopics(request)
 	if len(all) > 0 && len(request.Topics) == 0 && c.may(authz.Read, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		r.Topics = denied
-		c.Answer(r) // nothing is left to be committed
+		c.Answer(r) // All topics were denied.
 		return
 	}
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		core.Commit(now, request, topics, func(r kmsg.Response) {
-			out := named(request, r)
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		coord.Commit(now, request, topics, func(r kmsg.Response) {
+			out := markUnknownTopicIDs(request, r)
 			out.Topics = append(out.Topics, denied...)
 			c.Answer(out)
 		})
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		for _, t := range all {
-			r.Topics = append(r.Topics, uncommitted(t, err))
+			r.Topics = append(r.Topics, offsetCommitTopicError(t, err))
 		}
-		c.Answer(named(request, r))
+		c.Answer(markUnknownTopicIDs(request, r))
 	})
 }
 
-// nameTopics gives topics that are known by id their names.
-func nameTopics(c *Call, request *kmsg.OffsetCommitRequest) {
+// resolveCommitTopicNames fills in topic names from topic IDs. The name stays empty if the ID is
+// unknown.
+func resolveCommitTopicNames(c *Call, request *kmsg.OffsetCommitRequest) {
 	for i := range request.Topics {
 		if t, err := c.anyTopic("", request.Topics[i].TopicID, true); err == nil {
 			request.Topics[i].Topic = t.Name
@@ -53,23 +54,24 @@ func nameTopics(c *Call, request *kmsg.OffsetCommitRequest) {
 	}
 }
 
-// keepReadable leaves of a request the topics that the client may read, and returns the answers for
-// the others. A topic whose id is not known has no name that anything could be allowed for.
-func (c *Call) keepReadable(request *kmsg.OffsetCommitRequest) (denied []kmsg.OffsetCommitResponseTopic) {
-	var kept []kmsg.OffsetCommitRequestTopic
+// filterOffsetCommitTopics removes the topics that the client may not read from the request, and
+// returns error entries for them. Topics with unknown IDs remain, since they have no name to
+// authorize.
+func (c *Call) filterOffsetCommitTopics(request *kmsg.OffsetCommitRequest) (denied []kmsg.OffsetCommitResponseTopic) {
+	var allowed []kmsg.OffsetCommitRequestTopic
 	for _, t := range request.Topics {
 		if unknown := request.Version >= 10 && t.Topic == ""; unknown || c.decide(authz.Read, authz.Topic, t.Topic) {
-			kept = append(kept, t)
+			allowed = append(allowed, t)
 		} else {
-			denied = append(denied, uncommitted(t, errTopicDenied))
+			denied = append(denied, offsetCommitTopicError(t, errTopicDenied))
 		}
 	}
-	request.Topics = kept
+	request.Topics = allowed
 	return denied
 }
 
-// uncommitted answers for a topic of which nothing is committed.
-func uncommitted(t kmsg.OffsetCommitRequestTopic, err *protocol.Error) kmsg.OffsetCommitResponseTopic {
+// offsetCommitTopicError returns a response entry with err set on every partition of t.
+func offsetCommitTopicError(t kmsg.OffsetCommitRequestTopic, err *protocol.Error) kmsg.OffsetCommitResponseTopic {
 	topic := kmsg.NewOffsetCommitResponseTopic()
 	topic.Topic, topic.TopicID = t.Topic, t.TopicID
 	for _, p := range t.Partitions {
@@ -80,9 +82,9 @@ func uncommitted(t kmsg.OffsetCommitRequestTopic, err *protocol.Error) kmsg.Offs
 	return topic
 }
 
-// named tells of topics that are known by no name that their id is unknown, whatever else became of
-// the request.
-func named(request *kmsg.OffsetCommitRequest, r kmsg.Response) *kmsg.OffsetCommitResponse {
+// markUnknownTopicIDs sets UNKNOWN_TOPIC_ID for all topics whose ID was not resolved, overriding
+// any other result.
+func markUnknownTopicIDs(request *kmsg.OffsetCommitRequest, r kmsg.Response) *kmsg.OffsetCommitResponse {
 	out := r.(*kmsg.OffsetCommitResponse)
 	if request.Version < 10 {
 		return out

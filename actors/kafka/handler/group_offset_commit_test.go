@@ -38,7 +38,7 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 	cluster := &operated{machine: metadata.NewMachine()}
 	image := cluster.Image()
 	image.Topics["t"], image.ByID[topic.ID] = topic, topic
-	core := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })
+	coord := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })
 	for name, c := range map[string]struct {
 		group   string
 		refused *protocol.Error
@@ -61,7 +61,7 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 			r.Topics = append(r.Topics, requested)
 		}
 		got := answer[*kmsg.OffsetCommitResponse](t, cluster, func(call *Call) {
-			call.groups = one{core: core, refused: c.refused}
+			call.groups = one{core: coord, refused: c.refused}
 			offsetCommit(call)
 		}, r)
 		known, unknown := got.Topics[0].Partitions, got.Topics[1].Partitions

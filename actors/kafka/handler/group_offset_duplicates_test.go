@@ -27,10 +27,10 @@ func committing(times int) *kmsg.OffsetCommitRequest {
 
 // withAnOffset is a coordinator at which that was committed once.
 func withAnOffset() *group.Coordinator {
-	core := group.New(group.Config{Offsets: offsets.Config{MaxWriteBytes: 1 << 16}}, nil)
-	core.Commit(1, committing(1), twoPartitions, func(kmsg.Response) {})
-	core.Committed(1, len(core.TakeWrites()))
-	return core
+	coord := group.New(group.Config{Offsets: offsets.Config{MaxWriteBytes: 1 << 16}}, nil)
+	coord.Commit(1, committing(1), twoPartitions, func(kmsg.Response) {})
+	coord.Committed(1, len(coord.TakeWrites()))
+	return coord
 }
 
 func twoPartitions(string) ([16]byte, int) { return [16]byte{1}, 2 }
@@ -63,26 +63,26 @@ func TestAnOffsetIsToldOnce(t *testing.T) {
 
 // Four bytes name a partition, and a kilobyte in the log deletes its offset.
 func TestAnOffsetIsDeletedOnce(t *testing.T) {
-	core, r := withAnOffset(), kmsg.NewPtrOffsetDeleteRequest()
+	coord, r := withAnOffset(), kmsg.NewPtrOffsetDeleteRequest()
 	named := kmsg.OffsetDeleteRequestTopic{Topic: "t", Partitions: make([]kmsg.OffsetDeleteRequestTopicPartition, 1000)}
 	r.Group, r.Topics = longGroup, []kmsg.OffsetDeleteRequestTopic{named, named}
-	core.DeleteOffsets(r, func(kmsg.Response) {})
+	coord.DeleteOffsets(r, func(kmsg.Response) {})
 	records := 0
-	for _, w := range core.TakeWrites() {
+	for _, w := range coord.TakeWrites() {
 		records += len(w.Records)
 	}
-	if records != 1 || core.HasOffsets(longGroup) {
-		t.Errorf("%d records are written; offsets are left: %t", records, core.HasOffsets(longGroup))
+	if records != 1 || coord.HasOffsets(longGroup) {
+		t.Errorf("%d records are written; offsets are left: %t", records, coord.HasOffsets(longGroup))
 	}
 }
 
 // Of a commit that is too large no more records are made than it takes to know that.
 func TestACommitThatIsTooLargeCostsLittle(t *testing.T) {
 	const times = 20_000
-	core, r, code := withAnOffset(), committing(times), int16(0)
+	coord, r, code := withAnOffset(), committing(times), int16(0)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	core.Commit(1, r, twoPartitions, func(r kmsg.Response) { code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+	coord.Commit(1, r, twoPartitions, func(r kmsg.Response) { code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
 	runtime.ReadMemStats(&after)
 	if each := (after.TotalAlloc - before.TotalAlloc) / times; code != kerr.InvalidCommitOffsetSize.Code || each > offsets.MaxGroupBytes/2 {
 		t.Errorf("%v, after %d bytes for each partition", kerr.ErrorForCode(code), each)

@@ -32,7 +32,7 @@ func offsetFetch(c *Call) {
 	nameOnce(wanted)
 	r := request.ResponseKind().(*kmsg.OffsetFetchResponse)
 	r.Groups = make([]kmsg.OffsetFetchResponseGroup, len(wanted))
-	all := &several{left: len(wanted) + 1, done: func() {
+	all := &resultCollector{remaining: len(wanted) + 1, done: func() {
 		if request.Version < 8 {
 			flatten(r, wanted[0])
 		}
@@ -42,10 +42,10 @@ func offsetFetch(c *Call) {
 		out := &r.Groups[i]
 		*out = kmsg.NewOffsetFetchResponseGroup()
 		out.Group = want.Group
-		c.Group(want.Group, authz.Describe).Sure(func(_ int64, core *group.Coordinator) {
-			fetchGroup(c, core, request.Version, want, out)
-			core.AfterCommit(want.Group, func(err *kerr.Error) {
-				all.one(func() {
+		c.Group(want.Group, authz.Describe).Sure(func(_ int64, coord *group.Coordinator) {
+			fetchGroup(c, coord, request.Version, want, out)
+			coord.AfterCommit(want.Group, func(err *kerr.Error) {
+				all.collect(func() {
 					if err != nil {
 						*out = kmsg.NewOffsetFetchResponseGroup()
 						out.Group, out.ErrorCode = want.Group, err.Code
@@ -53,10 +53,10 @@ func offsetFetch(c *Call) {
 				})
 			})
 		}, func(err *protocol.Error) {
-			all.one(func() { out.ErrorCode = err.Kafka.Code })
+			all.collect(func() { out.ErrorCode = err.Kafka.Code })
 		})
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 // wholeGroups returns a key by which a group whose offsets are all asked for is asked for once;
@@ -130,16 +130,16 @@ func flatten(r *kmsg.OffsetFetchResponse, wanted kmsg.OffsetFetchRequestGroup) {
 }
 
 // fetchGroup answers for one group.
-func fetchGroup(c *Call, core *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
+func fetchGroup(c *Call, coord *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
 	if version >= 9 {
-		if err := core.CheckFetch(want.Group, want.MemberID, want.MemberEpoch); err != nil {
+		if err := coord.CheckFetch(want.Group, want.MemberID, want.MemberEpoch); err != nil {
 			out.ErrorCode = err.Code
 			return
 		}
 	}
 	topics, stable := c.topics(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {
-		fetchAll(core, topics, want.Group, stable, out)
+		fetchAll(coord, topics, want.Group, stable, out)
 		return
 	}
 	for _, t := range want.Topics {
@@ -157,7 +157,7 @@ func fetchGroup(c *Call, core *group.Coordinator, version int16, want kmsg.Offse
 			continue
 		}
 		id, partitions := topics(name)
-		for _, f := range core.Fetch(want.Group, name, id, t.Partitions) {
+		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
 			part := fetchedPartition(f, stable)
 			if version >= 10 && partitions == 0 {
 				part.ErrorCode = kerr.UnknownTopicID.Code
@@ -180,8 +180,8 @@ func unfetched(partitions []int32, code int16) (all []kmsg.OffsetFetchResponseGr
 }
 
 // fetchAll answers for all topics that the client is told of.
-func fetchAll(core *group.Coordinator, topics offsets.Topics, id string, stable bool, out *kmsg.OffsetFetchResponseGroup) {
-	for _, f := range core.FetchAll(id, topics) {
+func fetchAll(coord *group.Coordinator, topics offsets.Topics, id string, stable bool, out *kmsg.OffsetFetchResponseGroup) {
+	for _, f := range coord.FetchAll(id, topics) {
 		if f.Offset < 0 && !f.Lost && !stable {
 			continue // nothing is committed yet
 		}

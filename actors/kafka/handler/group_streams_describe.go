@@ -25,34 +25,34 @@ const (
 func streamsGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.StreamsGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
-	how := describing[kmsg.StreamsGroupDescribeResponseGroup]{
-		as: func(core *group.Coordinator, id string) (kmsg.StreamsGroupDescribeResponseGroup, *protocol.Error) {
-			out := core.Streams.Describe(id)
+	describer := groupDescriber[kmsg.StreamsGroupDescribeResponseGroup]{
+		describe: func(coord *group.Coordinator, id string) (kmsg.StreamsGroupDescribeResponseGroup, *protocol.Error) {
+			out := coord.Streams.Describe(id)
 			switch {
 			case out.ErrorCode != 0:
 				return out, nil
 			case !c.seesTopology(out.Topology):
 				return out, errTopicDenied
 			case request.IncludeTopologyDescription:
-				if err := c.addDescription(&out, core.Streams.Description(id)); err != nil {
+				if err := c.addDescription(&out, coord.Streams.Description(id)); err != nil {
 					return out, err
 				}
 			}
 			out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			return out, nil
 		},
-		not: func(id string, why *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
+		errorEntry: func(id string, why *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
 			out := kmsg.NewStreamsGroupDescribeResponseGroup()
 			out.Group, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
 			return out
 		},
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
-		r.Groups = describeNone(request.Groups, how, errClassicOnly)
+		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
 		c.Answer(r)
 		return
 	}
-	describeEach(c, request.Groups, how, func(all []kmsg.StreamsGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
 }
 
 // seesTopology reports whether the client may know of all topics of an application.
@@ -96,7 +96,7 @@ func streamsGroupTopologyDescriptionUpdate(c *Call) {
 		reject(errClassicOnly)
 		return
 	}
-	c.Group(request.Group, authz.Read).Do(func(_ int64, core *group.Coordinator) {
-		core.Streams.UpdateDescription(request, c.Answer)
+	c.Group(request.Group, authz.Read).Do(func(_ int64, coord *group.Coordinator) {
+		coord.Streams.UpdateDescription(request, c.Answer)
 	}, reject)
 }

@@ -44,8 +44,8 @@ func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		}
 	}
 	around := streamsSurroundings(c, seen, request.Group)
-	c.Group(request.Group, authz.Read).Do(func(now int64, core *group.Coordinator) {
-		core.Streams.Heartbeat(now, c.client(), request, around, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+		coord.Streams.Heartbeat(now, c.groupClient(), request, around, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
 			if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
 				c.Answer(r)
 				return

@@ -46,12 +46,12 @@ func (s *syncs) took() int {
 }
 
 // follower makes a group of two and returns what the one sends that does not lead.
-func follower(core *group.Coordinator, id string) *kmsg.SyncGroupRequest {
+func follower(coord *group.Coordinator, id string) *kmsg.SyncGroupRequest {
 	join := func(who string) *kmsg.JoinGroupResponse {
 		r, out := kmsg.NewPtrJoinGroupRequest(), &kmsg.JoinGroupResponse{}
 		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 3, id, who, 60_000, "consumer"
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-		core.Classic.Join(1, member.Client{}, r, func(r kmsg.Response) { *out = *r.(*kmsg.JoinGroupResponse) })
+		coord.Classic.Join(1, member.Client{}, r, func(r kmsg.Response) { *out = *r.(*kmsg.JoinGroupResponse) })
 		return out
 	}
 	leader, other := join(""), join("")
@@ -65,8 +65,8 @@ func follower(core *group.Coordinator, id string) *kmsg.SyncGroupRequest {
 func TestWhoWaitsForItsGroupLeavesTheMemoryToOthers(t *testing.T) {
 	const room = 1 << 20
 	ids := 0
-	core := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string { ids++; return fmt.Sprint(ids) })
-	members := &syncs{groups: one{core: core}}
+	coord := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string { ids++; return fmt.Sprint(ids) })
+	members := &syncs{groups: one{core: coord}}
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: members,
 		Logger: slog.New(slog.DiscardHandler), InFlightBytes: room, CloseGrace: time.Millisecond,
@@ -74,7 +74,7 @@ func TestWhoWaitsForItsGroupLeavesTheMemoryToOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests := []kmsg.Request{follower(core, "a"), follower(core, "b")}
+	requests := []kmsg.Request{follower(coord, "a"), follower(coord, "b")}
 	s.Start()
 	defer s.Close()
 	send := func(r kmsg.Request, version int16) net.Conn {

@@ -81,7 +81,7 @@ func (c *Call) look() latency.Timestamp {
 }
 
 // trace notes which traced records are among those that were read.
-func (g *gathered) trace(v *replica.View, p *metadata.Partition, offset int64, records protocol.Pieces) {
+func (g *fetchResult) trace(v *replica.View, p *metadata.Partition, offset int64, records protocol.Pieces) {
 	if len(records) == 0 || !v.HasTraces() {
 		return
 	}
@@ -94,6 +94,6 @@ func (g *gathered) trace(v *replica.View, p *metadata.Partition, offset int64, r
 		next, rest = b.NextOffset(), after
 	}
 	for _, of := range v.TracedRanges(offset, next) {
-		g.handed = append(g.handed, tracing.Span{Context: of.NewChild(), Parent: of.Span, Name: "fetch", Location: place(p, offset)})
+		g.spans = append(g.spans, tracing.Span{Context: of.NewChild(), Parent: of.Span, Name: "fetch", Location: place(p, offset)})
 	}
 }

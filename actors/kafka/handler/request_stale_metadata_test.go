@@ -42,7 +42,7 @@ func (l *lagging) Submit(ctx context.Context, c metadata.Command) (metadata.Resu
 
 // edit is a change of one setting.
 type edit struct {
-	of          configured
+	of          configResourceKey
 	op          kmsg.IncrementalAlterConfigOp // or replacing
 	name, value string
 }
@@ -70,12 +70,12 @@ func (e edit) at(t *testing.T, c Cluster) error {
 // edits are all operations on a list of each kind of resource.
 func edits() (all []edit) {
 	for _, list := range []struct {
-		of         configured
+		of         configResourceKey
 		name, a, b string
 	}{
-		{configured{kmsg.ConfigResourceTypeTopic, "t"}, "cleanup.policy", "compact", "delete"},
-		{configured{kmsg.ConfigResourceTypeBroker, ""}, "log.cleanup.policy", "compact", "delete"},
-		{configured{kmsg.ConfigResourceTypeClientMetrics, "shop"}, "metrics", "a.", "b."},
+		{configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, "cleanup.policy", "compact", "delete"},
+		{configResourceKey{kmsg.ConfigResourceTypeBroker, ""}, "log.cleanup.policy", "compact", "delete"},
+		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, "metrics", "a.", "b."},
 	} {
 		for op := replacing; op <= kmsg.IncrementalAlterConfigOpSubtract; op++ {
 			for _, value := range []string{list.a, list.b, list.a + "," + list.b} {
@@ -126,9 +126,9 @@ func (o *overtaken) Submit(ctx context.Context, c metadata.Command) (metadata.Re
 
 // lags are changes of two settings that have to agree.
 func lags() (all []edit) {
-	for _, name := range []string{leastLag, mostLag} {
+	for _, name := range []string{minLagSetting, maxLagSetting} {
 		for _, value := range []string{"10", "20"} {
-			all = append(all, edit{configured{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value})
+			all = append(all, edit{configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value})
 		}
 	}
 	return all
@@ -166,7 +166,7 @@ func TestSettingsAreChangedOneAfterTheOther(t *testing.T) {
 func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
 	c := &bounded{operate(t, 3), 1000}
 	add := func(item string) edit {
-		return edit{configured{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
+		return edit{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
 	}
 	node := &overtaken{bounded: c, times: 2 * maxAlterAttempts}
 	node.by = func() {
@@ -184,8 +184,8 @@ func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
 func TestSettingsNeedANameInUTF8(t *testing.T) {
 	c := &bounded{operate(t, 3), 1000}
 	for _, e := range []edit{
-		{configured{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
-		{configured{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, replacing, "consumer.session.timeout.ms", "50000"},
+		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
+		{configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, replacing, "consumer.session.timeout.ms", "50000"},
 	} {
 		if err := e.at(t, c); !errors.Is(err, kerr.InvalidRequest) || len(c.Image().ClientMetrics)+len(c.Image().GroupConfigs) > 0 {
 			t.Errorf("%q: %v", e, err)
@@ -198,7 +198,7 @@ func TestANewTopicIsAlteredAtANodeThatIsBehind(t *testing.T) {
 		one := &bounded{operate(t, 3), 1000}
 		other := lag(one)
 		one.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: placements(1, 1)}})
-		if err := (edit{configured{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5"}).at(t, other); err != nil {
+		if err := (edit{configResourceKey{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5"}).at(t, other); err != nil {
 			t.Errorf("%v: %v", op, err)
 		}
 	}

@@ -82,8 +82,8 @@ func (c *coordinates) Runtime() actors.Runtime      { return c.turns }
 // All topics are gone through for a new regular expression, and clients choose those: nobody waits
 // for that but who did.
 func TestTopicsAreSoughtBesideTurns(t *testing.T) {
-	core := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: core}}}
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
+	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
 	table := NewTable(c, c.turns, nil, unshared{}, slog.New(slog.DiscardHandler))
 	r, p, all := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending(), "t.*"
 	r.Version, r.Group, r.MemberID, r.SubscribedTopicRegex = 1, "g", "m", &all
@@ -109,9 +109,9 @@ type aside struct {
 }
 
 func newAside(t *testing.T) *aside {
-	core := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: core}}}
-	return &aside{c, core, NewTable(c, c.turns, nil, unshared{}, slog.New(slog.DiscardHandler))}
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
+	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
+	return &aside{c, coord, NewTable(c, c.turns, nil, unshared{}, slog.New(slog.DiscardHandler))}
 }
 
 // beat sends a heartbeat, whose answer is there when what it returns is called.
@@ -127,8 +127,8 @@ func (a *aside) beat(by *server.Connection, member string, epoch int32) func() *
 }
 
 func (a *aside) describe() (g kmsg.ConsumerGroupDescribeResponseGroup) {
-	a.turns.Do("g", func(_ int64, core *group.Coordinator) {
-		g = core.Consumer.Describe("g", func([16]byte) string { return "t" })
+	a.turns.Do("g", func(_ int64, coord *group.Coordinator) {
+		g = coord.Consumer.Describe("g", func([16]byte) string { return "t" })
 	}, nil)
 	return g
 }
@@ -218,8 +218,8 @@ func TestWhatWasFoundBeforeIsNoNews(t *testing.T) {
 // and no longer than that.
 func TestRegularExpressionsFollowACLs(t *testing.T) {
 	c := &ruled{&guarded{bounded: &bounded{operate(t, 3), 1000}}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
-	core := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	table := NewTable(c, &turns{coordinated: coordinated{core: core}}, nil, unshared{}, slog.New(slog.DiscardHandler))
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
+	table := NewTable(c, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))
 	epoch, all := int32(0), "t.*"
 	beat := func(regex *string) (topics int) {
 		t.Helper()

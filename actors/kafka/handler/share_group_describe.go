@@ -16,9 +16,9 @@ func shareGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.ShareGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
 	image := c.Cluster.Image()
-	how := describing[kmsg.ShareGroupDescribeResponseGroup]{
-		as: func(core *group.Coordinator, id string) (kmsg.ShareGroupDescribeResponseGroup, *protocol.Error) {
-			out := core.Share.Describe(id, topicsByID(image))
+	describer := groupDescriber[kmsg.ShareGroupDescribeResponseGroup]{
+		describe: func(coord *group.Coordinator, id string) (kmsg.ShareGroupDescribeResponseGroup, *protocol.Error) {
+			out := coord.Share.Describe(id, topicsByID(image))
 			switch {
 			case out.ErrorCode != 0:
 			case !c.seesShared(out):
@@ -28,13 +28,13 @@ func shareGroupDescribe(c *Call) {
 			}
 			return out, nil
 		},
-		not: func(id string, why *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
+		errorEntry: func(id string, why *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
 			out := kmsg.NewShareGroupDescribeResponseGroup()
 			out.GroupID, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
 			return out
 		},
 	}
-	describeEach(c, request.GroupIDs, how, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
 }
 
 // seesShared reports whether the client may know of all topics that a group's members read or have:

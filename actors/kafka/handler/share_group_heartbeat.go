@@ -33,12 +33,12 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		reject(errTopicDenied)
 		return
 	}
-	c.withTopicOf(shareStates, func(*metadata.Topic) {
-		around := surroundings(c, seen, request.GroupID)()
+	c.withCoordinatorTopic(shareStates, func(*metadata.Topic) {
+		around := lazyGroupEnv(c, seen, request.GroupID)()
 		around.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
 		around.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
-		c.Group(request.GroupID, authz.Read).Do(func(now int64, core *group.Coordinator) {
-			core.Share.Heartbeat(now, c.client(), request, around, c.Answer)
+		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+			coord.Share.Heartbeat(now, c.groupClient(), request, around, c.Answer)
 		}, reject)
 	})
 }

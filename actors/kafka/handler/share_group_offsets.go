@@ -27,24 +27,24 @@ func describeShareGroupOffsets(c *Call) {
 	groups := distinct(request.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	r.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(groups))
 	lags := &shareLags{call: c}
-	all := &several{left: len(groups) + 1, done: func() { lags.find(func() { c.Answer(r) }) }}
+	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.find(func() { c.Answer(r) }) }}
 	for i, want := range groups {
 		out := &r.Groups[i]
 		*out = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		out.GroupID = want.GroupID
 		reject := func(err *protocol.Error) {
-			all.one(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
+			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
-		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, core *group.Coordinator) {
-			if err := core.Share.NotShared(want.GroupID); err != nil {
+		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
+			if err := coord.Share.NotShared(want.GroupID); err != nil {
 				reject(err)
 				return
 			}
-			begun, _ := core.Share.Begun(want.GroupID)
-			c.shareOffsets(want, begun, out, lags, func() { all.one(func() {}) })
+			begun, _ := coord.Share.Begun(want.GroupID)
+			c.shareOffsets(want, begun, out, lags, func() { all.collect(func() {}) })
 		}, reject)
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 // shareOffsets fills in where a group is: in the topics that are asked for, or in all that it has
@@ -59,7 +59,7 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 		}
 	}
 	out.Topics = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(topics))
-	all, named := &several{left: 1, done: done}, make(mentions)
+	all, named := &resultCollector{remaining: 1, done: done}, make(mentions)
 	for i, t := range topics {
 		t.Partitions = named.once(t.Topic, t.Partitions)
 		o := &out.Topics[i]
@@ -81,16 +81,16 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 				continue // nobody has been there, nor need anybody be asked
 			}
 			added := sharegroup.FindTopic(begun, topic.ID).IsAdded(n)
-			all.more()
+			all.expectOneMore()
 			c.shares.ExecuteStateCommand(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(is sharestate.State, err *kerr.Error) {
 				if added && (err == kerr.GroupIDNotFound || err == nil && is.Uninitialized()) {
 					is.Start, err = 0, nil // the first fetch will persist this start offset
 				}
-				all.one(func() { describeShare(topic, p, is, err, lags) })
+				all.collect(func() { describeShare(topic, p, is, err, lags) })
 			})
 		}
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 // describeShare tells where a group is in a partition. How far behind it is will be found for all
@@ -173,7 +173,7 @@ func alterShareGroupOffsets(c *Call) {
 		return
 	}
 	var begins []sharegroup.BegunTopic
-	var sets []func(*several)
+	var sets []func(*resultCollector)
 	begun, named := make(map[string]bool), make(mentions)
 	for _, t := range request.Topics {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
@@ -195,9 +195,9 @@ func alterShareGroupOffsets(c *Call) {
 				begins = append(begins, sharegroup.BegunTopic{ID: topic.ID, Name: topic.Name, Partitions: indexes(topic)})
 			}
 			command := sharestate.Command{Act: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, Is: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
-			sets = append(sets, func(all *several) {
+			sets = append(sets, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
-					all.one(func() {
+					all.collect(func() {
 						if err != nil {
 							p.ErrorCode, p.ErrorMessage = err.Code, &err.Description
 						}
@@ -211,18 +211,18 @@ func alterShareGroupOffsets(c *Call) {
 		c.Answer(r)
 		return
 	}
-	c.withTopicOf(shareStates, func(*metadata.Topic) {
-		c.Group(request.GroupID, authz.Read).Do(func(now int64, core *group.Coordinator) {
-			core.Share.Begin(now, request.GroupID, begins, nil, func(err *kerr.Error) {
+	c.withCoordinatorTopic(shareStates, func(*metadata.Topic) {
+		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
+			coord.Share.Begin(now, request.GroupID, begins, nil, func(err *kerr.Error) {
 				if err != nil {
-					reject(notBegun(core.Share.NotShared(request.GroupID), err))
+					reject(notBegun(coord.Share.NotShared(request.GroupID), err))
 					return
 				}
-				all := &several{left: len(sets) + 1, done: func() { c.Answer(r) }}
+				all := &resultCollector{remaining: len(sets) + 1, done: func() { c.Answer(r) }}
 				for _, set := range sets {
 					set(all)
 				}
-				all.one(func() {})
+				all.collect(func() {})
 			})
 		}, reject)
 	})
@@ -274,9 +274,9 @@ func deleteShareGroupOffsets(c *Call) {
 		c.Answer(r)
 	}
 	topics := distinct(request.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
-	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, core *group.Coordinator) {
-		begun, vacant := core.Share.Begun(request.GroupID)
-		if err := core.Share.NotShared(request.GroupID); err != nil {
+	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
+		begun, vacant := coord.Share.Begun(request.GroupID)
+		if err := coord.Share.NotShared(request.GroupID); err != nil {
 			reject(err)
 			return
 		}
@@ -314,13 +314,13 @@ func deleteShareGroupOffsets(c *Call) {
 // to read them.
 func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, reject func(*protocol.Error), done func()) {
 	var failed *kerr.Error
-	all := &several{left: 1, done: func() {
+	all := &resultCollector{remaining: 1, done: func() {
 		if failed != nil {
 			reject(&protocol.Error{Kafka: failed})
 			return
 		}
-		c.Group(id, authz.Delete).Do(func(now int64, core *group.Coordinator) {
-			core.Share.Begin(now, id, nil, topicIDs(topics), func(err *kerr.Error) {
+		c.Group(id, authz.Delete).Do(func(now int64, coord *group.Coordinator) {
+			coord.Share.Begin(now, id, nil, topicIDs(topics), func(err *kerr.Error) {
 				if err != nil {
 					reject(&protocol.Error{Kafka: err})
 					return
@@ -331,9 +331,9 @@ func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, reject func(*p
 	}}
 	for _, t := range topics {
 		for _, n := range t.Partitions {
-			all.more()
+			all.expectOneMore()
 			c.shares.ExecuteStateCommand(sharestate.Command{Act: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
-				all.one(func() {
+				all.collect(func() {
 					if err != nil {
 						failed = err
 					}
@@ -341,7 +341,7 @@ func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, reject func(*p
 			})
 		}
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 func topicIDs(topics []sharegroup.BegunTopic) (all [][16]byte) {

@@ -27,7 +27,7 @@ type Shares interface {
 }
 
 // shareStates are the coordinators of those states.
-var shareStates = coordinators{
+var shareStates = coordinatorType{
 	metadata.ShareGroupState, "share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor", authz.Group, "share partition",
 }
 

@@ -68,7 +68,7 @@ func (s *shareSessions) begin(who sharer, by <-chan struct{}) (*shareSession, *p
 	defer s.mu.Unlock()
 	s.drop(s.by[who])
 	one, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.by) < s.most() }
-	if ended(by) || !s.makeRoom(by, 1, one, fits) {
+	if isClosed(by) || !s.makeRoom(by, 1, one, fits) {
 		return nil, protocol.Errorf(kerr.ShareSessionLimitReached, "this node has %d share sessions, which is the most", len(s.by))
 	}
 	session := &shareSession{sharer: who, epoch: 1, advanced: make(chan struct{}), owner: by}
@@ -139,7 +139,7 @@ func (s *shareSessions) change(session *shareSession, more, less []sharedPartiti
 func (s *shareSessions) take(advanced <-chan struct{}, at sharepartition.Place, t *sharepartition.Take) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ended(advanced) {
+	if isClosed(advanced) {
 		t.Done(sharepartition.Taken{})
 		return
 	}
@@ -151,7 +151,7 @@ func (s *shareSessions) take(advanced <-chan struct{}, at sharepartition.Place, 
 func (s *shareSessions) await(advanced <-chan struct{}, at sharepartition.Place, member string, wake func()) (cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ended(advanced) {
+	if isClosed(advanced) {
 		return func() {}
 	}
 	return s.shares.Watch(at, member, wake)

@@ -175,7 +175,7 @@ func TestShareSessions(t *testing.T) {
 	_, waits, err := s.change(old, nil, nil)
 	is("a waits", err, nil)
 	session, err := s.begin(a, other)
-	if is("a begins anew there", err, nil); !ended(waits) {
+	if is("a begins anew there", err, nil); !isClosed(waits) {
 		t.Error("a request in the session before waits on, for records that the new one is to have")
 	}
 	_, _, err = s.change(old, nil, nil)

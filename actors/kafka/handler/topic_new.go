@@ -49,7 +49,7 @@ func (n *newTopic) plan(c Cluster) error {
 		}
 		n.configs[name] = v.Text()
 	}
-	if err := checkPairs(c, n.name, n.configs); err != nil {
+	if err := checkCompactionLagRange(c, n.name, n.configs); err != nil {
 		return err
 	}
 	if err := n.resolveCounts(c); err != nil {

@@ -34,7 +34,7 @@ func addOffsetsToTxn(c *Call) {
 		answer(errGroupDenied.Kafka)
 		return
 	}
-	c.withTopicOf(groupCoordinators, func(t *metadata.Topic) {
+	c.withCoordinatorTopic(groupCoordinators, func(t *metadata.Topic) {
 		if t == nil {
 			answer(kerr.CoordinatorNotAvailable)
 			return
@@ -43,8 +43,8 @@ func addOffsetsToTxn(c *Call) {
 			TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
 			Topics: []txn.Topic{{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}}},
 		}
-		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-			core.AddPartitions(now, a, answer)
+		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
+			coord.AddPartitions(now, a, answer)
 		}, func(err *protocol.Error) { answer(err.Kafka) })
 	})
 }

@@ -55,7 +55,7 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 		return
 	}
 	r.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(request.Transactions))
-	all := &several{left: len(request.Transactions) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(request.Transactions) + 1, done: func() { c.Answer(r) }}
 	for i, t := range request.Transactions {
 		out := &r.Transactions[i]
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
@@ -65,7 +65,7 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
 		c.addKnown(a, t.VerifyOnly, func(outcome outcomes) {
-			all.one(func() {
+			all.collect(func() {
 				for _, t := range a.Topics {
 					topic := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
 					topic.Topic = t.Name
@@ -81,7 +81,7 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 			})
 		})
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 // addKnown adds partitions for a broker, all or none. A marker for one that is not there would keep
@@ -154,12 +154,12 @@ func (c *Call) addAllowed(a txn.AddPartitionsRequest, verify bool, done func(out
 		topic, _ := topicNamed(image, t.Name)
 		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
 	}
-	to.Do(func(now int64, core *txn.Coordinator) {
+	to.Do(func(now int64, coord *txn.Coordinator) {
 		if !verify {
-			core.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
+			coord.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
 			return
 		}
-		core.VerifyPartitions(now, a, func(has func(string, int32) bool, err *kerr.Error) {
+		coord.VerifyPartitions(now, a, func(has func(string, int32) bool, err *kerr.Error) {
 			done(func(topic string, partition int32) *kerr.Error {
 				if err == nil && !has(topic, partition) {
 					return kerr.TransactionAbortable

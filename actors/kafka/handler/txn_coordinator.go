@@ -26,8 +26,8 @@ type Transactions interface {
 // initTransactional has a producer be the one of its transactional id.
 func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
-	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-		core.InitProducerID(now, request, c.Answer)
+	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
+		coord.InitProducerID(now, request, c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
@@ -43,8 +43,8 @@ func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 // endTxn commits or aborts a transaction.
 func endTxn(c *Call) {
 	request := c.Body.(*kmsg.EndTxnRequest)
-	c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, core *txn.Coordinator) {
-		core.EndTxn(now, request, c.Answer)
+	c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
+		coord.EndTxn(now, request, c.Answer)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.EndTxnResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1

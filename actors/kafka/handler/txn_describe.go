@@ -18,26 +18,26 @@ func describeTransactions(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	ids := distinct(request.TransactionalIDs, func(id string) string { return id })
 	r.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(ids))
-	all := &several{left: len(ids) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(ids) + 1, done: func() { c.Answer(r) }}
 	for i, id := range ids {
 		reject := func(err *kerr.Error) {
 			out := kmsg.NewDescribeTransactionsResponseTransactionState()
 			out.TransactionalID, out.ErrorCode = id, err.Code
-			all.one(func() { r.TransactionStates[i] = out })
+			all.collect(func() { r.TransactionStates[i] = out })
 		}
-		c.Transaction(id, authz.Describe).Sure(func(_ int64, core *txn.Coordinator) {
-			out := core.Describe(id)
+		c.Transaction(id, authz.Describe).Sure(func(_ int64, coord *txn.Coordinator) {
+			out := coord.Describe(id)
 			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 				return !c.may(authz.Describe, authz.Topic, t.Topic)
 			})
-			core.AfterCommit(id, func(err *kerr.Error) {
+			coord.AfterCommit(id, func(err *kerr.Error) {
 				if err != nil {
 					reject(err)
 					return
 				}
-				all.one(func() { r.TransactionStates[i] = out })
+				all.collect(func() { r.TransactionStates[i] = out })
 			})
 		}, func(err *protocol.Error) { reject(err.Kafka) })
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }

@@ -23,18 +23,18 @@ func describeProducers(c *Call) {
 		t.Partitions = named.once(t.Topic, t.Partitions)
 		requested += len(t.Partitions)
 	}
-	all := &several{left: requested, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: requested, done: func() { c.Answer(r) }}
 	for i, t := range request.Topics {
 		out := &r.Topics[i]
 		*out = kmsg.NewDescribeProducersResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
 		for j, n := range t.Partitions {
 			c.askProducers(t.Topic, n, func(states []partition.ProducerState, err *protocol.Error) {
-				all.one(func() { out.Partitions[j] = describedProducers(n, states, err) })
+				all.collect(func() { out.Partitions[j] = describedProducers(n, states, err) })
 			})
 		}
 	}
-	all.one(func() {})
+	all.collect(func() {})
 }
 
 // askProducers asks the replica of a partition that is here. done is called once.

@@ -54,9 +54,9 @@ func listTransactions(c *Call) {
 	}
 	// Answers may come before it is known how many there will be, so the count starts at what cannot
 	// be reached.
-	l.all = several{left: math.MaxInt32, done: func() { c.Go(l.answer) }}
+	l.all = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.answer) }}
 	requested := c.TransactionCoordinators(l.gather, l.refused)
-	l.all.one(func() { l.all.left -= math.MaxInt32 - requested - 1 })
+	l.all.collect(func() { l.all.remaining -= math.MaxInt32 - requested - 1 })
 }
 
 // idList has transactional ids as a client is told of them.
@@ -81,25 +81,25 @@ type listing struct {
 	filter   txn.Filter
 	pattern  *regexp.Regexp // nil takes all
 	crowded  atomic.Bool    // there was no memory for a piece
-	all      several
+	all      resultCollector
 	pieces   []idList // guarded by all
 }
 
 // gather takes the piece of a coordinator, on its turn.
-func (l *listing) gather(now int64, core *txn.Coordinator) {
+func (l *listing) gather(now int64, coord *txn.Coordinator) {
 	var piece idList
 	if !l.crowded.Load() {
-		piece = core.List(now, l.filter)
+		piece = coord.List(now, l.filter)
 	}
 	if !l.call.pending.Grow(bytesOfListed(piece)) {
 		l.crowded.Store(true)
 		l.keep(nil)
 		return
 	}
-	core.AfterCommitAll(func(err *kerr.Error) {
+	coord.AfterCommitAll(func(err *kerr.Error) {
 		switch {
 		case err != nil:
-			l.all.one(func() { l.drop(piece) })
+			l.all.collect(func() { l.drop(piece) })
 		case l.pattern == nil:
 			l.keep(piece)
 		default: // beside the coordinator's turn: a pattern may take long
@@ -121,7 +121,7 @@ func (l *listing) matching(piece idList) (kept idList) {
 
 // keep notes the piece of a coordinator, unless the list cannot become whole.
 func (l *listing) keep(piece idList) {
-	l.all.one(func() {
+	l.all.collect(func() {
 		if l.pieces = append(l.pieces, piece); l.crowded.Load() {
 			l.dropAll()
 		}
@@ -139,7 +139,7 @@ func (l *listing) dropAll() {
 }
 
 func (l *listing) refused(err *protocol.Error) {
-	l.all.one(func() {
+	l.all.collect(func() {
 		if err.Kafka == kerr.CoordinatorLoadInProgress {
 			l.response.ErrorCode = err.Kafka.Code
 		}

@@ -28,25 +28,25 @@ type tills struct {
 func newTills(each int) tills {
 	var all tills
 	for i := range 5 {
-		core := txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})
+		coord := txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})
 		for k := range each {
-			all.take(core, fmt.Sprintf("till-%d-%d", i, k))
-			core.Committed(1, len(core.TakeWrites()))
+			all.take(coord, fmt.Sprintf("till-%d-%d", i, k))
+			coord.Committed(1, len(coord.TakeWrites()))
 		}
-		all.cores = append(all.cores, core)
+		all.cores = append(all.cores, coord)
 	}
 	return all
 }
 
-func (tills) take(core *txn.Coordinator, id string) {
+func (tills) take(coord *txn.Coordinator, id string) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.TransactionalID, r.TransactionTimeoutMillis = &id, 1000
-	core.InitProducerID(1, r, func(kmsg.Response) {})
+	coord.InitProducerID(1, r, func(kmsg.Response) {})
 }
 
 func (s tills) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
-	for _, core := range s.cores {
-		run(1, core)
+	for _, coord := range s.cores {
+		run(1, coord)
 	}
 	return len(s.cores)
 }

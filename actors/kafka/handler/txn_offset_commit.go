@@ -54,32 +54,32 @@ type txnCommit struct {
 }
 
 // admit goes on if the group's partition is part of the transaction, or else has it asked for.
-func (t *txnCommit) admit(now int64, core *group.Coordinator) {
+func (t *txnCommit) admit(now int64, coord *group.Coordinator) {
 	if !t.Cluster.Image().AtLevelExtended() {
 		t.refuse(errNoTransactions)
 		return
 	}
-	admission, rejected := core.Admit(t.request)
+	admission, rejected := coord.Admit(t.request)
 	switch {
 	case rejected != nil:
 		t.refuse(protocol.Errorf(rejected, "the group's coordinator takes no offsets of producer %d now", t.request.ProducerID))
 	case admission.Joined():
-		t.commit(now, core, admission)
+		t.commit(now, coord, admission)
 	default:
 		join, err := t.join()
 		if err != nil { // the topic was deleted a moment ago
-			core.Dismiss(admission)
+			coord.Dismiss(admission)
 			t.refuse(err)
 			return
 		}
 		t.Cluster.JoinTransaction(join, func(err *protocol.Error) {
-			t.at.Do(func(now int64, core *group.Coordinator) {
+			t.at.Do(func(now int64, coord *group.Coordinator) {
 				if err != nil {
-					core.Dismiss(admission)
+					coord.Dismiss(admission)
 					t.refuse(err)
 					return
 				}
-				t.commit(now, core, admission)
+				t.commit(now, coord, admission)
 			}, t.refuse)
 		})
 	}
@@ -99,8 +99,8 @@ func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
 	}, nil
 }
 
-func (t *txnCommit) commit(now int64, core *group.Coordinator, a *offsets.Admission) {
-	core.CommitInTransaction(now, t.request, a, t.topics, func(r kmsg.Response) {
+func (t *txnCommit) commit(now int64, coord *group.Coordinator, a *offsets.Admission) {
+	coord.CommitInTransaction(now, t.request, a, t.topics, func(r kmsg.Response) {
 		out := r.(*kmsg.TxnOffsetCommitResponse)
 		out.Topics = append(out.Topics, t.denied...)
 		t.answer(out)
