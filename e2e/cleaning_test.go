@@ -111,7 +111,7 @@ func TestRetention(t *testing.T) {
 	for i := range 20 {
 		produce(t, cl, &kgo.Record{Topic: "time", Timestamp: now.Add(-time.Hour), Value: []byte(strconv.Itoa(i))})
 	}
-	cluster.Holds(t, time.Second, "nothing is deleted", func(ctx context.Context) error {
+	cluster.Consistently(t, time.Second, "nothing is deleted", func(ctx context.Context) error {
 		if at, err := earliest(ctx, c, "time"); err != nil || at != 0 {
 			return fmt.Errorf("the log starts at %d (%v)", at, err)
 		}
@@ -133,7 +133,7 @@ func TestRetention(t *testing.T) {
 // missing.
 func readSimply(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record) {
 	t.Helper()
-	end := c.End(topic, 0)
+	end := c.EndOffset(topic, 0)
 	ctx := within(t, 30*time.Second)
 	start, err := earliest(ctx, c, topic)
 	if err != nil {
@@ -305,7 +305,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	cluster.Eventually(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
 		if got := readSimply(t, c, "__consumer_offsets"); len(got) > 500 {
-			return fmt.Errorf("%d records of %d are left", len(got), c.End("__consumer_offsets", 0))
+			return fmt.Errorf("%d records of %d are left", len(got), c.EndOffset("__consumer_offsets", 0))
 		}
 		return nil
 	})

@@ -38,7 +38,7 @@ func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 // neverReady: a node that is alone among three must not let clients in.
 func neverReady(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	cluster.Holds(t, 2*time.Second, "a node alone is not ready", func(ctx context.Context) error {
+	cluster.Consistently(t, 2*time.Second, "a node alone is not ready", func(ctx context.Context) error {
 		if n.Ready(ctx) == nil {
 			return errors.New("it is")
 		}
@@ -174,7 +174,7 @@ func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder) *cluste
 	if acked := rec.History().Acked(); acked != n {
 		t.Errorf("%d records acknowledged, want %d", acked, n)
 	}
-	if end := c.End("one", 0); end != n {
+	if end := c.EndOffset("one", 0); end != n {
 		t.Errorf("the log ends at %d, want %d: exactly what was sent, nothing twice", end, n)
 	}
 	return leader
@@ -231,7 +231,7 @@ func TestBelowQuorumNothingIsAcknowledged(t *testing.T) {
 		}
 		return nil
 	})
-	cluster.Holds(t, 4*time.Second, "nothing is acknowledged", func(context.Context) error {
+	cluster.Consistently(t, 4*time.Second, "nothing is acknowledged", func(context.Context) error {
 		if now := p.Answered(); now > settled+1 { // one may have been between the two looks
 			return fmt.Errorf("%d records were answered below quorum", now-settled)
 		}

@@ -53,7 +53,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	r.end()
 	for _, n := range r.c.Nodes {
 		cluster.Eventually(t, 30*time.Second, "at most one damaged store is kept", func(context.Context) error {
-			if kept := n.SetAside(); len(kept) > 1 {
+			if kept := n.QuarantinedStores(); len(kept) > 1 {
 				return fmt.Errorf("node %d keeps %v", n.ID, kept)
 			}
 			return nil
@@ -85,7 +85,7 @@ func (r *rejoin) flipped(random *rand.Rand, patterns []string) (where []string, 
 	switch {
 	case after.aside > before.aside:
 		outcome = setAside
-		if len(r.victim.SetAside()) == 0 {
+		if len(r.victim.QuarantinedStores()) == 0 {
 			r.t.Errorf("node %d keeps no evidence", r.victim.ID)
 		}
 		r.shown()

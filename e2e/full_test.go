@@ -43,7 +43,7 @@ func small(t *testing.T, n *cluster.Node, ownMiB, takenMiB int) {
 	if err := syscall.Mount("tmpfs", n.Data(), "tmpfs", 0, options); err != nil {
 		t.Fatalf("mount a file system of %d MiB: %v", ownMiB+takenMiB, err)
 	}
-	n.AfterEnd(func() {
+	n.AddCleanup(func() {
 		if err := syscall.Unmount(n.Data(), syscall.MNT_DETACH); err != nil {
 			t.Errorf("unmount the small file system: %v", err)
 		}
@@ -201,7 +201,7 @@ func TestAllDisksFill(t *testing.T) {
 	if !errors.Is(refused, kerr.KafkaStorageError) || !kerr.IsRetriable(refused) {
 		t.Fatalf("a write without space: %v", refused)
 	}
-	before := c.End("t", 0)
+	before := c.EndOffset("t", 0)
 	if got := readSimply(t, c, "t"); int64(len(got)) != before {
 		t.Fatalf("%d records are read, %d are there", len(got), before)
 	}

@@ -51,7 +51,7 @@ func TestBadInputHarmsNobody(t *testing.T) {
 	if grown > 512<<20 {
 		t.Errorf("bad input made node 1 grow by %d MiB", grown>>20)
 	}
-	if named := regexp.MustCompile(`client=127\.0\.0\.1:\d+`); !c.Nodes[0].LogSays(named) {
+	if named := regexp.MustCompile(`client=127\.0\.0\.1:\d+`); !c.Nodes[0].LogMatches(named) {
 		t.Errorf("no line of node 1 names the peer:\n%s", c.Nodes[0].Tail(20))
 	}
 	producers.Wait(50, 30*time.Second)
@@ -180,11 +180,11 @@ func TestBadBatchesAreRefused(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
 		line := regexp.MustCompile(`client=127\.0\.0\.1:\d+ .*topic=refuse partition=0 error=.*` + test.said)
-		if c.Flavor() == "troupe" && !c.Node(1).LogSays(line) {
+		if c.Flavor() == "troupe" && !c.Node(1).LogMatches(line) {
 			t.Errorf("%s: no line names who sent it and says %q:\n%s", name, test.said, c.Node(1).Tail(5))
 		}
 	}
-	if end := c.End("refuse", 0); end != 0 {
+	if end := c.EndOffset("refuse", 0); end != 0 {
 		t.Errorf("the log ends at %d, want 0", end)
 	}
 	if err := produceBytes(t, c.Node(1), "refuse", good); err != nil {

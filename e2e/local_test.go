@@ -279,7 +279,7 @@ func createSpread(t *testing.T, port int, topic string, partitions int32) {
 
 func busy(ports ...int) error {
 	for _, p := range ports {
-		if !cluster.Free(p) {
+		if !cluster.IsPortFree(p) {
 			return fmt.Errorf("port %d is taken on this machine: the defaults cannot be tested", p)
 		}
 	}

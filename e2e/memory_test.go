@@ -36,7 +36,7 @@ const (
 // kernel's to take back at any time.
 func frugal(t *testing.T) *cluster.Cluster {
 	t.Helper()
-	if _, err := cluster.Anonymous(os.Getpid()); err != nil {
+	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("this system does not tell what a process uses: %v", err)
 	}
 	c := cluster.New(t, 3)
@@ -71,7 +71,7 @@ func mostOf(ctx context.Context, pid int) (most int64) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if n, err := cluster.Anonymous(pid); err == nil {
+		if n, err := cluster.AnonymousMemory(pid); err == nil {
 			most = max(most, n)
 		}
 		select {

@@ -115,7 +115,7 @@ var handedOver = regexp.MustCompile(`leadership drain finished.* transferred=(\d
 // more than once.
 func handsOver(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	found := n.LogFinds(handedOver)
+	found := n.LastLogMatch(handedOver)
 	if found == nil {
 		t.Errorf("node %d does not say how it handed its leaderships over:\n%s", n.ID, n.Tail(20))
 		return
@@ -168,7 +168,7 @@ func maintain(t *testing.T, c *cluster.Cluster) {
 	n.Stop()
 	n.Restart()
 	c.WaitInSync("nine")
-	cluster.Holds(t, 4*time.Second, "it goes on to lead nothing", leadsNothing)
+	cluster.Consistently(t, 4*time.Second, "it goes on to lead nothing", leadsNothing)
 	cluster.Eventually(t, 20*time.Second, "a node in maintenance is told of, and no fault", func(context.Context) error {
 		if out, code := operator(t, c.Node(1), "cluster", "status"); code != 0 || !strings.Contains(out, "maintenance") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)

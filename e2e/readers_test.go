@@ -109,7 +109,7 @@ func votesForNothing(t *testing.T, c *cluster.Cluster) {
 	cl := c.Client(manual(), kgo.SeedBrokers(c.Node(1).Addr()))
 	acked := make(chan error, 1)
 	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")}, func(_ *kgo.Record, err error) { acked <- err })
-	cluster.Holds(t, 3*time.Second, "nothing is acknowledged by a leader and a reader", func(context.Context) error {
+	cluster.Consistently(t, 3*time.Second, "nothing is acknowledged by a leader and a reader", func(context.Context) error {
 		select {
 		case err := <-acked:
 			return errors.Join(errors.New("it was answered"), err)

@@ -50,7 +50,7 @@ func TestTwoNodesLostForGood(t *testing.T) {
 		}
 		return nil
 	})
-	cluster.Holds(t, 4*time.Second, "nothing happens by itself", func(context.Context) error {
+	cluster.Consistently(t, 4*time.Second, "nothing happens by itself", func(context.Context) error {
 		if h := healthAt(t, left); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 || len(h.Recoveries) > 0 {
 			return errors.New("it did")
 		}

@@ -151,7 +151,7 @@ func (r *rejoin) says(pattern string) {
 	r.t.Helper()
 	want := regexp.MustCompile(pattern)
 	cluster.Eventually(r.t, 30*time.Second, "the node's log says so", func(context.Context) error {
-		if !r.victim.LogSays(want) {
+		if !r.victim.LogMatches(want) {
 			return fmt.Errorf("node %d: no line with %q", r.victim.ID, pattern)
 		}
 		return nil

@@ -22,7 +22,7 @@ func TestTwoDamagedStoresWait(t *testing.T) {
 	r.begin()
 	r.follow()
 	two := r.c.Nodes[1:]
-	var flipped []cluster.Flipped
+	var flipped []cluster.BitFlip
 	for _, n := range two {
 		n.Stop() // which writes tables
 	}
@@ -36,7 +36,7 @@ func TestTwoDamagedStoresWait(t *testing.T) {
 	}
 	for i, n := range two {
 		n.Kill()
-		aside := n.SetAside()
+		aside := n.QuarantinedStores()
 		if len(aside) != 1 {
 			t.Fatalf("node %d keeps %v", n.ID, aside)
 		}
@@ -78,7 +78,7 @@ func TestColdRotIsFound(t *testing.T) {
 	r.victim.Restart()
 	c.WaitReady()
 	c.WaitInSync(rejoinTopic)
-	r.victim.Doomed()
+	r.victim.ExpectCrash()
 	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
 	if code, out := r.victim.WaitExit(30 * time.Second); code == 0 {
 		t.Fatalf("exit code 0\n%s", out)

@@ -26,7 +26,7 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 // A node changes its version while it is down, then needs snapshots from the other version.
 func TestSnapshotTransferBetweenVersions(t *testing.T) {
 	longtest.Require(t)
-	previous, err := cluster.Before()
+	previous, err := cluster.PreviousBinary()
 	if err != nil {
 		t.Fatal(err)
 	}

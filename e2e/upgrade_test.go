@@ -23,7 +23,7 @@ import (
 // nothing is lost.
 func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
 	longtest.Require(t)
-	tomorrow, err := cluster.Tomorrow()
+	tomorrow, err := cluster.NextBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
 	load.Check(t, c, rec, "kept")
 	again := regexp.MustCompile("node registration is incomplete|does not show this node as it is")
 	for _, n := range c.Nodes {
-		if n.LogSays(again) {
+		if n.LogMatches(again) {
 			t.Errorf("node %d: what it says of itself was lost on the way through an older build", n.ID)
 		}
 	}
@@ -60,7 +60,7 @@ func TestARollingUpgradeToABuildThatSaysMoreOfANode(t *testing.T) {
 // directories of each are read by the other, they work together at every step, nothing is lost.
 func TestABuildBeforeRollsForwardAndBack(t *testing.T) {
 	longtest.Require(t)
-	before, err := cluster.Before()
+	before, err := cluster.PreviousBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ const (
 // buildAt builds the binary of a commit from the Git history.
 func buildAt(t *testing.T, commit string) string {
 	t.Helper()
-	binary, err := cluster.At(commit)
+	binary, err := cluster.BinaryAt(commit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestABuildBeforeLeavesAKilledNodeAlone(t *testing.T) {
 	produce(t, n.Client(), &kgo.Record{Topic: "kept", Value: []byte("small")})
 	n.Kill()
 	refuses(t, n, before)
-	if end := c.End("kept", 0); end != 1 {
+	if end := c.EndOffset("kept", 0); end != 1 {
 		t.Errorf("the log ends at %d, want 1", end)
 	}
 }
@@ -175,7 +175,7 @@ func writesLittle(t *testing.T, c *cluster.Cluster) {
 		return m.Value("troupe_metadata_index")
 	}
 	before := index()
-	cluster.Holds(t, 3*time.Second, "the metadata is not filled", func(context.Context) error {
+	cluster.Consistently(t, 3*time.Second, "the metadata is not filled", func(context.Context) error {
 		if now := index(); now > before+20 {
 			return fmt.Errorf("from entry %.0f to %.0f", before, now)
 		}

@@ -20,7 +20,7 @@ import (
 // again. The whole of it is `task hostile`.
 func TestHostile(t *testing.T) {
 	longtest.Require(t)
-	if _, err := cluster.Anonymous(os.Getpid()); err != nil {
+	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("this system does not tell what a process uses: %v", err)
 	}
 	seed := rand.Uint64()

@@ -54,10 +54,10 @@ func Node(t testing.TB) Target {
 			}
 			return nil
 		},
-		Memory:  func() (int64, error) { return cluster.Anonymous(n.Pid()) },
+		Memory:  func() (int64, error) { return cluster.AnonymousMemory(n.Pid()) },
 		Left:    func(ctx context.Context) (string, error) { return left(ctx, n, before) },
 		Restart: func() { n.Stop(); n.Restart() },
-		Errors:  func() []string { return n.LogFinds(regexp.MustCompile(`.*level=ERROR.*`)) },
+		Errors:  func() []string { return n.LastLogMatch(regexp.MustCompile(`.*level=ERROR.*`)) },
 		Stacks:  func() string { return stacks(n) },
 	}
 }

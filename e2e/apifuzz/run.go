@@ -210,7 +210,7 @@ const ownMemory = 8 << 30
 // watchItself ends a process whose clients take the machine's memory, and tells with what. Nothing
 // else stops a request that is being made, and the kernel would kill the process without a word.
 func (r *run) watchItself() {
-	if n, err := cluster.Anonymous(os.Getpid()); err == nil && n > ownMemory {
+	if n, err := cluster.AnonymousMemory(os.Getpid()); err == nil && n > ownMemory {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("the hostile clients themselves use %d MiB with seed %d, for: %s", n>>20, r.plan.Seed, r.sending()))
 	}

@@ -18,7 +18,7 @@ func TestFaults(t *testing.T) {
 	r := Start(t, Config{})
 	r.Episode(t.Context(), plan.Singles(0))
 	full := regexp.MustCompile("disk is (nearly )?full")
-	if !slices.ContainsFunc(r.Cluster.Nodes, func(n *cluster.Node) bool { return n.LogSays(full) }) {
+	if !slices.ContainsFunc(r.Cluster.Nodes, func(n *cluster.Node) bool { return n.LogMatches(full) }) {
 		t.Error("a disk was filled and no node has noticed")
 	}
 	r.Episode(t.Context(), plan.Mixed(1, 5, 3))

@@ -89,13 +89,13 @@ func TestPowerLossOfDisksThatLie(t *testing.T) {
 	r.effect(&f, begin)
 	r.effect(&f, end)
 	for _, n := range r.Cluster.Nodes {
-		n.Doomed() // whoever finds out that its disk forgot may say so and end
+		n.ExpectCrash() // whoever finds out that its disk forgot may say so and end
 	}
 	cluster.Eventually(t, recoverWithin, "the loss shows", func(ctx context.Context) error {
 		// nodes that wait to be let in answer nothing
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		damaged := func(n *cluster.Node) bool { return n.LogSays(setAside) }
+		damaged := func(n *cluster.Node) bool { return n.LogMatches(setAside) }
 		if len(r.Cluster.Running()) < len(r.Cluster.Nodes) || slices.ContainsFunc(r.Cluster.Nodes, damaged) {
 			return nil
 		}

@@ -134,7 +134,7 @@ func (r *Run) join(number int) {
 func (r *Run) decommission(number int) {
 	r.t.Helper()
 	cluster.Eventually(r.t, calmWithin, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
-		_, err := r.asked(number).Operate(ctx, "cluster", "decommission", fmt.Sprint(number))
+		_, err := r.asked(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number))
 		return err
 	})
 	if code, out := r.node(number).WaitExit(calmWithin); code != 0 {
@@ -145,7 +145,7 @@ func (r *Run) decommission(number int) {
 func (r *Run) mayStop(number int) {
 	r.t.Helper()
 	cluster.Eventually(r.t, calmWithin, fmt.Sprintf("node %d can be stopped", number), func(ctx context.Context) error {
-		_, err := r.asked(number).Operate(ctx, "cluster", "can-restart", fmt.Sprint(number))
+		_, err := r.asked(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
 		return err
 	})
 }
@@ -167,7 +167,7 @@ func (r *Run) asked(but int) *cluster.Node {
 func (r *Run) command(args ...string) {
 	r.t.Helper()
 	cluster.Eventually(r.t, calmWithin, fmt.Sprint(args), func(ctx context.Context) error {
-		_, err := r.asked(0).Operate(ctx, append([]string{"cluster"}, args...)...)
+		_, err := r.asked(0).RunAdminCommand(ctx, append([]string{"cluster"}, args...)...)
 		return err
 	})
 }

@@ -41,7 +41,7 @@ func (r *Run) powerLoss(f *Fault, w what) {
 	for _, n := range f.Nodes {
 		r.thaw(n)
 		if r.held[n] == 0 {
-			r.node(n).Doomed() // it may end before it is killed, over a disk that fails
+			r.node(n).ExpectCrash() // it may end before it is killed, over a disk that fails
 		}
 		if r.dark[n] == 0 {
 			r.must(fmt.Sprintf("control files of node %d", n), writeControls(r.lab.Host(n).Disk.Dir))

@@ -58,7 +58,7 @@ func Start(t testing.TB, cfg Config) *Run {
 			r.must("make the disk lie", h.Lie())
 		}
 	}
-	options = append(options, cluster.On(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
+	options = append(options, cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
 	if cfg.lie {
 		options = append(options, cluster.NoVerify())
 	}

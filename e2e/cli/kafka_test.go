@@ -16,7 +16,7 @@ import (
 func TestCommandsOnKafka(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	// Kafka's defaults in place of those for tests with faults: no broker dies here.
-	kafka := cluster.Start(t, 3, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(),
+	kafka := cluster.Start(t, 3, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(),
 		cluster.Set("auto.create.topics.enable", "true"),
 		cluster.Set("broker.session.timeout.ms", "18000"), cluster.Set("replica.lag.time.max.ms", "30000"),
 		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("share.coordinator.state.topic.num.partitions", "3"),

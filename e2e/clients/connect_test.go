@@ -57,7 +57,7 @@ func connect(t *testing.T, c *cluster.Cluster) {
 	}
 	killBoth(t, c, topic, records/12, worker(), worker)
 	all := committed(t, c, topic, records)
-	if end := c.End(topic, 0); end <= records {
+	if end := c.EndOffset(topic, 0); end <= records {
 		t.Errorf("%d records end at offset %d: there are no markers of transactions", records, end)
 	}
 	for i, r := range all {

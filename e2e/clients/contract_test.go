@@ -187,7 +187,7 @@ func wantCommitted(t *testing.T, c *cluster.Cluster, topic, group string) {
 	}
 	for p := range int32(partitions) {
 		o, ok := committed.Lookup(topic, p)
-		if end := c.End(topic, p); !ok || o.At != end {
+		if end := c.EndOffset(topic, p); !ok || o.At != end {
 			t.Errorf("%s/%d: %s committed %d (%t), the end is %d", topic, p, group, o.At, ok, end)
 		}
 	}

@@ -60,7 +60,7 @@ func (p passing) Command(c *cluster.Cluster, n *cluster.Node) (*exec.Cmd, error)
 // TestMessageCopierOfOlderTransactions is messageCopier where producers themselves add partitions
 // to their transactions, and keep their epoch from one to the next (before KIP-890).
 func TestMessageCopierOfOlderTransactions(t *testing.T) {
-	c := cluster.Start(t, 3, cluster.As(passing{release: "3.9"}))
+	c := cluster.Start(t, 3, cluster.WithFlavor(passing{release: "3.9"}))
 	messageCopier(t, c)
 	for _, n := range c.Nodes {
 		if all, err := n.Get(t.Context(), "/metrics"); err == nil && bytes.Contains(all, []byte(`{api="AddPartitionsToTxn",error="NONE"}`)) {

@@ -34,7 +34,7 @@ func TestMirrorMaker(t *testing.T) {
 		t.Fatal(err)
 	}
 	rights := []cluster.Option{cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
-	old := cluster.Start(t, 1, append(rights, cluster.As(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
+	old := cluster.Start(t, 1, append(rights, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
 	c := cluster.Start(t, 3, rights...)
 
 	retention := "7200000"

@@ -74,7 +74,7 @@ func operates(t *testing.T, c *cluster.Cluster, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	out, err := c.Node(2).Operate(ctx, args...)
+	out, err := c.Node(2).RunAdminCommand(ctx, args...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func wantLog(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
 	cl := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	var all int64
 	for p := range int32(partitions) {
-		all += c.End(topic, p)
+		all += c.EndOffset(topic, p)
 	}
 	var got []record
 	for int64(len(got)) < all {

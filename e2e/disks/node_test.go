@@ -71,11 +71,11 @@ func (r refusal) survives(t *testing.T) map[string]int {
 	c := cluster.New(t, 1, cluster.NoVerify())
 	n := c.Nodes[0]
 	m := &met{refusal: r, dir: n.Data(), counts: map[string]int{}}
-	n.StartBy(m.start)
+	n.SetStartFunc(m.start)
 	var acked []string
 	for range 2 {
 		n.Start()
-		n.Doomed()
+		n.ExpectCrash()
 		if !ready(n) {
 			break
 		}
@@ -86,7 +86,7 @@ func (r refusal) survives(t *testing.T) map[string]int {
 		n.WaitExit(30 * time.Second)
 	}
 	n.WaitExit(30 * time.Second)
-	n.StartBy(nil)
+	n.SetStartFunc(nil)
 	n.Start()
 	n.WaitReady()
 	t.Logf("%d records were acknowledged", len(acked))

@@ -24,7 +24,7 @@ func TestMigrationPoliciesAreKafkas(t *testing.T) {
 	for _, policy := range []string{"bidirectional", "upgrade", "downgrade", "disabled"} {
 		t.Run(policy, func(t *testing.T) {
 			const setting = "group.consumer.migration.policy"
-			there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
+			there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
 				cluster.Set("group.initial.rebalance.delay.ms", "0"), cluster.Set(setting, policy))
 			here := troupetest.Start(t, troupetest.Setting(setting, policy))
 			want, got := mixes(t, there.Client()), mixes(t, here.Client())

@@ -184,7 +184,7 @@ const learns = 5 * time.Second
 // and told to do.
 func TestToolsSayTheSame(t *testing.T) {
 	process := javatools.Start(t)
-	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
+	there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
 		cluster.Set("share.coordinator.state.topic.num.partitions", "4"), cluster.Set("group.initial.rebalance.delay.ms", "0"),
 		cluster.Set("group.streams.initial.rebalance.delay.ms", "0"))
 	here := troupetest.Start(t, troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))

@@ -221,7 +221,7 @@ var looks = regexp.MustCompile(`--(describe|list|verify)\b|get-offsets| (list|de
 // Kafka's tools for topics, settings and the cluster say the same of Troupe as of Kafka.
 func TestToolsSayTheSame(t *testing.T) {
 	process := javatools.Start(t)
-	there := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify())
+	there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify())
 	here := troupetest.Start(t, troupetest.Setting("replication.factor.clamp.enable", "false"),
 		troupetest.Setting("min.insync.replicas", "1")) // as the other is started
 	kafka := javatools.Operator{Java: process, Server: there.Seeds()[0]}

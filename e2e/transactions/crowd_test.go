@@ -116,7 +116,7 @@ func withinMemory(t *testing.T, n *cluster.Node, what string, do func()) {
 	t.Helper()
 	pid, began, most := n.Pid(), time.Now(), int64(0)
 	stop := repeat(20*time.Millisecond, func() {
-		if used, err := cluster.Anonymous(pid); err == nil { // not every system tells
+		if used, err := cluster.AnonymousMemory(pid); err == nil { // not every system tells
 			most = max(most, used)
 		}
 	})

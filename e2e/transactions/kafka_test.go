@@ -14,7 +14,7 @@ func TestKafkaRefusesTheSame(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cluster.Start(t, 1, cluster.As(cluster.Kafka{Jars: jars}), cluster.NoVerify(), cluster.Set("transaction.state.log.min.isr", "1"))
+	c := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify(), cluster.Set("transaction.state.log.min.isr", "1"))
 	c.CreateTopic("t", 1, 1)
 	refuses(t, c.Node(1).Addr())
 }

@@ -89,7 +89,7 @@ type server struct {
 // broker asks its controller from there.
 func serve(t *testing.T, of cluster.Flavor, all []*guest) *server {
 	t.Helper()
-	c := cluster.Start(t, 1, cluster.As(of), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+	c := cluster.Start(t, 1, cluster.WithFlavor(of), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("group.initial.rebalance.delay.ms", "0"))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -162,12 +162,12 @@ func TestToolsSayTheSame(t *testing.T) {
 	}
 	here := []troupetest.Option{troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users)}
 	real := cluster.Kafka{Jars: javatools.Jars(t), Users: map[string]string{"alice": "a"}}
-	there := []cluster.Option{cluster.As(real), cluster.NoVerify()}
+	there := []cluster.Option{cluster.WithFlavor(real), cluster.NoVerify()}
 	for name, value := range settings {
 		here, there = append(here, troupetest.Setting(name, value)), append(there, cluster.Set(name, value))
 	}
 	process := javatools.Start(t)
-	kafka := operator{Operator: javatools.Operator{Java: process, Login: login, Server: real.LoginAt(cluster.Start(t, 1, there...).Nodes[0])}}
+	kafka := operator{Operator: javatools.Operator{Java: process, Login: login, Server: real.SASLAddr(cluster.Start(t, 1, there...).Nodes[0])}}
 	troupe := operator{Operator: javatools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
 	typed, different := 0, 0
 	for line := range strings.Lines(commands) {

@@ -197,7 +197,7 @@ func (d *door) within(ctx context.Context, o *measure.Options, f func(*measure.B
 		login = []kgo.Opt{kgo.DialTLSConfig(d.trusts)}
 	}
 	return measure.Guarded(func(h *measure.Host) error {
-		settings := []cluster.Option{cluster.NoVerify(), cluster.As(flavor), cluster.Login(login...)}
+		settings := []cluster.Option{cluster.NoVerify(), cluster.WithFlavor(flavor), cluster.Login(login...)}
 		for name, value := range d.settings {
 			settings = append(settings, cluster.Set(name, value))
 		}

@@ -21,11 +21,11 @@ func confined(mib int) Setup {
 			if err != nil {
 				return fmt.Errorf("a control group of %d MiB (as root): %w", mib, err)
 			}
-			n.AfterEnd(func() { os.Remove(group) })
+			n.AddCleanup(func() { os.Remove(group) })
 			if !isKafka(c) {
 				n.Args(fmt.Sprintf("--memory=%dMiB", mib/2))
 			}
-			n.StartBy(func(cmd *exec.Cmd) error {
+			n.SetStartFunc(func(cmd *exec.Cmd) error {
 				cmd.Env = append(cmd.Env, fmt.Sprintf("_JAVA_OPTIONS=-Xms%[1]dm -Xmx%[1]dm", mib/2))
 				if err := cmd.Start(); err != nil {
 					return err

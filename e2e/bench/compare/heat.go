@@ -124,12 +124,12 @@ func Settle() { unix.Sync() }
 // cluster is killed and deleted behind them.
 func (o *versusOptions) turn(ctx context.Context, k contestant, g group, t *Turn) error {
 	return measure.Guarded(func(h *measure.Host) error {
-		settings := []cluster.Option{cluster.NoVerify(), cluster.As(k.flavor)}
+		settings := []cluster.Option{cluster.NoVerify(), cluster.WithFlavor(k.flavor)}
 		for _, name := range slices.Sorted(maps.Keys(k.settings)) {
 			settings = append(settings, cluster.Set(name, k.settings[name]))
 		}
 		if k.commit != "" {
-			binary, err := cluster.At(k.commit)
+			binary, err := cluster.BinaryAt(k.commit)
 			if err != nil {
 				return err
 			}

@@ -20,7 +20,7 @@ type Usage struct {
 
 // ReadUsage asks /proc.
 func ReadUsage(pid int) (u Usage, err error) {
-	used, err := cluster.ProcessorTime(pid)
+	used, err := cluster.CPUTime(pid)
 	if err != nil {
 		return u, err
 	}

@@ -10,25 +10,26 @@ import (
 	"sync"
 )
 
-// Binary builds the server once in a process and returns its path. E2E_BIN names one that is there
-// already, E2E_RACE=1 builds with the race detector.
-func Binary() (string, error) { return built() }
+// Binary builds the server once per process and returns its path. E2E_BIN selects a prebuilt
+// binary, and E2E_RACE=1 enables the race detector.
+func Binary() (string, error) { return buildCurrent() }
 
-var built = sync.OnceValues(func() (string, error) { return build("troupe") })
+var buildCurrent = sync.OnceValues(func() (string, error) { return build("troupe") })
 
-// Tomorrow is Binary of an artificial next build, which has more to say of a node than this one.
-func Tomorrow() (string, error) { return builtTomorrow() }
+// NextBinary returns the path of a simulated future version, which has additional node metadata.
+// E2E_BIN_TOMORROW selects a prebuilt binary.
+func NextBinary() (string, error) { return buildNext() }
 
-var builtTomorrow = sync.OnceValues(func() (string, error) {
+var buildNext = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("E2E_BIN_TOMORROW"); path != "" {
 		return filepath.Abs(path)
 	}
 	return build("troupe-tomorrow", "-tags", "troupe_next")
 })
 
-// Before is Binary of the build that .ci/before names, the one that landed last. E2E_BEFORE names
-// one that is there already.
-func Before() (string, error) {
+// PreviousBinary builds the commit in .ci/before and returns the binary's path. E2E_BEFORE selects
+// a prebuilt binary.
+func PreviousBinary() (string, error) {
 	if path := os.Getenv("E2E_BEFORE"); path != "" {
 		return filepath.Abs(path)
 	}
@@ -40,20 +41,20 @@ func Before() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return At(strings.TrimSpace(string(commit)))
+	return BinaryAt(strings.TrimSpace(string(commit)))
 }
 
-// earlier are the binaries of earlier builds, by commit.
-var earlier struct {
-	sync.Mutex // held while one is built
+// commitBinaries caches binary paths by commit.
+var commitBinaries struct {
+	sync.Mutex // held during a build
 	built      map[string]string
 }
 
-// At is Binary of the build of a commit, made from the repository's history, once in a process.
-func At(commit string) (string, error) {
-	earlier.Lock()
-	defer earlier.Unlock()
-	if path := earlier.built[commit]; path != "" {
+// BinaryAt builds the server at the given commit, once per process, and returns its path.
+func BinaryAt(commit string) (string, error) {
+	commitBinaries.Lock()
+	defer commitBinaries.Unlock()
+	if path := commitBinaries.built[commit]; path != "" {
 		return path, nil
 	}
 	root, err := Root()
@@ -72,10 +73,10 @@ func At(commit string) (string, error) {
 	}
 	path, err := buildIn(source, filepath.Join(root, "bin", "e2e", "troupe-"+commit))
 	if err == nil {
-		if earlier.built == nil {
-			earlier.built = make(map[string]string)
+		if commitBinaries.built == nil {
+			commitBinaries.built = make(map[string]string)
 		}
-		earlier.built[commit] = path
+		commitBinaries.built[commit] = path
 	}
 	return path, err
 }
@@ -97,10 +98,10 @@ func build(name string, flags ...string) (string, error) {
 // buildIn builds the server from a source tree. It inherits the build settings of the test, so that
 // it reuses the compiled packages. The Taskfile disables cgo, as in a release.
 func buildIn(root, path string, flags ...string) (string, error) {
-	// Test processes build at the same time, and a running binary cannot be written: each builds its
-	// own and moves it.
-	mine := fmt.Sprintf("%s.%d", path, os.Getpid())
-	c := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", mine, "./cmd/troupe"})...)
+	// Test processes build concurrently and a running binary cannot be overwritten, so build to a
+	// temporary path and rename.
+	tmpPath := fmt.Sprintf("%s.%d", path, os.Getpid())
+	c := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", tmpPath, "./cmd/troupe"})...)
 	c.Dir = root
 	if slices.Contains(flags, "-race") {
 		c.Env = append(os.Environ(), "CGO_ENABLED=1")
@@ -108,10 +109,10 @@ func buildIn(root, path string, flags ...string) (string, error) {
 	if out, err := c.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/troupe: %w\n%s", err, out)
 	}
-	return path, os.Rename(mine, path)
+	return path, os.Rename(tmpPath, path)
 }
 
-// Root is the directory of the module.
+// Root returns the module's root directory.
 func Root() (string, error) {
 	out, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {

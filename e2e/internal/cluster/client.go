@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// Broker sends requests to this very node and to no other, once each, whoever should answer them.
-// Fetches and produce requests go out in the last version that has topic names.
+// Broker returns a client that sends requests only to this node, without retries. Fetch and Produce
+// use the last version that has topic names.
 func (n *Node) Broker() *kgo.Broker {
 	n.t.Helper()
 	n.once.Do(func() {
@@ -16,7 +16,7 @@ func (n *Node) Broker() *kgo.Broker {
 		versions.SetMaxKeyVersion(0, 12)
 		versions.SetMaxKeyVersion(1, 12)
 		cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions), kgo.RequestRetries(0),
-			kgo.DialTimeout(time.Second), kgo.RetryTimeout(5 * time.Second), kgo.RequestTimeoutOverhead(5 * time.Second)}, n.c.login...)...)
+			kgo.DialTimeout(time.Second), kgo.RetryTimeout(5 * time.Second), kgo.RequestTimeoutOverhead(5 * time.Second)}, n.c.authOptions...)...)
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -18,18 +18,18 @@ import (
 
 // Cluster is a set of nodes of one test.
 type Cluster struct {
-	Nodes []*Node // by id, from 1
+	Nodes []*Node // ordered by ID, starting at 1
 
-	t        testing.TB
-	dir      string
-	flavor   Flavor
-	settings map[string]string
-	peers    []*Node // the founders
-	verify   bool
-	first    string                 // binary of new nodes; empty is the one that Binary builds
-	machine  func(id int32) Machine // nil: all nodes are on this one
-	login    []kgo.Opt              // of all clients
-	release  []func()               // what is given back when no node runs any more
+	t             testing.TB
+	dir           string
+	flavor        Flavor
+	settings      map[string]string
+	peers         []*Node // initial members
+	verify        bool
+	initialBinary string                 // empty selects Binary
+	machine       func(id int32) Machine // nil runs all nodes on the local host
+	authOptions   []kgo.Opt              // applied to all clients
+	cleanups      []func()               // called after all nodes have stopped
 
 	once  sync.Once
 	admin *kadm.Client
@@ -38,50 +38,51 @@ type Cluster struct {
 // Option changes a cluster before its first start.
 type Option func(*Cluster)
 
-// Set gives all nodes one of Kafka's broker settings.
+// Set applies a Kafka broker setting to all nodes.
 func Set(name, value string) Option { return func(c *Cluster) { c.settings[name] = value } }
 
-// Login is how all clients get in, if not by the front door.
-func Login(options ...kgo.Opt) Option { return func(c *Cluster) { c.login = options } }
+// Login sets the authentication options of all clients.
+func Login(options ...kgo.Opt) Option { return func(c *Cluster) { c.authOptions = options } }
 
-// As makes the nodes something else than the environment asks for.
-func As(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
+// WithFlavor overrides the broker implementation selected by the environment.
+func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
 
-// FirstBinary has every node run another build until UseBinary.
+// FirstBinary sets the binary that each node runs until UseBinary is called.
 func FirstBinary(path string) Option {
-	return func(c *Cluster) { c.first = path }
+	return func(c *Cluster) { c.initialBinary = path }
 }
 
-// NoVerify leaves out the comparison of replicas at the end, for tests that leave replicas lost or
-// unreachable.
+// NoVerify skips the final replica comparison, for tests that leave replicas lost or unreachable.
 func NoVerify() Option { return func(c *Cluster) { c.verify = false } }
 
-// Machine is what a node runs on, if not on this machine.
+// Machine is an isolated host for a node.
 type Machine interface {
 	IP() string
-	// Data is where the node keeps its data; other is where it would be on this machine.
+	// Data returns the node's data directory, given the default local path.
 	Data(other string) string
-	// Do runs f there: processes it starts and connections it opens are the machine's.
+	// Do runs f on the machine. Processes and connections that f creates belong to the machine.
 	Do(f func() error) error
 }
 
-// On puts each node on a machine of its own.
-func On(machine func(id int32) Machine) Option { return func(c *Cluster) { c.machine = machine } }
+// OnMachines runs each node on a separate machine.
+func OnMachines(machine func(id int32) Machine) Option {
+	return func(c *Cluster) { c.machine = machine }
+}
 
-// ReadyWithin is how long a cluster may take from its start until clients are let in.
-const ReadyWithin = 60 * time.Second
+// ReadyTimeout is the maximum time from startup until a node accepts clients.
+const ReadyTimeout = 60 * time.Second
 
-// defaults make tests quick: joining is not delayed, and internal topics are small.
+// defaults speeds up tests with no initial rebalance delay and small internal topics.
 var defaults = map[string]string{
 	"auto.create.topics.enable":        "false",
 	"group.initial.rebalance.delay.ms": "0",
 	"offsets.topic.num.partitions":     "3",
 }
 
-// New describes n nodes that know each other and starts none.
+// New configures a cluster with n initial members without starting them.
 func New(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: directory(t), flavor: flavor(), settings: maps.Clone(defaults), verify: true}
+	c := &Cluster{t: t, dir: createTestDir(t), flavor: flavorFromEnv(), settings: maps.Clone(defaults), verify: true}
 	for _, o := range options {
 		o(c)
 	}
@@ -107,12 +108,12 @@ func Start(t testing.TB, n int, options ...Option) *Cluster {
 	return c
 }
 
-// Add describes one more node, with the next id. It is told the founders, and is none of them
-// itself.
+// Add configures a node with the next ID. Its peer list contains the initial members, but not the
+// node itself.
 func (c *Cluster) Add() *Node {
 	c.t.Helper()
 	id := int32(len(c.Nodes) + 1)
-	n := &Node{ID: id, Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", id)), Ports: ownPorts, t: c.t, c: c, peers: c.peers, binary: c.first}
+	n := &Node{ID: id, Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", id)), Ports: defaultPorts, t: c.t, c: c, peers: c.peers, binary: c.initialBinary}
 	if c.machine != nil {
 		n.machine = c.machine(id)
 	} else {
@@ -120,15 +121,16 @@ func (c *Cluster) Add() *Node {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		c.release = append(c.release, release)
+		c.cleanups = append(c.cleanups, release)
 		n.Ports = ports
 	}
 	c.Nodes = append(c.Nodes, n)
 	return n
 }
 
-// directory is kept if the test fails or E2E_KEEP is set; t.TempDir would not keep it.
-func directory(t testing.TB) string {
+// createTestDir creates a temporary directory. Unlike t.TempDir, it is retained if the test fails
+// or E2E_KEEP is set.
+func createTestDir(t testing.TB) string {
 	t.Helper()
 	name := "troupe-" + strings.NewReplacer("/", "-", " ", "-").Replace(t.Name()) + "-"
 	dir, err := os.MkdirTemp("", name)
@@ -145,19 +147,19 @@ func directory(t testing.TB) string {
 	return dir
 }
 
-// Flavor says what the nodes run.
+// Flavor returns the name of the broker implementation.
 func (c *Cluster) Flavor() string { return c.flavor.Name() }
 
-// Node returns the node of that id.
+// Node returns the node with the given ID.
 func (c *Cluster) Node(id int32) *Node {
 	c.t.Helper()
 	if id < 1 || int(id) > len(c.Nodes) {
-		c.t.Fatalf("there is no node %d, only 1 to %d", id, len(c.Nodes))
+		c.t.Fatalf("invalid node ID %d: must be between 1 and %d", id, len(c.Nodes))
 	}
 	return c.Nodes[id-1]
 }
 
-// Running are the nodes whose process runs.
+// Running returns the nodes that have a live process.
 func (c *Cluster) Running() (nodes []*Node) {
 	for _, n := range c.Nodes {
 		if n.Running() {
@@ -178,9 +180,9 @@ func (c *Cluster) WaitReady() {
 // WaitReady waits until the node is ready for clients.
 func (n *Node) WaitReady() {
 	n.t.Helper()
-	err := poll(ReadyWithin, func(ctx context.Context) error {
+	err := poll(ReadyTimeout, func(ctx context.Context) error {
 		if !n.Running() {
-			n.t.Fatalf("node %d ended before it was ready; its log:\n%s", n.ID, n.Tail(30))
+			n.t.Fatalf("node %d exited before becoming ready; log:\n%s", n.ID, n.Tail(30))
 		}
 		return n.c.flavor.Ready(ctx, n.c, n)
 	})
@@ -189,13 +191,13 @@ func (n *Node) WaitReady() {
 	}
 }
 
-// Ready asks once.
+// Ready performs a single readiness check.
 func (n *Node) Ready(ctx context.Context) error { return n.c.flavor.Ready(ctx, n.c, n) }
 
 // Restart starts the node again and waits until it is ready.
 func (n *Node) Restart() { n.t.Helper(); n.Start(); n.WaitReady() }
 
-// Seeds are the addresses of all nodes.
+// Seeds returns the client addresses of all nodes.
 func (c *Cluster) Seeds() []string {
 	seeds := make([]string, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -204,67 +206,67 @@ func (c *Cluster) Seeds() []string {
 	return seeds
 }
 
-// cleanup is the check at the end of every test.
+// cleanup runs the final checks and stops the cluster.
 func (c *Cluster) cleanup() {
-	defer c.end() // also if Verify ends the test
+	defer c.shutdown() // runs even if Verify calls t.Fatal
 	if c.verify && !c.t.Failed() {
 		c.Verify()
 	}
 }
 
-func (c *Cluster) end() {
-	c.balanced()
+func (c *Cluster) shutdown() {
+	c.checkForLeaks()
 	for _, n := range c.Running() {
-		n.finish()
+		n.killForCleanup()
 	}
 	for _, n := range c.Nodes {
 		if n.process != nil {
-			n.examine()
+			n.checkExitAndLog()
 		}
 	}
 	c.closeClients()
 	if c.t.Failed() {
-		c.dump()
+		c.dumpLogs()
 	}
-	for _, release := range c.release {
+	for _, release := range c.cleanups {
 		release()
 	}
 }
 
-// finish ends a node when the test does not need it any more. Not by SIGTERM: the last node of
-// three cannot hand over.
-func (n *Node) finish() {
-	n.process.expected = true
+// killForCleanup sends SIGKILL. SIGTERM is unsuitable because the last node cannot transfer
+// leadership.
+func (n *Node) killForCleanup() {
+	n.process.exitExpected = true
 	_ = n.process.cmd.Process.Kill()
 	n.process.wait(10 * time.Second)
 }
 
-// examine complains of a run that ended by itself and of panics in any run.
-func (n *Node) examine() {
-	if !n.process.expected {
-		n.t.Errorf("node %d ended by itself: %v", n.ID, n.process.err)
+// checkExitAndLog fails the test if the process exited unexpectedly or any run logged a crash.
+func (n *Node) checkExitAndLog() {
+	if !n.process.exitExpected {
+		n.t.Errorf("node %d exited unexpectedly: %v", n.ID, n.process.err)
 	}
-	for _, line := range n.complaints() {
+	for _, line := range n.findCrashLines() {
 		n.t.Errorf("node %d: %s", n.ID, line)
 	}
 }
 
-func (c *Cluster) dump() {
+func (c *Cluster) dumpLogs() {
 	for _, n := range c.Nodes {
 		if n.process != nil {
-			c.t.Logf("--- the last lines of node %d:\n%s", n.ID, n.Tail(40))
+			c.t.Logf("--- log tail of node %d:\n%s", n.ID, n.Tail(40))
 		}
 	}
 }
 
-// Client is a franz-go client that knows all nodes, closed when the test ends. Options given here
-// win.
+// Client returns a franz-go client seeded with all nodes and closed at test cleanup. The options
+// override the defaults.
 func (c *Cluster) Client(options ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	return c.newClient(c.Seeds(), options)
 }
 
-// Client is a client that is given only this node's address; it finds the others.
+// Client returns a client that uses this node as its only seed broker.
 func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
 	return n.c.newClient([]string{n.Addr()}, options)
@@ -272,7 +274,7 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 
 func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), c.login, options)...)
+	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), c.authOptions, options)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -280,15 +282,13 @@ func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// Session is a Client that consumes, transforms and produces in transactions. Whoever asks for it
-// closes it.
+// Session returns a transactional consume-transform-produce session. The caller must close it.
 func (c *Cluster) Session(options ...kgo.Opt) (*kgo.GroupTransactSession, error) {
-	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), c.login, options)...)
+	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), c.authOptions, options)...)
 }
 
-// ClientOptions make a client look for a new leader as soon as a test wants it to, and take a node
-// that ends while it greets it for one that ended: franz-go by itself asks whether TLS was
-// forgotten, and fails what was to be sent.
+// ClientOptions returns options for fast leader discovery. They also retry an EOF during the
+// handshake, which franz-go otherwise treats as a fatal TLS misconfiguration.
 func ClientOptions(seeds ...string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -301,12 +301,11 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 	}
 }
 
-// Admin is an administrator's client that knows all nodes. It lives until the check at the test's
-// end is done.
+// Admin returns a shared admin client, which stays open until the final checks complete.
 func (c *Cluster) Admin() *kadm.Client {
 	c.t.Helper()
 	c.once.Do(func() {
-		cl, err := kgo.NewClient(append(ClientOptions(c.Seeds()...), c.login...)...)
+		cl, err := kgo.NewClient(append(ClientOptions(c.Seeds()...), c.authOptions...)...)
 		if err != nil {
 			c.t.Fatal(err)
 		}

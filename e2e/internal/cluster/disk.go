@@ -13,33 +13,32 @@ import (
 	"strings"
 )
 
-// Wipe deletes all that a stopped node has stored, as if its disk had been replaced by an empty
-// one.
+// Wipe deletes a stopped node's data directory to simulate a disk replacement.
 func (n *Node) Wipe() {
 	n.t.Helper()
-	n.stopped("wiped")
+	n.requireStopped("wiped")
 	if err := os.RemoveAll(n.Data()); err != nil {
 		n.t.Fatal(err)
 	}
 }
 
-// Backup copies all that a stopped node has stored, and returns what brings that state of it back,
-// once.
+// Backup copies a stopped node's data directory. The returned function restores it and may be
+// called once.
 func (n *Node) Backup() (restore func()) {
 	n.t.Helper()
-	n.stopped("copied")
-	return n.copied()
+	n.requireStopped("copied")
+	return n.copyDataDir()
 }
 
-// Snapshot does the same at one moment of a running node's life, as a virtual machine's host does.
+// Snapshot is like Backup, but pauses a running node during the copy, like a VM snapshot.
 func (n *Node) Snapshot() (restore func()) {
 	n.t.Helper()
 	n.Pause()
 	defer n.Resume()
-	return n.copied()
+	return n.copyDataDir()
 }
 
-func (n *Node) copied() (restore func()) {
+func (n *Node) copyDataDir() (restore func()) {
 	n.t.Helper()
 	backup := filepath.Join(n.Dir, "backup")
 	if out, err := exec.Command("cp", "-a", "--sparse=always", n.Data(), backup).CombinedOutput(); err != nil {
@@ -54,86 +53,86 @@ func (n *Node) copied() (restore func()) {
 	}
 }
 
-func (n *Node) stopped(what string) {
+func (n *Node) requireStopped(action string) {
 	n.t.Helper()
 	if n.Running() {
-		n.t.Fatalf("the disk of node %d is %s while it runs", n.ID, what)
+		n.t.Fatalf("disk of node %d cannot be %s while the node is running", n.ID, action)
 	}
 }
 
-// FlipNewest flips one bit amid a log entry that a stopped node wrote halfway through the newest of
-// its value log files that has one, and says where. What is at its end a kill may have left
-// unfinished.
-func (n *Node) FlipNewest() Flipped {
+// FlipNewest flips one bit of a log entry in the newest value log file that contains an entry. It
+// selects the middle of the file, because a kill may have left the tail incomplete. The node must
+// be stopped.
+func (n *Node) FlipNewest() BitFlip {
 	n.t.Helper()
-	n.stopped("damaged")
-	files := n.stored("*.vlog")
+	n.requireStopped("damaged")
+	files := n.storeFiles("*.vlog")
 	for i := len(files) - 1; i >= 0; i-- {
-		if at, ok := newestEntry(files[i]); ok {
-			return n.flip(files[i], at, 3)
+		if at, ok := findLiveEntryOffset(files[i]); ok {
+			return n.flipBit(files[i], at, 3)
 		}
 	}
 	n.t.Fatalf("node %d has no entry in %v", n.ID, files)
-	return Flipped{}
+	return BitFlip{}
 }
 
-// Flipped is where a bit was flipped.
-type Flipped struct {
+// BitFlip is the location of a flipped bit.
+type BitFlip struct {
 	File string
 	At   int64
 	Bit  int
 }
 
-func (f Flipped) String() string {
+func (f BitFlip) String() string {
 	return fmt.Sprintf("bit %d of byte %d of %s", f.Bit, f.At, filepath.Base(f.File))
 }
 
-// Flip flips one bit of a random place of a random one of a node's data files. The files are those
-// that match a pattern and hold anything; the ballast holds no data.
-func (n *Node) Flip(random *rand.Rand, pattern string) Flipped {
+// Flip flips a random bit in a random non-empty store file that matches pattern, excluding the
+// ballast and lock files.
+func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	n.t.Helper()
 	var files []string
-	for _, f := range n.stored(pattern) {
-		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && occupied(n, f) > 0 {
+	for _, f := range n.storeFiles(pattern) {
+		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && writtenSize(n, f) > 0 {
 			files = append(files, f)
 		}
 	}
 	if len(files) == 0 {
-		n.t.Fatalf("node %d has no data files %s", n.ID, pattern)
+		n.t.Fatalf("node %d has no data files matching %s", n.ID, pattern)
 	}
 	f := files[random.IntN(len(files))]
-	return n.flip(f, random.Int64N(occupied(n, f)), random.IntN(8))
+	return n.flipBit(f, random.Int64N(writtenSize(n, f)), random.IntN(8))
 }
 
-// FlipAt flips one bit amid the first place in the value log where a text is.
-func (n *Node) FlipAt(text string) Flipped {
+// FlipAt flips one bit in the first occurrence of text in the value log.
+func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
-	for _, f := range n.stored("*.vlog") {
+	for _, f := range n.storeFiles("*.vlog") {
 		content, err := os.ReadFile(f)
 		if err != nil {
 			n.t.Fatal(err)
 		}
 		if at := bytes.Index(content, []byte(text)); at >= 0 {
-			return n.flip(f, int64(at+len(text)/2), 3)
+			return n.flipBit(f, int64(at+len(text)/2), 3)
 		}
 	}
-	n.t.Fatalf("node %d does not hold %q", n.ID, text)
-	return Flipped{}
+	n.t.Fatalf("value log of node %d does not contain %q", n.ID, text)
+	return BitFlip{}
 }
 
-// Repair puts a store that a stopped node has put aside back, with a bit in it as it was.
-func (n *Node) Repair(aside string, f Flipped) {
+// Repair restores a stopped node's quarantined store and reverts the bit flip.
+func (n *Node) Repair(quarantined string, f BitFlip) {
 	n.t.Helper()
-	n.stopped("repaired")
+	n.requireStopped("repaired")
 	store := filepath.Join(n.Data(), "store")
-	if err := errors.Join(os.RemoveAll(store), os.Rename(aside, store)); err != nil {
+	if err := errors.Join(os.RemoveAll(store), os.Rename(quarantined, store)); err != nil {
 		n.t.Fatal(err)
 	}
-	n.flip(f.File, f.At, f.Bit)
+	n.flipBit(f.File, f.At, f.Bit)
 }
 
-// SetAside returns the damaged stores that the node has put aside.
-func (n *Node) SetAside() []string {
+// QuarantinedStores returns the paths of the node's quarantined stores.
+func (n *Node) QuarantinedStores() []string {
 	n.t.Helper()
 	found, err := filepath.Glob(filepath.Join(n.Data(), "store.damaged-*"))
 	if err != nil {
@@ -142,18 +141,18 @@ func (n *Node) SetAside() []string {
 	return found
 }
 
-func (n *Node) stored(kind string) []string {
+func (n *Node) storeFiles(pattern string) []string {
 	n.t.Helper()
-	files, err := filepath.Glob(filepath.Join(n.Data(), "store", kind))
+	files, err := filepath.Glob(filepath.Join(n.Data(), "store", pattern))
 	if err != nil || len(files) == 0 {
-		n.t.Fatalf("files %s of node %d: %v, %v", kind, n.ID, files, err)
+		n.t.Fatalf("list files %s of node %d: got %v, %v, want at least one file", pattern, n.ID, files, err)
 	}
 	slices.Sort(files)
 	return files
 }
 
-// occupied is how much of a file is written: the rest is zero.
-func occupied(n *Node, file string) int64 {
+// writtenSize returns the file size in bytes, excluding trailing zeros.
+func writtenSize(n *Node, file string) int64 {
 	n.t.Helper()
 	f, err := os.Open(file)
 	if err != nil {
@@ -173,7 +172,7 @@ func occupied(n *Node, file string) int64 {
 	}
 }
 
-func (n *Node) flip(file string, at int64, bit int) Flipped {
+func (n *Node) flipBit(file string, at int64, bit int) BitFlip {
 	n.t.Helper()
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
@@ -188,5 +187,5 @@ func (n *Node) flip(file string, at int64, bit int) Flipped {
 	if _, err := f.WriteAt(b, at); err != nil {
 		n.t.Fatal(err)
 	}
-	return Flipped{file, at, bit}
+	return BitFlip{file, at, bit}
 }

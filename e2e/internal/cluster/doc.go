@@ -1,11 +1,9 @@
-// Package cluster runs a cluster of real processes for a test: it builds the binary, gives every
-// node a data directory and a block of ports of its own, starts, stops, kills, pauses and restarts
-// nodes, and hands out clients.
+// Package cluster runs a cluster of broker processes for a test. It builds the binary, allocates a
+// data directory and ports for each node, controls the processes and creates clients.
 //
-// When the test ends, every process must have ended the way the test asked for, no log may hold a
-// panic or a data race, and, unless the test failed already, every replica of every partition must
-// hold identical bytes, and nodes without clients have nothing in flight and come to rest.
+// Test cleanup verifies that no process exited unexpectedly and that no log contains a panic or
+// data race. Unless the test has already failed, it also verifies that all replicas of each
+// partition are identical, that in-flight counters are zero and that the nodes become idle.
 //
-// The same tests can run against Apache Kafka (see Flavor), which proves that a test asks for what
-// Kafka does.
+// The same tests can run against Apache Kafka (see Flavor) to validate their expectations.
 package cluster

@@ -6,30 +6,29 @@ import (
 	"os/exec"
 )
 
-// Flavor is what the processes of a cluster are.
+// Flavor is a broker implementation: Troupe or Apache Kafka.
 type Flavor interface {
-	// Name is for messages and for tests that only make sense with one flavor.
+	// Name identifies the implementation in messages and implementation-specific tests.
 	Name() string
-	// Command is the process of a node. What has to happen once before the first start happens here.
+	// Command returns the command that starts a node, after performing any one-time setup.
 	Command(c *Cluster, n *Node) (*exec.Cmd, error)
-	// Ready returns nil when the node takes clients.
+	// Ready returns nil if the node accepts clients.
 	Ready(ctx context.Context, c *Cluster, n *Node) error
-	// Replica describes what a node holds of a partition.
+	// Replica returns a summary of the node's replica of a partition.
 	Replica(ctx context.Context, c *Cluster, n *Node, topic string, partition int32) (Replica, error)
 }
 
-// Replica is one node's copy of a partition: two replicas that applied the same are the same if all
-// fields are equal.
+// Replica summarizes a partition replica. Two replicas are identical if all fields are equal.
 type Replica struct {
-	// last raft index applied; with Kafka the high watermark
+	// Applied is the last applied Raft index, or the high watermark for Kafka.
 	Applied       uint64 `json:"applied"`
-	LogStart      int64  `json:"log_start"`      // first offset kept
+	LogStart      int64  `json:"log_start"`      // first retained offset
 	HighWatermark int64  `json:"high_watermark"` // first offset not committed
-	Hash          string `json:"hash"`           // over every committed entry kept
+	Hash          string `json:"hash"`           // covers all retained committed entries
 }
 
-// flavor is Troupe, or Kafka where the environment asks for it.
-func flavor() Flavor {
+// flavorFromEnv returns Kafka if E2E_KAFKA is set, and Troupe otherwise.
+func flavorFromEnv() Flavor {
 	if dir := os.Getenv("E2E_KAFKA"); dir != "" {
 		return Kafka{Jars: dir}
 	}

@@ -13,25 +13,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Kafka is Apache Kafka in KRaft mode, every node broker and controller. The tests are proven
-// against it, and the benchmarks compare with it.
+// Kafka runs Apache Kafka in KRaft mode with combined broker and controller roles. It is the
+// reference for tests and benchmarks.
 type Kafka struct {
-	Jars string // directory of kafka_2.13 with all it depends on, and a log4j2 binding
-	// Stock leaves everything at Kafka's defaults: those of its start script for the JVM, and of the
-	// broker but for what a cluster of three needs. Tests want a JVM that starts quickly and brokers
-	// that notice each other's death sooner.
+	Jars string // directory with kafka_2.13, its dependencies and a log4j2 binding
+	// Stock selects Kafka's default JVM and broker settings, except those required for a three-node
+	// cluster. Otherwise they are tuned for fast startup and failure detection.
 	Stock bool
-	// Users log in by PLAIN, with these passwords, at a listener of their own; empty: there is none.
+	// Users maps SASL/PLAIN user names to passwords. A non-empty map enables a separate SASL
+	// listener.
 	Users map[string]string
 }
 
-// LoginAt is the address of the listener for Users, SASL_PLAINTEXT.
-func (Kafka) LoginAt(n *Node) string { return n.at(n.Ports.Bulk) }
+// SASLAddr returns the address of the SASL_PLAINTEXT listener.
+func (Kafka) SASLAddr(n *Node) string { return n.addrForPort(n.Ports.Bulk) }
 
 // Name implements Flavor.
 func (Kafka) Name() string { return "kafka" }
 
-// What kafka-run-class.sh and kafka-server-start.sh give the JVM, and what the tests do.
+// JVM options from kafka-run-class.sh and kafka-server-start.sh, and the options for tests.
 var (
 	stockJVM = []string{
 		"-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
@@ -40,8 +40,8 @@ var (
 	quickJVM = []string{"-Xms128m", "-Xmx512m", "-XX:TieredStopAtLevel=1"}
 )
 
-// quickBroker makes brokers notice failures sooner than by default.
-var quickBroker = []string{
+// fastFailoverSettings shortens failure detection.
+var fastFailoverSettings = []string{
 	"broker.session.timeout.ms=3000",
 	"broker.heartbeat.interval.ms=300",
 	"replica.lag.time.max.ms=3000",
@@ -55,19 +55,19 @@ const kafkaClusterID = "dHJvdXBlLWUyZS1rYWZrYQ"
 func (k Kafka) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	properties := filepath.Join(n.Dir, "server.properties")
 	if _, err := os.Stat(properties); err == nil {
-		return k.java(n, "kafka.Kafka", properties), nil
+		return k.javaCommand(n, "kafka.Kafka", properties), nil
 	}
-	if err := k.prepare(c, n, properties); err != nil {
+	if err := k.writeConfig(c, n, properties); err != nil {
 		return nil, err
 	}
-	format := k.java(n, "kafka.tools.StorageTool", "format", "--cluster-id", kafkaClusterID, "--config", properties)
+	format := k.javaCommand(n, "kafka.tools.StorageTool", "format", "--cluster-id", kafkaClusterID, "--config", properties)
 	if out, err := format.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("kafka-storage format: %w\n%s", err, out)
 	}
-	return k.java(n, "kafka.Kafka", properties), nil
+	return k.javaCommand(n, "kafka.Kafka", properties), nil
 }
 
-func (k Kafka) java(n *Node, main string, args ...string) *exec.Cmd {
+func (k Kafka) javaCommand(n *Node, main string, args ...string) *exec.Cmd {
 	jvm := quickJVM
 	if k.Stock && main == "kafka.Kafka" {
 		jvm = stockJVM
@@ -76,15 +76,15 @@ func (k Kafka) java(n *Node, main string, args ...string) *exec.Cmd {
 	return exec.Command("java", slices.Concat(jvm, program, args)...)
 }
 
-func (k Kafka) prepare(c *Cluster, n *Node, properties string) error {
+func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	var voters []string
 	for _, p := range n.peers {
-		voters = append(voters, fmt.Sprintf("%d@%s", p.ID, p.at(p.Ports.Control)))
+		voters = append(voters, fmt.Sprintf("%d@%s", p.ID, p.addrForPort(p.Ports.Control)))
 	}
 	rf := min(3, len(n.peers))
-	listeners, security := "PLAINTEXT://"+n.Addr()+",CONTROLLER://"+n.at(n.Ports.Control), "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	listeners, security := "PLAINTEXT://"+n.Addr()+",CONTROLLER://"+n.addrForPort(n.Ports.Control), "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
 	if len(k.Users) > 0 {
-		listeners, security = listeners+",SASL_PLAINTEXT://"+k.LoginAt(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
+		listeners, security = listeners+",SASL_PLAINTEXT://"+k.SASLAddr(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
 	}
 	lines := []string{
 		"process.roles=broker,controller",
@@ -92,7 +92,7 @@ func (k Kafka) prepare(c *Cluster, n *Node, properties string) error {
 		"listeners=" + listeners,
 		"advertised.listeners=" + listeners,
 		"listener.security.protocol.map=" + security,
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + k.jaas(),
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + k.jaasConfig(),
 		"controller.listener.names=CONTROLLER",
 		"controller.quorum.voters=" + strings.Join(voters, ","),
 		"log.dirs=" + n.Data(),
@@ -104,7 +104,7 @@ func (k Kafka) prepare(c *Cluster, n *Node, properties string) error {
 		fmt.Sprintf("min.insync.replicas=%d", (rf+1)/2),
 	}
 	if !k.Stock {
-		lines = append(lines, quickBroker...)
+		lines = append(lines, fastFailoverSettings...)
 	}
 	for name, value := range c.settings {
 		lines = append(lines, name+"="+value)
@@ -116,8 +116,8 @@ func (k Kafka) prepare(c *Cluster, n *Node, properties string) error {
 	)
 }
 
-// jaas is how Kafka is told who its users are.
-func (k Kafka) jaas() string {
+// jaasConfig returns the JAAS configuration for Users.
+func (k Kafka) jaasConfig() string {
 	text := "org.apache.kafka.common.security.plain.PlainLoginModule required"
 	for user, password := range k.Users {
 		text += fmt.Sprintf(" user_%s=%q", user, password)
@@ -125,7 +125,7 @@ func (k Kafka) jaas() string {
 	return text + ";"
 }
 
-// Ready implements Flavor: the node answers metadata and counts itself among the brokers.
+// Ready implements Flavor. A node is ready when its Metadata response lists it as a broker.
 func (Kafka) Ready(ctx context.Context, _ *Cluster, n *Node) error {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// kafkaPOM names a version of Kafka, its tools and a binding for its log.
+// kafkaPOM is a Maven project template for Kafka, its tools and a logging binding.
 const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>troupe</groupId>
@@ -24,8 +24,8 @@ const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// KafkaJars returns the directory that holds Apache Kafka of a version, e.g. 4.4.0. It is fetched
-// from Maven Central on first use, which takes a minute and needs Java and Maven.
+// KafkaJars returns the directory with the jars of a Kafka version, such as 4.4.0. The first call
+// downloads them from Maven Central, which takes about a minute and requires Java and Maven.
 func KafkaJars(ctx context.Context, version string) (string, error) {
 	root, err := Root()
 	if err != nil {
@@ -33,9 +33,9 @@ func KafkaJars(ctx context.Context, version string) (string, error) {
 	}
 	pom := fmt.Sprintf(kafkaPOM, version)
 	dir := filepath.Join(root, ".task", "kafka", version)
-	// written last: a download that was interrupted is begun again
-	mark := filepath.Join(dir, "complete")
-	if was, err := os.ReadFile(mark); err == nil && string(was) == pom {
+	// The marker is written last so that an interrupted download is retried.
+	markerFile := filepath.Join(dir, "complete")
+	if content, err := os.ReadFile(markerFile); err == nil && string(content) == pom {
 		return dir, nil
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -52,5 +52,5 @@ func KafkaJars(ctx context.Context, version string) (string, error) {
 	if out, err := mvn.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn (Debian: apt-get install maven openjdk-17-jdk-headless): %w\n%s", err, out)
 	}
-	return dir, os.WriteFile(mark, []byte(pom), 0o600)
+	return dir, os.WriteFile(markerFile, []byte(pom), 0o600)
 }

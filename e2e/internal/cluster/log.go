@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Tail is the last lines of the node's log.
+// Tail returns the last lines of the node's log.
 func (n *Node) Tail(lines int) string {
 	text, err := os.ReadFile(n.Log())
 	if err != nil {
@@ -19,16 +19,15 @@ func (n *Node) Tail(lines int) string {
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
-// LogSays reports whether a line of the node's log matches.
-func (n *Node) LogSays(pattern *regexp.Regexp) (says bool) {
-	n.lines(func(_ int, line []byte) bool { says = pattern.Match(line); return !says })
-	return says
+// LogMatches reports whether any log line matches pattern.
+func (n *Node) LogMatches(pattern *regexp.Regexp) (matched bool) {
+	n.forEachLogLine(func(_ int, line []byte) bool { matched = pattern.Match(line); return !matched })
+	return matched
 }
 
-// LogFinds returns the last line of the node's log that matches, and what the pattern's groups
-// match; nil if none does.
-func (n *Node) LogFinds(pattern *regexp.Regexp) (found []string) {
-	n.lines(func(_ int, line []byte) bool {
+// LastLogMatch returns the submatches of the last matching log line, or nil.
+func (n *Node) LastLogMatch(pattern *regexp.Regexp) (found []string) {
+	n.forEachLogLine(func(_ int, line []byte) bool {
 		if m := pattern.FindStringSubmatch(string(line)); m != nil {
 			found = m
 		}
@@ -37,20 +36,20 @@ func (n *Node) LogFinds(pattern *regexp.Regexp) (found []string) {
 	return found
 }
 
-// broken is what the Go runtime and the race detector write when a process went wrong.
-var broken = regexp.MustCompile(`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* msg="?panic)`)
+// crashPattern matches crash output from the Go runtime and the race detector.
+var crashPattern = regexp.MustCompile(`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* msg="?panic)`)
 
-// complaints are the places in the log where the process went wrong. How a doomed one ends does not
-// count: what writes through a memory map dies of a signal when its disk is gone.
-func (n *Node) complaints() (found []string) {
-	doomed := false
-	n.lines(func(at int, line []byte) bool {
+// findCrashLines returns up to five log lines that indicate a crash. It ignores output after
+// ExpectCrash, because a memory-mapped write to a removed disk raises a signal.
+func (n *Node) findCrashLines() (found []string) {
+	crashExpected := false
+	n.forEachLogLine(func(at int, line []byte) bool {
 		switch {
-		case bytes.HasPrefix(line, []byte(runMark)):
-			doomed = false
-		case bytes.HasPrefix(line, []byte(doomMark)):
-			doomed = true
-		case !doomed && broken.Match(line):
+		case bytes.HasPrefix(line, []byte(startMarker)):
+			crashExpected = false
+		case bytes.HasPrefix(line, []byte(crashExpectedMarker)):
+			crashExpected = true
+		case !crashExpected && crashPattern.Match(line):
 			found = append(found, fmt.Sprintf("%s:%d: %.300s", n.Log(), at, line))
 		}
 		return len(found) < 5
@@ -58,15 +57,14 @@ func (n *Node) complaints() (found []string) {
 	return found
 }
 
-// runMark and doomMark begin lines that the test writes into a log: a process was started, and from
-// here on it may end anyhow.
+// Prefixes of the lines that the harness writes to a node's log on Start and on ExpectCrash.
 const (
-	runMark  = "--- "
-	doomMark = "*** doomed"
+	startMarker         = "--- "
+	crashExpectedMarker = "*** crash expected"
 )
 
-// lines calls f with the lines of the log and their numbers from 1, as long as it returns true.
-func (n *Node) lines(f func(at int, line []byte) bool) {
+// forEachLogLine calls f with each log line and its 1-based number until f returns false.
+func (n *Node) forEachLogLine(f func(at int, line []byte) bool) {
 	log, err := os.Open(n.Log())
 	if err != nil {
 		return

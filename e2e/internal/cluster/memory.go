@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Anonymous returns how much memory of a process is its own, in bytes: pages of mapped files are
-// the kernel's to take back at any time.
-func Anonymous(pid int) (int64, error) {
+// AnonymousMemory returns a process's anonymous resident memory in bytes. It excludes file-backed
+// pages, which the kernel can reclaim.
+func AnonymousMemory(pid int) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err

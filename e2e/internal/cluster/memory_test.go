@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// What a process made is counted, and what it only mapped is not.
-func TestAnonymous(t *testing.T) {
+// AnonymousMemory returns a plausible size for a live process and fails for an invalid PID.
+func TestAnonymousMemory(t *testing.T) {
 	if _, err := os.Stat(filepath.Join("/proc", "self", "status")); err != nil {
-		t.Skipf("this system does not tell what a process uses: %v", err)
+		t.Skipf("process statistics are unavailable: %v", err)
 	}
-	n, err := Anonymous(os.Getpid())
+	n, err := AnonymousMemory(os.Getpid())
 	if err != nil || n < 1<<20 {
-		t.Errorf("this process: %d bytes, %v", n, err)
+		t.Errorf("got %d bytes, %v, want at least 1 MiB", n, err)
 	}
-	if _, err := Anonymous(-1); err == nil {
-		t.Error("a process that is not there has memory")
+	if _, err := AnonymousMemory(-1); err == nil {
+		t.Error("got no error for a nonexistent process")
 	}
 }

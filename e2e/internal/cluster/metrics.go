@@ -10,13 +10,13 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Metrics is what a node showed at /metrics.
+// Metrics is a parsed scrape of a node's /metrics endpoint.
 type Metrics struct {
 	node     int32
 	families map[string]*dto.MetricFamily
 }
 
-// Metrics reads the node's /metrics. An answer that Prometheus's parser does not take is an error.
+// Metrics scrapes the node. It returns an error if the Prometheus parser rejects the response.
 func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	text, err := n.Get(ctx, "/metrics")
 	if err != nil {
@@ -30,7 +30,7 @@ func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	return Metrics{n.ID, families}, nil
 }
 
-// Labels choose series: name, value, name, value, …
+// Labels selects series by alternating label names and values.
 type Labels []string
 
 func (l Labels) match(m *dto.Metric) bool {
@@ -46,7 +46,7 @@ func (l Labels) match(m *dto.Metric) bool {
 	return true
 }
 
-// series are those that have all the labels.
+// series returns the series of a metric that match all labels.
 func (m Metrics) series(name string, l Labels) (all []*dto.Metric) {
 	for _, s := range m.families[name].GetMetric() {
 		if l.match(s) {
@@ -56,11 +56,11 @@ func (m Metrics) series(name string, l Labels) (all []*dto.Metric) {
 	return all
 }
 
-// Has reports whether there is a series with all the labels.
+// Has reports whether a series matches all labels.
 func (m Metrics) Has(name string, l ...string) bool { return len(m.series(name, l)) > 0 }
 
-// Value is the sum of the series that have all the labels; 0 if there is none. Of histograms it is
-// the sum of the values.
+// Value returns the sum of the matching series, or 0 if none match. Histograms contribute their
+// sample sum.
 func (m Metrics) Value(name string, l ...string) (v float64) {
 	for _, s := range m.series(name, l) {
 		v += s.GetGauge().GetValue() + s.GetCounter().GetValue() + s.GetUntyped().GetValue() + s.GetHistogram().GetSampleSum()
@@ -68,7 +68,7 @@ func (m Metrics) Value(name string, l ...string) (v float64) {
 	return v
 }
 
-// Count is how many values the histograms hold that have all the labels.
+// Count returns the total sample count of the matching histograms.
 func (m Metrics) Count(name string, l ...string) (n uint64) {
 	for _, s := range m.series(name, l) {
 		n += s.GetHistogram().GetSampleCount()

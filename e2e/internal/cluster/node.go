@@ -19,59 +19,58 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Node is one process, or the place where one was or will be. Its methods belong to the test's
+// Node manages one broker across process restarts. Its methods must be called from the test
 // goroutine.
 type Node struct {
 	ID    int32
-	Dir   string // everything of the node, its log among it
+	Dir   string // contains the node's data and log
 	Ports Ports
 
-	t       testing.TB
-	c       *Cluster
-	machine Machine // nil is this one
-	peers   []*Node // what it is told the founders are
-	join    *Node   // a member that it joins at, instead
-	extra   []string
-	binary  string // that it runs; empty is the one that Binary builds
-	gone    bool   // ended for good, Verify does not start it again
-	process *process
-	begin   func(*exec.Cmd) error // starts its process; nil is cmd.Start
+	t              testing.TB
+	c              *Cluster
+	machine        Machine // nil for the local host
+	peers          []*Node // initial members passed in --peers
+	join           *Node   // if set, passed in --join instead of peers
+	extraArgs      []string
+	binary         string // empty selects Binary
+	decommissioned bool   // exited permanently; Verify does not restart it
+	process        *process
+	startFunc      func(*exec.Cmd) error // nil selects cmd.Start
 
 	once   sync.Once
-	client *kgo.Client // talks to this node only
+	client *kgo.Client // connects only to this node
 }
 
 // process is one run of a node.
 type process struct {
-	cmd      *exec.Cmd
-	ended    chan struct{} // closed after err is set
-	err      error         // of Wait
-	expected bool          // somebody asked it to end
-	paused   bool
+	cmd          *exec.Cmd
+	exited       chan struct{} // closed after err is set
+	err          error         // result of cmd.Wait
+	exitExpected bool          // the test requested or allowed the exit
+	paused       bool
 }
 
-// UseBinary has the node run another build from its next start on.
+// UseBinary sets the binary for subsequent starts.
 func (n *Node) UseBinary(path string) { n.binary = path }
 
-// AfterEnd has f called at the end of the test, when no node runs any more: it takes away what the
-// node stands on.
-func (n *Node) AfterEnd(f func()) { n.c.release = append(n.c.release, f) }
+// AddCleanup registers f to release a resource after all nodes have stopped.
+func (n *Node) AddCleanup(f func()) { n.c.cleanups = append(n.c.cleanups, f) }
 
-// Addr is where clients reach the node.
-func (n *Node) Addr() string { return n.at(n.Ports.Kafka) }
+// Addr returns the node's Kafka listener address.
+func (n *Node) Addr() string { return n.addrForPort(n.Ports.Kafka) }
 
-// at is the address of one of the node's ports.
-func (n *Node) at(port int) string {
+// addrForPort returns the address of a port on the node's host.
+func (n *Node) addrForPort(port int) string {
 	if n.machine == nil {
 		return address(port)
 	}
 	return net.JoinHostPort(n.machine.IP(), strconv.Itoa(port))
 }
 
-// MetricsAddr is where /metrics, /statusz and the other pages for operators are.
+// MetricsAddr returns the HTTP address that serves /metrics, /statusz and the admin endpoints.
 func (n *Node) MetricsAddr() string { return address(n.Ports.Metrics) }
 
-// Data is the node's data directory.
+// Data returns the node's data directory.
 func (n *Node) Data() string {
 	dir := filepath.Join(n.Dir, "data")
 	if n.machine == nil {
@@ -80,16 +79,16 @@ func (n *Node) Data() string {
 	return n.machine.Data(dir)
 }
 
-// Log is the file that holds the output of all runs of the node.
+// Log returns the path of the log file shared by all runs of the node.
 func (n *Node) Log() string { return filepath.Join(n.Dir, "log") }
 
-// Args adds arguments to the process's command line from the next start on.
-func (n *Node) Args(args ...string) { n.extra = append(n.extra, args...) }
+// Args adds command-line arguments for subsequent starts.
+func (n *Node) Args(args ...string) { n.extraArgs = append(n.extraArgs, args...) }
 
-// Peers makes the node be told other founders than the cluster's.
-func (n *Node) Peers(founders ...*Node) { n.peers = founders }
+// Peers overrides the node's list of initial members.
+func (n *Node) Peers(members ...*Node) { n.peers = members }
 
-// Prepare does what has to happen once before the first start, so that Start only starts.
+// Prepare performs the one-time setup that the first Start would otherwise perform.
 func (n *Node) Prepare() {
 	n.t.Helper()
 	err := os.MkdirAll(n.Dir, 0o755)
@@ -101,19 +100,19 @@ func (n *Node) Prepare() {
 	}
 }
 
-// StartBy has f start the process from the next start on, and nil as ever.
-func (n *Node) StartBy(f func(*exec.Cmd) error) { n.begin = f }
+// SetStartFunc sets the function that starts the process. Nil restores the default.
+func (n *Node) SetStartFunc(f func(*exec.Cmd) error) { n.startFunc = f }
 
-// Join makes the node join a cluster at one of its members instead of being told founders.
+// Join configures the node to join through an existing member instead of using a peer list.
 func (n *Node) Join(member *Node) { n.join = member }
 
-// Running says whether the process runs; a paused one does.
+// Running reports whether the process is alive, even if paused.
 func (n *Node) Running() bool {
 	if n.process == nil {
 		return false
 	}
 	select {
-	case <-n.process.ended:
+	case <-n.process.exited:
 		return false
 	default:
 		return true
@@ -124,12 +123,12 @@ func (n *Node) Running() bool {
 func (n *Node) Start() {
 	n.t.Helper()
 	if n.Running() {
-		n.t.Fatalf("node %d runs already", n.ID)
+		n.t.Fatalf("node %d is already running", n.ID)
 	}
-	if n.process != nil && !n.process.expected {
-		n.t.Fatalf("node %d ended by itself: %v; its log:\n%s", n.ID, n.process.err, n.Tail(30))
+	if n.process != nil && !n.process.exitExpected {
+		n.t.Fatalf("node %d exited unexpectedly: %v; log:\n%s", n.ID, n.process.err, n.Tail(30))
 	}
-	n.gone = false
+	n.decommissioned = false
 	if err := n.start(); err != nil {
 		n.t.Fatalf("node %d: %v", n.ID, err)
 	}
@@ -148,25 +147,25 @@ func (n *Node) start() error {
 		return err
 	}
 	defer log.Close()
-	cmd.Args = append(cmd.Args, n.extra...)
+	cmd.Args = append(cmd.Args, n.extraArgs...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, n.Dir
 	cmd.Env, cmd.SysProcAttr = n.environment(), processAttributes()
-	if err := n.mark(fmt.Sprintf("%s%s %s", runMark, time.Now().Format(time.TimeOnly), cmd)); err != nil {
+	if err := n.writeLogMarker(fmt.Sprintf("%s%s %s", startMarker, time.Now().Format(time.TimeOnly), cmd)); err != nil {
 		return err
 	}
 	if err := n.launch(cmd); err != nil {
 		return err
 	}
-	p := &process{cmd: cmd, ended: make(chan struct{})}
+	p := &process{cmd: cmd, exited: make(chan struct{})}
 	n.process = p
-	go func() { p.err = cmd.Wait(); close(p.ended) }()
+	go func() { p.err = cmd.Wait(); close(p.exited) }()
 	return nil
 }
 
 func (n *Node) launch(cmd *exec.Cmd) error {
 	start := cmd.Start
-	if n.begin != nil {
-		start = func() error { return n.begin(cmd) }
+	if n.startFunc != nil {
+		start = func() error { return n.startFunc(cmd) }
 	}
 	if n.machine == nil {
 		return start()
@@ -174,36 +173,35 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 	return n.machine.Do(start)
 }
 
-// environment is ours without what would configure a node behind the test's back. Nodes with
-// machines to themselves are open to each other's. The others are not told so: the earliest builds,
-// which benchmarks compare with, refuse a variable that they do not know.
+// environment returns the test's environment without TROUPE_ variables. Only nodes on separate
+// machines get TROUPE_SECURITY_INSECURE, because the old builds used in benchmarks reject unknown
+// variables.
 func (n *Node) environment() []string {
-	ours := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
+	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
 	if n.machine == nil {
-		return ours
+		return env
 	}
-	return append(ours, "TROUPE_SECURITY_INSECURE=true")
+	return append(env, "TROUPE_SECURITY_INSECURE=true")
 }
 
-// Kill ends the process at once (SIGKILL) and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	n.t.Helper()
-	n.end(syscall.SIGKILL, 10*time.Second)
+	n.signalAndWait(syscall.SIGKILL, 10*time.Second)
 }
 
-// Doomed says that the process may end by itself from now on, as it must when its disk is taken
-// away, until it is started again.
-func (n *Node) Doomed() {
+// ExpectCrash allows the current process to crash, for example after its disk is removed.
+func (n *Node) ExpectCrash() {
 	n.t.Helper()
-	n.process.expected = true
-	if err := n.mark(doomMark); err != nil {
+	n.process.exitExpected = true
+	if err := n.writeLogMarker(crashExpectedMarker); err != nil {
 		n.t.Fatalf("node %d: %v", n.ID, err)
 	}
 }
 
-// mark writes a line of the test's into the node's log, on a line of its own whatever a process
-// that was killed has left.
-func (n *Node) mark(text string) error {
+// writeLogMarker appends text to the node's log. It starts a new line in case a killed process left
+// a partial line.
+func (n *Node) writeLogMarker(text string) error {
 	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
@@ -212,7 +210,7 @@ func (n *Node) mark(text string) error {
 	return errors.Join(err, log.Close())
 }
 
-// Crash is Kill of a process that may have ended by itself, if it was Doomed.
+// Crash kills the process unless it has already exited, as it may after ExpectCrash.
 func (n *Node) Crash() {
 	n.t.Helper()
 	if n.Running() {
@@ -220,65 +218,64 @@ func (n *Node) Crash() {
 	}
 }
 
-// Stop ends the process as an operator does (SIGTERM). It must end with code 0 within 15 s.
+// Stop sends SIGTERM. The process must exit with code 0 within 15 seconds.
 func (n *Node) Stop() {
 	n.t.Helper()
-	n.end(syscall.SIGTERM, 15*time.Second)
+	n.signalAndWait(syscall.SIGTERM, 15*time.Second)
 	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 && !(n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)) {
-		n.t.Errorf("node %d ended with code %d after SIGTERM, want 0", n.ID, code)
+		n.t.Errorf("node %d exited with code %d after SIGTERM, want 0", n.ID, code)
 	}
 }
 
-func (n *Node) end(s syscall.Signal, limit time.Duration) {
+func (n *Node) signalAndWait(s syscall.Signal, timeout time.Duration) {
 	n.t.Helper()
 	if !n.Running() {
-		n.t.Fatalf("node %d does not run: %s", n.ID, n.Tail(20))
+		n.t.Fatalf("node %d is not running: %s", n.ID, n.Tail(20))
 	}
 	p := n.process
-	p.expected = true
+	p.exitExpected = true
 	n.signal(s)
 	if p.paused && s != syscall.SIGKILL {
 		n.Resume()
 	}
-	if !p.wait(limit) {
-		n.signal(syscall.SIGQUIT) // the goroutines go to the log
-		n.t.Fatalf("node %d did not end within %s of %s", n.ID, limit, s)
+	if !p.wait(timeout) {
+		n.signal(syscall.SIGQUIT) // dumps goroutine stacks to the log
+		n.t.Fatalf("node %d did not exit within %s of signal %s", n.ID, timeout, s)
 	}
 }
 
-func (p *process) wait(limit time.Duration) bool {
-	after := time.NewTimer(limit)
+func (p *process) wait(timeout time.Duration) bool {
+	after := time.NewTimer(timeout)
 	defer after.Stop()
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return true
 	case <-after.C:
 		return false
 	}
 }
 
-// WaitExit waits until the process ends by itself, for good, and returns its exit code and the last
-// lines of its log.
-func (n *Node) WaitExit(limit time.Duration) (code int, output string) {
+// WaitExit waits for the process to exit and returns its exit code and log tail. Verify does not
+// restart the node.
+func (n *Node) WaitExit(timeout time.Duration) (code int, output string) {
 	n.t.Helper()
-	n.process.expected, n.gone = true, true
-	if !n.process.wait(limit) {
-		n.t.Fatalf("node %d still runs after %s; its log:\n%s", n.ID, limit, n.Tail(30))
+	n.process.exitExpected, n.decommissioned = true, true
+	if !n.process.wait(timeout) {
+		n.t.Fatalf("node %d is still running after %s; log:\n%s", n.ID, timeout, n.Tail(30))
 	}
 	return n.process.cmd.ProcessState.ExitCode(), n.Tail(200)
 }
 
-// Pause stops a node as a whole (SIGSTOP): its connections stay open and nobody answers. It returns
-// when the process stands still: for a moment after the signal was sent its threads run on, and may
-// acknowledge what a test takes for impossible.
+// Pause sends SIGSTOP, which leaves connections open but unresponsive. It waits for all threads to
+// stop, because they can still acknowledge requests briefly after the signal.
 func (n *Node) Pause() {
 	n.t.Helper()
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
-	Eventually(n.t, 30*time.Second, fmt.Sprintf("node %d stands still", n.ID), func(context.Context) error { return stopped(n.Pid()) })
+	Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID), func(context.Context) error { return checkThreadsStopped(n.Pid()) })
 }
 
-// Resume is the end of Pause (SIGCONT).
+// Resume sends SIGCONT to a paused node.
 func (n *Node) Resume() { n.t.Helper(); n.process.paused = false; n.signal(syscall.SIGCONT) }
 
 func (n *Node) signal(s syscall.Signal) {
@@ -288,5 +285,5 @@ func (n *Node) signal(s syscall.Signal) {
 	}
 }
 
-// Pid is the running process's id.
+// Pid returns the process ID.
 func (n *Node) Pid() int { return n.process.cmd.Process.Pid }

@@ -11,10 +11,10 @@ import (
 	"testing"
 )
 
-// Ports of one node, with the distances every Troupe node has by default.
+// Ports lists a node's ports, which use Troupe's default offsets.
 type Ports struct {
 	Kafka   int // clients
-	Control int // Kafka+1: raft and questions between nodes
+	Control int // Kafka+1: Raft messages and RPCs
 	Metrics int // Kafka+2: /readyz, /debug
 	Bulk    int // Kafka+3: snapshots and logs between nodes
 }
@@ -27,22 +27,22 @@ const (
 	portsBlock = 10
 )
 
-// ownPorts are those of a node that has a machine to itself.
-var ownPorts = portsFrom(9092)
+// defaultPorts is used by nodes on separate machines.
+var defaultPorts = portsFrom(9092)
 
 func portsFrom(base int) Ports {
 	return Ports{Kafka: base, Control: base + 1, Metrics: base + 2, Bulk: base + 3}
 }
 
-// reservePorts takes the ports of one node.
+// reservePorts reserves the ports for one node.
 func reservePorts() (p Ports, release func(), err error) {
-	base, release, err := reserve(portsBlock)
+	base, release, err := reservePortRange(portsBlock)
 	return portsFrom(base), release, err
 }
 
-// reserve takes blocks of ports that no other test process has, for as long as this process lives
-// or until release. The locks are file locks, so that a crashed test leaves nothing behind.
-func reserve(n int) (base int, release func(), err error) {
+// reservePortRange reserves n consecutive ports across test processes until release or process
+// exit. It uses file locks so that a crash leaves no stale reservation.
+func reservePortRange(n int) (base int, release func(), err error) {
 	// The directory is per user, because lock files left by root are not writable by other users.
 	dir := filepath.Join(os.TempDir(), "troupe-e2e-ports-"+strconv.Itoa(os.Getuid()))
 	if err := os.MkdirAll(dir, 0o777); err != nil {
@@ -51,27 +51,27 @@ func reserve(n int) (base int, release func(), err error) {
 	blocks := (lastPort - firstPort) / portsBlock
 	for range 10 * blocks {
 		base := firstPort + portsBlock*rand.IntN(blocks)
-		if release, ok := lock(dir, base, n); ok && free(base, base+n-1) {
+		if release, ok := lockPortBlocks(dir, base, n); ok && arePortsFree(base, base+n-1) {
 			return base, release, nil
 		} else if ok {
 			release()
 		}
 	}
-	return 0, nil, fmt.Errorf("no %d free ports in a row from %d to %d; are old nodes still running?", n, firstPort, lastPort)
+	return 0, nil, fmt.Errorf("cannot find %d consecutive free ports between %d and %d; check for leftover nodes", n, firstPort, lastPort)
 }
 
-// lock takes the locks of the blocks that hold n ports from base on, or none.
-func lock(dir string, base, n int) (release func(), ok bool) {
-	var held []*os.File
+// lockPortBlocks locks either all or none of the blocks that cover n ports starting at base.
+func lockPortBlocks(dir string, base, n int) (release func(), ok bool) {
+	var lockFiles []*os.File
 	release = func() {
-		for _, f := range held {
+		for _, f := range lockFiles {
 			f.Close()
 		}
 	}
 	for at := base; at < base+n; at += portsBlock {
 		f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(at)), os.O_CREATE|os.O_RDWR, 0o666)
 		if err == nil {
-			held = append(held, f)
+			lockFiles = append(lockFiles, f)
 			err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		}
 		if err != nil {
@@ -82,7 +82,7 @@ func lock(dir string, base, n int) (release func(), ok bool) {
 	return release, true
 }
 
-func free(from, to int) bool {
+func arePortsFree(from, to int) bool {
 	for port := from; port <= to; port++ {
 		l, err := net.Listen("tcp", address(port))
 		if err != nil {
@@ -95,14 +95,13 @@ func free(from, to int) bool {
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Free reports whether nobody listens on a port.
-func Free(port int) bool { return free(port, port) }
+// IsPortFree reports whether the port can be bound.
+func IsPortFree(port int) bool { return arePortsFree(port, port) }
 
-// FreeRange finds so many free ports in a row and returns the first. They stay reserved among test
-// processes as long as the test runs.
+// FreeRange reserves n consecutive ports for the duration of the test and returns the first.
 func FreeRange(t testing.TB, n int) int {
 	t.Helper()
-	first, release, err := reserve(n)
+	first, release, err := reservePortRange(n)
 	if err != nil {
 		t.Fatal(err)
 	}

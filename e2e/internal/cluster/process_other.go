@@ -4,8 +4,8 @@ package cluster
 
 import "syscall"
 
-// processAttributes keeps the terminal's Ctrl-C for the test process, which stops the nodes.
+// processAttributes isolates nodes from the terminal's Ctrl-C; the test process stops them.
 func processAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// stopped cannot be told here.
-func stopped(int) error { return nil }
+// checkThreadsStopped is a no-op on this platform.
+func checkThreadsStopped(int) error { return nil }

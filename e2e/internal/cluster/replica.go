@@ -15,7 +15,7 @@ import (
 // watermark.
 func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (Replica, error) {
 	p, err := n.Fetch(ctx, topic, partition, 0)
-	if err == kerr.OffsetOutOfRange { // trimmed: the answer says where it starts
+	if err == kerr.OffsetOutOfRange { // trimmed: retry at the log start offset
 		p, err = n.Fetch(ctx, topic, partition, p.LogStartOffset)
 	}
 	if err != nil {
@@ -23,12 +23,12 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 	}
 	r, sum := Replica{LogStart: p.LogStartOffset}, sha256.New()
 	for next := p.LogStartOffset; next < p.HighWatermark; {
-		whole, after := wholeBatches(p.RecordBatches)
-		if after <= next {
-			return Replica{}, fmt.Errorf("node %d: %s/%d: nothing at offset %d below the high watermark %d", n.ID, topic, partition, next, p.HighWatermark)
+		complete, nextOffset := completeBatches(p.RecordBatches)
+		if nextOffset <= next {
+			return Replica{}, fmt.Errorf("node %d: %s/%d: no batch at offset %d, below high watermark %d", n.ID, topic, partition, next, p.HighWatermark)
 		}
-		sum.Write(whole)
-		next = after
+		sum.Write(complete)
+		next = nextOffset
 		if p, err = n.Fetch(ctx, topic, partition, next); err != nil {
 			return Replica{}, err
 		}
@@ -38,8 +38,8 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 	return r, nil
 }
 
-// Fetch asks this very node, leader or not, once and without waiting. The answer comes with the
-// error if Kafka's code in it is one.
+// Fetch sends one non-blocking Fetch request to this node, even if it is a follower. On a partition
+// error it returns both the response and the error.
 func (n *Node) Fetch(ctx context.Context, topic string, partition int32, offset int64) (kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
@@ -56,7 +56,7 @@ func (n *Node) Fetch(ctx context.Context, topic string, partition int32, offset 
 		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: fetch of %s/%d answers %d topics", n.ID, topic, partition, len(resp.Topics))
+		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: Fetch response for %s/%d has %d topics, want one topic with one partition", n.ID, topic, partition, len(resp.Topics))
 	}
 	got := resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
@@ -68,21 +68,21 @@ func (n *Node) Fetch(ctx context.Context, topic string, partition int32, offset 
 //	| base 8 | length 4 | leader epoch 4 | magic 1 | crc 4 | attributes 2 | last offset delta 4 | ...
 const (
 	batchLength    = 8
-	batchPrefix    = 12 // base offset and length: what length does not count
+	batchPrefix    = 12 // base offset and length fields, which the length excludes
 	batchLastDelta = 23
 )
 
-// wholeBatches cuts off an incomplete batch at the end (a broker may send one) and tells the offset
-// after the last.
-func wholeBatches(b []byte) (whole []byte, after int64) {
+// completeBatches removes any partial trailing batch and returns the offset after the last complete
+// batch.
+func completeBatches(b []byte) (complete []byte, nextOffset int64) {
 	at := 0
 	for len(b)-at >= batchLastDelta+4 {
 		size := batchPrefix + int(binary.BigEndian.Uint32(b[at+batchLength:]))
 		if size > len(b)-at {
 			break
 		}
-		after = int64(binary.BigEndian.Uint64(b[at:])) + int64(binary.BigEndian.Uint32(b[at+batchLastDelta:])) + 1
+		nextOffset = int64(binary.BigEndian.Uint64(b[at:])) + int64(binary.BigEndian.Uint32(b[at+batchLastDelta:])) + 1
 		at += size
 	}
-	return b[:at], after
+	return b[:at], nextOffset
 }

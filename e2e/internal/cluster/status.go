@@ -6,24 +6,24 @@ import (
 	"fmt"
 )
 
-// Status is what a node says of itself at /statusz, as far as tests ask.
+// Status is the subset of the /statusz response that tests use.
 type Status struct {
 	Replicas    int              `json:"Replicas"`
 	Quarantined int64            `json:"Quarantined"`
 	Restored    int64            `json:"Restored"`
 	Disk        string           `json:"Disk"` // ample, low or full
 	DiskFree    int64            `json:"DiskFree"`
-	InFlight    map[string]int64 `json:"InFlight"` // by the ledger's account
+	InFlight    map[string]int64 `json:"InFlight"` // by counter name
 }
 
-// Status asks the node how it is.
+// Status queries the node's /statusz endpoint.
 func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	body, err := n.Get(ctx, "/statusz")
 	if err != nil {
 		return s, err
 	}
 	if err := json.Unmarshal(body, &s); err != nil {
-		return s, fmt.Errorf("node %d: /statusz answers %.100q: %w", n.ID, body, err)
+		return s, fmt.Errorf("node %d: decode /statusz response %.100q: %w", n.ID, body, err)
 	}
 	return s, nil
 }

@@ -12,41 +12,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// settleWithin is how long elections and catching up may take on two busy cores before a test gives
-// up.
-const settleWithin = 45 * time.Second
+// convergenceTimeout allows for elections and catch-up on two loaded CPUs.
+const convergenceTimeout = 45 * time.Second
 
-// mostAtOnce is how many partitions Kafka gives a new topic: its controller takes 10,000 records
-// for one request, and one of them is the topic's.
-const mostAtOnce = 9_999
+// maxInitialPartitions is Kafka's limit for a new topic: its controller writes at most 10,000
+// records per request, including the topic record.
+const maxInitialPartitions = 9_999
 
 // CreateTopic creates a topic and waits until every partition has a leader and all its replicas in
 // sync.
 func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), convergenceTimeout)
 	defer cancel()
-	if r, err := c.Admin().CreateTopic(ctx, min(partitions, mostAtOnce), replicas, nil, topic); err != nil || r.Err != nil {
+	if r, err := c.Admin().CreateTopic(ctx, min(partitions, maxInitialPartitions), replicas, nil, topic); err != nil || r.Err != nil {
 		c.t.Fatalf("create topic %s: %v", topic, errors.Join(err, r.Err))
 	}
 	c.WaitInSync(topic)
-	if partitions > mostAtOnce {
-		c.widen(topic, int(partitions))
+	if partitions > maxInitialPartitions {
+		c.growTopic(topic, int(partitions))
 	}
 }
 
-// widen gives a topic more partitions, and waits until all nodes know them and they are in sync.
-func (c *Cluster) widen(topic string, partitions int) {
+// growTopic increases the partition count and waits until all nodes report the partitions in sync.
+func (c *Cluster) growTopic(topic string, partitions int) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), convergenceTimeout)
 	defer cancel()
 	r, err := c.Admin().UpdatePartitions(ctx, partitions, topic)
 	if err := errors.Join(err, r.Error()); err != nil {
-		c.t.Fatalf("more partitions for topic %s: %v", topic, err)
+		c.t.Fatalf("add partitions to topic %s: %v", topic, err)
 	}
 	c.WaitTopic(topic, "all partitions", func(t kmsg.MetadataResponseTopic) error {
 		if len(t.Partitions) != partitions {
-			return fmt.Errorf("it has %d of %d", len(t.Partitions), partitions)
+			return fmt.Errorf("got %d partitions, want %d", len(t.Partitions), partitions)
 		}
 		return nil
 	})
@@ -76,7 +75,7 @@ func (c *Cluster) CreateTopicAt(topic string, assignment ...[]int32) {
 	c.WaitInSync(topic)
 }
 
-// Topic asks this very node what it knows of a topic; one that it does not know is an error.
+// Topic returns this node's metadata for a topic, or an error if the topic is unknown.
 func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTopic, error) {
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = kmsg.StringPtr(topic)
@@ -87,7 +86,7 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	if len(resp.Topics) != 1 {
-		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: asked for one topic, told %d", n.ID, len(resp.Topics))
+		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: got %d topics, want 1", n.ID, len(resp.Topics))
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %s: %w", n.ID, topic, err)
@@ -97,13 +96,13 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 	return got, nil
 }
 
-// WaitTopic waits until every running node tells the same of the topic (leaders, epochs, replicas,
-// in-sync replicas, id), every partition is led by a running node, and ok accepts it.
-func (c *Cluster) WaitTopic(topic, what string, ok func(kmsg.MetadataResponseTopic) error) kmsg.MetadataResponseTopic {
+// WaitTopic waits until all running nodes report identical topic metadata (ID, leaders, epochs,
+// replicas and ISR), every leader is running and ok returns nil.
+func (c *Cluster) WaitTopic(topic, description string, ok func(kmsg.MetadataResponseTopic) error) kmsg.MetadataResponseTopic {
 	c.t.Helper()
 	var agreed kmsg.MetadataResponseTopic
-	Eventually(c.t, settleWithin, what+" of "+topic, func(ctx context.Context) (err error) {
-		if agreed, err = c.agreed(ctx, topic); err != nil {
+	Eventually(c.t, convergenceTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+		if agreed, err = c.consistentTopicMetadata(ctx, topic); err != nil {
 			return err
 		}
 		return ok(agreed)
@@ -111,7 +110,7 @@ func (c *Cluster) WaitTopic(topic, what string, ok func(kmsg.MetadataResponseTop
 	return agreed
 }
 
-func (c *Cluster) agreed(ctx context.Context, topic string) (first kmsg.MetadataResponseTopic, err error) {
+func (c *Cluster) consistentTopicMetadata(ctx context.Context, topic string) (first kmsg.MetadataResponseTopic, err error) {
 	for i, n := range c.Running() {
 		got, err := n.Topic(ctx, topic)
 		if err != nil {
@@ -119,35 +118,35 @@ func (c *Cluster) agreed(ctx context.Context, topic string) (first kmsg.Metadata
 		}
 		for _, p := range got.Partitions {
 			if p.Leader < 1 || !c.Node(p.Leader).Running() {
-				return got, fmt.Errorf("node %d says partition %d is led by %d", n.ID, p.Partition, p.Leader)
+				return got, fmt.Errorf("node %d reports partition %d with unavailable leader %d", n.ID, p.Partition, p.Leader)
 			}
 		}
 		if i == 0 {
 			first = got
-		} else if err := differ(first, got); err != nil {
+		} else if err := compareTopicMetadata(first, got); err != nil {
 			return got, fmt.Errorf("nodes disagree on %s: %w", topic, err)
 		}
 	}
 	return first, nil
 }
 
-// differ tells the first thing in which two nodes' words about a topic differ, nil if in none.
-func differ(a, b kmsg.MetadataResponseTopic) error {
+// compareTopicMetadata returns an error describing the first difference, or nil.
+func compareTopicMetadata(a, b kmsg.MetadataResponseTopic) error {
 	if a.TopicID != b.TopicID || len(a.Partitions) != len(b.Partitions) {
-		return fmt.Errorf("id %x and %d partitions, id %x and %d", a.TopicID, len(a.Partitions), b.TopicID, len(b.Partitions))
+		return fmt.Errorf("ID %x with %d partitions versus ID %x with %d", a.TopicID, len(a.Partitions), b.TopicID, len(b.Partitions))
 	}
 	for i := range a.Partitions {
 		p, q := &a.Partitions[i], &b.Partitions[i]
 		slices.Sort(p.ISR)
 		slices.Sort(q.ISR)
 		if p.Partition != q.Partition || p.Leader != q.Leader || p.LeaderEpoch != q.LeaderEpoch || !slices.Equal(p.Replicas, q.Replicas) || !slices.Equal(p.ISR, q.ISR) {
-			return fmt.Errorf("%s; %s", describe(p), describe(q))
+			return fmt.Errorf("%s; %s", formatPartition(p), formatPartition(q))
 		}
 	}
 	return nil
 }
 
-func describe(p *kmsg.MetadataResponseTopicPartition) string {
+func formatPartition(p *kmsg.MetadataResponseTopicPartition) string {
 	return fmt.Sprintf("%d: leader %d epoch %d replicas %v isr %v", p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR)
 }
 
@@ -155,23 +154,23 @@ func describe(p *kmsg.MetadataResponseTopicPartition) string {
 // by partition.
 func (c *Cluster) WaitLeaders(topic string) []int32 {
 	c.t.Helper()
-	return leaders(c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil }))
+	return leaderIDs(c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil }))
 }
 
 // WaitInSync is WaitLeaders that also waits until every replica is in sync.
 func (c *Cluster) WaitInSync(topic string) []int32 {
 	c.t.Helper()
-	return leaders(c.WaitTopic(topic, "in-sync replicas", func(t kmsg.MetadataResponseTopic) error {
+	return leaderIDs(c.WaitTopic(topic, "in-sync replicas", func(t kmsg.MetadataResponseTopic) error {
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; len(p.ISR) != len(p.Replicas) {
-				return errors.New(describe(p))
+				return errors.New(formatPartition(p))
 			}
 		}
 		return nil
 	}))
 }
 
-func leaders(t kmsg.MetadataResponseTopic) []int32 {
+func leaderIDs(t kmsg.MetadataResponseTopic) []int32 {
 	ids := make([]int32, len(t.Partitions))
 	for i, p := range t.Partitions {
 		ids[i] = p.Leader
@@ -184,19 +183,19 @@ func (c *Cluster) Leader(topic string, partition int32) *Node {
 	c.t.Helper()
 	ids := c.WaitLeaders(topic)
 	if int(partition) >= len(ids) {
-		c.t.Fatalf("%s has %d partitions, not partition %d", topic, len(ids), partition)
+		c.t.Fatalf("%s has %d partitions; partition %d does not exist", topic, len(ids), partition)
 	}
 	return c.Node(ids[partition])
 }
 
-// Controller returns the node that leads __meta, once all running nodes agree on a running one.
+// Controller waits until all running nodes agree on a running metadata leader and returns it.
 func (c *Cluster) Controller() *Node {
 	c.t.Helper()
 	if c.flavor.Name() == "kafka" {
 		return c.kafkaController()
 	}
 	var id int32
-	Eventually(c.t, settleWithin, "the leader of __meta", func(ctx context.Context) error {
+	Eventually(c.t, convergenceTimeout, "wait for metadata leader", func(ctx context.Context) error {
 		for i, n := range c.Running() {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
 			if err != nil {
@@ -206,7 +205,7 @@ func (c *Cluster) Controller() *Node {
 				id = resp.ControllerID
 			}
 			if resp.ControllerID != id || id < 1 || !c.Node(id).Running() {
-				return fmt.Errorf("node %d says %d, the first said %d", n.ID, resp.ControllerID, id)
+				return fmt.Errorf("node %d reports controller %d, first node reports %d; want the same running node", n.ID, resp.ControllerID, id)
 			}
 		}
 		return nil
@@ -214,11 +213,12 @@ func (c *Cluster) Controller() *Node {
 	return c.Node(id)
 }
 
-// kafkaController asks the quorum: a Kafka broker tells clients some random broker instead.
+// kafkaController uses DescribeQuorum, because Kafka's Metadata response reports a random broker as
+// the controller.
 func (c *Cluster) kafkaController() *Node {
 	c.t.Helper()
 	var id int32
-	Eventually(c.t, settleWithin, "the quorum's leader", func(ctx context.Context) error {
+	Eventually(c.t, convergenceTimeout, "wait for quorum leader", func(ctx context.Context) error {
 		t, p := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
 		t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
 		req := kmsg.NewPtrDescribeQuorumRequest()
@@ -228,22 +228,22 @@ func (c *Cluster) kafkaController() *Node {
 			return err
 		}
 		if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-			return fmt.Errorf("no answer: %v", kerr.ErrorForCode(resp.ErrorCode))
+			return fmt.Errorf("empty DescribeQuorum response: %v", kerr.ErrorForCode(resp.ErrorCode))
 		}
 		id = resp.Topics[0].Partitions[0].LeaderID
 		if id < 1 || !c.Node(id).Running() {
-			return fmt.Errorf("led by %d", id)
+			return fmt.Errorf("quorum leader %d is not running", id)
 		}
 		return nil
 	})
 	return c.Node(id)
 }
 
-// End returns the end offset of a partition as its leader tells it.
-func (c *Cluster) End(topic string, partition int32) int64 {
+// EndOffset returns the partition's end offset as reported by its leader.
+func (c *Cluster) EndOffset(topic string, partition int32) int64 {
 	c.t.Helper()
 	var end kadm.ListedOffset
-	Eventually(c.t, settleWithin, "end of "+topic, func(ctx context.Context) error {
+	Eventually(c.t, convergenceTimeout, "list end offset of "+topic, func(ctx context.Context) error {
 		l, err := c.Admin().ListEndOffsets(ctx, topic)
 		if err != nil {
 			return err

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// Troupe is our binary.
+// Troupe is the Flavor that runs the troupe binary.
 type Troupe struct{}
 
 // Name implements Flavor.
 func (Troupe) Name() string { return "troupe" }
 
-// Command implements Flavor. This is the one place that knows the binary's flags.
+// Command implements Flavor. All default server flags are defined here.
 func (Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	bin, err := Binary()
 	if err != nil {
@@ -36,16 +36,16 @@ func (Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		"--data.dir=" + n.Data(),
 		"--listeners=PLAINTEXT://" + n.Addr(),
 		"--advertised.listeners=PLAINTEXT://" + n.Addr(),
-		"--control.listen=" + n.at(n.Ports.Control),
-		"--bulk.listen=" + n.at(n.Ports.Bulk),
-		"--metrics.listen=" + n.metrics(),
+		"--control.listen=" + n.addrForPort(n.Ports.Control),
+		"--bulk.listen=" + n.addrForPort(n.Ports.Bulk),
+		"--metrics.listen=" + n.metricsListenAddr(),
 		"--log.format=text",
-		// a test that wants to see a full disk says so
+		// Disk-full tests override these thresholds.
 		"--disk.free.min.bytes=0", "--disk.free.min.percent=0", "--disk.ballast.bytes=0",
 	}
 	switch {
 	case n.join != nil:
-		args = append(args, "--join="+n.join.at(n.join.Ports.Control))
+		args = append(args, "--join="+n.join.addrForPort(n.join.Ports.Control))
 	case len(c.peers) > 1:
 		args = append(args, "--peers="+n.peerList())
 	}
@@ -55,11 +55,11 @@ func (Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	return exec.Command(bin, args...), nil
 }
 
-// peerList is the value of --peers: the founders, control addresses.
+// peerList returns the --peers value: the control addresses of the initial members.
 func (n *Node) peerList() string {
 	items := make([]string, len(n.peers))
 	for i, p := range n.peers {
-		items[i] = fmt.Sprintf("%d@%s", p.ID, p.at(p.Ports.Control))
+		items[i] = fmt.Sprintf("%d@%s", p.ID, p.addrForPort(p.Ports.Control))
 	}
 	return strings.Join(items, ",")
 }
@@ -70,8 +70,7 @@ func (Troupe) Ready(ctx context.Context, _ *Cluster, n *Node) error {
 	return err
 }
 
-// Replica implements Flavor by the debug endpoint; with E2E_SERVED=1 by what the node serves to
-// consumers instead of what it holds.
+// Replica implements Flavor using /debug/replica, or using Fetch requests if E2E_SERVED=1.
 func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, partition int32) (r Replica, err error) {
 	if os.Getenv("E2E_SERVED") != "" {
 		return n.readReplica(ctx, topic, partition)
@@ -82,26 +81,26 @@ func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, pa
 		return Replica{}, err
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
-		return Replica{}, fmt.Errorf("node %d: /debug/replica answers %.100q: %w", n.ID, body, err)
+		return Replica{}, fmt.Errorf("node %d: decode /debug/replica response %.100q: %w", n.ID, body, err)
 	}
 	if r.Hash == "" {
-		return Replica{}, fmt.Errorf("node %d: /debug/replica answers without a hash: %.200q", n.ID, body)
+		return Replica{}, fmt.Errorf("node %d: /debug/replica response has no hash: %.200q", n.ID, body)
 	}
 	return r, nil
 }
 
-// metrics is where the node listens for questions about itself: on all addresses, if it has a
-// machine to itself.
-func (n *Node) metrics() string {
+// metricsListenAddr returns the HTTP listen address. A node on a separate machine listens on all
+// interfaces.
+func (n *Node) metricsListenAddr() string {
 	if n.machine == nil {
 		return address(n.Ports.Metrics)
 	}
 	return fmt.Sprintf(":%d", n.Ports.Metrics)
 }
 
-// http asks from the node's own machine: some questions are not answered to others, and a network
-// that is cut does not matter.
-func (n *Node) http() *http.Client {
+// httpClient returns a client that dials from the node's machine, so it can access loopback-only
+// endpoints and is unaffected by network partitions.
+func (n *Node) httpClient() *http.Client {
 	if n.machine == nil {
 		return http.DefaultClient
 	}
@@ -112,7 +111,8 @@ func (n *Node) http() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 }
 
-// Get asks the node's metrics address; an answer other than 200 is an error that holds its text.
+// Get sends an HTTP GET request to the node. A status other than 200 produces an error that
+// includes the body.
 func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -120,7 +120,7 @@ func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, err := n.http().Do(req)
+	resp, err := n.httpClient().Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("node %d: %w", n.ID, err)
 	}
@@ -132,8 +132,7 @@ func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
 	return body, err
 }
 
-// Troupe runs the binary with a command of its own and returns what it prints; an exit code other
-// than 0 is an error.
+// Troupe runs the binary with args and returns its output. A nonzero exit code is an error.
 func (n *Node) Troupe(args ...string) (string, error) {
 	n.t.Helper()
 	bin, err := Binary()

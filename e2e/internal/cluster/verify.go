@@ -9,16 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// verifyWithin is how long replicas may take to become equal after the last write.
-const verifyWithin = 60 * time.Second
+// verifyTimeout limits the wait for replicas to converge after the last write.
+const verifyTimeout = 60 * time.Second
 
-// Verify starts the nodes that are down, and waits until all replicas of every partition, internal
-// topics among them, are the same: applied as far, with the same bytes.
+// Verify restarts stopped nodes and waits until the replicas of every partition, including internal
+// topics, have the same applied index and content.
 func (c *Cluster) Verify() {
 	c.t.Helper()
 	for _, n := range c.Nodes {
 		switch {
-		case n.process == nil || n.gone:
+		case n.process == nil || n.decommissioned:
 		case !n.Running():
 			n.Start()
 		case n.process.paused:
@@ -26,22 +26,22 @@ func (c *Cluster) Verify() {
 		}
 	}
 	c.WaitReady()
-	Eventually(c.t, verifyWithin, "replicas are identical", func(ctx context.Context) error {
+	Eventually(c.t, verifyTimeout, "replicas are identical", func(ctx context.Context) error {
 		topics, err := c.Admin().ListTopicsWithInternal(ctx)
 		if err != nil {
 			return err
 		}
-		return c.same(ctx, topics)
+		return c.compareAllReplicas(ctx, topics)
 	})
 }
 
-func (c *Cluster) same(ctx context.Context, topics kadm.TopicDetails) error {
+func (c *Cluster) compareAllReplicas(ctx context.Context, topics kadm.TopicDetails) error {
 	var errs []error
-	topics.EachPartition(func(p kadm.PartitionDetail) { errs = append(errs, c.samePartition(ctx, p)) })
+	topics.EachPartition(func(p kadm.PartitionDetail) { errs = append(errs, c.comparePartitionReplicas(ctx, p)) })
 	return errors.Join(errs...)
 }
 
-func (c *Cluster) samePartition(ctx context.Context, p kadm.PartitionDetail) error {
+func (c *Cluster) comparePartitionReplicas(ctx context.Context, p kadm.PartitionDetail) error {
 	var first Replica
 	for i, id := range p.Replicas {
 		r, err := c.Node(id).Replica(ctx, p.Topic, p.Partition)
@@ -57,25 +57,25 @@ func (c *Cluster) samePartition(ctx context.Context, p kadm.PartitionDetail) err
 	return nil
 }
 
-// Replica describes what the node holds of a partition.
+// Replica returns a summary of the node's replica of a partition.
 func (n *Node) Replica(ctx context.Context, topic string, partition int32) (Replica, error) {
 	return n.c.flavor.Replica(ctx, n.c, n, topic, partition)
 }
 
-// WaitReplicas waits until all replicas of a partition are the same and hold everything up to the
-// high watermark.
+// WaitReplicas waits until all replicas of a partition are identical and have the given high
+// watermark.
 func (c *Cluster) WaitReplicas(topic string, partition int32, highWatermark int64) {
 	c.t.Helper()
-	Eventually(c.t, verifyWithin, fmt.Sprintf("replicas of %s/%d", topic, partition), func(ctx context.Context) error {
+	Eventually(c.t, verifyTimeout, fmt.Sprintf("replicas of %s/%d", topic, partition), func(ctx context.Context) error {
 		topics, err := c.Admin().ListTopics(ctx, topic)
 		if err != nil {
 			return err
 		}
 		p, ok := topics[topic].Partitions[partition]
 		if !ok {
-			return fmt.Errorf("there is no partition %d", partition)
+			return fmt.Errorf("partition %d not found", partition)
 		}
-		if err := c.samePartition(ctx, p); err != nil {
+		if err := c.comparePartitionReplicas(ctx, p); err != nil {
 			return err
 		}
 		r, err := c.Node(p.Leader).Replica(ctx, topic, partition)

@@ -5,17 +5,16 @@ import (
 	"os"
 )
 
-// logged is a value in one of Badger's value log files.
-type logged struct {
-	key     string // without the transaction's number
-	at, end int64  // of the value's bytes in the file
+// valueLogEntry locates a value in a Badger value log file.
+type valueLogEntry struct {
+	key        string // without the version suffix
+	start, end int64  // file offsets of the value
 }
 
-// loggedValues lists the values of a value log file in the order they were written, as far as they
-// are whole. A file begins with 20 bytes of its own; an entry is two bytes of flags, the lengths of
-// key and value and a time as varints, the key with 8 bytes of the transaction's number, the value
-// and 4 bytes of a checksum (badger/v4, structs.go).
-func loggedValues(file string) (all []logged, err error) {
+// readValueLog returns the complete entries of a value log file in write order. The file has a
+// 20-byte header. Each entry has 2 flag bytes, varints for key length, value length and expiry, the
+// key with an 8-byte version, the value and a 4-byte checksum (badger/v4, structs.go).
+func readValueLog(file string) (all []valueLogEntry, err error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -23,7 +22,7 @@ func loggedValues(file string) (all []logged, err error) {
 	const fileHead, flags, version, checksum = 20, 2, 8, 4
 	for at := fileHead; at+flags < len(b); {
 		next := at + flags
-		var head [3]uint64 // length of the key, of the value, time
+		var head [3]uint64 // key length, value length, expiry
 		for i := range head {
 			v, n := binary.Uvarint(b[next:])
 			if n <= 0 {
@@ -36,17 +35,17 @@ func loggedValues(file string) (all []logged, err error) {
 			return all, nil
 		}
 		begin := next + key
-		all = append(all, logged{string(b[next : begin-version]), int64(begin), int64(begin + value)})
+		all = append(all, valueLogEntry{string(b[next : begin-version]), int64(begin), int64(begin + value)})
 		at = begin + value + checksum
 	}
 	return all, nil
 }
 
-// newestEntry returns the place amid the value of a log entry, halfway through a value log file,
-// that no later value in the file replaced. What else is in such a file nobody need read: the keys
-// and checksums that go with a value, and what was truncated.
-func newestEntry(file string) (at int64, ok bool) {
-	all, err := loggedValues(file)
+// findLiveEntryOffset returns a file offset inside a Raft log entry that is near the middle of the
+// file and not superseded later in it. Corruption in keys, checksums or truncated entries might
+// never be read.
+func findLiveEntryOffset(file string) (at int64, ok bool) {
+	all, err := readValueLog(file)
 	if err != nil {
 		return 0, false
 	}
@@ -56,7 +55,7 @@ func newestEntry(file string) (at int64, ok bool) {
 	}
 	for i := len(all) / 2; i < len(all); i++ {
 		if v := all[i]; v.key[0] == 'L' && last[v.key] == i {
-			return (v.at + v.end) / 2, true
+			return (v.start + v.end) / 2, true
 		}
 	}
 	return 0, false

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// alarm waits until a time, by a timer of the kernel's that is read like a connection. Go's own are
-// as coarse as a millisecond in an idle process, and to sleep in a system call would keep one of
-// Go's few processors from all that the process does besides.
+// alarm is a high-resolution timer based on timerfd and the network poller. Go timers have
+// millisecond resolution in an idle process, and sleeping in a system call would occupy a scheduler
+// P.
 type alarm struct{ timer *os.File }
 
 func newAlarm() (alarm, error) {

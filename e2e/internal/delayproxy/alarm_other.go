@@ -4,7 +4,7 @@ package delayproxy
 
 import "time"
 
-// alarm waits until a time, as exactly as Go's timers are.
+// alarm waits for a deadline using a Go timer.
 type alarm struct{}
 
 func newAlarm() (alarm, error) { return alarm{}, nil }

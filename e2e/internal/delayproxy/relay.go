@@ -1,9 +1,8 @@
-// Package delayproxy puts distance between processes of this machine: a Relay listens where one of them
-// is looked for, and hands on what comes, both ways, so much later. It delays and does not
-// throttle: what is sent at once arrives at once, in order, however much is under way.
+// Package delayproxy provides a TCP proxy that adds latency in both directions. It preserves order
+// and does not limit bandwidth.
 //
-// It takes no root, unlike the links of e2e/internal/hosts, which delay packets; so what it shows is what
-// programs make of a distance, not what TCP does.
+// Unlike the packet delays of e2e/internal/hosts, it does not require root. It shows the effect of
+// latency on applications, but not on TCP itself.
 package delayproxy
 
 import (
@@ -14,10 +13,10 @@ import (
 	"time"
 )
 
-// Relay stands between those who connect to it and one address.
+// Relay proxies connections to one target address.
 type Relay struct {
 	listener net.Listener
-	to       string
+	target   string
 	delay    time.Duration
 
 	mu     sync.Mutex
@@ -25,21 +24,21 @@ type Relay struct {
 	active sync.WaitGroup
 }
 
-// Listen makes a relay at an address; delay is that of one way.
+// Listen starts a relay with the given one-way delay.
 func Listen(at, to string, delay time.Duration) (*Relay, error) {
 	l, err := net.Listen("tcp", at)
 	if err != nil {
 		return nil, err
 	}
-	r := &Relay{listener: l, to: to, delay: delay, open: make(map[net.Conn]struct{})}
+	r := &Relay{listener: l, target: to, delay: delay, open: make(map[net.Conn]struct{})}
 	r.active.Go(r.accept)
 	return r, nil
 }
 
-// Addr is where it listens.
+// Addr returns the listen address.
 func (r *Relay) Addr() string { return r.listener.Addr().String() }
 
-// Close ends all connections and returns when nothing of the relay runs any more.
+// Close closes all connections and waits for the relay's goroutines to exit.
 func (r *Relay) Close() {
 	_ = r.listener.Close()
 	r.mu.Lock()
@@ -54,36 +53,36 @@ func (r *Relay) Close() {
 
 func (r *Relay) accept() {
 	for {
-		near, err := r.listener.Accept()
+		client, err := r.listener.Accept()
 		if err != nil {
 			return
 		}
-		r.active.Go(func() { r.join(near) })
+		r.active.Go(func() { r.proxyConn(client) })
 	}
 }
 
-// join carries a connection until both ways have ended.
-func (r *Relay) join(near net.Conn) {
-	defer near.Close()
-	far, err := net.Dial("tcp", r.to)
+// proxyConn forwards data until both directions are closed.
+func (r *Relay) proxyConn(client net.Conn) {
+	defer client.Close()
+	server, err := net.Dial("tcp", r.target)
 	if err != nil {
-		return // who connected sees the end of it, as if nobody listened
+		return // the client observes a closed connection
 	}
-	defer far.Close()
-	if !r.keep(near, far) {
+	defer server.Close()
+	if !r.trackConns(client, server) {
 		return
 	}
-	defer r.forget(near, far)
-	var both sync.WaitGroup
-	both.Go(func() { carry(near.(*net.TCPConn), far.(*net.TCPConn), r.delay) })
-	both.Go(func() { carry(far.(*net.TCPConn), near.(*net.TCPConn), r.delay) })
-	both.Wait()
+	defer r.untrackConns(client, server)
+	var wg sync.WaitGroup
+	wg.Go(func() { copyWithDelay(client.(*net.TCPConn), server.(*net.TCPConn), r.delay) })
+	wg.Go(func() { copyWithDelay(server.(*net.TCPConn), client.(*net.TCPConn), r.delay) })
+	wg.Wait()
 }
 
-func (r *Relay) keep(both ...net.Conn) bool {
+func (r *Relay) trackConns(conns ...net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range both {
+	for _, c := range conns {
 		if r.open != nil {
 			r.open[c] = struct{}{}
 		}
@@ -91,54 +90,54 @@ func (r *Relay) keep(both ...net.Conn) bool {
 	return r.open != nil
 }
 
-func (r *Relay) forget(both ...net.Conn) {
+func (r *Relay) untrackConns(conns ...net.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, c := range both {
+	for _, c := range conns {
 		delete(r.open, c)
 	}
 }
 
 const (
-	pieceBytes = 256 << 10
-	// mostPieces are under way at once: 50 ms of a GiB a second in pieces as small as 16 KiB
-	mostPieces = 4096
+	maxChunkBytes = 256 << 10
+	// maxChunksInFlight covers 50 ms at 1 GiB/s with 16 KiB chunks.
+	maxChunksInFlight = 4096
 )
 
-// piece is what was read at once.
-type piece struct {
+// chunk is the data from one Read call and its delivery time.
+type chunk struct {
 	data []byte
 	due  time.Time
 }
 
-// carry hands on what one connection brings to another, and last that nothing more comes.
-func carry(from, to *net.TCPConn, delay time.Duration) {
-	way := make(chan piece, mostPieces)
+// copyWithDelay forwards data in one direction, then propagates EOF.
+func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
+	queue := make(chan chunk, maxChunksInFlight)
 	var delivering sync.WaitGroup
-	delivering.Go(func() { deliver(way, from, to) })
-	buffer := make([]byte, pieceBytes)
+	delivering.Go(func() { deliverChunks(queue, from, to) })
+	buffer := make([]byte, maxChunkBytes)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			way <- piece{append([]byte(nil), buffer[:n]...), time.Now().Add(delay)}
+			queue <- chunk{append([]byte(nil), buffer[:n]...), time.Now().Add(delay)}
 		}
 		if err != nil {
 			break
 		}
 	}
-	close(way)
+	close(queue)
 	delivering.Wait()
 }
 
-// deliver writes every piece when it is due.
-func deliver(way <-chan piece, from, to *net.TCPConn) {
+// deliverChunks writes each chunk at its delivery time.
+func deliverChunks(queue <-chan chunk, from, to *net.TCPConn) {
 	alarm, err := newAlarm()
-	for p := range way {
+	for p := range queue {
 		if err == nil {
 			err = errors.Join(alarm.await(p.due), write(to, p.data))
 		}
 		if err != nil {
-			_ = from.Close() // who sent it learns that it was lost; so is what is under way
+			_ = from.Close() // notify the sender; queued chunks are discarded
 		}
 	}
 	alarm.close()

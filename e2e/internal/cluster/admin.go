@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
-// Operate runs one of the binary's commands for operators on the node's machine, against that node,
-// and returns what it prints. An exit code other than 0 is an error that holds it.
-func (n *Node) Operate(ctx context.Context, args ...string) (string, error) {
+// RunAdminCommand runs a troupe subcommand against the node, on its machine, and returns the
+// output. A nonzero exit code produces an error that includes the output.
+func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, error) {
 	bin, err := Binary()
 	if err != nil {
 		return "", err
@@ -30,14 +30,14 @@ func (n *Node) Operate(ctx context.Context, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// Health is how the cluster is, as the node tells an operator.
+// Health returns the cluster health reported by /admin/status.
 func (n *Node) Health(ctx context.Context) (h health.Cluster, err error) {
 	body, err := n.Get(ctx, "/admin/status")
 	if err != nil {
 		return h, err
 	}
 	if err := json.Unmarshal(body, &h); err != nil {
-		return h, fmt.Errorf("node %d: /admin/status answers %.100q: %w", n.ID, body, err)
+		return h, fmt.Errorf("node %d: decode /admin/status response %.100q: %w", n.ID, body, err)
 	}
 	return h, nil
 }
