@@ -16,7 +16,7 @@ func EndTransaction(groups *Host[*group.Coordinator], partition int32, m batch.M
 		machine.EndTransaction(m, version, func(err *kerr.Error) { done(wrapEndTxnError(err, partition, m)) })
 	}
 	groups.DoAtPartition(partition, false, func(now int64, machine *group.Coordinator) {
-		if machine.Open(m.ProducerID) {
+		if machine.HasOpenTransaction(m.ProducerID) {
 			end(now, machine)
 			return
 		}

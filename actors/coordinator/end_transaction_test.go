@@ -62,7 +62,7 @@ func commitInTransaction(t *testing.T, c *Host[*group.Coordinator], at int64) {
 	r.Version, r.Group, r.ProducerID, r.Topics = 3, "group", 7, append(r.Topics, topic)
 	response := make(chan int16, 1)
 	if rejection := runCommand(t, c, func(now int64, machine *group.Coordinator) {
-		a, err := machine.Admit(r)
+		a, err := machine.BeginTxnCommit(r)
 		if err != nil {
 			response <- err.Code
 			return

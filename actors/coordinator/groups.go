@@ -26,7 +26,7 @@ func GroupKind(config func() group.Config, retention time.Duration, memory int64
 }
 
 // TopicLookup returns a function that resolves a topic name to its ID and partition count in image.
-func TopicLookup(image *metadata.Image) offsets.Topics {
+func TopicLookup(image *metadata.Image) offsets.TopicLookup {
 	return func(name string) ([16]byte, int) {
 		t := image.Topics[name]
 		if t == nil {

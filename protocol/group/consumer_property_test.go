@@ -212,14 +212,14 @@ func (w *consumerWorld) leave(r *reader) {
 
 // commit: what is taken of a member, nobody else reads.
 func (w *consumerWorld) commit(r *reader) {
-	if r.id == "" || len(r.owns) == 0 || w.core.Kind("g") == nil {
+	if r.id == "" || len(r.owns) == 0 || w.core.Membership("g") == nil {
 		return
 	}
 	p := r.owns[0]
 	if id := w.topicID(named(p.topic)); id != p.topic {
 		return // there is another topic of this name
 	}
-	id, owns, empty := r.id, w.has(fmt.Sprint(p), r.id), w.core.Kind("g").Vacant()
+	id, owns, empty := r.id, w.has(fmt.Sprint(p), r.id), w.core.Membership("g").IsEmpty()
 	w.core.Commit(w.now, commits(r.id, r.epoch, named(p.topic), p.index, 1), w.known, func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
 			w.t.Fatalf("%s commits for %v, which is not its own", id, p)

@@ -21,7 +21,7 @@ type Config struct {
 // Coordinator coordinates the groups of one partition; it is a coordination.Core. What a client
 // asks of one kind of group it asks of that kind.
 type Coordinator struct {
-	*offsets.Groups
+	*offsets.Manager
 	Classic  *classic.Groups
 	Consumer *consumer.Groups
 	Share    *share.Groups
@@ -31,19 +31,19 @@ type Coordinator struct {
 // New makes a coordinator that knows no groups. newID makes the random part of a member's id.
 func New(config Config, newID func() string) *Coordinator {
 	c := &Coordinator{}
-	c.Groups = offsets.New(config.Offsets, kinds{c})
-	c.Classic = classic.New(c.Groups, config.Classic, newID)
-	c.Consumer = consumer.New(c.Groups, c.Classic, config.Consumer, newID)
-	c.Share = share.New(c.Groups, config.Share)
-	c.Streams = streams.New(c.Groups, config.Streams)
+	c.Manager = offsets.New(config.Offsets, kinds{c})
+	c.Classic = classic.New(c.Manager, config.Classic, newID)
+	c.Consumer = consumer.New(c.Manager, c.Classic, config.Consumer, newID)
+	c.Share = share.New(c.Manager, config.Share)
+	c.Streams = streams.New(c.Manager, config.Streams)
 	return c
 }
 
 // kinds implements offsets.Kinds.
 type kinds struct{ c *Coordinator }
 
-// Empty implements offsets.Kinds.
-func (k kinds) Empty(g *offsets.Group, now int64) { k.c.Classic.Empty(g, now) }
+// ResetMembership implements offsets.Kinds.
+func (k kinds) ResetMembership(g *offsets.Group, now int64) { k.c.Classic.ResetMembership(g, now) }
 
 // Decode implements offsets.Kinds.
 func (k kinds) Decode(r coordination.Record) (coordination.Change, error) {

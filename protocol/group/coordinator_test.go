@@ -94,7 +94,7 @@ func TestListFilters(t *testing.T) {
 		{nil, nil, 2}, {[]string{"stable"}, nil, 1}, {[]string{"Stable", "EMPTY"}, nil, 2}, {[]string{"Dead"}, nil, 0},
 		{nil, []string{"Classic"}, 2}, {nil, []string{"consumer"}, 0},
 	} {
-		if got := s.core.List(offsets.NamesOf(test.states), offsets.NamesOf(test.types)); len(got) != test.want {
+		if got := s.core.List(offsets.NewNameFilter(test.states), offsets.NewNameFilter(test.types)); len(got) != test.want {
 			t.Errorf("states %v, types %v: %d groups, want %d", test.states, test.types, len(got), test.want)
 		}
 	}
@@ -138,13 +138,13 @@ func TestLoadGoesOnAfterDamage(t *testing.T) {
 	if len(s.out) != 2 {
 		t.Errorf("told of %q, want two records", s.out)
 	}
-	for group, want := range map[string]offsets.Fetched{"g": {Offset: -1, Lost: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
-		if got := s.core.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Lost != want.Lost {
+	for group, want := range map[string]offsets.FetchedOffset{"g": {Offset: -1, Corrupt: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
+		if got := s.core.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Corrupt != want.Corrupt {
 			t.Errorf("group %s: %+v, want %+v", group, got, want)
 		}
 	}
 	s.core.ApplyRetention(s.now + 1e12)
-	if got := s.core.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Lost {
+	if got := s.core.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Corrupt {
 		t.Error("that a commit was lost is forgotten: the group would begin where it likes")
 	}
 }
@@ -173,9 +173,9 @@ func TestAnAdmissionOfAnotherCore(t *testing.T) {
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = "t", append(topic.Partitions, kmsg.NewTxnOffsetCommitRequestTopicPartition())
 	r.Topics = append(r.Topics, topic)
-	before, _ := s.core.Admit(r)
+	before, _ := s.core.BeginTxnCommit(r)
 	s.reload(kerr.NotCoordinator)
-	if _, err := s.core.Admit(r); err != nil {
+	if _, err := s.core.BeginTxnCommit(r); err != nil {
 		t.Fatal(err)
 	}
 	s.core.CommitInTransaction(s.now, r, before, s.known, func(out kmsg.Response) {

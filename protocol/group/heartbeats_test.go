@@ -110,8 +110,8 @@ func TestTargetsOfManyMembersAreWritten(t *testing.T) {
 		}
 		s.wait(100_000)
 		s.settle()
-		if err := s.differs(); err != nil || !s.core.Kind("g").Vacant() {
-			t.Errorf("%s: after their sessions: %v, nobody is left: %v", kind, err, s.core.Kind("g").Vacant())
+		if err := s.differs(); err != nil || !s.core.Membership("g").IsEmpty() {
+			t.Errorf("%s: after their sessions: %v, nobody is left: %v", kind, err, s.core.Membership("g").IsEmpty())
 		}
 	}
 }
@@ -304,7 +304,7 @@ func TestWhoIsRefusedIsHeard(t *testing.T) {
 		s.wait(1000)
 		s.core.SetReadOnly(false)
 		s.wait(1000)
-		if s.core.Kind("g").Vacant() {
+		if s.core.Membership("g").IsEmpty() {
 			t.Errorf("%s: it is removed", kind)
 		}
 	}

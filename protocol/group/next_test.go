@@ -155,7 +155,7 @@ func TestPendingOffsetsHaveToFit(t *testing.T) {
 		metadata := strings.Repeat("m", 10_000)
 		offset := kmsg.TxnOffsetCommitRequestTopicPartition{Metadata: &metadata}
 		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}}}
-		admission, err := s.core.Admit(r)
+		admission, err := s.core.BeginTxnCommit(r)
 		if err != nil {
 			t.Fatal(err)
 		}

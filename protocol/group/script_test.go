@@ -256,8 +256,8 @@ func (s *script) look(a args, group string) {
 	case "describe":
 		s.describe(group)
 	case "awaited":
-		for _, m := range s.core.Awaited(named) {
-			s.say("%s in %s, %s at %s, is to %s: since %d ms, for %d more", m.Member, m.Group, m.ClientID, m.ClientHost, m.Does, s.now-m.Since, m.Until-s.now)
+		for _, m := range s.core.BlockingMembers(named) {
+			s.say("%s in %s, %s at %s, is to %s: since %d ms, for %d more", m.Member, m.Group, m.ClientID, m.ClientHost, m.Action, s.now-m.Since, m.Deadline-s.now)
 		}
 	case "list":
 		for _, g := range s.core.List(nil, nil) {
@@ -401,7 +401,7 @@ func (s *script) reload(cause *kerr.Error) {
 }
 
 func (s *script) describe(group string) {
-	if kind := s.core.Kind(group); kind != nil && kind.Type() == offsets.Consumer {
+	if kind := s.core.Membership(group); kind != nil && kind.Type() == offsets.Consumer {
 		s.describeConsumer(group)
 		return
 	}

@@ -23,7 +23,7 @@ func inLog(w *coordination.Write, at int64) (all []logged) {
 	return all
 }
 
-func unstable(f offsets.Fetched) string {
+func unstable(f offsets.FetchedOffset) string {
 	if f.Unstable {
 		return " unstable"
 	}
@@ -33,7 +33,7 @@ func unstable(f offsets.Fetched) string {
 // asked is a request whose transaction's coordinator is being asked.
 type asked struct {
 	request   *kmsg.TxnOffsetCommitRequest
-	admission *offsets.Admission
+	admission *offsets.VerificationGuard
 }
 
 func (s *script) commitInTransaction(a args, group string) {
@@ -48,7 +48,7 @@ func (s *script) commitInTransaction(a args, group string) {
 	t.Topic, p.Partition, p.Offset = a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0)
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	admission, err := s.core.Admit(r)
+	admission, err := s.core.BeginTxnCommit(r)
 	switch {
 	case err != nil:
 		s.say("%s", name(err))

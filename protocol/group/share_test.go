@@ -72,7 +72,7 @@ func (s *sharing) transact(id string, generation int32) string {
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 5, "g", id, generation
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
-	admission, err := s.core.Admit(r)
+	admission, err := s.core.BeginTxnCommit(r)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestMembersShare(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if s.commit(); s.core.Kind("g") != nil || next.left != plenty {
+	if s.commit(); s.core.Membership("g") != nil || next.left != plenty {
 		t.Errorf("%d bytes are left of it", plenty-next.left)
 	}
 }
@@ -173,7 +173,7 @@ func TestNobodyCommitsForAShareGroup(t *testing.T) {
 	refused("", -1)
 	s.says(s.beat("a", -1), "-1 -1")
 	refused("", -1)
-	if s.core.Open(0) {
+	if s.core.HasOpenTransaction(0) {
 		t.Error("a transaction is open")
 	}
 }

@@ -317,11 +317,11 @@ func (w *streamsWorld) leave(r *runner) {
 // commit: what is taken of a member, nobody else does.
 func (w *streamsWorld) commit(r *runner) {
 	does := r.owns.first()
-	if r.id == "" || does == nil || w.core.Kind("g") == nil {
+	if r.id == "" || does == nil || w.core.Membership("g") == nil {
 		return
 	}
 	name := map[string]string{"0": "in", "1": "between"}[does.of]
-	id, own, empty := r.id, w.has(fmt.Sprintf("{%s %d}", does.of, does.index), r.id), w.core.Kind("g").Vacant()
+	id, own, empty := r.id, w.has(fmt.Sprintf("{%s %d}", does.of, does.index), r.id), w.core.Membership("g").IsEmpty()
 	w.core.Commit(w.now, commits(r.id, r.epoch, name, does.index, 1), w.known, func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !own && !empty {
 			w.t.Fatalf("%s commits for %v, which is not its own", id, does)

@@ -107,7 +107,7 @@ func (s *script) pend(t *rapid.T, producer int64, epoch int16, partition int32, 
 	rt.Topic, rp.Partition, rp.Offset = "t", partition, at
 	rt.Partitions = append(rt.Partitions, rp)
 	r.Version, r.Group, r.ProducerID, r.ProducerEpoch, r.Topics = 5, "g", producer, epoch, append(r.Topics, rt)
-	a, err := s.core.Admit(r)
+	a, err := s.core.BeginTxnCommit(r)
 	if err != nil {
 		t.Fatal(err)
 	}

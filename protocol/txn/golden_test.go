@@ -72,6 +72,6 @@ func TestReplaySkipsCorruptRecords(t *testing.T) {
 		}
 	}
 	if a, b := c.transactions["a"], c.transactions["b"]; len(c.transactions) != 2 || a.epoch != 4 || b.producerID != 7 || b.epoch != 1 || b.lastProducerEpoch != None || b.nextProducerID != None {
-		t.Errorf("unexpected state after replay: %s", c.known())
+		t.Errorf("unexpected state after replay: %s", c.dumpState())
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestATransactionHasSoManyPartitions(t *testing.T) {
+func TestAddPartitionsEnforcesLimit(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 1000, 5)
-	s.settle()
+	s.flushWrites()
 	all := make([]int32, MaxPartitions)
 	for i := range all {
 		all[i] = int32(i)
@@ -25,117 +25,115 @@ func TestATransactionHasSoManyPartitions(t *testing.T) {
 		{2, Topic{"u", all[:1]}, kerr.TransactionAbortable},
 		{0, Topic{"u", all[:1]}, kerr.InvalidTxnState},
 	} {
-		told := false
-		s.core.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
-			if told = true; err != test.want {
-				t.Errorf("%d partitions of %s: %v, want %v", len(test.topic.Partitions), test.topic.Name, err, test.want)
+		responded := false
+		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
+			if responded = true; err != test.want {
+				t.Errorf("adding %d partitions of %s: got %v, want %v", len(test.topic.Partitions), test.topic.Name, err, test.want)
 			}
 		})
-		if s.settle(); !told {
-			t.Error("not answered")
+		if s.flushWrites(); !responded {
+			t.Error("AddPartitions did not respond")
 		}
 	}
-	if err := s.differs(); err != nil {
+	if err := s.checkReplay(); err != nil {
 		t.Error(err)
 	}
 }
 
-// budget is memory of which so much is left.
-type budget int64
+// fakeBudget is a coordination.Budget whose value is the available bytes.
+type fakeBudget int64
 
-func (b *budget) Charge(bytes int64) { *b -= budget(bytes) }
-func (b *budget) Available() int64   { return int64(*b) }
+func (b *fakeBudget) Charge(bytes int64) { *b -= fakeBudget(bytes) }
+func (b *fakeBudget) Available() int64   { return int64(*b) }
 
-// crowd is a coordinator with memory for so many ids of 8 bytes and their partitions.
-func crowd(ids int64) (*script, *budget) {
-	s, left := newScript(), budget(ids*(idOverhead+8))
-	s.core.config.Budget = &left
-	s.core = New(s.core.config)
-	return s, &left
+// newScriptWithBudget returns a script whose memory budget fits the given number of 8-byte IDs.
+func newScriptWithBudget(ids int64) (*script, *fakeBudget) {
+	s, available := newScript(), fakeBudget(ids*(idOverhead+8))
+	s.coordinator.config.Budget = &available
+	s.coordinator = New(s.coordinator.config)
+	return s, &available
 }
 
-// used has an id, and a transaction that it committed.
-func (s *script) used(id string) {
+// initAndCommit initializes id and commits one transaction.
+func (s *script) initAndCommit(id string) {
 	s.init(id, None, None, 1000, 5)
-	s.settle()
-	t := s.core.transactions[id]
+	s.flushWrites()
+	t := s.coordinator.transactions[id]
 	if t == nil {
 		return
 	}
-	s.core.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
-	s.settle()
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
+	s.flushWrites()
 	s.end(id, t.producerID, t.epoch, true, 5)
-	s.settle()
-	s.marked()
+	s.flushWrites()
+	s.completeMarkers()
 }
 
-// Whoever invents ids pushes out what was invented, also if it takes each twice. Who had a
-// transaction lately is not forgotten for that, and who comes anew is let in.
-func TestInventedIDsMakeWayForEachOther(t *testing.T) {
-	s, left := crowd(100)
-	s.used("known")
+// New IDs evict unused IDs, even those initialized twice, but not recently used IDs.
+func TestEvictionPrefersUnusedIDs(t *testing.T) {
+	s, available := newScriptWithBudget(100)
+	s.initAndCommit("known")
 	s.out = nil
 	for i := range 300 {
 		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
-		s.settle()
+		s.flushWrites()
 		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
-		s.settle()
+		s.flushWrites()
 		if want := fmt.Sprintf("id%d is ok %d/1", i, i+2); s.out[len(s.out)-1] != want {
-			t.Fatalf("%s, want %s", s.out[len(s.out)-1], want)
+			t.Fatalf("got %s, want %s", s.out[len(s.out)-1], want)
 		}
 	}
-	if n := len(s.core.transactions); n < 45 || n > 51 || s.core.transactions["known"] == nil || s.core.transactions["id299"] == nil {
-		t.Errorf("%d ids are known", n)
+	if n := len(s.coordinator.transactions); n < 45 || n > 51 || s.coordinator.transactions["known"] == nil || s.coordinator.transactions["id299"] == nil {
+		t.Errorf("got %d IDs, want 45 to 51 including the used ID and the newest ID", n)
 	}
-	if int64(*left) < s.core.memory.Used() {
-		t.Errorf("%d bytes are left for other coordinators, this one has %d", *left, s.core.memory.Used())
+	if int64(*available) < s.coordinator.memory.Used() {
+		t.Errorf("fair share exceeded: %d bytes available, %d used", *available, s.coordinator.memory.Used())
 	}
-	if err := s.differs(); err != nil {
+	if err := s.checkReplay(); err != nil {
 		t.Error(err)
 	}
-	if s.core.Abandon(kerr.NotCoordinator); *left != 100*(idOverhead+8) {
-		t.Errorf("%d bytes are left", *left)
+	if s.coordinator.Abandon(kerr.NotCoordinator); *available != 100*(idOverhead+8) {
+		t.Errorf("got %d bytes available after Abandon, want the full budget", *available)
 	}
 }
 
-// An id that had a transaction is remembered for as long as its producer may ask how that ended,
-// and then gives way, the one first that was silent for longest.
-func TestIDsRestBeforeTheyAreForgotten(t *testing.T) {
-	s, _ := crowd(100)
+// Used IDs are retained for minIdleRetentionMS, then evicted in LRU order.
+func TestEvictionRespectsMinIdleRetention(t *testing.T) {
+	s, _ := newScriptWithBudget(100)
 	for i := range 200 {
-		s.used(fmt.Sprint("id", i))
+		s.initAndCommit(fmt.Sprint("id", i))
 	}
-	if n := len(s.core.transactions); n < 90 || n > 101 || s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
-		t.Fatalf("%d ids are known; %s", n, s.out[len(s.out)-1])
+	if n := len(s.coordinator.transactions); n < 90 || n > 101 || s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
+		t.Fatalf("got %d IDs and response %s, want 90 to 101 IDs and a rejection", n, s.out[len(s.out)-1])
 	}
 	s.now += minIdleRetentionMS / 2
-	s.used("id0")
+	s.initAndCommit("id0")
 	s.now += minIdleRetentionMS / 2
 	s.out = nil
-	if s.used("id199"); s.core.transactions["id199"] == nil || s.core.transactions["id0"] == nil || s.core.transactions["id1"] != nil {
-		t.Errorf("%v; of those known is the newest %v, one that was used since %v, the oldest %v", s.out, s.core.transactions["id199"] != nil, s.core.transactions["id0"] != nil, s.core.transactions["id1"] != nil)
+	if s.initAndCommit("id199"); s.coordinator.transactions["id199"] == nil || s.coordinator.transactions["id0"] == nil || s.coordinator.transactions["id1"] != nil {
+		t.Errorf("%v; retained newest=%v reused=%v oldest=%v, want true, true, false", s.out, s.coordinator.transactions["id199"] != nil, s.coordinator.transactions["id0"] != nil, s.coordinator.transactions["id1"] != nil)
 	}
-	if err := s.differs(); err != nil {
+	if err := s.checkReplay(); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestSoManyWait(t *testing.T) {
-	w, refused := waitQueue{}, 0
+func TestWaitQueueLimit(t *testing.T) {
+	w, rejected := waitQueue{}, 0
 	for i := range maxWaiters + 1 {
-		w.enqueue(0, fmt.Sprint(i%2), func(int64) {}, func(*kerr.Error) { refused++ })
+		w.enqueue(0, fmt.Sprint(i%2), func(int64) {}, func(*kerr.Error) { rejected++ })
 	}
-	if refused != 1 {
-		t.Errorf("%d were sent away", refused)
+	if rejected != 1 {
+		t.Errorf("got %d rejections, want 1", rejected)
 	}
 	w.resumeWaiters(1, "1")
-	if w.expire(maxWaitMS); refused != 1+maxWaiters/2 || len(w.byID) != 0 || len(w.fifo) != 0 {
-		t.Errorf("%d were sent away, %d wait for %d transactions", refused, len(w.fifo), len(w.byID))
+	if w.expire(maxWaitMS); rejected != 1+maxWaiters/2 || len(w.byID) != 0 || len(w.fifo) != 0 {
+		t.Errorf("got %d rejections and %d waiters for %d IDs, want half rejected and an empty queue", rejected, len(w.fifo), len(w.byID))
 	}
 }
 
-// However often a client names a topic, the log has it once.
-func TestPartitionsAreInOrder(t *testing.T) {
+// A topic is logged once even if the request repeats it.
+func TestMergeTopicsSortsAndDeduplicates(t *testing.T) {
 	got := mergeTopics([]Topic{{"b", []int32{1, 3}}, {"d", []int32{0}}}, []Topic{{"d", []int32{7, 7}}, {"b", []int32{2}}, {"c", nil}, {"b", []int32{3, 0}}, {"a", []int32{5}}})
 	if fmt.Sprint(got) != "[{a [5]} {b [0 1 2 3]} {d [0 7]}]" {
 		t.Error(got)
@@ -145,69 +143,70 @@ func TestPartitionsAreInOrder(t *testing.T) {
 		named[i] = Topic{"t", []int32{int32(MaxPartitions - i)}}
 	}
 	if got := mergeTopics(nil, named); len(got) != 1 || len(got[0].Partitions) != MaxPartitions || got[0].Partitions[0] != 1 {
-		t.Errorf("%d topics", len(got))
+		t.Errorf("got %d topics, want 1 with all partitions sorted", len(got))
 	}
 }
 
-// widens tells what comes of adding so many partitions to the transaction of an id.
-func (s *script) widens(id string, partitions int) (told *kerr.Error) {
+// addPartitions adds the given number of partitions to the transaction of id and returns the
+// result.
+func (s *script) addPartitions(id string, partitions int) (result *kerr.Error) {
 	all := make([]int32, partitions)
 	for i := range all {
 		all[i] = int32(i)
 	}
-	t := s.core.transactions[id]
-	s.core.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { told = err })
-	s.settle()
-	return told
+	t := s.coordinator.transactions[id]
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { result = err })
+	s.flushWrites()
+	return result
 }
 
-// Ids that may not be forgotten yet can take all the memory. Those who are known go on all the
-// same, as far as their transactions are not large together.
-func TestWhoIsKnownGoesOnWhereTheMemoryIsFull(t *testing.T) {
-	s, _ := crowd(100)
+// When unevictable IDs exhaust the budget, existing producers can still use
+// guaranteedPartitionBytes.
+func TestExistingProducersProceedWhenBudgetExhausted(t *testing.T) {
+	s, _ := newScriptWithBudget(100)
 	for i := range 200 {
-		s.used(fmt.Sprint("id", i))
+		s.initAndCommit(fmt.Sprint("id", i))
 	}
-	if err := s.widens("id0", MaxPartitions); err != nil {
+	if err := s.addPartitions("id0", MaxPartitions); err != nil {
 		t.Errorf("the first transaction: %v", err)
 	}
-	if err := s.widens("id1", MaxPartitions); err != kerr.CoordinatorNotAvailable {
-		t.Errorf("another wide one beside it: %v", err)
+	if err := s.addPartitions("id1", MaxPartitions); err != kerr.CoordinatorNotAvailable {
+		t.Errorf("concurrent large transaction: got %v, want COORDINATOR_NOT_AVAILABLE", err)
 	}
-	first := s.core.transactions["id0"]
+	first := s.coordinator.transactions["id0"]
 	s.end("id0", first.producerID, first.epoch, true, 5)
-	s.settle()
-	s.marked()
-	if err := s.widens("id1", MaxPartitions); err != nil {
-		t.Errorf("another wide one after it: %v", err)
+	s.flushWrites()
+	s.completeMarkers()
+	if err := s.addPartitions("id1", MaxPartitions); err != nil {
+		t.Errorf("subsequent large transaction: %v", err)
 	}
 }
 
-// A node that takes over from another one has the ids of both, which may be more than it has memory
-// for. They make way for transactions and for new ids, and nobody waits until it is back in bounds.
-func TestIDsMakeWayBeyondTheMemory(t *testing.T) {
-	s, left := crowd(2000)
+// A failover can put a node over budget. Eviction must still admit new IDs and transactions
+// immediately.
+func TestEvictionAdmitsRequestsWhenOverBudget(t *testing.T) {
+	s, available := newScriptWithBudget(2000)
 	for i := range 900 {
 		s.init(fmt.Sprint("id", i), None, None, 1000, 5)
-		s.settle()
+		s.flushWrites()
 	}
-	left.Charge(3000 * idOverhead) // what other coordinators have loaded
-	before := *left
-	if s.used("new"); s.core.transactions["new"] == nil {
-		t.Error("a new id is refused")
+	available.Charge(3000 * idOverhead) // state loaded by other coordinators
+	before := *available
+	if s.initAndCommit("new"); s.coordinator.transactions["new"] == nil {
+		t.Error("new ID was rejected")
 	}
-	for _, id := range []string{"id899", s.core.evictionLists.nextVictim(s.now, nil).id, "id898"} {
-		if s.core.transactions[id] == nil {
-			t.Fatalf("%s is forgotten", id)
+	for _, id := range []string{"id899", s.coordinator.evictionLists.nextVictim(s.now, nil).id, "id898"} {
+		if s.coordinator.transactions[id] == nil {
+			t.Fatalf("%s was evicted unexpectedly", id)
 		}
-		if err := s.widens(id, MaxPartitions); err != nil || s.core.transactions[id].state != ongoing {
+		if err := s.addPartitions(id, MaxPartitions); err != nil || s.coordinator.transactions[id].state != ongoing {
 			t.Errorf("the transaction of %s: %v", id, err)
 		}
 	}
-	if *left < before-guaranteedPartitionBytes {
-		t.Errorf("%d bytes more are taken", before-*left)
+	if *available < before-guaranteedPartitionBytes {
+		t.Errorf("usage grew by %d bytes, want at most guaranteedPartitionBytes", before-*available)
 	}
-	if err := s.differs(); err != nil {
+	if err := s.checkReplay(); err != nil {
 		t.Error(err)
 	}
 }

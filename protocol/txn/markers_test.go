@@ -11,21 +11,21 @@ import (
 func TestMarkersOfPreviousCoordinatorIgnored(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
-	s.settle()
-	s.core.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}, 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
-	s.settle()
+	s.flushWrites()
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}, 0}, func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
+	s.flushWrites()
 	s.end("a", 1, 0, true, 4)
-	s.settle()
-	before := s.endings[0]
+	s.flushWrites()
+	before := s.markers[0]
 	s.restart()
-	s.settle()
-	s.core.OnMarkersWritten(s.now, before)
-	s.settle()
-	if state := s.core.Describe("a").State; state != "PrepareCommit" {
+	s.flushWrites()
+	s.coordinator.OnMarkersWritten(s.now, before)
+	s.flushWrites()
+	if state := s.coordinator.Describe("a").State; state != "PrepareCommit" {
 		t.Fatalf("got state %s with markers in flight, want PrepareCommit", state)
 	}
-	s.marked()
-	if state := s.core.Describe("a").State; state != "CompleteCommit" {
+	s.completeMarkers()
+	if state := s.coordinator.Describe("a").State; state != "CompleteCommit" {
 		t.Fatalf("got state %s after writing markers, want CompleteCommit", state)
 	}
 }
@@ -36,24 +36,24 @@ func TestPendingMarkersCarryHighestRaftGroup(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
 	join := func(raftGroup uint64, verify bool) {
-		s.settle()
-		s.core.JoinPartition(s.now, JoinRequest{"a", 1, 0, "t", 0, verify, raftGroup, 0}, func(err *kerr.Error) {
+		s.flushWrites()
+		s.coordinator.JoinPartition(s.now, JoinRequest{"a", 1, 0, "t", 0, verify, raftGroup, 0}, func(err *kerr.Error) {
 			if err != nil {
 				t.Error(err)
 			}
 		})
-		s.settle()
+		s.flushWrites()
 	}
 	endAndCheck := func(want uint64) {
 		t.Helper()
 		s.end("a", 1, 0, true, 4)
-		s.settle()
+		s.flushWrites()
 		s.restart()
-		s.settle()
-		if got := s.endings[len(s.endings)-1].RaftGroup; got != want {
+		s.flushWrites()
+		if got := s.markers[len(s.markers)-1].RaftGroup; got != want {
 			t.Errorf("got Raft group %d, want %d", got, want)
 		}
-		s.marked()
+		s.completeMarkers()
 	}
 	for _, verify := range []bool{false, true} {
 		join(300, false)

@@ -17,28 +17,26 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// TestScripts runs the stories of testdata: every command is a request, a moment of time or a
-// fault, and what stands below it is every answer that it led to, to whomever, in order, and the
-// markers that were asked for. `go test ./protocol/txn -rewrite` writes what is printed now, to be read
-// as a diff.
+// TestScripts runs the data-driven tests in testdata. Each command sends a request, advances time
+// or injects a fault. Its output lists the resulting responses and marker requests in order. Run
+// `go test ./protocol/txn -rewrite` to update the expected output.
 //
 //	init     [producer=ID/EPOCH] [timeout=MS] [version=V]
 //	add      producer=ID/EPOCH [of=TOPIC/PARTITION,…] [version=1]
 //	verify   producer=ID/EPOCH [of=TOPIC/PARTITION]
-//	commit   producer=ID/EPOCH [version=V]      5 if not given, with which epochs rise
+//	commit   producer=ID/EPOCH [version=V]  default 5, which bumps the epoch
 //	abort    producer=ID/EPOCH [version=V]
-//	marked                                 all markers that were asked for are written
-//	epoch    N                             the epoch of the id is used up to there
-//	no-ids | ids                           there are no new producer ids; there are again
-//	wait     MS                            time passes, and everything happens whose moment comes
-//	set      MS                            somebody sets the clock, by as much
-//	hold | write | fail                    the log takes no writes; takes those that wait; refuses
-//	                                       them, and another coordinator takes over
-//	read-only on | off                     the log has no room: what needs a write is refused
-//	restart                                another coordinator, of what the log has
+//	marked               complete all pending marker writes
+//	epoch    N           set the producer epoch
+//	no-ids | ids         disable or enable producer ID allocation
+//	wait     MS          advance time and handle deadlines
+//	set      MS          simulate a clock jump
+//	hold | write | fail  delay writes, commit them, or fail them and reload
+//	read-only on | off   reject requests that need a write
+//	restart              load a new coordinator from the log
 //	describe | list [states=S] [longer=MS] | survey | expire
 //
-// id=ID is for all, "a" if not given.
+// Every command accepts id=ID, which defaults to "a".
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := newScript()
@@ -54,58 +52,60 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// script is a coordinator with a log, a clock, and what it answered.
+// script hosts a coordinator with a fake log and clock, and records its responses.
 type script struct {
-	now     int64
-	core    *Coordinator
-	ids     int64
-	none    bool // there are no producer ids
-	hold    bool
-	held    []*coordination.Write
-	log     []coordination.Record
-	out     []string
-	endings []*PendingMarkers
+	now            int64
+	coordinator    *Coordinator
+	lastProducerID int64
+	noProducerIDs  bool // producer ID allocation fails
+	holdWrites     bool
+	pendingWrites  []*coordination.Write
+	log            []coordination.Record
+	out            []string
+	markers        []*PendingMarkers
 }
 
 func newScript() *script {
 	s := &script{now: 1_000_000}
-	s.core = s.fresh()
+	s.coordinator = s.newCoordinator()
 	return s
 }
 
-func (s *script) fresh() *Coordinator {
+func (s *script) newCoordinator() *Coordinator {
 	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, NextProducerID: func() (int64, bool) {
-		if s.none {
+		if s.noProducerIDs {
 			return 0, false
 		}
-		s.ids++
-		return s.ids, true
+		s.lastProducerID++
+		return s.lastProducerID, true
 	}})
 }
 
-func (s *script) say(format string, args ...any) { s.out = append(s.out, fmt.Sprintf(format, args...)) }
+func (s *script) printf(format string, args ...any) {
+	s.out = append(s.out, fmt.Sprintf(format, args...))
+}
 
 type args struct {
 	t *testing.T
 	*datadriven.TestData
 }
 
-func (a args) text(key, otherwise string) string {
+func (a args) text(key, fallback string) string {
 	for _, arg := range a.CmdArgs {
 		if arg.Key == key {
 			return strings.Join(arg.Vals, ",")
 		}
 	}
-	return otherwise
+	return fallback
 }
 
-func (a args) number(key string, otherwise int64) int64 {
-	a.MaybeScanArgs(a.t, key, &otherwise)
-	return otherwise
+func (a args) number(key string, fallback int64) int64 {
+	a.MaybeScanArgs(a.t, key, &fallback)
+	return fallback
 }
 
-// first is the number that is the first argument.
-func (a args) first() int64 {
+// firstInt parses the first argument as an integer.
+func (a args) firstInt() int64 {
 	n, err := strconv.ParseInt(a.CmdArgs[0].Key, 10, 64)
 	if err != nil {
 		a.t.Fatal(err)
@@ -147,69 +147,69 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		if a.number("version", 2) == 1 {
 			version = 0
 		}
-		s.core.AddPartitions(s.now, AddPartitionsRequest{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.say("add %s", name(err)) })
+		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
 	case "verify":
 		topic := a.topics()[0]
-		s.core.JoinPartition(s.now, JoinRequest{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.say("verify %s", name(err)) })
+		s.coordinator.JoinPartition(s.now, JoinRequest{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.printf("verify %s", errorName(err)) })
 	case "commit", "abort":
 		s.end(id, producer, epoch, d.Cmd == "commit", int16(a.number("version", 5)))
 	case "marked":
-		s.marked()
+		s.completeMarkers()
 	case "epoch":
-		to := *s.core.transactions[id].txnMetadata
-		to.epoch = int16(a.first())
-		if err := s.core.writeMetadata(id, &to); err != nil {
+		to := *s.coordinator.transactions[id].txnMetadata
+		to.epoch = int16(a.firstInt())
+		if err := s.coordinator.writeMetadata(id, &to); err != nil {
 			t.Fatal(err)
 		}
 	case "no-ids", "ids":
-		s.none = d.Cmd == "no-ids"
+		s.noProducerIDs = d.Cmd == "no-ids"
 	default:
-		s.happens(a, id)
+		s.runControlCommand(a, id)
 	}
-	s.settle()
-	if err := s.differs(); err != nil {
+	s.flushWrites()
+	if err := s.checkReplay(); err != nil {
 		t.Fatalf("%s: %v", d.Pos, err)
 	}
 }
 
-// happens is for what nobody asks for, and for those who look.
-func (s *script) happens(a args, id string) {
+// runControlCommand runs a clock, fault injection or inspection command.
+func (s *script) runControlCommand(a args, id string) {
 	switch a.Cmd {
 	case "wait":
-		s.wait(a.first())
+		s.advanceTime(a.firstInt())
 	case "set":
-		s.now += a.first()
-		s.core.ShiftDeadlines(a.first())
+		s.now += a.firstInt()
+		s.coordinator.ShiftDeadlines(a.firstInt())
 	case "hold":
-		s.hold = true
+		s.holdWrites = true
 	case "write":
-		s.hold = false
-		s.release(nil)
+		s.holdWrites = false
+		s.finishWrites(nil)
 	case "fail":
-		s.hold = false
-		s.release(protocol.Errorf(kerr.RequestTimedOut, "told to"))
+		s.holdWrites = false
+		s.finishWrites(protocol.Errorf(kerr.RequestTimedOut, "injected failure"))
 	case "read-only":
-		s.core.SetReadOnly(a.CmdArgs[0].Key == "on")
+		s.coordinator.SetReadOnly(a.CmdArgs[0].Key == "on")
 	case "restart":
 		s.restart()
 	case "expire":
-		s.core.ApplyRetention(s.now)
+		s.coordinator.ApplyRetention(s.now)
 	case "describe":
-		d := s.core.Describe(id)
-		s.say("%s %s by %d/%d since %d: %v", code(d.ErrorCode), d.State, d.ProducerID, d.ProducerEpoch, d.StartTimestamp, d.Topics)
+		d := s.coordinator.Describe(id)
+		s.printf("%s %s by %d/%d since %d: %v", errorCodeName(d.ErrorCode), d.State, d.ProducerID, d.ProducerEpoch, d.StartTimestamp, d.Topics)
 	case "list":
 		f := Filter{MinDurationMS: a.number("longer", 0)}
 		if states := a.text("states", ""); states != "" {
 			f.States = strings.Split(states, ",")
 		}
-		for _, t := range s.core.List(s.now, f) {
-			s.say("%s %s by %d", t.TransactionalID, t.TransactionState, t.ProducerID)
+		for _, t := range s.coordinator.List(s.now, f) {
+			s.printf("%s %s by %d", t.TransactionalID, t.TransactionState, t.ProducerID)
 		}
 	case "survey":
-		v := s.core.Stats(2)
-		s.say("%d ids, %d open", v.IDs, v.OpenCount)
+		v := s.coordinator.Stats(2)
+		s.printf("%d ids, %d open", v.IDs, v.OpenCount)
 		for _, o := range v.Open {
-			s.say("%+v", o)
+			s.printf("%+v", o)
 		}
 	default:
 		a.t.Fatalf("%s: no such command", a.Pos)
@@ -219,92 +219,93 @@ func (s *script) happens(a args, id string) {
 func (s *script) init(id string, producer int64, epoch int16, timeout int32, version int16) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = version, &id, timeout, producer, epoch
-	s.core.InitProducerID(s.now, r, func(r kmsg.Response) {
+	s.coordinator.InitProducerID(s.now, r, func(r kmsg.Response) {
 		out := r.(*kmsg.InitProducerIDResponse)
-		s.say("%s is %s %d/%d", id, code(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
+		s.printf("%s is %s %d/%d", id, errorCodeName(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
 	})
 }
 
 func (s *script) end(id string, producer int64, epoch int16, commit bool, version int16) {
 	r := kmsg.NewPtrEndTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = version, id, producer, epoch, commit
-	s.core.EndTxn(s.now, r, func(r kmsg.Response) {
+	s.coordinator.EndTxn(s.now, r, func(r kmsg.Response) {
 		out := r.(*kmsg.EndTxnResponse)
-		s.say("end %s %d/%d", code(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
+		s.printf("end %s %d/%d", errorCodeName(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
 	})
 }
 
-// marked tells that all markers are written.
-func (s *script) marked() {
-	endings := s.endings
-	s.endings = nil
-	for _, e := range endings {
-		s.core.OnMarkersWritten(s.now, e)
-		s.settle()
-		s.core.OnMarkersWritten(s.now, e) // once more makes no difference
+// completeMarkers reports all pending markers as written.
+func (s *script) completeMarkers() {
+	markers := s.markers
+	s.markers = nil
+	for _, e := range markers {
+		s.coordinator.OnMarkersWritten(s.now, e)
+		s.flushWrites()
+		s.coordinator.OnMarkersWritten(s.now, e) // must be idempotent
 	}
 }
 
-// wait lets time pass, stopping at every moment that the coordinator asked for.
-func (s *script) wait(ms int64) {
+// advanceTime advances the clock by ms, calling Expire at each deadline.
+func (s *script) advanceTime(ms int64) {
 	end := s.now + ms
-	for next := s.core.NextDeadline(); next != 0 && next <= end; next = s.core.NextDeadline() {
+	for next := s.coordinator.NextDeadline(); next != 0 && next <= end; next = s.coordinator.NextDeadline() {
 		s.now = max(next, s.now)
-		s.core.Expire(s.now)
-		s.settle()
+		s.coordinator.Expire(s.now)
+		s.flushWrites()
 	}
 	s.now = end
-	s.core.Expire(s.now)
+	s.coordinator.Expire(s.now)
 }
 
-// settle takes what the coordinator writes; unless held, the log takes it at once. Then it takes
-// what is to be ended.
-func (s *script) settle() {
-	for w := s.core.TakeWrites(); len(w) > 0; w = s.core.TakeWrites() {
-		s.held = append(s.held, w...)
-		if !s.hold {
-			s.release(nil)
+// flushWrites collects new writes, commits them unless holdWrites is set, and collects pending
+// markers.
+func (s *script) flushWrites() {
+	for w := s.coordinator.TakeWrites(); len(w) > 0; w = s.coordinator.TakeWrites() {
+		s.pendingWrites = append(s.pendingWrites, w...)
+		if !s.holdWrites {
+			s.finishWrites(nil)
 		}
 	}
-	for _, e := range s.core.TakePendingMarkers() {
-		s.endings = append(s.endings, e)
-		s.say("markers for %s: commit=%v of %d/%d, version %d, cause %d: %v", e.TransactionalID, e.Commit, e.ProducerID, e.ProducerEpoch, e.Version, e.Cause, e.Topics)
+	for _, e := range s.coordinator.TakePendingMarkers() {
+		s.markers = append(s.markers, e)
+		s.printf("markers for %s: commit=%v of %d/%d, version %d, cause %d: %v", e.TransactionalID, e.Commit, e.ProducerID, e.ProducerEpoch, e.Version, e.Cause, e.Topics)
 	}
 }
 
-// release has the log take what waits, or refuse it, which is the end of the coordinator.
-func (s *script) release(err *protocol.Error) {
-	held := s.held
-	s.held = nil
+// finishWrites commits the pending writes or, if err is non-nil, fails them and reloads the
+// coordinator.
+func (s *script) finishWrites(err *protocol.Error) {
+	held := s.pendingWrites
+	s.pendingWrites = nil
 	if err != nil && len(held) > 0 {
 		s.reload(coordination.TranslateAppendError(err))
 		return
 	}
 	for _, w := range held {
 		s.log = append(s.log, w.Records...)
-		s.core.Committed(s.now, 1)
+		s.coordinator.Committed(s.now, 1)
 	}
 }
 
-// restart has another coordinator take over, of what the log has.
-func (s *script) restart() { s.held = nil; s.reload(kerr.NotCoordinator) }
+// restart discards pending writes and loads a new coordinator from the log.
+func (s *script) restart() { s.pendingWrites = nil; s.reload(kerr.NotCoordinator) }
 
 func (s *script) reload(cause *kerr.Error) {
-	s.core.Abandon(cause)
-	if s.core.memory.Used() != 0 {
-		s.say("%d bytes were not given back", s.core.memory.Used())
+	s.coordinator.Abandon(cause)
+	if s.coordinator.memory.Used() != 0 {
+		s.printf("leaked %d bytes", s.coordinator.memory.Used())
 	}
-	s.core, s.endings = s.fresh(), nil
+	s.coordinator, s.markers = s.newCoordinator(), nil
 	for _, r := range s.log {
-		if err := s.core.Replay(coordination.NoProducer, r); err != nil {
-			s.say("%v", err)
+		if err := s.coordinator.Replay(coordination.NoProducer, r); err != nil {
+			s.printf("%v", err)
 		}
 	}
-	s.core.OnLoaded(s.now)
+	s.coordinator.OnLoaded(s.now)
 }
 
-// known is what a coordinator knows by the log.
-func (c *Coordinator) known() string {
+// dumpState formats the coordinator's persisted state.
+func (c *Coordinator) dumpState() string {
 	var out strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(c.transactions)) {
 		fmt.Fprintf(&out, "%s %+v\n", id, *c.transactions[id].txnMetadata)
@@ -313,17 +314,17 @@ func (c *Coordinator) known() string {
 		for e := l.Front(); e != nil; e = e.Next() {
 			fmt.Fprintf(&out, "%s ", e.Value.(*transaction).id)
 		}
-		out.WriteString("in the order in which they may be forgotten\n")
+		out.WriteString("(eviction order)\n")
 	}
 	return out.String()
 }
 
-// differs compares what is known with what the next coordinator would read, were all committed that
-// was decided, and looks whether what is kept beside it fits.
-func (s *script) differs() error {
-	next := s.fresh()
+// checkReplay compares the live state with a replay of all committed and pending writes, then
+// checks the indexes and memory accounting.
+func (s *script) checkReplay() error {
+	next := s.newCoordinator()
 	log := slices.Clone(s.log)
-	for _, w := range s.held {
+	for _, w := range s.pendingWrites {
 		log = append(log, w.Records...)
 	}
 	for _, r := range log {
@@ -331,13 +332,13 @@ func (s *script) differs() error {
 			return err
 		}
 	}
-	if live, replayed := s.core.known(), next.known(); live != replayed {
-		return fmt.Errorf("known here:\n%s\nread by the next coordinator:\n%s", live, replayed)
+	if live, replayed := s.coordinator.dumpState(), next.dumpState(); live != replayed {
+		return fmt.Errorf("live state:\n%s\ndiffers from replayed state:\n%s", live, replayed)
 	}
-	return s.core.miscounted()
+	return s.coordinator.checkInvariants()
 }
 
-func (c *Coordinator) miscounted() error {
+func (c *Coordinator) checkInvariants() error {
 	var sum int64
 	open := 0
 	for id, t := range c.transactions {
@@ -346,24 +347,24 @@ func (c *Coordinator) miscounted() error {
 			open++
 		}
 		if (c.open[id] == t) == t.isIdle() || t.state == ongoing && t.deadline == 0 || t.isIdle() && t.deadline != 0 {
-			return fmt.Errorf("%s is %s, due at %d, open %v", id, t.state, t.deadline, c.open[id] == t)
+			return fmt.Errorf("%s is inconsistent: state %s, deadline %d, open %v", id, t.state, t.deadline, c.open[id] == t)
 		}
 		if t.heapIndex != None && c.deadlines[t.heapIndex] != t || (t.heapIndex == None) != (t.deadline == 0) {
-			return fmt.Errorf("%s is not where it is thought to be", id)
+			return fmt.Errorf("%s has an incorrect deadline heap index", id)
 		}
 	}
-	if may := c.unused.Len() + c.idle.Len(); may != len(c.transactions)-open {
-		return fmt.Errorf("%d ids may be forgotten, %d of %d have a transaction", may, open, len(c.transactions))
+	if evictable := c.unused.Len() + c.idle.Len(); evictable != len(c.transactions)-open {
+		return fmt.Errorf("eviction lists contain %d IDs, but %d of %d IDs have an open transaction", evictable, open, len(c.transactions))
 	}
 	if open != len(c.open) || sum != c.memory.Used() {
-		return fmt.Errorf("%d are open of %d, %d bytes are charged for %d", len(c.open), open, c.memory.Used(), sum)
+		return fmt.Errorf("got %d open transactions, want %d; got %d bytes charged, want %d", len(c.open), open, c.memory.Used(), sum)
 	}
 	return nil
 }
 
-func code(c int16) string { return name(kerr.TypedErrorForCode(c)) }
+func errorCodeName(c int16) string { return errorName(kerr.TypedErrorForCode(c)) }
 
-func name(err *kerr.Error) string {
+func errorName(err *kerr.Error) string {
 	if err == nil {
 		return "ok"
 	}

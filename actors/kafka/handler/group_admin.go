@@ -86,7 +86,7 @@ func listGroups(c *Call) {
 	// reach zero, and correct it below.
 	all.remaining = math.MaxInt32
 	describeAll := c.mayAll(authz.Describe)
-	states, types := offsets.NamesOf(request.StatesFilter), offsets.NamesOf(request.TypesFilter)
+	states, types := offsets.NewNameFilter(request.StatesFilter), offsets.NewNameFilter(request.TypesFilter)
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
 		return !describeAll && !c.may(authz.Describe, authz.Group, g.Group)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // longGroup is an id that each record of its group repeats.
-var longGroup = strings.Repeat("g", offsets.MaxGroupBytes)
+var longGroup = strings.Repeat("g", offsets.MaxGroupIDBytes)
 
 // committing commits an offset of longGroup for t-0, so many times.
 func committing(times int) *kmsg.OffsetCommitRequest {
@@ -84,7 +84,7 @@ func TestACommitThatIsTooLargeCostsLittle(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	coord.Commit(1, r, twoPartitions, func(r kmsg.Response) { code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
 	runtime.ReadMemStats(&after)
-	if each := (after.TotalAlloc - before.TotalAlloc) / times; code != kerr.InvalidCommitOffsetSize.Code || each > offsets.MaxGroupBytes/2 {
+	if each := (after.TotalAlloc - before.TotalAlloc) / times; code != kerr.InvalidCommitOffsetSize.Code || each > offsets.MaxGroupIDBytes/2 {
 		t.Errorf("%v, after %d bytes for each partition", kerr.ErrorForCode(code), each)
 	}
 }

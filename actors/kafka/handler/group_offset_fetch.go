@@ -180,9 +180,9 @@ func unfetched(partitions []int32, code int16) (all []kmsg.OffsetFetchResponseGr
 }
 
 // fetchAll answers for all topics that the client is told of.
-func fetchAll(coord *group.Coordinator, topics offsets.Topics, id string, stable bool, out *kmsg.OffsetFetchResponseGroup) {
+func fetchAll(coord *group.Coordinator, topics offsets.TopicLookup, id string, stable bool, out *kmsg.OffsetFetchResponseGroup) {
 	for _, f := range coord.FetchAll(id, topics) {
-		if f.Offset < 0 && !f.Lost && !stable {
+		if f.Offset < 0 && !f.Corrupt && !stable {
 			continue // nothing is committed yet
 		}
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != f.Topic {
@@ -197,14 +197,14 @@ func fetchAll(coord *group.Coordinator, topics offsets.Topics, id string, stable
 }
 
 // fetchedPartition answers for a partition, of whose offsets only stable ones may be wanted.
-func fetchedPartition(f offsets.Fetched, stable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+func fetchedPartition(f offsets.FetchedOffset, stable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	if stable && f.Unstable {
 		// the client asks again until the transaction that is open has ended
 		return unfetched([]int32{f.Partition}, kerr.UnstableOffsetCommit.Code)[0]
 	}
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	part.Partition, part.Offset, part.LeaderEpoch, part.Metadata = f.Partition, f.Offset, f.Epoch, &f.Metadata
-	if f.Lost {
+	if f.Corrupt {
 		part.ErrorCode = kerr.UnknownServerError.Code
 	}
 	return part

@@ -105,7 +105,7 @@ func (c *Call) TopicsOf(i *metadata.Image, o authz.Operation) []string {
 
 // topics tells the coordinator of a group of topics' ids and sizes, of those that the client may do
 // something to.
-func (c *Call) topics(o authz.Operation) offsets.Topics {
+func (c *Call) topics(o authz.Operation) offsets.TopicLookup {
 	all := coordinator.TopicLookup(c.Cluster.Image())
 	return func(name string) ([16]byte, int) {
 		if !c.may(o, authz.Topic, name) {
@@ -261,7 +261,7 @@ func allTopics(image *metadata.Image) (all []*metadata.Topic) {
 func eachTopic(image *metadata.Image) iter.Seq[*metadata.Topic] { return maps.Values(image.Topics) }
 
 // anyTopics tells of topics whatever the client may do; see topicNamed.
-func anyTopics(image *metadata.Image) offsets.Topics { return coordinator.TopicLookup(image) }
+func anyTopics(image *metadata.Image) offsets.TopicLookup { return coordinator.TopicLookup(image) }
 
 // topicsByID returns the names of topics whatever the client may do: who shows them sees to that.
 func topicsByID(image *metadata.Image) member.TopicNamed {

@@ -47,7 +47,7 @@ type txnCommit struct {
 	request *kmsg.TxnOffsetCommitRequest
 	all     []kmsg.TxnOffsetCommitRequestTopic // request has those that the client may read
 	denied  []kmsg.TxnOffsetCommitResponseTopic
-	topics  offsets.Topics
+	topics  offsets.TopicLookup
 	// at is decided on once, as the way back has to be open: the group's coordinator keeps what it
 	// admitted until then.
 	at Coordinated
@@ -59,7 +59,7 @@ func (t *txnCommit) admit(now int64, coord *group.Coordinator) {
 		t.refuse(errNoTransactions)
 		return
 	}
-	admission, rejected := coord.Admit(t.request)
+	admission, rejected := coord.BeginTxnCommit(t.request)
 	switch {
 	case rejected != nil:
 		t.refuse(protocol.Errorf(rejected, "the group's coordinator takes no offsets of producer %d now", t.request.ProducerID))
@@ -68,14 +68,14 @@ func (t *txnCommit) admit(now int64, coord *group.Coordinator) {
 	default:
 		join, err := t.join()
 		if err != nil { // the topic was deleted a moment ago
-			coord.Dismiss(admission)
+			coord.ReleaseGuard(admission)
 			t.refuse(err)
 			return
 		}
 		t.Cluster.JoinTransaction(join, func(err *protocol.Error) {
 			t.at.Do(func(now int64, coord *group.Coordinator) {
 				if err != nil {
-					coord.Dismiss(admission)
+					coord.ReleaseGuard(admission)
 					t.refuse(err)
 					return
 				}
@@ -99,7 +99,7 @@ func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
 	}, nil
 }
 
-func (t *txnCommit) commit(now int64, coord *group.Coordinator, a *offsets.Admission) {
+func (t *txnCommit) commit(now int64, coord *group.Coordinator, a *offsets.VerificationGuard) {
 	coord.CommitInTransaction(now, t.request, a, t.topics, func(r kmsg.Response) {
 		out := r.(*kmsg.TxnOffsetCommitResponse)
 		out.Topics = append(out.Topics, t.denied...)

@@ -16,7 +16,7 @@ func (g *Group) Audit(w io.Writer) error {
 	if g.state == stable && !handed && g.members[g.leader] == nil {
 		return fmt.Errorf("stable without its leader %q", g.leader)
 	}
-	if g.Behind || handed || g.state != stable && g.state != empty {
+	if g.WriteDeferred || handed || g.state != stable && g.state != empty {
 		return nil
 	}
 	g.write(w)

@@ -16,7 +16,7 @@ func (c *Groups) Describe(id string, version int16) kmsg.DescribeGroupsResponseG
 	if g == nil {
 		if version >= 6 {
 			message := "Group " + id + " not found."
-			if c.all.Kind(id) != nil {
+			if c.all.Membership(id) != nil {
 				message = "Group " + id + " is not a classic group."
 			}
 			out.ErrorCode, out.ErrorMessage = kerr.GroupIDNotFound.Code, &message

@@ -16,7 +16,7 @@ import (
 // reports whether the answer waits for other members: hardly anything of the request is kept for
 // that.
 func (c *Groups) Join(now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply) (waits bool) {
-	w := &waiting{request: r, reply: c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseJoin(r, r.MemberID, err) })}
+	w := &waiting{request: r, reply: c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseJoin(r, r.MemberID, err) })}
 	c.join(now, client, w, r)
 	return !w.answered
 }
@@ -31,13 +31,13 @@ func (c *Groups) join(now int64, client member.Client, w *waiting, r *kmsg.JoinG
 	g := c.group(r.Group)
 	if g == nil {
 		switch {
-		case c.all.Kind(r.Group) != nil:
+		case c.all.Membership(r.Group) != nil:
 			w.refuseJoin(r.MemberID, kerr.InconsistentGroupProtocol)
 			return
 		case r.MemberID != "":
 			w.refuseJoin(r.MemberID, kerr.UnknownMemberID)
 			return
-		case c.all.Make(now, r.Group) == nil:
+		case c.all.CreateGroup(now, r.Group) == nil:
 			w.refuseJoin(r.MemberID, kerr.CoordinatorNotAvailable)
 			return
 		}
@@ -55,7 +55,7 @@ func (c *Groups) join(now int64, client member.Client, w *waiting, r *kmsg.JoinG
 	default:
 		g.joinKnown(now, client, w, r)
 	}
-	c.all.Tidy(r.Group)
+	c.all.FinishRequest(r.Group)
 }
 
 func (g *Group) hasRoom(r *kmsg.JoinGroupRequest, limit int) bool {
@@ -77,10 +77,10 @@ func (g *Group) fits(r *kmsg.JoinGroupRequest) bool {
 		m = g.members[g.static[*r.InstanceID]]
 	}
 	if m == nil {
-		return g.Room(next.size())
+		return g.HasCapacity(next.size())
 	}
 	next.Assignment = m.Assignment // which it keeps
-	return g.Room(next.size() - max(m.bytes, member.Slightly))
+	return g.HasCapacity(next.size() - max(m.bytes, member.Slightly))
 }
 
 // joinNew lets somebody without a member id in.

@@ -62,19 +62,19 @@ type Config struct {
 
 // Groups takes the requests of the classic protocol, for the groups of one partition.
 type Groups struct {
-	all    *offsets.Groups
+	all    *offsets.Manager
 	config Config
 	newID  func() string // the random part of a member's id
 }
 
 // New makes the classic kind of some groups.
-func New(all *offsets.Groups, config Config, newID func() string) *Groups {
+func New(all *offsets.Manager, config Config, newID func() string) *Groups {
 	return &Groups{all, config, newID}
 }
 
-// Empty makes a group one of the classic kind, without members.
-func (c *Groups) Empty(g *offsets.Group, now int64) {
-	g.Turn(&Group{
+// ResetMembership makes a group one of the classic kind, without members.
+func (c *Groups) ResetMembership(g *offsets.Group, now int64) {
+	g.SetMembership(&Group{
 		Group: g, in: c, since: now,
 		members: make(map[string]*participant), static: make(map[string]string), supported: make(map[string]int), pending: make(map[string]int64),
 	})
@@ -82,7 +82,7 @@ func (c *Groups) Empty(g *offsets.Group, now int64) {
 
 // group returns a group if there is one of this id and the classic kind, or nil.
 func (c *Groups) group(id string) *Group {
-	g, _ := c.all.Kind(id).(*Group)
+	g, _ := c.all.Membership(id).(*Group)
 	return g
 }
 
@@ -101,14 +101,14 @@ func (g *Group) Summary() offsets.Summary {
 	return offsets.Summary{State: g.state.String(), ProtocolType: g.protocolType, Members: len(g.members), Epoch: g.generation}
 }
 
-// Vacant implements offsets.Kind.
-func (g *Group) Vacant() bool {
+// IsEmpty implements offsets.Kind.
+func (g *Group) IsEmpty() bool {
 	return g.state == empty && len(g.members) == 0 && len(g.pending) == 0
 }
 
-// MayCommit implements offsets.Kind. Who names no generation may commit while nobody is a member,
+// ValidateOffsetCommit implements offsets.Kind. Who names no generation may commit while nobody is a member,
 // whatever it calls itself: an admin client, or a consumer that assigns partitions itself.
-func (g *Group) MayCommit(now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
+func (g *Group) ValidateOffsetCommit(now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	switch {
 	case r.Generation < 0 && g.state == empty:
 		return nil
@@ -128,8 +128,8 @@ func (g *Group) MayCommit(now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	return nil
 }
 
-// MayFetch implements offsets.Kind.
-func (g *Group) MayFetch(member string, epoch int32) *kerr.Error {
+// ValidateOffsetFetch implements offsets.Kind.
+func (g *Group) ValidateOffsetFetch(member string, epoch int32) *kerr.Error {
 	switch {
 	case g.members[member] == nil:
 		return kerr.UnknownMemberID
@@ -139,8 +139,8 @@ func (g *Group) MayFetch(member string, epoch int32) *kerr.Error {
 	return nil
 }
 
-// Consumed implements offsets.Kind.
-func (g *Group) Consumed() (func(topic string) bool, *kerr.Error) {
+// SubscriptionFilter implements offsets.Kind.
+func (g *Group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
 	if g.state != empty && g.protocolType != ConsumerType {
 		return nil, kerr.NonEmptyGroup
 	}
@@ -148,13 +148,13 @@ func (g *Group) Consumed() (func(topic string) bool, *kerr.Error) {
 	return func(topic string) bool { return topics[topic] || !known }, nil
 }
 
-// Needed implements offsets.Kind.
-func (g *Group) Needed() (until func(topic string) int64, ok bool) {
+// OffsetRetentionStart implements offsets.Kind.
+func (g *Group) OffsetRetentionStart() (until func(topic string) int64, ok bool) {
 	switch {
 	case len(g.pending) > 0:
 		return nil, false
 	case g.state == empty && g.protocolType == "":
-		return func(string) int64 { return g.Deserted }, true // by members of another kind
+		return func(string) int64 { return g.EmptySince }, true // by members of another kind
 	case g.state == empty:
 		return func(string) int64 { return g.since }, true
 	case g.state != stable || g.protocolType != ConsumerType:
@@ -163,7 +163,7 @@ func (g *Group) Needed() (until func(topic string) int64, ok bool) {
 	topics, known := g.subscription()
 	return func(topic string) int64 {
 		if topics[topic] {
-			return offsets.StillNeeded
+			return offsets.RetainIndefinitely
 		}
 		return 0
 	}, known
@@ -190,7 +190,7 @@ func (g *Group) Deadline() int64 {
 
 // Expire implements offsets.Kind: sessions, rebalances, ids that were not joined with.
 func (g *Group) Expire(now int64) {
-	if g.Behind && g.state == empty {
+	if g.WriteDeferred && g.state == empty {
 		g.writeEmpty()
 	}
 	for id, until := range g.pending {
@@ -212,8 +212,8 @@ func (g *Group) Expire(now int64) {
 	}
 }
 
-// Shift implements offsets.Kind.
-func (g *Group) Shift(by int64) {
+// ShiftDeadlines implements offsets.Kind.
+func (g *Group) ShiftDeadlines(by int64) {
 	for id := range g.pending {
 		g.pending[id] += by
 	}
@@ -227,9 +227,9 @@ func (g *Group) Shift(by int64) {
 	}
 }
 
-// Loaded implements offsets.Kind: sessions begin anew, and a generation may have been begun that
+// OnLoaded implements offsets.Kind: sessions begin anew, and a generation may have been begun that
 // was not written.
-func (g *Group) Loaded(now int64) {
+func (g *Group) OnLoaded(now int64) {
 	g.inherited = true
 	for _, m := range g.members {
 		m.heard(now)
@@ -246,8 +246,8 @@ func (g *Group) Abandon(cause *kerr.Error) {
 	}
 }
 
-// Bytes implements offsets.Kind.
-func (g *Group) Bytes() (n int64) {
+// MemoryBytes implements offsets.Kind.
+func (g *Group) MemoryBytes() (n int64) {
 	for _, m := range g.members {
 		n += m.bytes
 	}

@@ -23,7 +23,7 @@ const (
 // Check tells why a request cannot become a member's, nil if it can.
 func (c *Groups) Check(r *kmsg.JoinGroupRequest) *kerr.Error {
 	switch {
-	case r.Group == "" || len(r.Group) > offsets.MaxGroupBytes:
+	case r.Group == "" || len(r.Group) > offsets.MaxGroupIDBytes:
 		return kerr.InvalidGroupID
 	case r.SessionTimeoutMillis < c.config.MinSessionTimeoutMS || r.SessionTimeoutMillis > c.config.MaxSessionTimeoutMS:
 		return kerr.InvalidSessionTimeout

@@ -133,7 +133,7 @@ func (g *Group) becomeEmpty(now int64) {
 // writeEmpty writes that a group has no members. While the log takes no writes it has some who are
 // not there: a coordinator that takes over waits for their sessions to end.
 func (g *Group) writeEmpty() {
-	g.Behind = g.Write([]coordination.Record{g.record(g.since, nil)}) != nil
+	g.WriteDeferred = g.Write([]coordination.Record{g.record(g.since, nil)}) != nil
 }
 
 // leave takes a member out and has the others rebalance. What it waits for is answered with err.

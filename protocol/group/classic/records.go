@@ -67,7 +67,7 @@ func (c *Groups) Decode(r coordination.Record) (coordination.Change, error) {
 	}
 	k := kmsg.NewGroupMetadataKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
-		return nil, fmt.Errorf("group: key of a group: %w", offsets.Unreadable(err))
+		return nil, fmt.Errorf("group: key of a group: %w", offsets.KeyDecodeError(err))
 	}
 	change := &metadataChange{in: c, group: k.Group}
 	if r.Value == nil {
@@ -96,16 +96,16 @@ func (m *metadataChange) Record() coordination.Record {
 // Apply implements coordination.Change. No other kind of group has such records: one that says
 // something makes a group of another kind classic.
 func (m *metadataChange) Apply() {
-	m.in.all.Changed(m.group, m.metadata == nil, func(group *offsets.Group) {
+	m.in.all.ApplyChange(m.group, m.metadata == nil, func(group *offsets.Group) {
 		g := m.in.group(group.ID)
 		if g == nil {
 			if m.metadata == nil {
 				return
 			}
-			m.in.Empty(group, 0)
+			m.in.ResetMembership(group, 0)
 			g = m.in.group(group.ID)
 		}
-		if g.Ended = m.metadata == nil; g.Ended {
+		if g.Tombstoned = m.metadata == nil; g.Tombstoned {
 			g.replaceMembers(nil)
 			g.become(empty, g.since)
 			g.generation, g.protocolType, g.protocol, g.leader = 0, "", "", ""
@@ -118,7 +118,7 @@ func (m *metadataChange) Apply() {
 // restore makes a group what its record says. Members that it has already keep what no record says
 // of them.
 func (g *Group) restore(v *kmsg.GroupMetadataValue) {
-	g.Behind = false
+	g.WriteDeferred = false
 	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, "", ""
 	if v.Protocol != nil {
 		g.protocol = *v.Protocol

@@ -15,7 +15,7 @@ func TestGroupsAreWhatTheyWere(t *testing.T) {
 	instance := "i"
 	all := &Groups{}
 	all.all = offsets.New(offsets.Config{}, all)
-	all.all.Make(7, "g")
+	all.all.CreateGroup(7, "g")
 	g := all.group("g")
 	g.generation, g.protocolType, g.protocol, g.leader = 3, ConsumerType, "range", "m"
 	g.add(&participant{Member: Member{

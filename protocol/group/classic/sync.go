@@ -11,7 +11,7 @@ import (
 // Sync takes a SyncGroup request (KIP-559). It reports whether the answer waits for the leader's:
 // hardly anything of the request is kept for that.
 func (c *Groups) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (waits bool) {
-	w := &waiting{request: r, reply: c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseSync(r, err) })}
+	w := &waiting{request: r, reply: c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseSync(r, err) })}
 	c.sync(now, w, r)
 	return !w.answered
 }
@@ -93,7 +93,7 @@ func (g *Group) writeAssignments(now int64, given []kmsg.SyncGroupRequestGroupAs
 	for id, m := range g.members {
 		grows, had = grows+int64(len(assignments[id])), had+int64(len(m.Assignment))
 	}
-	if !g.Room(grows - max(had, member.Slightly*int64(len(g.members)))) {
+	if !g.HasCapacity(grows - max(had, member.Slightly*int64(len(g.members)))) {
 		return kerr.CoordinatorNotAvailable
 	}
 	return g.Write([]coordination.Record{g.record(now, assignments)})
@@ -123,7 +123,7 @@ func RefuseSync(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Response {
 
 // Heartbeat takes a Heartbeat request.
 func (c *Groups) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
-	reply = c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 		out.ErrorCode = err.Code
 		return out
@@ -153,7 +153,7 @@ func (c *Groups) beat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
 		return kerr.IllegalGeneration
 	}
 	m.heard(now)
-	g.Renewed(m.heardBy)
+	g.OnSessionRenewed(m.heardBy)
 	if g.state == preparing {
 		return kerr.RebalanceInProgress
 	}
@@ -163,7 +163,7 @@ func (c *Groups) beat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
 // Leave takes a LeaveGroup request; from version 3 on several members at once, static ones by
 // instance id (KIP-345).
 func (c *Groups) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
-	reply = c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
 		return out
@@ -194,7 +194,7 @@ func (g *Group) leaveOne(now int64, id string, instance *string) *kerr.Error {
 	}
 	if instance == nil && g.expected(id) {
 		g.tryComplete(now)
-		g.in.all.Tidy(g.ID)
+		g.in.all.FinishRequest(g.ID)
 		return nil
 	}
 	if instance != nil && id == "" {

@@ -129,7 +129,7 @@ func (g *group) assign(now int64, around member.Surroundings) *kerr.Error {
 		}
 	}
 	g.free = false
-	return g.WriteTargets(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
+	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
 }
 
 // readable are the topics that an assignment is about, which assignors know by number.

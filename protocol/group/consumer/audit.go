@@ -45,8 +45,8 @@ func (g *group) Audit(w io.Writer) error {
 	switch {
 	case modern != g.modern:
 		return fmt.Errorf("%d members use the consumer protocol, and %d are thought to", modern, g.modern)
-	case sum != g.Bytes():
-		return fmt.Errorf("charged %d for %d", g.Bytes(), sum)
+	case sum != g.MemoryBytes():
+		return fmt.Errorf("charged %d for %d", g.MemoryBytes(), sum)
 	case !maps.Equal(owners, g.owners):
 		return fmt.Errorf("owners are %v, and thought to be %v", owners, g.owners)
 	}

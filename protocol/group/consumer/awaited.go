@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Awaited returns the members that have yet to give up what others are to have.
-func (g *group) Awaited(named func(id [16]byte) string) (all []offsets.Awaited) {
+// BlockingMembers returns the members that have yet to give up what others are to have.
+func (g *group) BlockingMembers(named func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.inOrder() {
 		until := coordination.EarlierDeadline(m.revokeBy, m.joinBy)
 		if m.Stage != member.Unrevoked || until == 0 {
@@ -22,9 +22,9 @@ func (g *group) Awaited(named func(id [16]byte) string) (all []offsets.Awaited) 
 			}
 		}
 		if len(names) > 0 { // nobody waits for a topic that is gone
-			all = append(all, offsets.Awaited{
-				Group: g.ID, Member: m.id, ClientID: m.ClientID, ClientHost: m.ClientHost, Does: offsets.GiveUp(names),
-				Since: until - int64(m.RebalanceMS), Until: until,
+			all = append(all, offsets.BlockingMember{
+				Group: g.ID, Member: m.id, ClientID: m.ClientID, ClientHost: m.ClientHost, Action: offsets.DescribeRevocation(names),
+				Since: until - int64(m.RebalanceMS), Deadline: until,
 			})
 		}
 	}

@@ -25,7 +25,7 @@ func (c *Groups) mixed(now int64, id string) *group {
 		g.stays = g.Epoch
 		return g
 	}
-	c.all.Kind(id).Loaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
+	c.all.Membership(id).OnLoaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
 	return nil
 }
 

@@ -17,7 +17,7 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGrou
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.Answer(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
+	c.all.HandleRequest(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
 }
 
 func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.Surroundings) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
@@ -52,7 +52,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHear
 	full := r.MemberEpoch == member.Joins || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
 	out := g.answer(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(had.Assigned))
 	out.HeartbeatIntervalMillis = g.again(now, m, joined != nil, around.HeartbeatIntervalMS)
-	g.Renewed(m.due())
+	g.OnSessionRenewed(m.due())
 	return out, nil
 }
 

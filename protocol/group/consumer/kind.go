@@ -65,14 +65,14 @@ type subscribed struct {
 // Groups takes the requests of the consumer protocol for the groups of one partition, and
 // those of the classic protocol: a consumer group may have members of either.
 type Groups struct {
-	all     *offsets.Groups
+	all     *offsets.Manager
 	classic *classic.Groups
 	config  Config
 	newID   func() string // for members that bring none
 }
 
 // New makes the consumer kind of some groups; those that it has not are classic's.
-func New(all *offsets.Groups, classic *classic.Groups, config Config, newID func() string) *Groups {
+func New(all *offsets.Manager, classic *classic.Groups, config Config, newID func() string) *Groups {
 	return &Groups{all, classic, config, newID}
 }
 
@@ -82,13 +82,13 @@ func (c *Groups) turn(in *offsets.Group) *group {
 		Charged: member.Charged{Group: in}, in: c, members: make(map[string]*subscribed), targets: make(map[string]*member.Target), matches: make(map[string]*member.Matches),
 		static: make(map[string]string), owners: make(map[member.Partition]string), looks: make(map[string]*look),
 	}
-	in.Turn(g)
+	in.SetMembership(g)
 	return g
 }
 
 // group returns a group if there is one of this id and the consumer kind, or nil.
 func (c *Groups) group(id string) *group {
-	g, _ := c.all.Kind(id).(*group)
+	g, _ := c.all.Membership(id).(*group)
 	return g
 }
 
@@ -117,16 +117,16 @@ func (g *group) Type() string { return offsets.Consumer }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: classic.ConsumerType, Members: len(g.members), Epoch: g.Epoch, Assigned: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: classic.ConsumerType, Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.At}
 }
 
-// Vacant implements offsets.Kind.
-func (g *group) Vacant() bool { return len(g.members) == 0 }
+// IsEmpty implements offsets.Kind.
+func (g *group) IsEmpty() bool { return len(g.members) == 0 }
 
-// MayCommit implements offsets.Kind. Who is no member may commit while nobody is one. A member may
+// ValidateOffsetCommit implements offsets.Kind. Who is no member may commit while nobody is one. A member may
 // commit in an epoch before its own what it has had since then (KIP-1251): it need not have learned
 // of its epoch yet.
-func (g *group) MayCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
+func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	if r.Generation < 0 && len(g.members) == 0 {
 		return nil
 	}
@@ -160,8 +160,8 @@ func (g *group) had(m *subscribed, r *kmsg.OffsetCommitRequest) bool {
 	return true
 }
 
-// MayFetch implements offsets.Kind.
-func (g *group) MayFetch(member string, epoch int32) *kerr.Error {
+// ValidateOffsetFetch implements offsets.Kind.
+func (g *group) ValidateOffsetFetch(member string, epoch int32) *kerr.Error {
 	m := g.members[member]
 	switch {
 	case m == nil:
@@ -174,8 +174,8 @@ func (g *group) MayFetch(member string, epoch int32) *kerr.Error {
 	return kerr.StaleMemberEpoch
 }
 
-// Consumed implements offsets.Kind.
-func (g *group) Consumed() (func(topic string) bool, *kerr.Error) {
+// SubscriptionFilter implements offsets.Kind.
+func (g *group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
 	var all []*member.Subscriber
 	for _, m := range g.members {
 		all = append(all, &m.Subscriber)
@@ -185,10 +185,10 @@ func (g *group) Consumed() (func(topic string) bool, *kerr.Error) {
 	return func(topic string) bool { return topics[topic] }, nil
 }
 
-// Needed implements offsets.Kind.
-func (g *group) Needed() (until func(topic string) int64, ok bool) {
-	consumed, _ := g.Consumed()
-	return g.While(consumed), true
+// OffsetRetentionStart implements offsets.Kind.
+func (g *group) OffsetRetentionStart() (until func(topic string) int64, ok bool) {
+	consumed, _ := g.SubscriptionFilter()
+	return g.RetainWhileSubscribed(consumed), true
 }
 
 // Tombstones implements offsets.Kind. The group's epoch is the last to go, as in Kafka: it is what

@@ -74,7 +74,7 @@ func (g *group) hold(m *subscribed, v *member.Holding) {
 func (g *group) Lose(k member.Key) {
 	switch k.Type {
 	case epochType:
-		g.End()
+		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case targetType:

@@ -13,15 +13,15 @@ import (
 
 // groupFor returns the group that a heartbeat is for. Who joins makes it; a classic one becomes
 // one of this kind, with its members.
-func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.Topics) (*group, *protocol.Error) {
+func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup) (*group, *protocol.Error) {
 	if g := c.group(r.Group); g != nil {
 		return g, nil
 	}
-	kind := c.all.Kind(r.Group)
+	kind := c.all.Membership(r.Group)
 	if r.MemberEpoch != member.Joins || kind != nil && kind.Type() == offsets.Share {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
-	if kind != nil && !kind.Vacant() {
+	if kind != nil && !kind.IsEmpty() {
 		old, is := kind.(*classic.Group)
 		if !c.all.Writable() {
 			return nil, &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
@@ -35,7 +35,7 @@ func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topi
 		}
 		return c.group(r.Group), nil
 	}
-	in, err := c.all.Emptied(now, r.Group)
+	in, err := c.all.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -136,10 +136,10 @@ func (g *group) remove(now int64, gone ...*subscribed) *kerr.Error {
 		}
 	}
 	epoch := g.Key(epochType, "").Is(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
-	if err := g.WriteGone(append(records, g.unused(left)...), epoch); err != nil {
+	if err := g.WriteMemberRemovals(append(records, g.unused(left)...), epoch); err != nil {
 		return err
 	}
-	g.seen, g.free, g.Deserted = 0, true, now
+	g.seen, g.free, g.EmptySince = 0, true, now
 	return nil
 }
 

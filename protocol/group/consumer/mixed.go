@@ -18,9 +18,9 @@ import (
 // classic when it has no members; its offsets stay. waits is as classic.Groups has it.
 func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, around func() member.Surroundings, reply coordination.Reply) (waits bool) {
 	g := c.mixed(now, r.Group)
-	kind := c.all.Kind(r.Group)
-	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.Vacant() {
-		switch err := c.all.Clear(r.Group); {
+	kind := c.all.Membership(r.Group)
+	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
+		switch err := c.all.DeleteMembership(r.Group); {
 		case err == nil:
 			g = nil
 		case g == nil:
@@ -32,7 +32,7 @@ func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupReque
 		return c.classic.Join(now, client, r, reply)
 	}
 	refuse := func(id string, err *kerr.Error) { reply(classic.RefuseJoin(r, id, err)) }
-	reply = c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseJoin(r, r.MemberID, err) })
+	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseJoin(r, r.MemberID, err) })
 	id := r.MemberID
 	if id == "" {
 		id = client.Cut().ID + "-" + c.newID()
@@ -52,7 +52,7 @@ func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupReque
 }
 
 // reader is what a member says by the classic protocol: what it reads, and what it has.
-func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.Topics) (*member.Subscriber, owned, *kerr.Error) {
+func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Subscriber, owned, *kerr.Error) {
 	if err := g.in.classic.Check(r); err != nil {
 		return nil, nil, err
 	}
@@ -188,7 +188,7 @@ func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func()
 		}
 		return out
 	}
-	reply = c.all.Request(r.Group, reply, answer)
+	reply = c.all.BeginRequest(r.Group, reply, answer)
 	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
 		m.Hear(now, g.Group, &m.joinBy)
@@ -209,7 +209,7 @@ func (c *Groups) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination
 		return c.classic.Sync(now, r, reply)
 	}
 	refuse := func(err *kerr.Error) { reply(classic.RefuseSync(r, err)) }
-	reply = c.all.Request(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseSync(r, err) })
+	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseSync(r, err) })
 	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
@@ -258,7 +258,7 @@ func (c *Groups) LeaveAny(now int64, r *kmsg.LeaveGroupRequest, reply coordinati
 		out.ErrorCode = err.Code
 		return out
 	}
-	reply = c.all.Request(r.Group, reply, refuse)
+	reply = c.all.BeginRequest(r.Group, reply, refuse)
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 	if r.Version < 3 {
 		if err := g.leaveClassic(now, r.MemberID, nil); err != nil {

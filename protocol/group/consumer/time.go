@@ -59,12 +59,12 @@ func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS
 	}
 	if m.comesAt = 0; m.Instance == nil {
 		m.Lose(now, intervalMS)
-		g.Rescheduled()
+		g.InvalidateDeadline()
 	}
 }
 
-// Shift implements offsets.Kind.
-func (g *group) Shift(by int64) {
+// ShiftDeadlines implements offsets.Kind.
+func (g *group) ShiftDeadlines(by int64) {
 	for _, m := range g.members {
 		for _, due := range []*int64{&m.HeardBy, &m.revokeBy, &m.joinBy, &m.comesAt} {
 			if *due != 0 {
@@ -74,8 +74,8 @@ func (g *group) Shift(by int64) {
 	}
 }
 
-// Loaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
-func (g *group) Loaded(now int64) {
+// OnLoaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
+func (g *group) OnLoaded(now int64) {
 	for _, m := range g.members {
 		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
 		if m.Classic != nil {

@@ -12,7 +12,7 @@ import (
 // upgrade makes a classic group whose members are consumers one of this kind, as somebody joins by
 // its protocol. Its members stay, with what they have, and their generation is the epoch.
 // Who waits for a rebalance is told to join again.
-func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.Topics) *kerr.Error {
+func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
 	is := old.Generation()
 	if c.config.Separate || c.config.NoUpgrades || is.ProtocolType != classic.ConsumerType || len(is.Members) > c.config.MaxSize {
 		return kerr.GroupIDNotFound
@@ -51,13 +51,13 @@ func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.Topics) *
 	if err := old.Write(records); err != nil {
 		return err
 	}
-	c.group(old.ID).Loaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
+	c.group(old.ID).OnLoaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
 	return nil
 }
 
 // asReader is a member as one of a consumer group, and what it has: by the last assignment, or, if
 // that was taken back, by what it said when it joined.
-func asReader(m *classic.Member, topics offsets.Topics) (said *member.Subscriber, has []member.Partition, ok bool) {
+func asReader(m *classic.Member, topics offsets.TopicLookup) (said *member.Subscriber, has []member.Partition, ok bool) {
 	if len(m.Protocols) == 0 {
 		return nil, nil, false
 	}

@@ -7,7 +7,7 @@ import (
 
 // Learner is a kind of group whose records say one thing each.
 type Learner interface {
-	offsets.Kind
+	offsets.Membership
 	// Learn takes what a record says; of names the member, or the expression, that it is about.
 	Learn(of string, v Value)
 	// Lose forgets what a key names.
@@ -17,7 +17,7 @@ type Learner interface {
 // change is what a record of a group of kind K says; without a value, that what its key names is no
 // more.
 type change[K Learner] struct {
-	in    *offsets.Groups
+	in    *offsets.Manager
 	turn  func(*offsets.Group) K
 	key   Key
 	value Value
@@ -26,7 +26,7 @@ type change[K Learner] struct {
 
 // Decode reads a record of one of the types of a kind, nil if it is of none of them. turn makes a
 // group one of that kind, without members.
-func Decode[K Learner](in *offsets.Groups, types []*Type, turn func(*offsets.Group) K, r coordination.Record) (coordination.Change, error) {
+func Decode[K Learner](in *offsets.Manager, types []*Type, turn func(*offsets.Group) K, r coordination.Record) (coordination.Change, error) {
 	k, err := readKey(types, r.Key)
 	if err != nil || k.Type == nil {
 		return nil, err
@@ -48,15 +48,15 @@ func (c *change[K]) Record() coordination.Record { return c.key.Is(c.value) }
 // kind, becomes one of this kind by the first record that says something. Of a log that was cleaned
 // some records are missing, so none counts on others.
 func (c *change[K]) Apply() {
-	c.in.Changed(c.key.Group, c.value == nil, func(in *offsets.Group) {
-		in.Deserted = max(in.Deserted, c.at)
-		g, is := c.in.Kind(in.ID).(K)
+	c.in.ApplyChange(c.key.Group, c.value == nil, func(in *offsets.Group) {
+		in.EmptySince = max(in.EmptySince, c.at)
+		g, is := c.in.Membership(in.ID).(K)
 		switch {
 		case c.value != nil:
 			if !is {
 				g = c.turn(in)
 			}
-			in.Ended = false
+			in.Tombstoned = false
 			g.Learn(c.key.Of, c.value)
 		case is:
 			g.Lose(c.key)

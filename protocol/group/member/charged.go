@@ -47,8 +47,8 @@ func (g *Charged) Stuck(topics uint64, says bool) *protocol.Error {
 	return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 }
 
-// Bytes implements offsets.Kind.
-func (g *Charged) Bytes() int64 { return g.taken }
+// MemoryBytes implements offsets.Kind.
+func (g *Charged) MemoryBytes() int64 { return g.taken }
 
 // Abandon implements offsets.Kind: nobody waits for the answer to a heartbeat.
 func (g *Charged) Abandon(*kerr.Error) {}

@@ -59,7 +59,7 @@ func cut(s string, limit int) string {
 type Surroundings struct {
 	// Version is larger than 0, and another one when there are other topics, or larger ones.
 	Version uint64
-	Topics  offsets.Topics
+	Topics  offsets.TopicLookup
 	// Rights stand for which of them the client may know of.
 	Rights Rights
 	// Visible are the names of the topics that the client may know of, in order: those that its

@@ -75,17 +75,17 @@ func (v *Subscriber) Reads(known map[string]*Matches) []string {
 // says something new: that itself, and the partitions that members are then given. was is what it
 // said before, nil if it is new. needs is as HashOf returns it. Partitions that a topic gets later
 // are given without asking: who reads it goes on.
-func Fits(g *offsets.Group, all []*Subscriber, was *Subscriber, known map[string]*Matches, topics offsets.Topics, needs int64) bool {
+func Fits(g *offsets.Group, all []*Subscriber, was *Subscriber, known map[string]*Matches, topics offsets.TopicLookup, needs int64) bool {
 	more, before := all[0].Size(), all[1:]
 	if was != nil {
 		more -= max(was.Size(), Slightly)
 		before = append([]*Subscriber{was}, before...)
 	}
-	if g.Room(more + needs) {
+	if g.HasCapacity(more + needs) {
 		return true
 	}
 	_, _, had := HashOf(before, known, topics)
-	return g.Room(more + needs - had)
+	return g.HasCapacity(more + needs - had)
 }
 
 // partitionsBytes is about what a topic takes at most whose partitions are given to members: as
@@ -114,7 +114,7 @@ func EachRead(all []*Subscriber, known map[string]*Matches, call func(name strin
 // HashOf stands for the topics that somebody reads, as they are: another one of the same name, or
 // more partitions, make another hash. It is 0 if none is there. needs is about what they take in
 // memory when they are given to members.
-func HashOf(all []*Subscriber, known map[string]*Matches, topics offsets.Topics) (hash int64, ids map[string][16]byte, needs int64) {
+func HashOf(all []*Subscriber, known map[string]*Matches, topics offsets.TopicLookup) (hash int64, ids map[string][16]byte, needs int64) {
 	ids = make(map[string][16]byte)
 	EachRead(all, known, func(name string) {
 		if _, seen := ids[name]; seen {

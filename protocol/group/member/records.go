@@ -72,7 +72,7 @@ func readKey(types []*Type, key []byte) (Key, error) {
 			k.Of = b.String()
 		}
 		if err := b.Complete(); err != nil || !bytes.Equal(k.bytes(), key) {
-			return k, fmt.Errorf("group: key of a record of type %d: %w", t.Number, offsets.Unreadable(err))
+			return k, fmt.Errorf("group: key of a record of type %d: %w", t.Number, offsets.KeyDecodeError(err))
 		}
 		return k, nil
 	}

@@ -20,7 +20,7 @@ func (s Sender) Refused() *protocol.Error {
 	wrong := func(s *string, limit int) bool { return s != nil && (*s == "" || len(*s) > limit) }
 	why := ""
 	switch {
-	case s.Group == "" || len(s.Group) > offsets.MaxGroupBytes:
+	case s.Group == "" || len(s.Group) > offsets.MaxGroupIDBytes:
 		why = "GroupId can't be empty, or longer than 1024 bytes."
 	case wrong(s.Instance, MaxInstanceBytes):
 		why = "InstanceId can't be empty, or longer than 255 bytes."

@@ -11,14 +11,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// List lists the groups that are in one of the states and of one of the types; empty filters take
-// all.
-func (c *Groups) List(states, types Names) []kmsg.ListGroupsResponseGroup {
+// List returns the groups that match both filters, sorted by ID. An empty filter matches all
+// groups.
+func (c *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGroup {
 	var all []kmsg.ListGroupsResponseGroup
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
-		kind := c.groups[id].kind
+		kind := c.groups[id].membership
 		s := kind.Summary()
-		if !listed(kind.Type(), types) || !listed(s.State, states) {
+		if !matchesFilter(kind.Type(), types) || !matchesFilter(s.State, states) {
 			continue
 		}
 		out := kmsg.NewListGroupsResponseGroup()
@@ -28,26 +28,27 @@ func (c *Groups) List(states, types Names) []kmsg.ListGroupsResponseGroup {
 	return all
 }
 
-// Names is a filter by names, whatever their case; an empty one takes everything.
-type Names map[string]bool
+// NameFilter is a case-insensitive set of names. An empty filter matches every name.
+type NameFilter map[string]bool
 
-// NamesOf makes a filter of a client's list, once for all groups: it may be a long one.
-func NamesOf(list []string) Names {
-	all := make(Names, min(len(list), 16))
+// NewNameFilter builds a filter from a client-supplied list. Build it once per request, because the
+// list may be long.
+func NewNameFilter(list []string) NameFilter {
+	all := make(NameFilter, min(len(list), 16))
 	for _, name := range list {
 		all[strings.ToLower(name)] = true
 	}
 	return all
 }
 
-// listed reports whether a filter takes something.
-func listed(what string, filter Names) bool {
-	return len(filter) == 0 || filter[strings.ToLower(what)]
+// matchesFilter reports whether filter accepts name.
+func matchesFilter(name string, filter NameFilter) bool {
+	return len(filter) == 0 || filter[strings.ToLower(name)]
 }
 
-// Delete deletes a group without members and all its offsets. done is told the outcome.
-func (c *Groups) Delete(id string, done func(*kerr.Error)) {
-	outcome := c.delete(id)
+// Delete deletes an empty group and its offsets, then calls done with the result.
+func (c *Manager) Delete(id string, done func(*kerr.Error)) {
+	outcome := c.deleteGroup(id)
 	c.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
@@ -56,20 +57,20 @@ func (c *Groups) Delete(id string, done func(*kerr.Error)) {
 	})
 }
 
-func (c *Groups) delete(id string) *kerr.Error {
+func (c *Manager) deleteGroup(id string) *kerr.Error {
 	g := c.groups[id]
 	switch {
 	case id == "":
 		return kerr.InvalidGroupID
 	case g == nil:
 		return kerr.GroupIDNotFound
-	case !g.kind.Vacant():
+	case !g.membership.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
-	return c.writer.WriteAll(id, append(g.offsetTombstones(g.everyKey()), g.kind.Tombstones()...))
+	return c.writer.WriteAll(id, append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...))
 }
 
-// offsetTombstones delete offsets.
+// offsetTombstones returns a tombstone for each key.
 func (g *Group) offsetTombstones(keys []offsetKey) (records []coordination.Record) {
 	for _, k := range keys {
 		records = append(records, coordination.Record{Key: offsetRecordKey(g.ID, k)})
@@ -77,38 +78,38 @@ func (g *Group) offsetTombstones(keys []offsetKey) (records []coordination.Recor
 	return records
 }
 
-// DeleteOffsets takes an OffsetDelete request (KIP-496): offsets of topics that nobody in the group
-// consumes.
-func (c *Groups) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.Reply) {
-	refuse := func(err *kerr.Error) kmsg.Response {
+// DeleteOffsets handles an OffsetDelete request (KIP-496). Offsets of subscribed topics cannot be
+// deleted.
+func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.Reply) {
+	reject := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		out.ErrorCode = err.Code
 		return out
 	}
-	reply = c.Request(r.Group, reply, refuse)
+	reply = c.BeginRequest(r.Group, reply, reject)
 	g := c.groups[r.Group]
 	if g == nil {
-		reply(refuse(kerr.GroupIDNotFound))
+		reply(reject(kerr.GroupIDNotFound))
 		return
 	}
-	consumed, err := g.kind.Consumed()
+	consumed, err := g.membership.SubscriptionFilter()
 	if err != nil {
-		reply(refuse(err))
+		reply(reject(err))
 		return
 	}
-	out, keys := g.deletable(r, consumed)
+	out, keys := g.planOffsetDeletion(r, consumed)
 	if err := c.writer.WriteAll(r.Group, g.offsetTombstones(keys)); err != nil {
-		reply(refuse(err))
+		reply(reject(err))
 		return
 	}
 	reply(out)
 }
 
-// deletable answers a request as if all that may be deleted was, and says what that is: each
-// offset once, however often it is named.
-func (g *Group) deletable(r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
+// planOffsetDeletion returns the deduplicated keys to delete and the response to send if the
+// deletion succeeds.
+func (g *Group) planOffsetDeletion(r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
 	out = r.ResponseKind().(*kmsg.OffsetDeleteResponse)
-	named := make(map[offsetKey]bool)
+	seen := make(map[offsetKey]bool)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetDeleteResponseTopic()
 		topic.Topic = t.Topic
@@ -118,8 +119,8 @@ func (g *Group) deletable(r *kmsg.OffsetDeleteRequest, consumed func(topic strin
 			k := offsetKey{t.Topic, p.Partition}
 			if _, has := g.offsets[k]; consumed(t.Topic) {
 				part.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			} else if (has || g.unstable(k)) && !named[k] {
-				keys, named[k] = append(keys, k), true
+			} else if (has || g.hasPendingOffset(k)) && !seen[k] {
+				keys, seen[k] = append(keys, k), true
 			}
 			topic.Partitions = append(topic.Partitions, part)
 		}

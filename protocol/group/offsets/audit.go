@@ -9,58 +9,58 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Known is what records say of a group, as text.
-type Known struct {
+// StateDump is a text representation of a group's persisted state.
+type StateDump struct {
 	Offsets string
-	Members string // "" while the group runs ahead of the log
+	Members string // empty while the membership has unlogged changes
 }
 
-// Audit tells what records say of each group, by id, and of producers, by "": the next coordinator,
-// which reads them, has to know the same. It returns an error if what is counted, charged or
-// remembered does not fit what is there. Tests hold every step to it.
-func (c *Groups) Audit() (map[string]Known, error) {
-	all, sum := make(map[string]Known), int64(len(c.producers))*producerOverhead
+// Audit returns the persisted state by group ID, with producer state under the empty key. Tests
+// compare it with a replay after every step. It returns an error if counters, caches or memory
+// accounting are inconsistent.
+func (c *Manager) Audit() (map[string]StateDump, error) {
+	all, sum := make(map[string]StateDump), int64(len(c.producers))*producerOverhead
 	for id, g := range c.groups {
-		if at := g.kind.Deadline(); !g.stale && coordination.EarlierDeadline(g.due, at) != g.due {
-			return nil, fmt.Errorf("group %s is due at %d, and thought to be at %d", id, at, g.due)
+		if at := g.membership.Deadline(); !g.deadlineStale && coordination.EarlierDeadline(g.deadline, at) != g.deadline {
+			return nil, fmt.Errorf("group %s: actual deadline %d precedes cached deadline %d", id, at, g.deadline)
 		}
-		if (g.stale || g.due != 0 || g.Behind) && c.astir[id] != g {
-			return nil, fmt.Errorf("group %s is due at %d, and nobody looks at it", id, g.due)
+		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && c.active[id] != g {
+			return nil, fmt.Errorf("group %s with deadline %d is missing from the active set", id, g.deadline)
 		}
 		var members strings.Builder
-		if err := g.kind.Audit(&members); err != nil {
+		if err := g.membership.Audit(&members); err != nil {
 			return nil, fmt.Errorf("group %s: %w", id, err)
 		}
-		offsets, bytes := g.audit()
-		if sum += bytes + g.kind.Bytes(); g.recorded {
-			all[id] = Known{offsets, members.String()}
+		offsets, bytes := g.dumpOffsets()
+		if sum += bytes + g.membership.MemoryBytes(); g.persisted {
+			all[id] = StateDump{offsets, members.String()}
 		}
 	}
 	if sum != c.memory.Used() {
-		return nil, fmt.Errorf("charged %d for %d", c.memory.Used(), sum)
+		return nil, fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", c.memory.Used(), sum)
 	}
 	var producers strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(c.producers)) {
 		p := c.producers[id]
-		fmt.Fprintf(&producers, "%d: %d %d %q\n", id, p.epoch, p.coordinator, p.touched())
+		fmt.Fprintf(&producers, "%d: %d %d %q\n", id, p.epoch, p.coordinatorEpoch, p.sortedGroupIDs())
 	}
-	all[""] = Known{producers.String(), ""}
+	all[""] = StateDump{producers.String(), ""}
 	return all, nil
 }
 
-// audit tells a group's offsets, and what they and the group itself take.
-func (g *Group) audit() (text string, bytes int64) {
+// dumpOffsets returns the group's offsets as text and its memory usage, excluding members.
+func (g *Group) dumpOffsets() (text string, bytes int64) {
 	var out strings.Builder
-	fmt.Fprintf(&out, "ended=%v\n", g.Ended)
-	for _, k := range g.everyKey() {
+	fmt.Fprintf(&out, "ended=%v\n", g.Tombstoned)
+	for _, k := range g.allOffsetKeys() {
 		if o, ok := g.offsets[k]; ok {
 			fmt.Fprintf(&out, "%+v %+v\n", k, o)
 			bytes += offsetBytes(k, o)
 		}
-		if g.unstable(k) {
-			fmt.Fprintf(&out, "pending %+v %+v\n", k, g.transactional[k])
+		if g.hasPendingOffset(k) {
+			fmt.Fprintf(&out, "pending %+v %+v\n", k, g.pendingOffsets[k])
 		}
-		for _, o := range g.transactional[k] {
+		for _, o := range g.pendingOffsets[k] {
 			bytes += pendingOffsetBytes(k, o)
 		}
 	}

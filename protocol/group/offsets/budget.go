@@ -1,11 +1,11 @@
 package offsets
 
-// What things take in memory beside their strings and bytes, about.
+// Estimated memory overhead in bytes, excluding variable-length data.
 const (
 	groupOverhead  = 1024
 	offsetOverhead = 192
 )
 
-func offsetBytes(k offsetKey, o offset) int64 {
+func offsetBytes(k offsetKey, o committedOffset) int64 {
 	return int64(len(k.topic)+len(o.metadata)) + offsetOverhead
 }

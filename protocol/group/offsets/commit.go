@@ -9,118 +9,119 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// MaxGroupBytes is how long a group's id may be: every record of the group repeats it.
-const MaxGroupBytes = 1024
+// MaxGroupIDBytes is the maximum length of a group ID, which is repeated in each of the group's
+// records.
+const MaxGroupIDBytes = 1024
 
-// offsetKey says what an offset is of.
+// offsetKey identifies the topic partition of an offset.
 type offsetKey struct {
 	topic     string
 	partition int32
 }
 
-// offset is a committed offset.
-type offset struct {
-	offset   int64
-	epoch    int32
-	metadata string
-	at       int64 // when it was committed
-	expires  int64 // when it expires, if its client said so; 0: by the settings
-	topicID  [16]byte
-	lost     bool // its record cannot be read: what was committed is not known
-	// nth is its place in the order in which the log has offsets: of two for the same partition the
-	// later stands, whichever transaction ended first.
-	nth int64
+// committedOffset is a committed offset and its metadata.
+type committedOffset struct {
+	offset      int64
+	leaderEpoch int32
+	metadata    string
+	commitTime  int64 // Unix milliseconds
+	expireTime  int64 // client-specified expiration time; 0 uses the configured retention
+	topicID     [16]byte
+	corrupt     bool // the record is unreadable, so the offset is unknown
+	// sequence orders offset records by log position. The higher sequence wins, regardless of the
+	// order in which transactions commit.
+	sequence int64
 }
 
-// Topics tells the present id of a topic and how many partitions it has, 0 if there is none of that
-// name.
-type Topics func(name string) (id [16]byte, partitions int)
+// TopicLookup returns a topic's current ID and partition count. The count is 0 if the topic does
+// not exist.
+type TopicLookup func(name string) (id [16]byte, partitions int)
 
-// Commit takes an OffsetCommit request whose topics are named; partitions that are not there are
-// refused one by one.
-func (c *Groups) Commit(now int64, r *kmsg.OffsetCommitRequest, topics Topics, reply coordination.Reply) {
-	c.commit(now, coordination.NoProducer, r, topics, reply)
+// Commit handles an OffsetCommit request whose topic names are already resolved. Unknown partitions
+// are rejected individually.
+func (c *Manager) Commit(now int64, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
+	c.commitOffsets(now, coordination.NoProducer, r, topics, reply)
 }
 
-// commit commits offsets at once, or in a producer's transaction.
-func (c *Groups) commit(now int64, by coordination.Producer, r *kmsg.OffsetCommitRequest, topics Topics, reply coordination.Reply) {
-	refuse := func(err *kerr.Error) kmsg.Response { return refusedCommit(r, err) }
-	reply = c.Request(r.Group, reply, refuse)
+// commitOffsets writes the offsets in r. They remain pending if producer is transactional.
+func (c *Manager) commitOffsets(now int64, producer coordination.Producer, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
+	reject := func(err *kerr.Error) kmsg.Response { return commitErrorResponse(r, err) }
+	reply = c.BeginRequest(r.Group, reply, reject)
 	g := c.groups[r.Group]
-	if err := mayCommit(g, now, by, r); err != nil {
-		reply(refuse(err))
+	if err := validateCommit(g, now, producer, r); err != nil {
+		reply(reject(err))
 		return
 	}
-	expires := expiresAt(now, r)
+	expires := requestedExpireTime(now, r)
 	var records []coordination.Record
-	var grows int64
-	var bytes int // of records
+	var memoryDelta int64
+	var bytes int // total size of records
 	if g == nil {
-		grows += groupOverhead
+		memoryDelta += groupOverhead
 	}
-	if by.Transactional && c.producers[by.ID] == nil {
-		grows += producerOverhead
+	if producer.Transactional && c.producers[producer.ID] == nil {
+		memoryDelta += producerOverhead
 	}
-	out := commitAnswer(r, func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
-		o, err := c.offsetOf(now, t, p, topics)
+	out := buildCommitResponse(r, func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
+		o, err := c.offsetFromRequest(now, t, p, topics)
 		if err != nil {
 			return err
 		}
-		o.expires = expires
+		o.expireTime = expires
 		k := offsetKey{t.Topic, p.Partition}
-		grows += g.grows(by, k, o)
-		if c.writer.FitsInWrite(bytes) { // else they are refused as they are, and may be a gigabyte in all
+		memoryDelta += g.offsetMemoryDelta(producer, k, o)
+		if c.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
 			record := offsetRecord(r.Group, k, o)
 			records, bytes = append(records, record), bytes+record.Bytes()
 		}
 		return nil
 	})
-	if !c.memory.HasCapacity(grows) {
-		reply(refuse(kerr.CoordinatorNotAvailable))
+	if !c.memory.HasCapacity(memoryDelta) {
+		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
 	if len(records) > 0 {
-		if err := c.writer.WriteAsProducer(by, r.Group, records); err != nil {
-			reply(refuse(commitError(err)))
+		if err := c.writer.WriteAsProducer(producer, r.Group, records); err != nil {
+			reply(reject(commitError(err)))
 			return
 		}
 	}
 	reply(out)
 }
 
-// offsetOf is what a request commits for a partition, or why it cannot.
-func (c *Groups) offsetOf(now int64, t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition, topics Topics) (offset, *kerr.Error) {
+// offsetFromRequest validates and returns the offset to commit for one partition.
+func (c *Manager) offsetFromRequest(now int64, t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition, topics TopicLookup) (committedOffset, *kerr.Error) {
 	id, partitions := topics(t.Topic)
 	if p.Partition < 0 || int(p.Partition) >= partitions {
-		return offset{}, kerr.UnknownTopicOrPartition
+		return committedOffset{}, kerr.UnknownTopicOrPartition
 	}
-	o := offset{offset: p.Offset, epoch: p.LeaderEpoch, at: now, topicID: id}
+	o := committedOffset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitTime: now, topicID: id}
 	if p.Metadata != nil {
 		o.metadata = *p.Metadata
 	}
 	if len(o.metadata) > min(c.config.MaxMetadataBytes, math.MaxInt16) {
-		return offset{}, kerr.OffsetMetadataTooLarge
+		return committedOffset{}, kerr.OffsetMetadataTooLarge
 	}
 	return o, nil
 }
 
-// expiresAt is when offsets expire that a request says the time of, 0 if it does not. Only versions
-// 2 to 4 can.
-func expiresAt(now int64, r *kmsg.OffsetCommitRequest) int64 {
-	keep := r.RetentionTimeMillis
+// requestedExpireTime returns the expiration time requested by r, or 0 for the default. Only
+// versions 2 to 4 can specify a retention.
+func requestedExpireTime(now int64, r *kmsg.OffsetCommitRequest) int64 {
+	retentionMS := r.RetentionTimeMillis
 	switch {
-	case r.Version > 4 || keep == -1:
+	case r.Version > 4 || retentionMS == -1:
 		return 0
-	case keep > math.MaxInt64-now:
+	case retentionMS > math.MaxInt64-now:
 		return math.MaxInt64
 	}
-	return max(1, now+keep)
+	return max(1, now+retentionMS)
 }
 
-// grows is how much more memory a group takes with a producer's offset. g may be nil.
-func (g *Group) grows(by coordination.Producer, k offsetKey, o offset) int64 {
-	if by.Transactional {
-		return g.growsPending(by.ID, k, o)
+// offsetMemoryDelta returns the additional bytes needed to store o. g may be nil.
+func (g *Group) offsetMemoryDelta(producer coordination.Producer, k offsetKey, o committedOffset) int64 {
+	if producer.Transactional {
+		return g.pendingMemoryDelta(producer.ID, k, o)
 	}
 	if g != nil {
 		if before, ok := g.offsets[k]; ok {
@@ -130,7 +131,7 @@ func (g *Group) grows(by coordination.Producer, k offsetKey, o offset) int64 {
 	return offsetBytes(k, o)
 }
 
-// commitError is what Kafka calls a commit whose records are too large together.
+// commitError maps RECORD_LIST_TOO_LARGE to INVALID_COMMIT_OFFSET_SIZE, as Kafka does.
 func commitError(err *kerr.Error) *kerr.Error {
 	if err == kerr.RecordListTooLarge {
 		return kerr.InvalidCommitOffsetSize
@@ -138,13 +139,13 @@ func commitError(err *kerr.Error) *kerr.Error {
 	return err
 }
 
-// refusedCommit answers a request of which nothing is committed.
-func refusedCommit(r *kmsg.OffsetCommitRequest, err *kerr.Error) *kmsg.OffsetCommitResponse {
-	return commitAnswer(r, func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error { return err })
+// commitErrorResponse returns a response that fails every partition with err.
+func commitErrorResponse(r *kmsg.OffsetCommitRequest, err *kerr.Error) *kmsg.OffsetCommitResponse {
+	return buildCommitResponse(r, func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error { return err })
 }
 
-// commitAnswer fills an answer with the outcome of each partition.
-func commitAnswer(r *kmsg.OffsetCommitRequest, outcome func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error) *kmsg.OffsetCommitResponse {
+// buildCommitResponse builds a response by calling outcome for each partition.
+func buildCommitResponse(r *kmsg.OffsetCommitRequest, outcome func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error) *kmsg.OffsetCommitResponse {
 	out := r.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetCommitResponseTopic()
@@ -162,16 +163,16 @@ func commitAnswer(r *kmsg.OffsetCommitRequest, outcome func(kmsg.OffsetCommitReq
 	return out
 }
 
-// mayCommit tells why a commit is refused as a whole. g may be nil: whoever is no member may commit
-// for a group that is not there.
-func mayCommit(g *Group, now int64, by coordination.Producer, r *kmsg.OffsetCommitRequest) *kerr.Error {
+// validateCommit returns an error if the entire commit must be rejected. g may be nil: a standalone
+// consumer can commit to a group that does not exist yet.
+func validateCommit(g *Group, now int64, producer coordination.Producer, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	switch {
-	case by.Transactional:
-		return mayCommitInTransaction(g, now, r)
-	case r.Group == "" || len(r.Group) > MaxGroupBytes:
+	case producer.Transactional:
+		return validateTxnCommit(g, now, r)
+	case r.Group == "" || len(r.Group) > MaxGroupIDBytes:
 		return kerr.InvalidGroupID
 	case g != nil:
-		return g.kind.MayCommit(now, r)
+		return g.membership.ValidateOffsetCommit(now, r)
 	case r.Generation < 0:
 		return nil
 	case r.Version >= 9:
@@ -180,31 +181,32 @@ func mayCommit(g *Group, now int64, by coordination.Producer, r *kmsg.OffsetComm
 	return kerr.IllegalGeneration
 }
 
-// Fetched is a committed offset as OffsetFetch tells it; Offset is -1 if there is none.
-type Fetched struct {
+// FetchedOffset is the OffsetFetch result for one partition. Offset is -1 if no offset is
+// committed.
+type FetchedOffset struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 	Epoch     int32
 	Metadata  string
-	// Lost reports that something was committed whose record cannot be read. To say that nothing was
-	// would have the group read from an end of its choice.
-	Lost bool
-	// Unstable reports that an open transaction is about to commit another one (KIP-447).
+	// Corrupt reports that the offset record is unreadable. Reporting a missing offset instead
+	// would trigger the consumer's auto.offset.reset policy.
+	Corrupt bool
+	// Unstable reports that an open transaction has a pending offset for the partition (KIP-447).
 	Unstable bool
 }
 
-// Fetch returns a group's offsets of one topic's partitions; see When. A topic that was made anew
-// has none.
-func (c *Groups) Fetch(group, topic string, id [16]byte, partitions []int32) []Fetched {
+// Fetch returns a group's offsets for the given partitions, ignoring offsets that predate the
+// topic's recreation. The caller must defer the response with AfterCommit.
+func (c *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) []FetchedOffset {
 	g := c.groups[group]
-	var all []Fetched
+	var all []FetchedOffset
 	for _, p := range partitions {
-		f := Fetched{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
+		f := FetchedOffset{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
 		if g != nil {
-			f.Unstable = g.unstable(offsetKey{topic, p})
-			if o, ok := g.offsets[offsetKey{topic, p}]; ok && o.of(id) {
-				f.Offset, f.Epoch, f.Metadata, f.Lost = o.offset, o.epoch, o.metadata, o.lost
+			f.Unstable = g.hasPendingOffset(offsetKey{topic, p})
+			if o, ok := g.offsets[offsetKey{topic, p}]; ok && o.matchesTopicID(id) {
+				f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 			}
 		}
 		all = append(all, f)
@@ -212,24 +214,25 @@ func (c *Groups) Fetch(group, topic string, id [16]byte, partitions []int32) []F
 	return all
 }
 
-// of reports whether an offset was committed for the topic with this id; one written without an id
-// is taken for it.
-func (o offset) of(id [16]byte) bool { return o.topicID == id || o.topicID == [16]byte{} }
+// matchesTopicID reports whether o belongs to the topic with this ID. An offset stored without a
+// topic ID matches any ID.
+func (o committedOffset) matchesTopicID(id [16]byte) bool {
+	return o.topicID == id || o.topicID == [16]byte{}
+}
 
-// FetchAll returns all offsets of a group for topics that are there, in order of topic and
-// partition.
-func (c *Groups) FetchAll(group string, topics Topics) []Fetched {
+// FetchAll returns a group's offsets for all existing topics, sorted by topic and partition.
+func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 	g := c.groups[group]
 	if g == nil {
 		return nil
 	}
-	var all []Fetched
-	for _, k := range g.everyKey() {
-		f := Fetched{Topic: k.topic, Partition: k.partition, Offset: -1, Epoch: -1, Unstable: g.unstable(k)}
+	var all []FetchedOffset
+	for _, k := range g.allOffsetKeys() {
+		f := FetchedOffset{Topic: k.topic, Partition: k.partition, Offset: -1, Epoch: -1, Unstable: g.hasPendingOffset(k)}
 		id, n := topics(k.topic)
 		o, ok := g.offsets[k]
-		if ok = ok && o.of(id); ok {
-			f.Offset, f.Epoch, f.Metadata, f.Lost = o.offset, o.epoch, o.metadata, o.lost
+		if ok = ok && o.matchesTopicID(id); ok {
+			f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 		}
 		if n > 0 && (ok || f.Unstable) {
 			all = append(all, f)
@@ -238,13 +241,14 @@ func (c *Groups) FetchAll(group string, topics Topics) []Fetched {
 	return all
 }
 
-// CheckFetch tells why a member may not fetch (KIP-447 and version 9's member id); nil for others.
-func (c *Groups) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
+// CheckFetch validates the member ID and epoch of an OffsetFetch request (KIP-447; version 9). It
+// returns nil if the request specifies no member.
+func (c *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
 	if member == nil || *member == "" || epoch < 0 {
 		return nil
 	}
 	if g := c.groups[group]; g != nil {
-		return g.kind.MayFetch(*member, epoch)
+		return g.membership.ValidateOffsetFetch(*member, epoch)
 	}
 	return kerr.UnknownMemberID
 }

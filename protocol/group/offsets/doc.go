@@ -1,25 +1,24 @@
-// Package offsets keeps groups and the offsets that are committed for them. It knows members by
-// Kind only.
+// Package offsets manages groups and their committed offsets. It accesses group members only
+// through the Membership interface.
 //
-// # Nouns
+// # Concepts
 //
-//   - Groups are those of one partition of __consumer_offsets. They own the memory that groups
-//     take.
-//   - A Group has an id and committed offsets. Its Kind is how its members come together.
-//   - A producer commits offsets in transactions. They are pending until its transaction's
-//     coordinator says how it ended; the record that keeps this is a marker.
+//   - A Manager holds the groups of one __consumer_offsets partition and accounts for their memory.
+//   - A Group has an ID and committed offsets. Its Membership implements a rebalance protocol.
+//   - Offsets committed in a transaction are pending until the transaction coordinator writes a
+//     commit or abort marker.
 //
 // # Invariants
 //
-//   - A producer has a transaction open here (producer.groups) exactly while its partition of the
-//     log has: from its first record on, whatever becomes of the offsets, until a marker.
-//   - Of two offsets for the same partition the one stands that is later in the log; one of a
-//     transaction counts from the marker on, and never if that says abort.
-//   - due is the earliest deadline of a group unless stale: Request, Tidy and OnCommit see to it.
-//     Groups that are stale, behind, or have something due are astir: turns pass over all others.
-//   - What is charged for a group is what its parts take; drop gives back all of it.
-//   - What is done to several groups is done in the order of their ids.
+//   - A producer's transaction is open (producerState.groups) exactly when it is open in the log:
+//     from its first record until a marker, even if its offsets are deleted.
+//   - Of two offsets for one partition, the later record in the log wins. A transactional offset
+//     takes effect only at a commit marker.
+//   - Group.deadline is no later than the group's next deadline unless marked stale. BeginRequest,
+//     FinishRequest and OnCommit maintain it. Only active groups, which have a deadline, a stale
+//     deadline or a deferred write, are scanned per mailbox batch.
+//   - The memory charged for a group is the sum of its parts. removeGroup releases all of it.
+//   - Operations on multiple groups run in group ID order.
 //
-// Kind in kind.go is what a room of members implements, Commit in commit.go the shortest way
-// through.
+// Start with Membership in membership.go and Manager.Commit in commit.go.
 package offsets

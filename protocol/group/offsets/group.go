@@ -6,85 +6,85 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Group is what groups of every kind have: an id, and the offsets that were committed for it. What
-// records say of it is changed by their Changes alone.
+// Group holds the state common to all group types: the ID and committed offsets. Persisted fields
+// change only through coordination.Change.Apply.
 type Group struct {
 	ID string
-	// Ended reports that the log says that it was deleted, and holds offsets of it still.
-	Ended bool
-	// Behind reports that the log took no write of its kind's, which is to be made when it takes
-	// writes.
-	Behind bool
-	// Deserted is when its last member left, for kinds whose records do not say it. A coordinator
-	// that takes over has it from when the newest of them was written: who leaves writes some.
-	Deserted int64
+	// Tombstoned reports that the group's metadata was deleted but its offsets remain.
+	Tombstoned bool
+	// WriteDeferred reports that a membership write failed and must be retried when the log is
+	// writable.
+	WriteDeferred bool
+	// EmptySince is the time at which the last member left, for group types that do not persist it.
+	// Replay derives it from the latest membership record, because leaving always writes records.
+	EmptySince int64
 
-	in       *Groups
-	kind     Kind // its members
-	offsets  map[offsetKey]offset
-	recorded bool  // the log holds, or held, something of it
-	due      int64 // no later than its deadline, unless stale
-	stale    bool  // something may have changed since due was looked for
-	fresh    bool  // due was right when the request that is under way began
+	manager          *Manager
+	membership       Membership // protocol-specific member state
+	offsets          map[offsetKey]committedOffset
+	persisted        bool  // a record has been written for the group
+	deadline         int64 // lower bound on the next deadline, unless deadlineStale
+	deadlineStale    bool  // deadline must be recomputed
+	deadlineWasValid bool  // deadline was valid at the start of the current request
 
-	transactional map[offsetKey]pending // what open transactions commit
+	pendingOffsets map[offsetKey]offsetsByProducer // offsets of open transactions
 }
 
-// Turn makes a group one of another kind. Its offsets stay.
-func (g *Group) Turn(k Kind) {
-	if g.kind != nil {
-		g.Charge(-g.kind.Bytes())
+// SetMembership replaces the group's membership, which may change its type. Offsets are retained.
+func (g *Group) SetMembership(k Membership) {
+	if g.membership != nil {
+		g.Charge(-g.membership.MemoryBytes())
 	}
-	g.kind, g.fresh, g.Behind = k, false, false
-	g.Rescheduled()
+	g.membership, g.deadlineWasValid, g.WriteDeferred = k, false, false
+	g.InvalidateDeadline()
 }
 
-// End has a group be one that the log says was deleted: nobody is in it, and its offsets stay.
-func (g *Group) End() {
-	g.Ended = true
-	g.in.kinds.Empty(g, 0)
+// MarkTombstoned marks the group's metadata as deleted and removes its members. Offsets are
+// retained.
+func (g *Group) MarkTombstoned() {
+	g.Tombstoned = true
+	g.manager.groupTypes.ResetMembership(g, 0)
 }
 
-// Writable reports whether the log takes writes.
-func (g *Group) Writable() bool { return g.in.Writable() }
+// Writable reports whether the log accepts writes.
+func (g *Group) Writable() bool { return g.manager.Writable() }
 
-// Write applies records and has them appended. If it returns an error nothing has changed.
+// Write applies records and queues them for appending. On error, the state is unchanged.
 func (g *Group) Write(records []coordination.Record) *kerr.Error {
-	return g.in.writer.Write(g.ID, records)
+	return g.manager.writer.Write(g.ID, records)
 }
 
-// WriteTargets writes what members are to have, in as many writes as that takes, and then the epoch
-// that it is for: before that, the next coordinator decides anew.
-func (g *Group) WriteTargets(targets []coordination.Record, epoch coordination.Record) *kerr.Error {
-	return g.in.writer.WriteAll(g.ID, append(targets, epoch))
+// WriteTargetAssignments writes the target assignments, splitting the write if necessary. The
+// assignment epoch is written last, so a new coordinator recomputes a partially written assignment.
+func (g *Group) WriteTargetAssignments(targets []coordination.Record, epoch coordination.Record) *kerr.Error {
+	return g.manager.writer.WriteAll(g.ID, append(targets, epoch))
 }
 
-// WriteGone writes that members are gone, in as many writes as that takes. Each has the group's
-// next epoch: whoever takes over after the first of them gives others what was theirs.
-func (g *Group) WriteGone(members []coordination.Record, epoch coordination.Record) *kerr.Error {
-	return g.in.writer.WriteAll(g.ID, members, epoch)
+// WriteMemberRemovals writes member tombstones, splitting the write if necessary. Each write
+// includes the new group epoch, so a new coordinator rebalances even after a partial removal.
+func (g *Group) WriteMemberRemovals(members []coordination.Record, epoch coordination.Record) *kerr.Error {
+	return g.manager.writer.WriteAll(g.ID, members, epoch)
 }
 
-// OnCommit reports whether something about the group is not committed. then is called when all of
-// it is, and returns when something is due that was not before, 0 if nothing is.
-func (g *Group) OnCommit(then func(now int64) int64) bool {
-	return g.in.OnCommit(g.ID, func(now int64) {
-		g.due = coordination.EarlierDeadline(g.due, then(now))
-		g.stir()
+// OnCommit schedules callback for when the group's pending writes commit, and returns false if no
+// write is pending. callback returns any new deadline, or 0.
+func (g *Group) OnCommit(callback func(now int64) int64) bool {
+	return g.manager.OnCommit(g.ID, func(now int64) {
+		g.deadline = coordination.EarlierDeadline(g.deadline, callback(now))
+		g.markActive()
 	})
 }
 
-// Renewed ends a request that has put off what is due of one member, of which this is now the next,
-// and brought nothing of the others forward: they need not be looked through. So Expire may be
-// called before what Deadline would tell, and then has nothing to do.
-func (g *Group) Renewed(due int64) {
-	if g.fresh {
-		g.due, g.stale, g.fresh = coordination.EarlierDeadline(g.due, due), false, false
+// OnSessionRenewed avoids a full deadline scan after a request that only postponed one member's
+// deadline. The cached deadline may then be early, causing a harmless Expire call.
+func (g *Group) OnSessionRenewed(deadline int64) {
+	if g.deadlineWasValid {
+		g.deadline, g.deadlineStale, g.deadlineWasValid = coordination.EarlierDeadline(g.deadline, deadline), false, false
 	}
 }
 
-// Charge takes memory, or gives it back.
-func (g *Group) Charge(bytes int64) { g.in.memory.Charge(bytes) }
+// Charge adds bytes to the memory usage. A negative value releases memory.
+func (g *Group) Charge(bytes int64) { g.manager.memory.Charge(bytes) }
 
-// Room reports whether groups may take so many bytes more.
-func (g *Group) Room(bytes int64) bool { return g.in.memory.HasCapacity(bytes) }
+// HasCapacity reports whether the memory budget has at least bytes available.
+func (g *Group) HasCapacity(bytes int64) bool { return g.manager.memory.HasCapacity(bytes) }

@@ -7,18 +7,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Open reports whether a producer has a transaction open in this partition.
-func (c *Groups) Open(producer int64) bool {
+// HasOpenTransaction reports whether producer has an open transaction in this partition.
+func (c *Manager) HasOpenTransaction(producer int64) bool {
 	p := c.producers[producer]
 	return p != nil && p.groups != nil
 }
 
-// EndTransaction ends a producer's transaction in this partition: its offsets count, or are gone.
-// Where nothing is open nothing is ended, which is no error: the coordinator says so until it
-// is heard, and may have been. From version 2 of transactions on a marker has the epoch after that
-// of its transaction, so that one that comes late does not end the next. done is told once all of
-// it is committed, or why not.
-func (c *Groups) EndTransaction(m batch.Marker, version int8, done func(*kerr.Error)) {
+// EndTransaction applies a marker, committing or discarding the producer's pending offsets, and
+// calls done after the commit or on error. A marker without an open transaction succeeds, because
+// the transaction coordinator retries markers. A V2 marker must have a higher epoch than its
+// transaction, so a delayed marker cannot end the next transaction.
+func (c *Manager) EndTransaction(m batch.Marker, version int8, done func(*kerr.Error)) {
 	if err := c.endTransaction(m, version); err != nil {
 		done(err)
 		return
@@ -26,58 +25,59 @@ func (c *Groups) EndTransaction(m batch.Marker, version int8, done func(*kerr.Er
 	c.AfterCommit(markersKey, done)
 }
 
-func (c *Groups) endTransaction(m batch.Marker, version int8) *kerr.Error {
+func (c *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	p := c.producers[m.ProducerID]
-	open := c.Open(m.ProducerID)
-	m = m.After(p.lastCoordinator())
+	open := c.HasOpenTransaction(m.ProducerID)
+	m = m.After(p.lastCoordinatorEpoch())
 	switch {
-	case p != nil && m.CoordinatorEpoch < p.coordinator:
+	case p != nil && m.CoordinatorEpoch < p.coordinatorEpoch:
 		return kerr.TransactionCoordinatorFenced
 	case p != nil && m.ProducerEpoch < p.epoch, open && version >= 2 && m.ProducerEpoch == p.epoch:
 		return kerr.InvalidProducerEpoch
 	}
-	c.overtake(m, version)
-	var touched []string
+	c.invalidateGuards(m, version)
+	var groupIDs []string
 	if open {
-		touched = p.touched()
-	} else if !c.fences(p, m, version) {
+		groupIDs = p.sortedGroupIDs()
+	} else if !c.needsFencingMarker(p, m, version) {
 		return nil
 	}
-	by := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
-	if err := c.writer.WriteAsProducer(by, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
+	producer := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
+	if err := c.writer.WriteAsProducer(producer, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
 		return err
 	}
-	c.AddAffectedKeys(touched...)
+	c.AddAffectedKeys(groupIDs...)
 	return nil
 }
 
-// lastCoordinator is the epoch of who ended the producer's last transaction. p may be nil.
-func (p *producer) lastCoordinator() int32 {
+// lastCoordinatorEpoch returns the coordinator epoch of the producer's last marker, or -1. p may be
+// nil.
+func (p *producerState) lastCoordinatorEpoch() int32 {
 	if p == nil {
 		return -1
 	}
-	return p.coordinator
+	return p.coordinatorEpoch
 }
 
-// fences reports whether a marker that ends nothing is written all the same. By version 1 only its
-// coordinator's epoch keeps a late one of the coordinator before from ending the next transaction.
-// p may be nil.
-func (c *Groups) fences(p *producer, m batch.Marker, version int8) bool {
+// needsFencingMarker reports whether to write m although no transaction is open. In protocol V1,
+// only the coordinator epoch prevents a previous coordinator's delayed marker from ending the next
+// transaction. p may be nil.
+func (c *Manager) needsFencingMarker(p *producerState, m batch.Marker, version int8) bool {
 	switch {
 	case version >= 2:
 		return false
 	case p == nil:
-		return len(c.producers) < mostProducers && c.memory.HasCapacity(producerOverhead)
+		return len(c.producers) < maxProducers && c.memory.HasCapacity(producerOverhead)
 	}
-	return m.CoordinatorEpoch > p.coordinator
+	return m.CoordinatorEpoch > p.coordinatorEpoch
 }
 
-// markersKey is what markers are written about: no group has this id.
+// markersKey is the coordination key of marker writes. It is not a valid group ID.
 const markersKey = ""
 
-// markerChange is what a marker says.
+// markerChange is a decoded transaction marker.
 type markerChange struct {
-	in *Groups
+	manager *Manager
 	batch.Marker
 }
 
@@ -86,9 +86,9 @@ func markerRecord(m batch.Marker) coordination.Record {
 	return coordination.Record{Key: key, Value: value}
 }
 
-// decodeMarker reads a control record; there are other kinds than those that end transactions.
-func (c *Groups) decodeMarker(by coordination.Producer, r coordination.Record) (coordination.Change, error) {
-	if m, ok := batch.MarkerOf(by.ID, by.Epoch, r.Key, r.Value); ok {
+// decodeMarker decodes a transaction marker. It returns nil for other control records.
+func (c *Manager) decodeMarker(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
+	if m, ok := batch.MarkerOf(producer.ID, producer.Epoch, r.Key, r.Value); ok {
 		return &markerChange{c, m}, nil
 	}
 	return nil, nil
@@ -102,9 +102,9 @@ func (m *markerChange) Record() coordination.Record { return markerRecord(m.Mark
 
 // Apply implements coordination.Change.
 func (m *markerChange) Apply() {
-	p := m.in.producer(m.ProducerID)
-	for _, id := range p.touched() {
-		m.in.Changed(id, true, func(g *Group) { g.end(m.ProducerID, m.Commit) })
+	p := m.manager.getOrCreateProducer(m.ProducerID)
+	for _, id := range p.sortedGroupIDs() {
+		m.manager.ApplyChange(id, true, func(g *Group) { g.completeTransaction(m.ProducerID, m.Commit) })
 	}
-	p.epoch, p.coordinator, p.groups, p.idle = m.ProducerEpoch, m.CoordinatorEpoch, nil, 0
+	p.epoch, p.coordinatorEpoch, p.groups, p.idleSince = m.ProducerEpoch, m.CoordinatorEpoch, nil, 0
 }

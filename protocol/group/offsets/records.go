@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Versions of Kafka's records of offsets.
+// Versions of Kafka's offset commit records.
 const (
 	offsetKeyVersion = 1
-	// with the topic's id, so that a topic that was deleted and made anew has no offsets
+	// Version 4 includes the topic ID, so a recreated topic does not inherit offsets.
 	offsetValueVersion = 4
 )
 
@@ -24,73 +24,73 @@ func offsetRecordKey(group string, k offsetKey) []byte {
 	return key.AppendTo(nil)
 }
 
-func offsetRecord(group string, k offsetKey, o offset) coordination.Record {
+func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Record {
 	v := kmsg.NewOffsetCommitValue()
-	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID = offsetValueVersion, o.offset, o.epoch, o.metadata, o.at, o.topicID
-	if o.expires != 0 {
-		v.UnknownTags.Set(expiresTag, binary.BigEndian.AppendUint64(nil, uint64(o.expires)))
+	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID = offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
+	if o.expireTime != 0 {
+		v.UnknownTags.Set(expireTimeTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireTime)))
 	}
 	return coordination.Record{Key: offsetRecordKey(group, k), Value: v.AppendTo(nil)}
 }
 
-// expiresTag is the tag of an offset's own time of expiry, in milliseconds, big-endian. Kafka has a
-// field for it in version 1 only, which knows neither the leader's epoch nor the topic's id; who
-// does not know the tag passes over it.
-const expiresTag = 29298
+// expireTimeTag is a tagged field with an offset's expiration time in big-endian Unix milliseconds.
+// Kafka stores this time only in version 1, which lacks the leader epoch and topic ID. Other
+// readers ignore the tag.
+const expireTimeTag = 29298
 
-// expiresOf reads the time of expiry of an offset's record, 0 if it has none of its own.
-func expiresOf(v *kmsg.OffsetCommitValue) (at int64) {
+// decodeExpireTime returns the explicit expiration time of v, or 0 if unset.
+func decodeExpireTime(v *kmsg.OffsetCommitValue) (at int64) {
 	at = max(0, v.ExpireTimestamp)
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == expiresTag && len(value) == 8 {
+		if tag == expireTimeTag && len(value) == 8 {
 			at = int64(binary.BigEndian.Uint64(value))
 		}
 	})
 	return at
 }
 
-// offsetChange is what the record of a committed offset says.
+// offsetChange is a decoded offset commit record or tombstone.
 type offsetChange struct {
-	in      *Groups
+	manager *Manager
 	group   string
 	key     offsetKey
-	offset  offset
+	offset  committedOffset
 	deleted bool
 }
 
-// decodeOffset reads the record of an offset: one that stands, or is pending in a transaction.
-func (c *Groups) decodeOffset(by coordination.Producer, r coordination.Record) (coordination.Change, error) {
+// decodeOffset decodes a regular or transactional offset record.
+func (c *Manager) decodeOffset(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	change, err := c.readOffset(r)
-	if change == nil || !by.Transactional {
-		return orNone(change), err
+	if change == nil || !producer.Transactional {
+		return changeOrNil(change), err
 	}
-	return &pendingChange{change, by}, err
+	return &pendingChange{change, producer}, err
 }
 
-// orNone makes no change one that compares with nil.
-func orNone(o *offsetChange) coordination.Change {
+// changeOrNil converts o to a Change, avoiding a typed nil interface.
+func changeOrNil(o *offsetChange) coordination.Change {
 	if o == nil {
 		return nil
 	}
 	return o
 }
 
-func (c *Groups) readOffset(r coordination.Record) (*offsetChange, error) {
+func (c *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	k := kmsg.NewOffsetCommitKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
-		return nil, fmt.Errorf("group: key of an offset: %w", Unreadable(err))
+		return nil, fmt.Errorf("group: decoding offset record key: %w", KeyDecodeError(err))
 	}
-	change := &offsetChange{in: c, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
+	change := &offsetChange{manager: c, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
 	if change.deleted {
 		return change, nil
 	}
 	v := kmsg.NewOffsetCommitValue()
 	if err := v.ReadFrom(r.Value); err != nil {
-		// It does not expire: to forget it would be to say that nothing was committed.
-		change.offset = offset{offset: -1, epoch: -1, at: math.MaxInt64, lost: true}
-		return change, fmt.Errorf("group: value of an offset: %w", err)
+		// A corrupt offset never expires, because clients would then see no committed offset.
+		change.offset = committedOffset{offset: -1, leaderEpoch: -1, commitTime: math.MaxInt64, corrupt: true}
+		return change, fmt.Errorf("group: decoding offset record value: %w", err)
 	}
-	change.offset = offset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, expiresOf(&v), v.TopicID, false, 0}
+	change.offset = committedOffset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0}
 	return change, nil
 }
 
@@ -107,25 +107,25 @@ func (o *offsetChange) Record() coordination.Record {
 
 // Apply implements coordination.Change.
 func (o *offsetChange) Apply() {
-	o.in.Changed(o.group, o.deleted, func(g *Group) {
-		o.offset.nth = o.in.place()
+	o.manager.ApplyChange(o.group, o.deleted, func(g *Group) {
+		o.offset.sequence = o.manager.nextSequence()
 		if o.deleted {
-			g.forget(o.key)
-			g.forgetPending(o.key)
+			g.deleteOffset(o.key)
+			g.clearPendingOffsets(o.key)
 			return
 		}
-		g.replace(o.key, o.offset)
+		g.setOffset(o.key, o.offset)
 	})
 }
 
-// replace makes an offset the one that is committed.
-func (g *Group) replace(k offsetKey, o offset) {
-	g.forget(k)
+// setOffset stores the committed offset for k and updates the memory usage.
+func (g *Group) setOffset(k offsetKey, o committedOffset) {
+	g.deleteOffset(k)
 	g.offsets[k] = o
 	g.Charge(offsetBytes(k, o))
 }
 
-func (g *Group) forget(k offsetKey) {
+func (g *Group) deleteOffset(k offsetKey) {
 	if o, ok := g.offsets[k]; ok {
 		delete(g.offsets, k)
 		g.Charge(-offsetBytes(k, o))

@@ -17,12 +17,12 @@ func TestOffsetsAreWhatTheyWere(t *testing.T) {
 		key, value string
 	}{
 		"an offset": {
-			offsetRecord("g", offsetKey{"t", 2}, offset{offset: 5, epoch: 4, metadata: "x", at: 6, topicID: [16]byte{1}}),
+			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, topicID: [16]byte{1}}),
 			"00010001670001740000" + "0002",
 			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0100" + "1001000000000000000000000000000000",
 		},
 		"an offset that is kept for a time of its own": {
-			offsetRecord("g", offsetKey{"t", 2}, offset{offset: 5, epoch: 4, metadata: "x", at: 6, expires: 9, topicID: [16]byte{1}}),
+			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, expireTime: 9, topicID: [16]byte{1}}),
 			"00010001670001740000" + "0002",
 			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0200" + "1001000000000000000000000000000000" + "f2e401" + "08" + "0000000000000009",
 		},
@@ -46,7 +46,7 @@ func TestExpiryInKafkasFirstRecords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.groups["g"].offsets[offsetKey{"t", 2}]; got.expires != want || got.offset != 5 {
+		if got := c.groups["g"].offsets[offsetKey{"t", 2}]; got.expireTime != want || got.offset != 5 {
 			t.Errorf("%d: %+v", said, got)
 		}
 	}

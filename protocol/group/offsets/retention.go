@@ -5,66 +5,64 @@ import (
 	"slices"
 )
 
-// ApplyRetention implements coordination.Core. It deletes offsets that were kept for their time
-// (KIP-211), and groups that have nothing left:
-//   - of a group without members, from when its last member left or its last commit, whichever is
-//     later;
-//   - of a group that consumes, for topics that no member subscribes to, from their commit.
+// ApplyRetention implements coordination.StateMachine. It deletes expired offsets (KIP-211) and
+// empty groups without offsets. The retention period starts:
+//   - in an empty group, at the commit or the last member's departure, whichever is later;
+//   - in an active group, at the commit, and only for unsubscribed topics.
 //
-// Offsets that an open transaction is about to replace stay, as do their groups.
+// A client-specified retention always starts at the commit. Offsets with a pending transactional
+// update are retained, as are their groups.
 //
-// An offset whose client said how long it is to be kept is kept for so long from its commit.
-//
-// Once it has written enough it stops, and goes on from there at the next call.
-func (c *Groups) ApplyRetention(now int64) {
-	c.forgetProducers(now)
-	ids, written := groupsWhere(c.groups, anyGroup), 0
-	from, _ := slices.BinarySearch(ids, c.swept)
+// The scan pauses after maxTombstonesPerScan records and resumes at the next call.
+func (c *Manager) ApplyRetention(now int64) {
+	c.expireProducers(now)
+	ids, written := matchingGroupIDs(c.groups, anyGroup), 0
+	from, _ := slices.BinarySearch(ids, c.retentionCursor)
 	for _, id := range slices.Concat(ids[from:], ids[:from]) {
-		if written >= sweepMost {
-			c.swept = id
+		if written >= maxTombstonesPerScan {
+			c.retentionCursor = id
 			return
 		}
 		g := c.groups[id]
-		needed, ok := g.kind.Needed()
+		retentionStart, ok := g.membership.OffsetRetentionStart()
 		if !ok {
 			continue
 		}
-		keys := g.offsetKeys(func(k offsetKey, o offset) bool {
-			return o.expired(now, now-c.config.RetentionMS, needed(k.topic)) && !g.unstable(k)
+		keys := g.offsetKeys(func(k offsetKey, o committedOffset) bool {
+			return o.isExpired(now, now-c.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
 		})
 		records := g.offsetTombstones(keys)
-		if g.kind.Vacant() && len(keys) == len(g.offsets) && len(g.transactional) == 0 {
-			records = append(records, g.kind.Tombstones()...)
+		if g.membership.IsEmpty() && len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0 {
+			records = append(records, g.membership.Tombstones()...)
 		}
 		if c.writer.WriteAll(id, records) != nil {
-			return // not now
+			return // retry in a later scan
 		}
 		written += len(records)
 	}
-	c.swept = ""
+	c.retentionCursor = ""
 }
 
-// sweepMost is how many records are written at once, or a few more: nobody else is answered
-// meanwhile.
-const sweepMost = 10_000
+// maxTombstonesPerScan is a soft limit on the records written per ApplyRetention call, which blocks
+// requests.
+const maxTombstonesPerScan = 10_000
 
-// expired reports whether an offset's time is over: its own, or else that of all offsets, which are
-// expired if they were committed and last needed before some time.
-func (o offset) expired(now, before, needed int64) bool {
+// isExpired reports whether an unused offset has reached its explicit expiration time or, without
+// one, whether both its commit time and retentionStart precede cutoff.
+func (o committedOffset) isExpired(now, cutoff, retentionStart int64) bool {
 	switch {
-	case needed == StillNeeded:
+	case retentionStart == RetainIndefinitely:
 		return false
-	case o.expires != 0:
-		return now >= o.expires
+	case o.expireTime != 0:
+		return now >= o.expireTime
 	}
-	return max(o.at, needed) < before
+	return max(o.commitTime, retentionStart) < cutoff
 }
 
-func everyOffset(offsetKey, offset) bool { return true }
+func everyOffset(offsetKey, committedOffset) bool { return true }
 
-// offsetKeys returns what the group has offsets of that a condition holds for, in order.
-func (g *Group) offsetKeys(ok func(offsetKey, offset) bool) []offsetKey {
+// offsetKeys returns the sorted keys of the committed offsets that satisfy ok.
+func (g *Group) offsetKeys(ok func(offsetKey, committedOffset) bool) []offsetKey {
 	var keys []offsetKey
 	for k, o := range g.offsets {
 		if ok(k, o) {

@@ -7,174 +7,177 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// transactions are the producers that commit offsets in transactions, and what is about to. All but
-// admitted is changed by pendingChange.Apply and markerChange.Apply alone.
+// transactions tracks the producers that commit offsets transactionally. Records update it through
+// pendingChange.Apply and markerChange.Apply; guards is volatile.
 type transactions struct {
-	producers map[int64]*producer
-	written   int64 // offsets that the log has, or had: the next one's place
-	// admitted are those who ask whether they may write in a transaction, by producer.
-	admitted map[int64][]*Admission
+	producers    map[int64]*producerState
+	lastSequence int64 // sequence of the last applied offset record
+	// guards holds the in-flight TxnOffsetCommit verifications by producer ID.
+	guards map[int64][]*VerificationGuard
 }
 
-// producer is one that commits offsets in transactions. There is one for as long as it may be heard
-// of again: what is late is told by the epochs.
-type producer struct {
+// producerState tracks a transactional producer. It outlives each transaction so that delayed
+// requests can be fenced by epoch.
+type producerState struct {
 	epoch int16
-	// epoch of the transaction coordinator that ended its last transaction here, -1 if none did
-	coordinator int32
-	groups      map[string]struct{} // that its open transaction has offsets for; nil if none is open
-	idle        int64               // since when nothing is open, as retention saw it; 0 if it did not
+	// coordinatorEpoch is the coordinator epoch of the last marker, or -1.
+	coordinatorEpoch int32
+	groups           map[string]struct{} // groups in the open transaction; nil without a transaction
+	idleSince        int64               // time at which retention first saw no open transaction, or 0
 }
 
-// pending are offsets of one partition of a topic that open transactions commit, by producer.
-type pending map[int64]offset
+// offsetsByProducer holds the pending offsets of one topic partition by producer ID.
+type offsetsByProducer map[int64]committedOffset
 
-// producerOverhead is what a producer takes in memory, about.
+// producerOverhead is the estimated memory usage of a producerState in bytes.
 const producerOverhead = 160
 
-// place is that of the next offset in the log.
-func (t *transactions) place() int64 {
-	t.written++
-	return t.written
+// nextSequence allocates the sequence number of the next offset record.
+func (t *transactions) nextSequence() int64 {
+	t.lastSequence++
+	return t.lastSequence
 }
 
-// producer returns one that is remembered from now on.
-func (c *Groups) producer(id int64) *producer {
+// getOrCreateProducer returns the state for producer id, creating it if necessary.
+func (c *Manager) getOrCreateProducer(id int64) *producerState {
 	p := c.producers[id]
 	if p == nil {
 		if c.producers == nil {
-			c.producers = make(map[int64]*producer)
+			c.producers = make(map[int64]*producerState)
 		}
-		p = &producer{coordinator: -1}
+		p = &producerState{coordinatorEpoch: -1}
 		c.producers[id] = p
 		c.memory.Charge(producerOverhead)
 	}
 	return p
 }
 
-// opened returns a producer with an open transaction of the epoch.
-func (c *Groups) opened(by coordination.Producer) *producer {
-	p := c.producer(by.ID)
+// openTransaction marks the producer's transaction as open at its epoch and returns its state.
+func (c *Manager) openTransaction(producer coordination.Producer) *producerState {
+	p := c.getOrCreateProducer(producer.ID)
 	if p.groups == nil {
 		p.groups = make(map[string]struct{})
 	}
-	p.epoch, p.idle = by.Epoch, 0
+	p.epoch, p.idleSince = producer.Epoch, 0
 	return p
 }
 
-// forgetProducers lets go of those that have ended their transactions long ago, and of all that
-// have none open if they are too many: where nobody is known the coordinator of the transaction is
-// asked.
-func (c *Groups) forgetProducers(now int64) {
-	crowded := len(c.producers) > mostProducers
+// expireProducers removes producers idle for producerRetentionMS, or all idle producers if
+// maxProducers is exceeded. This is safe because unknown producers are verified with the
+// transaction coordinator.
+func (c *Manager) expireProducers(now int64) {
+	overLimit := len(c.producers) > maxProducers
 	for id, p := range c.producers {
 		switch {
 		case p.groups != nil:
-		case crowded || p.idle > 0 && now-p.idle >= producerRetentionMS:
+		case overLimit || p.idleSince > 0 && now-p.idleSince >= producerRetentionMS:
 			delete(c.producers, id)
 			c.memory.Charge(-producerOverhead)
-		case p.idle == 0 || p.idle > now:
-			p.idle = now
+		case p.idleSince == 0 || p.idleSince > now:
+			p.idleSince = now
 		}
 	}
 }
 
-// mostProducers is how many are remembered that have nothing open.
-const mostProducers = 10_000
+// maxProducers is the producer count above which idle producers are evicted.
+const maxProducers = 10_000
 
-// producerRetentionMS is for how long Kafka remembers producers, if not told otherwise.
+// producerRetentionMS matches Kafka's default producer ID expiration.
 const producerRetentionMS = 24 * 3600 * 1000
 
-// unstable reports whether an open transaction is about to commit an offset.
-func (g *Group) unstable(k offsetKey) bool { return len(g.transactional[k]) > 0 }
+// hasPendingOffset reports whether an open transaction has an offset for k.
+func (g *Group) hasPendingOffset(k offsetKey) bool { return len(g.pendingOffsets[k]) > 0 }
 
-// everyKey returns all that the group has offsets of, or is about to have, in order.
-func (g *Group) everyKey() []offsetKey {
-	if len(g.transactional) == 0 {
+// allOffsetKeys returns the sorted keys of all committed and pending offsets.
+func (g *Group) allOffsetKeys() []offsetKey {
+	if len(g.pendingOffsets) == 0 {
 		return g.offsetKeys(everyOffset)
 	}
 	keys := maps.Clone(g.offsets)
-	for k := range g.transactional {
-		keys[k] = offset{}
+	for k := range g.pendingOffsets {
+		keys[k] = committedOffset{}
 	}
 	return (&Group{offsets: keys}).offsetKeys(everyOffset)
 }
 
-// pend takes an offset that counts once its producer's transaction is committed.
-func (g *Group) pend(k offsetKey, by int64, o offset) {
-	g.unpend(k, by)
-	if g.transactional == nil {
-		g.transactional = make(map[offsetKey]pending)
+// addPendingOffset stores an offset that takes effect when the producer's transaction commits.
+func (g *Group) addPendingOffset(k offsetKey, producerID int64, o committedOffset) {
+	g.removePendingOffset(k, producerID)
+	if g.pendingOffsets == nil {
+		g.pendingOffsets = make(map[offsetKey]offsetsByProducer)
 	}
-	if g.transactional[k] == nil {
-		g.transactional[k] = make(pending)
+	if g.pendingOffsets[k] == nil {
+		g.pendingOffsets[k] = make(offsetsByProducer)
 	}
-	g.transactional[k][by] = o
+	g.pendingOffsets[k][producerID] = o
 	g.Charge(pendingOffsetBytes(k, o))
 }
 
-// unpend takes a producer's pending offset away, if there is one.
-func (g *Group) unpend(k offsetKey, by int64) (o offset, ok bool) {
-	if o, ok = g.transactional[k][by]; !ok {
+// removePendingOffset removes and returns the producer's pending offset for k, if any.
+func (g *Group) removePendingOffset(k offsetKey, producerID int64) (o committedOffset, ok bool) {
+	if o, ok = g.pendingOffsets[k][producerID]; !ok {
 		return o, false
 	}
 	g.Charge(-pendingOffsetBytes(k, o))
-	if delete(g.transactional[k], by); len(g.transactional[k]) == 0 {
-		delete(g.transactional, k)
+	if delete(g.pendingOffsets[k], producerID); len(g.pendingOffsets[k]) == 0 {
+		delete(g.pendingOffsets, k)
 	}
 	return o, true
 }
 
-// growsPending is how much more memory a group takes with an offset that pends. What is committed
-// stays beside it, and what other producers are about to commit. g may be nil.
-func (g *Group) growsPending(by int64, k offsetKey, o offset) int64 {
+// pendingMemoryDelta returns the additional bytes needed to store o, which replaces only the same
+// producer's pending offset. g may be nil.
+func (g *Group) pendingMemoryDelta(producerID int64, k offsetKey, o committedOffset) int64 {
 	if g != nil {
-		if before, ok := g.transactional[k][by]; ok {
+		if before, ok := g.pendingOffsets[k][producerID]; ok {
 			return pendingOffsetBytes(k, o) - pendingOffsetBytes(k, before)
 		}
 	}
 	return pendingOffsetBytes(k, o)
 }
 
-// forgetPending takes away what transactions commit for a partition.
-func (g *Group) forgetPending(k offsetKey) {
-	for by := range g.transactional[k] {
-		g.unpend(k, by)
+// clearPendingOffsets removes the pending offsets of all producers for k.
+func (g *Group) clearPendingOffsets(k offsetKey) {
+	for producerID := range g.pendingOffsets[k] {
+		g.removePendingOffset(k, producerID)
 	}
 }
 
-// pendingOffsetBytes is what a pending offset takes in memory: it may be the only one in its map.
-func pendingOffsetBytes(k offsetKey, o offset) int64 { return offsetBytes(k, o) + offsetOverhead }
-
-// pendingChange is what the record of an offset says that a transaction commits.
-type pendingChange struct {
-	*offsetChange
-	by coordination.Producer
+// pendingOffsetBytes estimates the memory usage of a pending offset, assuming that it needs its own
+// map.
+func pendingOffsetBytes(k offsetKey, o committedOffset) int64 {
+	return offsetBytes(k, o) + offsetOverhead
 }
 
-// Apply implements coordination.Change. Nobody writes deletions in transactions.
+// pendingChange is a decoded transactional offset record.
+type pendingChange struct {
+	*offsetChange
+	producer coordination.Producer
+}
+
+// Apply implements coordination.Change. Transactional tombstones are never written and are ignored.
 func (p *pendingChange) Apply() {
-	producer := p.in.opened(p.by)
-	p.offset.nth = p.in.place()
+	producer := p.manager.openTransaction(p.producer)
+	p.offset.sequence = p.manager.nextSequence()
 	if p.deleted {
 		return
 	}
 	producer.groups[p.group] = struct{}{}
-	p.in.Changed(p.group, false, func(g *Group) { g.pend(p.key, p.by.ID, p.offset) })
+	p.manager.ApplyChange(p.group, false, func(g *Group) { g.addPendingOffset(p.key, p.producer.ID, p.offset) })
 }
 
-// end ends a producer's transaction in a group.
-func (g *Group) end(by int64, commit bool) {
-	for k := range g.transactional {
-		o, ok := g.unpend(k, by)
+// completeTransaction commits or discards the producer's pending offsets in g.
+func (g *Group) completeTransaction(producerID int64, commit bool) {
+	for k := range g.pendingOffsets {
+		o, ok := g.removePendingOffset(k, producerID)
 		if !ok || !commit {
 			continue
 		}
-		if stands, has := g.offsets[k]; !has || stands.nth < o.nth {
-			g.replace(k, o)
+		if current, has := g.offsets[k]; !has || current.sequence < o.sequence {
+			g.setOffset(k, o)
 		}
 	}
 }
 
-// touched returns the groups that a producer's open transaction has offsets for, in order.
-func (p *producer) touched() []string { return slices.Sorted(maps.Keys(p.groups)) }
+// sortedGroupIDs returns the groups with offsets in the producer's open transaction.
+func (p *producerState) sortedGroupIDs() []string { return slices.Sorted(maps.Keys(p.groups)) }

@@ -10,97 +10,97 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Admission is a producer's leave to commit offsets in its transaction. Where nothing of the
-// transaction is in the partition yet, its coordinator must be asked (see Joined): else an offset
-// that comes late would be pending for ever, in a transaction that has ended.
-type Admission struct {
-	producer  int64
-	epoch     int16
-	joined    bool
-	overtaken bool // the transaction may have ended since
+// VerificationGuard tracks a TxnOffsetCommit request during transaction verification. Unless Joined
+// is true, the caller must contact the transaction coordinator first. Otherwise a delayed commit
+// for a completed transaction would remain pending forever.
+type VerificationGuard struct {
+	producer    int64
+	epoch       int16
+	joined      bool
+	invalidated bool // a marker may have ended the transaction
 }
 
 // Joined reports whether the partition is known to be part of the transaction.
-func (a *Admission) Joined() bool { return a.joined }
+func (guard *VerificationGuard) Joined() bool { return guard.joined }
 
-// Admit begins a TxnOffsetCommit request. It is followed by CommitInTransaction or by Dismiss, on
-// this core.
-func (c *Groups) Admit(r *kmsg.TxnOffsetCommitRequest) (*Admission, *kerr.Error) {
+// BeginTxnCommit validates a TxnOffsetCommit request. The caller must pass the guard to
+// CommitInTransaction or ReleaseGuard on the same Manager.
+func (c *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationGuard, *kerr.Error) {
 	p := c.producers[r.ProducerID]
 	switch {
 	case r.ProducerID < 0 || r.ProducerEpoch < 0:
 		return nil, kerr.InvalidProducerIDMapping
-	case r.Group == "" || len(r.Group) > MaxGroupBytes:
+	case r.Group == "" || len(r.Group) > MaxGroupIDBytes:
 		return nil, kerr.InvalidGroupID
 	case p != nil && r.ProducerEpoch < p.epoch:
 		return nil, kerr.InvalidProducerEpoch
 	}
-	// The transaction before may not have ended here yet: its coordinator says when it has.
-	a := &Admission{producer: r.ProducerID, epoch: r.ProducerEpoch, joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch}
-	if c.admitted == nil {
-		c.admitted = make(map[int64][]*Admission)
+	// The previous transaction may still be open here. Verification waits for its completion.
+	guard := &VerificationGuard{producer: r.ProducerID, epoch: r.ProducerEpoch, joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch}
+	if c.guards == nil {
+		c.guards = make(map[int64][]*VerificationGuard)
 	}
-	c.admitted[a.producer] = append(c.admitted[a.producer], a)
-	return a, nil
+	c.guards[guard.producer] = append(c.guards[guard.producer], guard)
+	return guard, nil
 }
 
-// Dismiss ends a request that is not gone on with, and reports whether it was this core's and its
-// transaction may still be open.
-func (c *Groups) Dismiss(a *Admission) bool {
-	all := c.admitted[a.producer]
-	at := slices.Index(all, a)
+// ReleaseGuard unregisters guard. It reports whether the guard belonged to this Manager and was
+// still valid.
+func (c *Manager) ReleaseGuard(guard *VerificationGuard) bool {
+	all := c.guards[guard.producer]
+	at := slices.Index(all, guard)
 	if at < 0 {
 		return false
 	}
 	if all = slices.Delete(all, at, at+1); len(all) == 0 {
-		delete(c.admitted, a.producer)
+		delete(c.guards, guard.producer)
 	} else {
-		c.admitted[a.producer] = all
+		c.guards[guard.producer] = all
 	}
-	return !a.overtaken
+	return !guard.invalidated
 }
 
-// overtake tells those who are about to write in a producer's transaction that it may have ended.
-func (c *Groups) overtake(m batch.Marker, version int8) {
-	for _, a := range c.admitted[m.ProducerID] {
-		a.overtaken = a.overtaken || m.MayEnd(a.epoch, version)
+// invalidateGuards invalidates the guards of transactions that m may end.
+func (c *Manager) invalidateGuards(m batch.Marker, version int8) {
+	for _, guard := range c.guards[m.ProducerID] {
+		guard.invalidated = guard.invalidated || m.MayEnd(guard.epoch, version)
 	}
 }
 
-// CommitInTransaction takes a TxnOffsetCommit request whose topics are named, once the partition is
-// part of the transaction. Its offsets count when the transaction is committed.
-func (c *Groups) CommitInTransaction(now int64, r *kmsg.TxnOffsetCommitRequest, a *Admission, topics Topics, reply coordination.Reply) {
-	refuse := func(err *kerr.Error) { reply(RefuseInTransaction(r, err)) }
-	if !slices.Contains(c.admitted[a.producer], a) {
-		refuse(kerr.NotCoordinator) // it was another core's
+// CommitInTransaction handles a verified TxnOffsetCommit request whose topic names are resolved.
+// The offsets take effect when the transaction commits.
+func (c *Manager) CommitInTransaction(now int64, r *kmsg.TxnOffsetCommitRequest, guard *VerificationGuard, topics TopicLookup, reply coordination.Reply) {
+	reject := func(err *kerr.Error) { reply(TxnCommitErrorResponse(r, err)) }
+	if !slices.Contains(c.guards[guard.producer], guard) {
+		reject(kerr.NotCoordinator) // another Manager issued the guard
 		return
 	}
-	if !c.Dismiss(a) {
-		refuse(overtaken(r))
+	if !c.ReleaseGuard(guard) {
+		reject(invalidatedGuardError(r))
 		return
 	}
-	if p := c.producers[a.producer]; p != nil && p.groups != nil && p.epoch != a.epoch {
-		refuse(kerr.ConcurrentTransactions)
+	if p := c.producers[guard.producer]; p != nil && p.groups != nil && p.epoch != guard.epoch {
+		reject(kerr.ConcurrentTransactions)
 		return
 	}
-	by := coordination.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch, Transactional: true}
-	c.commit(now, by, plainCommit(r), topics, func(out kmsg.Response) {
-		reply(inTransaction(r, out.(*kmsg.OffsetCommitResponse)))
+	producer := coordination.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch, Transactional: true}
+	c.commitOffsets(now, producer, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
+		reply(toTxnCommitResponse(r, out.(*kmsg.OffsetCommitResponse)))
 	})
 }
 
-// overtaken is what a request is told before which a marker came. From version 5 on, where every
-// transaction has an epoch of its own, that may have been the marker of the transaction before: the
-// producer asks again, and is told by its epoch if it was not.
-func overtaken(r *kmsg.TxnOffsetCommitRequest) *kerr.Error {
+// invalidatedGuardError returns the error for a request whose verification raced with a marker.
+// From version 5, the marker may belong to the previous transaction, so the error is retriable; the
+// epoch check rejects a stale retry.
+func invalidatedGuardError(r *kmsg.TxnOffsetCommitRequest) *kerr.Error {
 	if r.Version >= 5 {
 		return kerr.ConcurrentTransactions
 	}
 	return kerr.InvalidTxnState
 }
 
-// plainCommit is the request without its transaction.
-func plainCommit(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
+// toOffsetCommitRequest converts r to the equivalent OffsetCommit request.
+func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
 	out.Group, out.Generation, out.MemberID, out.InstanceID, out.Version = r.Group, r.Generation, r.MemberID, r.InstanceID, 8
 	if r.Version >= 6 {
@@ -119,8 +119,8 @@ func plainCommit(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	return out
 }
 
-// inTransaction answers a request with what became of it without its transaction.
-func inTransaction(r *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
+// toTxnCommitResponse converts an OffsetCommit response to the response for r.
+func toTxnCommitResponse(r *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
 	out := r.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range from.Topics {
 		topic := kmsg.NewTxnOffsetCommitResponseTopic()
@@ -135,20 +135,20 @@ func inTransaction(r *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitRespon
 	return out
 }
 
-// RefuseInTransaction answers a request of which nothing is committed.
-func RefuseInTransaction(r *kmsg.TxnOffsetCommitRequest, err *kerr.Error) *kmsg.TxnOffsetCommitResponse {
-	return inTransaction(r, refusedCommit(plainCommit(r), err))
+// TxnCommitErrorResponse returns a response that fails every partition with err.
+func TxnCommitErrorResponse(r *kmsg.TxnOffsetCommitRequest, err *kerr.Error) *kmsg.TxnOffsetCommitResponse {
+	return toTxnCommitResponse(r, commitErrorResponse(toOffsetCommitRequest(r), err))
 }
 
-// mayCommitInTransaction is mayCommit for a transaction. A producer that names no member may commit
-// whoever is one (before KIP-447 it could not name any), and a member also while the others join.
-// Nobody may for a share group, which has no offsets.
-func mayCommitInTransaction(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
-	shares := g != nil && g.kind.Type() == Share
-	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !shares {
+// validateTxnCommit is the transactional variant of validateCommit. It also accepts commits without
+// member information (before KIP-447) and commits during a rebalance. Share groups have no offsets
+// and reject all commits.
+func validateTxnCommit(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
+	isShareGroup := g != nil && g.membership.Type() == Share
+	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !isShareGroup {
 		return nil
 	}
-	err := mayCommit(g, now, coordination.NoProducer, r)
+	err := validateCommit(g, now, coordination.NoProducer, r)
 	if err == kerr.RebalanceInProgress {
 		return nil
 	}

@@ -20,8 +20,8 @@ func (g *group) Audit(w io.Writer) error {
 		fmt.Fprintf(w, "%s is to have %v\n", id, g.targets[id].Partitions)
 		sum += g.targets[id].Partitions.Size()
 	}
-	if sum != g.Bytes() {
-		return fmt.Errorf("charged %d for %d", g.Bytes(), sum)
+	if sum != g.MemoryBytes() {
+		return fmt.Errorf("charged %d for %d", g.MemoryBytes(), sum)
 	}
 	return nil
 }

@@ -17,14 +17,14 @@ func (c *Groups) Begun(id string) (all []BegunTopic, vacant bool) {
 	if g == nil {
 		return nil, false
 	}
-	return g.begun, g.Vacant()
+	return g.begun, g.IsEmpty()
 }
 
 // Begin notes that a share group without members has begun to read topics, and not others. If there
 // is no group it is made, if it is to begin with something.
 func (c *Groups) Begin(now int64, id string, more []BegunTopic, less [][16]byte, done func(*kerr.Error)) {
 	outcome := c.begin(now, id, more, less)
-	c.all.Tidy(id)
+	c.all.FinishRequest(id)
 	c.all.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
@@ -34,14 +34,14 @@ func (c *Groups) Begin(now int64, id string, more []BegunTopic, less [][16]byte,
 }
 
 func (c *Groups) begin(now int64, id string, more []BegunTopic, less [][16]byte) *kerr.Error {
-	if id == "" || len(id) > offsets.MaxGroupBytes {
+	if id == "" || len(id) > offsets.MaxGroupIDBytes {
 		return kerr.InvalidGroupID
 	}
 	g, err := c.groupFor(now, id, len(more) > 0)
 	switch {
 	case err != nil:
 		return err.Kafka
-	case !g.Vacant():
+	case !g.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
 	next := slices.DeleteFunc(slices.Clone(g.begun), func(t BegunTopic) bool {
@@ -49,7 +49,7 @@ func (c *Groups) begin(now int64, id string, more []BegunTopic, less [][16]byte)
 	})
 	next = append(next, g.begun.trackAdded(more)...)
 	slices.SortFunc(next, func(a, b BegunTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
-	if !g.Room(next.size() - g.begun.size()) {
+	if !g.HasCapacity(next.size() - g.begun.size()) {
 		return kerr.CoordinatorNotAvailable
 	}
 	return g.Write([]coordination.Record{g.Key(epochType, "").Is(&groupEpoch{g.GroupEpoch}), g.Key(begunType, "").Is(&next)})

@@ -43,7 +43,7 @@ func (c *Groups) NotShared(id string) *protocol.Error {
 	switch {
 	case c.group(id) != nil:
 		return nil
-	case c.all.Kind(id) != nil:
+	case c.all.Membership(id) != nil:
 		return protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
 	}
 	return protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)

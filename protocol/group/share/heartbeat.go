@@ -22,7 +22,7 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHe
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.Answer(r.GroupID, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
+	c.all.HandleRequest(r.GroupID, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
 }
 
 func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.Surroundings) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
@@ -51,7 +51,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbe
 		return nil, &protocol.Error{Kafka: err}
 	}
 	m.Hear(now, g.Group, nil)
-	g.Renewed(m.HeardBy)
+	g.OnSessionRenewed(m.HeardBy)
 	full := r.MemberEpoch != m.Epoch || r.SubscribedTopicNames != nil || !m.Assigned.Equal(had)
 	return g.answer(r, m, around, full), nil
 }
@@ -98,10 +98,10 @@ func (c *Groups) groupFor(now int64, id string, make bool) (*group, *protocol.Er
 	if g := c.group(id); g != nil {
 		return g, nil
 	}
-	if kind := c.all.Kind(id); !make || kind != nil && (!kind.Vacant() || c.all.HasOffsets(id)) {
+	if kind := c.all.Membership(id); !make || kind != nil && (!kind.IsEmpty() || c.all.HasOffsets(id)) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a share group.", id)
 	}
-	in, err := c.all.Emptied(now, id)
+	in, err := c.all.ResetOrCreateGroup(now, id)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (g *group) advance(now int64, m *sharer, around member.Surroundings) *kerr.
 
 // assign decides anew where each member is to read, and notes which partitions the group has begun
 // with.
-func (g *group) assign(now int64, topics offsets.Topics) *kerr.Error {
+func (g *group) assign(now int64, topics offsets.TopicLookup) *kerr.Error {
 	if !g.Writable() { // it would be decided in vain, for every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
@@ -197,12 +197,12 @@ func (g *group) assign(now int64, topics offsets.Topics) *kerr.Error {
 	if began := g.begun.with(all, topics); !slices.EqualFunc(began, g.begun, BegunTopic.equal) {
 		records = append(records, g.Key(begunType, "").Is(&began))
 	}
-	return g.WriteTargets(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
+	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
 }
 
 // wishes are the topics that members read, which assignors know by number, and what each of them
 // reads and had.
-func (g *group) wishes(members []string, topics offsets.Topics) (all []BegunTopic, sizes assignor.Group) {
+func (g *group) wishes(members []string, topics offsets.TopicLookup) (all []BegunTopic, sizes assignor.Group) {
 	at, ids := make(map[string]int), make(map[[16]byte]int)
 	for _, id := range members {
 		var one assignor.Member
@@ -246,7 +246,7 @@ func (t BegunTopic) equal(o BegunTopic) bool {
 }
 
 // with adds topics, and leaves out those that are gone.
-func (v begun) with(more []BegunTopic, topics offsets.Topics) begun {
+func (v begun) with(more []BegunTopic, topics offsets.TopicLookup) begun {
 	var all begun
 	for _, t := range v {
 		id, n := topics(t.Name)

@@ -48,23 +48,23 @@ type Config struct {
 
 // Groups takes the requests of share groups, of one partition.
 type Groups struct {
-	all    *offsets.Groups
+	all    *offsets.Manager
 	config Config
 }
 
 // New makes the share kind of some groups.
-func New(all *offsets.Groups, config Config) *Groups { return &Groups{all, config} }
+func New(all *offsets.Manager, config Config) *Groups { return &Groups{all, config} }
 
 // turn makes a group one of this kind, without members.
 func (c *Groups) turn(in *offsets.Group) *group {
 	g := &group{Charged: member.Charged{Group: in}, in: c, members: make(map[string]*sharer), targets: make(map[string]*member.Target)}
-	in.Turn(g)
+	in.SetMembership(g)
 	return g
 }
 
 // group returns a group if there is one of this id and the share kind, or nil.
 func (c *Groups) group(id string) *group {
-	g, _ := c.all.Kind(id).(*group)
+	g, _ := c.all.Membership(id).(*group)
 	return g
 }
 
@@ -85,24 +85,28 @@ func (g *group) Type() string { return offsets.Share }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "share", Members: len(g.members), Epoch: g.Epoch, Assigned: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: "share", Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.At}
 }
 
-// Vacant implements offsets.Kind.
-func (g *group) Vacant() bool { return len(g.members) == 0 }
+// IsEmpty implements offsets.Kind.
+func (g *group) IsEmpty() bool { return len(g.members) == 0 }
 
-// MayCommit implements offsets.Kind: what is done with is known where the partitions are led.
-func (g *group) MayCommit(int64, *kmsg.OffsetCommitRequest) *kerr.Error { return kerr.GroupIDNotFound }
+// ValidateOffsetCommit implements offsets.Kind: what is done with is known where the partitions are led.
+func (g *group) ValidateOffsetCommit(int64, *kmsg.OffsetCommitRequest) *kerr.Error {
+	return kerr.GroupIDNotFound
+}
 
-// MayFetch implements offsets.Kind.
-func (g *group) MayFetch(string, int32) *kerr.Error { return kerr.GroupIDNotFound }
+// ValidateOffsetFetch implements offsets.Kind.
+func (g *group) ValidateOffsetFetch(string, int32) *kerr.Error { return kerr.GroupIDNotFound }
 
-// Consumed implements offsets.Kind.
-func (g *group) Consumed() (func(topic string) bool, *kerr.Error) { return nil, kerr.GroupIDNotFound }
+// SubscriptionFilter implements offsets.Kind.
+func (g *group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
+	return nil, kerr.GroupIDNotFound
+}
 
-// Needed implements offsets.Kind: where a group is in its partitions is kept until somebody deletes
+// OffsetRetentionStart implements offsets.Kind: where a group is in its partitions is kept until somebody deletes
 // it.
-func (g *group) Needed() (until func(topic string) int64, ok bool) { return nil, false }
+func (g *group) OffsetRetentionStart() (until func(topic string) int64, ok bool) { return nil, false }
 
 // Tombstones implements offsets.Kind. The group's epoch is the last to go.
 func (g *group) Tombstones() (records []coordination.Record) {
@@ -148,22 +152,22 @@ func (g *group) remove(gone ...*sharer) *kerr.Error {
 	for _, m := range gone {
 		records = append(records, g.without(m.id)...)
 	}
-	err := g.WriteGone(records, g.Key(epochType, "").Is(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
+	err := g.WriteMemberRemovals(records, g.Key(epochType, "").Is(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
 	if err == nil {
 		g.seen = 0
 	}
 	return err
 }
 
-// Shift implements offsets.Kind.
-func (g *group) Shift(by int64) {
+// ShiftDeadlines implements offsets.Kind.
+func (g *group) ShiftDeadlines(by int64) {
 	for _, m := range g.members {
 		m.HeardBy += by
 	}
 }
 
-// Loaded implements offsets.Kind: sessions begin anew.
-func (g *group) Loaded(now int64) {
+// OnLoaded implements offsets.Kind: sessions begin anew.
+func (g *group) OnLoaded(now int64) {
 	for _, m := range g.members {
 		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
 		m.HeardBy = now + m.SessionMS

@@ -173,7 +173,7 @@ func (g *group) member(id string) *sharer {
 func (g *group) Lose(k member.Key) {
 	switch k.Type {
 	case epochType:
-		g.End()
+		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case begunType:

@@ -83,7 +83,7 @@ func (g *group) fits(m *worker, said *streamer, does *topology.Topology, plan to
 	if does != g.shape && g.shape != nil {
 		more -= topology.Size(g.shape)
 	}
-	return g.Room(more)
+	return g.HasCapacity(more)
 }
 
 func tasksOf(p topology.Planned) (n int64) {
@@ -125,7 +125,7 @@ func (g *group) reshaped(m *worker, said *topology.Topology) (*topology.Topology
 }
 
 // hashOfTopics stands for the topics of an application, as they are.
-func hashOfTopics(t *topology.Topology, topics offsets.Topics) int64 {
+func hashOfTopics(t *topology.Topology, topics offsets.TopicLookup) int64 {
 	names := topology.Topics(t)
 	slices.Sort(names)
 	h := fnv.New64a()
@@ -172,7 +172,7 @@ func (g *group) assign(now int64, around Surroundings) *kerr.Error {
 			records = append(records, g.Key(targetType, m.id).Is(&workTarget{gets[i]}))
 		}
 	}
-	if err := g.WriteTargets(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.epoch, At: now})); err != nil {
+	if err := g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.epoch, At: now})); err != nil {
 		return err
 	}
 	g.by = around.Warmups

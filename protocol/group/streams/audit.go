@@ -29,8 +29,8 @@ func (g *group) Audit(w io.Writer) error {
 		sum += interim.size()
 	}
 	fmt.Fprintf(w, "static %v\n", g.static)
-	if sum != g.Bytes() {
-		return fmt.Errorf("charged %d for %d", g.Bytes(), sum)
+	if sum != g.MemoryBytes() {
+		return fmt.Errorf("charged %d for %d", g.MemoryBytes(), sum)
 	}
 	return g.auditTasks()
 }

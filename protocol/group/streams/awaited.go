@@ -6,8 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Awaited returns the members that have yet to give up tasks which others are to have.
-func (g *group) Awaited(func(id [16]byte) string) (all []offsets.Awaited) {
+// BlockingMembers returns the members that have yet to give up tasks which others are to have.
+func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.inOrder() {
 		if m.revokeBy == 0 {
 			continue
@@ -18,9 +18,9 @@ func (g *group) Awaited(func(id [16]byte) string) (all []offsets.Awaited) {
 				names = append(names, fmt.Sprintf("task %s_%d", t.of, t.index))
 			}
 		}
-		all = append(all, offsets.Awaited{
-			Group: g.ID, Member: m.id, ClientID: m.clientID, ClientHost: m.clientHost, Does: offsets.GiveUp(names),
-			Since: m.revokeBy - int64(m.rebalanceMS), Until: m.revokeBy,
+		all = append(all, offsets.BlockingMember{
+			Group: g.ID, Member: m.id, ClientID: m.clientID, ClientHost: m.clientHost, Action: offsets.DescribeRevocation(names),
+			Since: m.revokeBy - int64(m.rebalanceMS), Deadline: m.revokeBy,
 		})
 	}
 	return all

@@ -88,7 +88,7 @@ func (g *group) Lose(k member.Key) {
 	g.where.fresh = false
 	switch k.Type {
 	case epochType:
-		g.End()
+		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case topologyType:

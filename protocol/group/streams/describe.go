@@ -17,7 +17,7 @@ func (c *Groups) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	g := c.group(id)
 	if g == nil {
 		why := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
-		if c.all.Kind(id) != nil {
+		if c.all.Membership(id) != nil {
 			why = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a streams group.", id)
 		}
 		out.ErrorCode, out.ErrorMessage = why.Kafka.Code, protocol.Detail(why)

@@ -46,7 +46,7 @@ func (c *Groups) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdate
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.Answer(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) {
+	c.all.HandleRequest(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) {
 		g := c.group(r.Group)
 		switch {
 		case r.Group == "" || r.MemberID == "":
@@ -74,7 +74,7 @@ func (g *group) keep(d *topology.Description) *protocol.Error {
 	if g.asking.answered {
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "The group has a description, and has not asked for another.")
 	}
-	if !g.Room(topology.DescriptionSize(d) - topology.DescriptionSize(g.description)) {
+	if !g.HasCapacity(topology.DescriptionSize(d) - topology.DescriptionSize(g.description)) {
 		// not an error after which the client sends it again at once
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "Groups have no memory left for the description.")
 	}

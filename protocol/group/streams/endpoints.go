@@ -31,7 +31,7 @@ type endpoint struct {
 type byTopic map[string][]int32
 
 // locate finds out anew where tasks are, if that may have changed.
-func (g *group) locate(topics offsets.Topics) {
+func (g *group) locate(topics offsets.TopicLookup) {
 	if g.where.fresh {
 		return
 	}

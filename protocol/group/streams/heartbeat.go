@@ -48,7 +48,7 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroup
 	}
 	var missing []kmsg.TopicInfo
 	answer := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
-	c.all.Answer(r.Group, answer, refuse, func() (kmsg.Response, *protocol.Error) {
+	c.all.HandleRequest(r.Group, answer, refuse, func() (kmsg.Response, *protocol.Error) {
 		out, makes, err := c.beat(now, client, r, around)
 		if makes {
 			missing = c.group(r.Group).plan.Missing
@@ -92,7 +92,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 		return nil, false, &protocol.Error{Kafka: err}
 	}
 	m.Hear(now, g.Group, nil)
-	g.Renewed(coordination.EarlierDeadline(m.revokeBy, m.HeardBy))
+	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeBy, m.HeardBy))
 	if r.ShutdownApplication {
 		g.ends = m.id
 	}

@@ -73,12 +73,12 @@ type Config struct {
 
 // Groups takes the requests of streams groups, of one partition.
 type Groups struct {
-	all    *offsets.Groups
+	all    *offsets.Manager
 	config Config
 }
 
 // New makes the streams kind of some groups.
-func New(all *offsets.Groups, config Config) *Groups { return &Groups{all, config} }
+func New(all *offsets.Manager, config Config) *Groups { return &Groups{all, config} }
 
 // turn makes a group one of this kind, without members.
 func (c *Groups) turn(in *offsets.Group) *group {
@@ -86,13 +86,13 @@ func (c *Groups) turn(in *offsets.Group) *group {
 		Charged: member.Charged{Group: in}, in: c, members: make(map[string]*worker), targets: make(map[string]work), static: make(map[string]string),
 		does: make(map[task]string), holds: make(map[task][]string),
 	}
-	in.Turn(g)
+	in.SetMembership(g)
 	return g
 }
 
 // group returns a group if there is one of this id and the streams kind, or nil.
 func (c *Groups) group(id string) *group {
-	g, _ := c.all.Kind(id).(*group)
+	g, _ := c.all.Membership(id).(*group)
 	return g
 }
 
@@ -123,14 +123,14 @@ func (g *group) Type() string { return offsets.Streams }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "streams", Members: len(g.members), Epoch: g.epoch, Assigned: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: "streams", Members: len(g.members), Epoch: g.epoch, AssignmentTime: g.targeted.At}
 }
 
-// Vacant implements offsets.Kind.
-func (g *group) Vacant() bool { return len(g.members) == 0 }
+// IsEmpty implements offsets.Kind.
+func (g *group) IsEmpty() bool { return len(g.members) == 0 }
 
-// MayCommit implements offsets.Kind, as for consumer groups.
-func (g *group) MayCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
+// ValidateOffsetCommit implements offsets.Kind, as for consumer groups.
+func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	if r.Generation < 0 && len(g.members) == 0 {
 		return nil
 	}
@@ -165,8 +165,8 @@ func (g *group) did(m *worker, r *kmsg.OffsetCommitRequest) bool {
 	return true
 }
 
-// MayFetch implements offsets.Kind.
-func (g *group) MayFetch(member string, epoch int32) *kerr.Error {
+// ValidateOffsetFetch implements offsets.Kind.
+func (g *group) ValidateOffsetFetch(member string, epoch int32) *kerr.Error {
 	switch m := g.members[member]; {
 	case m == nil:
 		return kerr.UnknownMemberID
@@ -176,18 +176,18 @@ func (g *group) MayFetch(member string, epoch int32) *kerr.Error {
 	return kerr.StaleMemberEpoch
 }
 
-// Consumed implements offsets.Kind.
-func (g *group) Consumed() (func(topic string) bool, *kerr.Error) {
+// SubscriptionFilter implements offsets.Kind.
+func (g *group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
 	return func(name string) bool {
 		_, read := g.reads[name]
 		return read && len(g.members) > 0
 	}, nil
 }
 
-// Needed implements offsets.Kind.
-func (g *group) Needed() (until func(topic string) int64, ok bool) {
-	consumed, _ := g.Consumed()
-	return g.While(consumed), true
+// OffsetRetentionStart implements offsets.Kind.
+func (g *group) OffsetRetentionStart() (until func(topic string) int64, ok bool) {
+	consumed, _ := g.SubscriptionFilter()
+	return g.RetainWhileSubscribed(consumed), true
 }
 
 // Tombstones implements offsets.Kind. The group's epoch is the last to go.

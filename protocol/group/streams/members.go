@@ -19,10 +19,10 @@ func (c *Groups) groupFor(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*gro
 	if g := c.group(r.Group); g != nil {
 		return g, nil
 	}
-	if kind := c.all.Kind(r.Group); r.MemberEpoch != member.Joins || kind != nil && (!kind.Vacant() || kind.Type() == offsets.Share) {
+	if kind := c.all.Membership(r.Group); r.MemberEpoch != member.Joins || kind != nil && (!kind.IsEmpty() || kind.Type() == offsets.Share) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
-	in, err := c.all.Emptied(now, r.Group)
+	in, err := c.all.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +85,10 @@ func (g *group) remove(now int64, gone ...*worker) *kerr.Error {
 	}
 	after := g.groupEpoch
 	after.epoch++
-	if err := g.WriteGone(records, g.Key(epochType, "").Is(&after)); err != nil {
+	if err := g.WriteMemberRemovals(records, g.Key(epochType, "").Is(&after)); err != nil {
 		return err
 	}
-	if g.Deserted = now; len(g.members) == 0 {
+	if g.EmptySince = now; len(g.members) == 0 {
 		g.ends, g.waits, g.asking = "", 0, asking{anew: true}
 	}
 	return nil

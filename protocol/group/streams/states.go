@@ -112,7 +112,7 @@ func (g *group) room(m *worker, n int) int {
 // how many it is.
 func (g *group) remember(m *worker, states []state) int {
 	more := int64(len(states)-len(m.states)) * stateBytes
-	if more > 0 && !g.Room(more) {
+	if more > 0 && !g.HasCapacity(more) {
 		more, states = int64(-len(m.states))*stateBytes, nil
 	}
 	g.Settle(more)

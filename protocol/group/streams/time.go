@@ -33,8 +33,8 @@ func (g *group) Expire(now int64) {
 	}
 }
 
-// Shift implements offsets.Kind.
-func (g *group) Shift(by int64) {
+// ShiftDeadlines implements offsets.Kind.
+func (g *group) ShiftDeadlines(by int64) {
 	if g.waits != 0 {
 		g.waits += by
 	}
@@ -52,8 +52,8 @@ func (g *group) Shift(by int64) {
 	}
 }
 
-// Loaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
-func (g *group) Loaded(now int64) {
+// OnLoaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
+func (g *group) OnLoaded(now int64) {
 	g.asking.anew = len(g.members) == 0
 	g.unheardUntil = now + g.in.config.SessionTimeoutMS(g.ID)
 	for _, m := range g.members {

@@ -80,7 +80,7 @@ func (g *group) turnTo(now int64, interim map[string]work) {
 	after := g.groupEpoch
 	after.epoch++
 	epoch := []coordination.Record{g.Key(epochType, "").Is(&after)}
-	if g.WriteTargets(epoch, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: after.epoch, At: now})) == nil {
+	if g.WriteTargetAssignments(epoch, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: after.epoch, At: now})) == nil {
 		g.detour(interim)
 	}
 }

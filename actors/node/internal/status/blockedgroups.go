@@ -65,7 +65,7 @@ func (o *Observer) handleBlockedGroups(_ metadata.NodeID, raftGroups []storage.R
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	image := o.nodeCtx.Image()
-	raftGroup := func(committed offsets.SurveyedOffset) storage.RaftGroupID {
+	raftGroup := func(committed offsets.PartitionOffset) storage.RaftGroupID {
 		if p := image.Partition(committed.Topic, committed.Partition); p != nil && slices.Contains(raftGroups, p.RaftGroup) {
 			return p.RaftGroup
 		}
@@ -73,7 +73,7 @@ func (o *Observer) handleBlockedGroups(_ metadata.NodeID, raftGroups []storage.R
 	}
 	surveyed := o.listGroups(ctx)
 	for i := range surveyed {
-		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.SurveyedOffset) bool { return raftGroup(committed) == 0 })
+		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.PartitionOffset) bool { return raftGroup(committed) == 0 })
 	}
 	ends := o.collectLogEnds(ctx, surveyed)
 	for _, g := range surveyed {

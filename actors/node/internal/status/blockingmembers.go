@@ -30,7 +30,9 @@ func (o *Observer) blockingMembers(ctx context.Context) []health.Blocker {
 	}
 	responses := nodectx.NewCollector[health.Blocker]()
 	responses.Expect(o.Groups.DoAll(
-		func(now int64, c *group.Coordinator) { responses.Add(memberBlockers(c.Awaited(topicName), now)...) },
+		func(now int64, c *group.Coordinator) {
+			responses.Add(memberBlockers(c.BlockingMembers(topicName), now)...)
+		},
 		func(*protocol.Error) { responses.Add() }))
 	all := responses.Wait(ctx, o.nodeCtx)
 	slices.SortStableFunc(all, func(a, b health.Blocker) int { return cmp.Compare(b.MS, a.MS) })
@@ -39,16 +41,16 @@ func (o *Observer) blockingMembers(ctx context.Context) []health.Blocker {
 
 // memberBlockers returns a Blocker for each member that has been awaited for at least the stall
 // threshold.
-func memberBlockers(members []offsets.Awaited, now int64) (all []health.Blocker) {
+func memberBlockers(members []offsets.BlockingMember, now int64) (all []health.Blocker) {
 	for _, m := range members {
 		if now-m.Since < health.StallThresholdMS {
 			continue
 		}
-		remaining := time.Duration(max(m.Until-now, 0)) * time.Millisecond
+		remaining := time.Duration(max(m.Deadline-now, 0)) * time.Millisecond
 		all = append(all, health.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
 			"member %q of group %q, client %q at %s, has yet to %s and is blocking other members: "+
 				"it will be removed in %s",
-			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Does, remaining.Round(time.Second))})
+			m.Member, m.Group, m.ClientID, strings.TrimPrefix(m.ClientHost, "/"), m.Action, remaining.Round(time.Second))})
 	}
 	return all
 }

@@ -8,9 +8,9 @@ import (
 
 // A member that blocks its group beyond the threshold is reported with its client ID and host.
 func TestMemberBlockers(t *testing.T) {
-	all := memberBlockers([]offsets.Awaited{
-		{Group: "g", Member: "quick", Does: "join again", Since: 96_000, Until: 130_000},
-		{Group: "g", Member: "slow", ClientID: "billing", ClientHost: "/10.0.0.7", Does: "give up orders-2", Since: 90_000, Until: 120_000},
+	all := memberBlockers([]offsets.BlockingMember{
+		{Group: "g", Member: "quick", Action: "join again", Since: 96_000, Deadline: 130_000},
+		{Group: "g", Member: "slow", ClientID: "billing", ClientHost: "/10.0.0.7", Action: "give up orders-2", Since: 90_000, Deadline: 120_000},
 	}, 100_000)
 	const want = `member "slow" of group "g", client "billing" at 10.0.0.7, has yet to give up orders-2 and is blocking other members: it will be removed in 20s`
 	if len(all) != 1 || all[0].Reason != want || all[0].MS != 10_000 {

@@ -151,13 +151,13 @@ func (l *timestampCache) logEndsContext(ctx context.Context, leaderView func(sto
 
 // listGroups returns the groups of the local coordinators. It waits for half of componentTimeout,
 // which leaves the rest for querying partition leaders.
-func (o *Observer) listGroups(ctx context.Context) []offsets.Surveyed {
+func (o *Observer) listGroups(ctx context.Context) []offsets.GroupStats {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, componentTimeout/2)
 	defer cancel()
 	topics := coordinator.TopicLookup(o.nodeCtx.Image())
-	responses := nodectx.NewCollector[offsets.Surveyed]()
+	responses := nodectx.NewCollector[offsets.GroupStats]()
 	responses.Expect(o.Groups.DoAll(
-		func(_ int64, c *group.Coordinator) { responses.Add(c.Survey(topics)...) },
+		func(_ int64, c *group.Coordinator) { responses.Add(c.Stats(topics)...) },
 		func(*protocol.Error) { responses.Add() }))
 	return responses.Wait(ctx, o.nodeCtx)
 }
@@ -171,8 +171,8 @@ func (o *Observer) readGroups(ctx context.Context) []GroupStats {
 	groups := make([]GroupStats, 0, len(surveyed))
 	for _, s := range surveyed {
 		g := GroupStats{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch, CommittedOffsets: len(s.Offsets)}
-		if s.Assigned > 0 {
-			g.Age = time.Duration(max(now-s.Assigned, 0)) * time.Millisecond
+		if s.AssignmentTime > 0 {
+			g.Age = time.Duration(max(now-s.AssignmentTime, 0)) * time.Millisecond
 		}
 		for _, committed := range s.Offsets {
 			p := image.Partition(committed.Topic, committed.Partition)

@@ -36,7 +36,7 @@ func (f *logEndResults) put(p logPosition, e logEnd) {
 
 // collectLogEnds queries the leaders of all partitions in which the groups have committed offsets.
 // Leaders that do not respond before ctx is done are omitted.
-func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.Surveyed) map[logPosition]logEnd {
+func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
 	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) { o.queryLogEnds(ctx, node, positions, &all) })
 	return all.ends
@@ -73,12 +73,12 @@ func (o *Observer) queryNodes(requests map[metadata.NodeID][]logPosition, query 
 
 // positionsByLeader returns the groups' committed positions by leader node. It interleaves the
 // groups, so that a large group cannot starve the rest.
-func (o *Observer) positionsByLeader(groups []offsets.Surveyed) map[metadata.NodeID][]logPosition {
+func (o *Observer) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
 	image, seen := o.nodeCtx.Image(), make(map[logPosition]bool)
 	requests := make(map[metadata.NodeID][]logPosition)
 	remaining := slices.Clone(groups)
 	for i := 0; len(remaining) > 0; i++ {
-		remaining = slices.DeleteFunc(remaining, func(g offsets.Surveyed) bool { return len(g.Offsets) <= i })
+		remaining = slices.DeleteFunc(remaining, func(g offsets.GroupStats) bool { return len(g.Offsets) <= i })
 		for _, g := range remaining {
 			p := image.Partition(g.Offsets[i].Topic, g.Offsets[i].Partition)
 			if p == nil {

@@ -22,16 +22,16 @@ const (
 
 // manyGroupsFixture returns a topic and many groups with a committed offset in each of its
 // partitions.
-func manyGroupsFixture() (*metadata.Image, []offsets.Surveyed) {
+func manyGroupsFixture() (*metadata.Image, []offsets.GroupStats) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {}}}
 	for i := range int32(manyPartitions) {
 		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: i, RaftGroup: storage.RaftGroupID(1000 + i)})
 	}
-	groups := make([]offsets.Surveyed, manyGroups)
+	groups := make([]offsets.GroupStats, manyGroups)
 	for i := range groups {
 		groups[i].Group = fmt.Sprint(i)
 		for p := range int32(manyPartitions) {
-			groups[i].Offsets = append(groups[i].Offsets, offsets.SurveyedOffset{Topic: "t", Partition: p, Offset: farOffset + int64(i)})
+			groups[i].Offsets = append(groups[i].Offsets, offsets.PartitionOffset{Topic: "t", Partition: p, Offset: farOffset + int64(i)})
 		}
 	}
 	return image, groups

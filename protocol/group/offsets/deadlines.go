@@ -1,0 +1,53 @@
+package offsets
+
+import "github.com/troupe-mq/troupe/protocol/coordination"
+
+// NextDeadline implements coordination.StateMachine.
+func (c *Manager) NextDeadline() (next int64) {
+	for id, g := range c.active {
+		if at := g.cachedDeadline(); at != 0 || g.WriteDeferred {
+			next = coordination.EarlierDeadline(next, at)
+		} else {
+			delete(c.active, id)
+		}
+	}
+	return next
+}
+
+// Expire implements coordination.StateMachine. It handles session and rebalance timeouts and
+// retries deferred writes.
+func (c *Manager) Expire(now int64) {
+	due := func(g *Group) bool {
+		at := g.cachedDeadline()
+		return at != 0 && at <= now || g.WriteDeferred && c.Writable()
+	}
+	for _, id := range matchingGroupIDs(c.active, due) {
+		g := c.groups[id]
+		g.membership.Expire(now)
+		g.InvalidateDeadline()
+		c.FinishRequest(id)
+	}
+}
+
+// InvalidateDeadline marks the cached deadline as stale. Call it when a deadline changes other than
+// through a request or record for this group.
+func (g *Group) InvalidateDeadline() {
+	g.deadlineStale = true
+	g.markActive()
+}
+
+// markActive adds the group to the set scanned in each mailbox batch, until it has no deadline.
+func (g *Group) markActive() {
+	if g.manager.groups[g.ID] == g {
+		g.manager.active[g.ID] = g
+	}
+}
+
+// cachedDeadline returns the group's next deadline, recomputing it only if stale. This avoids
+// scanning the members and pending member IDs of unchanged groups.
+func (g *Group) cachedDeadline() int64 {
+	if g.deadlineStale {
+		g.deadline, g.deadlineStale = g.membership.Deadline(), false
+	}
+	return g.deadline
+}

@@ -1,0 +1,216 @@
+package offsets
+
+import (
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+)
+
+// Config holds the limits common to all group types.
+type Config struct {
+	MaxMetadataBytes int // per committed offset
+	RetentionMS      int64
+	// MaxWriteBytes limits the total record size of one request. Zero selects
+	// coordination.MaxWriteBytes.
+	MaxWriteBytes int
+	// Budget limits the memory used by groups. Nil means unlimited.
+	Budget coordination.Budget
+}
+
+// Manager holds the groups and committed offsets of one __consumer_offsets partition. It implements
+// coordination.StateMachine, delegating membership records to GroupTypes.
+type Manager struct {
+	coordination.Uncommitted
+	writer     coordination.Writer
+	memory     coordination.Account // usage of all groups
+	config     Config
+	groupTypes GroupTypes
+	groups     map[string]*Group
+	active     map[string]*Group // groups that may have a deadline; excludes offset-only groups
+	transactions
+	loadTime        int64  // time of the OnLoaded call
+	retentionCursor string // group ID at which ApplyRetention resumes
+}
+
+// New returns a Manager without groups.
+func New(config Config, groupTypes GroupTypes) *Manager {
+	c := &Manager{
+		config: config, memory: coordination.NewAccount(config.Budget), groupTypes: groupTypes, groups: make(map[string]*Group), active: make(map[string]*Group), loadTime: math.MinInt64 / 2,
+	}
+	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, config.MaxWriteBytes)
+	return c
+}
+
+// Replay implements coordination.StateMachine. Like Kafka, it skips unknown record types. Malformed
+// records are handled conservatively:
+//   - A record with an unreadable key is skipped, because no request can address its group.
+//   - An unreadable offset is marked corrupt instead of reverting to the previous offset (see
+//     FetchedOffset.Corrupt).
+//   - Unreadable group metadata empties the group, whose members rejoin. Its offsets are retained.
+func (c *Manager) Replay(producer coordination.Producer, r coordination.Record) error {
+	return c.writer.Replay(producer, r)
+}
+
+// OnLoaded implements coordination.StateMachine.
+func (c *Manager) OnLoaded(now int64) {
+	c.loadTime = now
+	for _, g := range c.groups {
+		g.InvalidateDeadline()
+		g.membership.OnLoaded(now)
+	}
+}
+
+// LoadedAt returns the time of the OnLoaded call, or a time in the distant past before that call.
+func (c *Manager) LoadedAt() int64 { return c.loadTime }
+
+// Abandon implements coordination.StateMachine.
+func (c *Manager) Abandon(cause *kerr.Error) {
+	c.Uncommitted.Abandon(cause)
+	for _, id := range matchingGroupIDs(c.groups, anyGroup) {
+		c.groups[id].membership.Abandon(cause)
+	}
+	c.memory.Close()
+}
+
+// Membership returns the membership of group id, or nil if the group does not exist.
+func (c *Manager) Membership(id string) Membership {
+	if g := c.groups[id]; g != nil {
+		return g.membership
+	}
+	return nil
+}
+
+// HasOffsets reports whether group id has committed or pending transactional offsets.
+func (c *Manager) HasOffsets(id string) bool {
+	g := c.groups[id]
+	return g != nil && len(g.offsets)+len(g.pendingOffsets) > 0
+}
+
+// BeginRequest starts a request for group id and returns a reply that waits for the group's pending
+// writes. If they fail, it sends the result of errorResponse. Requests that may create or empty a
+// group must end with FinishRequest.
+func (c *Manager) BeginRequest(id string, reply coordination.Reply, errorResponse func(*kerr.Error) kmsg.Response) coordination.Reply {
+	if g := c.groups[id]; g != nil {
+		g.deadlineWasValid = !g.deadlineStale
+		g.InvalidateDeadline()
+	}
+	return c.DeferReply(id, reply, errorResponse)
+}
+
+// HandleRequest runs the synchronous handler between BeginRequest and FinishRequest and replies
+// with its result. reject converts errors to responses.
+func (c *Manager) HandleRequest(id string, reply coordination.Reply, reject func(*protocol.Error) kmsg.Response, handle func() (kmsg.Response, *protocol.Error)) {
+	reply = c.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response { return reject(&protocol.Error{Kafka: err}) })
+	out, err := handle()
+	c.FinishRequest(id)
+	if err != nil {
+		out = reject(err)
+	}
+	reply(out)
+}
+
+// CreateGroup creates an empty group. It returns nil if the memory budget is exhausted.
+func (c *Manager) CreateGroup(now int64, id string) *Group {
+	if !c.memory.HasCapacity(groupOverhead) {
+		return nil
+	}
+	return c.addGroup(now, id)
+}
+
+// addGroup adds an empty group without checking the memory budget.
+func (c *Manager) addGroup(now int64, id string) *Group {
+	g := &Group{manager: c, ID: id, deadlineStale: true, offsets: make(map[offsetKey]committedOffset)}
+	c.groupTypes.ResetMembership(g, now)
+	c.groups[id] = g
+	g.markActive()
+	c.memory.Charge(int64(2*len(id)) + groupOverhead)
+	return g
+}
+
+// ResetOrCreateGroup returns an empty group that is ready to change type, creating it if necessary.
+// Existing offsets are retained.
+func (c *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.Error) {
+	unavailable := &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
+	if !c.Writable() {
+		return nil, unavailable
+	}
+	if c.groups[id] != nil {
+		if err := c.DeleteMembership(id); err != nil {
+			return nil, &protocol.Error{Kafka: err}
+		}
+		if g := c.groups[id]; g != nil {
+			return g, nil
+		}
+		return c.addGroup(now, id), nil // the tombstones removed the previous group
+	}
+	if g := c.CreateGroup(now, id); g != nil {
+		return g, nil
+	}
+	return nil, unavailable
+}
+
+// DeleteMembership writes tombstones for an empty group's metadata. The group is removed unless it
+// has offsets.
+func (c *Manager) DeleteMembership(id string) *kerr.Error {
+	return c.writer.Write(id, c.groups[id].membership.Tombstones())
+}
+
+// removeGroup removes g and releases all of its memory.
+func (c *Manager) removeGroup(g *Group) {
+	c.memory.Charge(-g.membership.MemoryBytes())
+	for k, o := range g.offsets {
+		c.memory.Charge(-offsetBytes(k, o))
+	}
+	for k := range g.pendingOffsets {
+		g.clearPendingOffsets(k)
+	}
+	delete(c.groups, g.ID)
+	delete(c.active, g.ID)
+	c.memory.Charge(-int64(2*len(g.ID)) - groupOverhead)
+}
+
+// FinishRequest cleans up a group left empty by a request. It removes a group that was never
+// persisted. If the first member was rejected during a type change, it restores an offset-only
+// classic group to match the log.
+func (c *Manager) FinishRequest(id string) {
+	g := c.groups[id]
+	if g == nil {
+		return
+	}
+	if !g.membership.IsEmpty() {
+		return
+	}
+	if !g.persisted {
+		c.removeGroup(g)
+	} else if g.Tombstoned && g.membership.Type() != Classic {
+		c.groupTypes.ResetMembership(g, 0)
+	}
+}
+
+// matchingGroupIDs returns the IDs of the groups that satisfy ok. They are sorted so that
+// simulations are deterministic.
+func matchingGroupIDs(all map[string]*Group, ok func(*Group) bool) (ids []string) {
+	for id, g := range all {
+		if ok(g) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func anyGroup(*Group) bool { return true }
+
+// ShiftDeadlines implements coordination.StateMachine.
+func (c *Manager) ShiftDeadlines(deltaMS int64) {
+	c.loadTime += deltaMS
+	for _, g := range c.groups {
+		g.InvalidateDeadline()
+		g.membership.ShiftDeadlines(deltaMS)
+	}
+}

@@ -1,0 +1,42 @@
+package offsets
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// GroupStats describes a group for monitoring.
+type GroupStats struct {
+	Group string `json:"Group"`
+	Kind  string `json:"Kind"` // Kafka group type name
+	Summary
+	Offsets []PartitionOffset `json:"Offsets"` // sorted by topic and partition
+}
+
+// PartitionOffset is the committed offset of a topic partition.
+type PartitionOffset struct {
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
+	Offset    int64  `json:"Offset"`
+}
+
+// Stats returns the status of every group, sorted by ID. It omits corrupt offsets and offsets of
+// deleted topics.
+func (c *Manager) Stats(topics TopicLookup) []GroupStats {
+	all := make([]GroupStats, 0, len(c.groups))
+	for _, name := range slices.Sorted(maps.Keys(c.groups)) {
+		g := c.groups[name]
+		s := GroupStats{Group: name, Kind: g.membership.Type(), Summary: g.membership.Summary()}
+		for k, o := range g.offsets {
+			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {
+				s.Offsets = append(s.Offsets, PartitionOffset{k.topic, k.partition, o.offset})
+			}
+		}
+		slices.SortFunc(s.Offsets, func(a, b PartitionOffset) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+		})
+		all = append(all, s)
+	}
+	return all
+}
