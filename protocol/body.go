@@ -7,45 +7,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MaxElements is the most elements that all arrays of a request may have together: each of them is
-// answered with many times the bytes it takes.
+// MaxElements is the maximum total number of array elements in a request. Each element adds many
+// times its encoded size to the response.
 const MaxElements = 1_000_000
 
-// MaxControlBytes is the largest body of a request other than Produce. Decoding takes memory for
-// what an array claims, up to DecodeFactor for each byte of the body: kmsg refuses an array whose
-// elements at their smallest do not fit into the rest of the body, so that a bound on the body
-// bounds arrays and tags too. Only Produce has reason to send more, and is walked through before it
-// is decoded.
+// MaxControlBytes is the maximum body size of a request other than Produce. Decoding allocates
+// arrays at their declared length, using up to DecodeFactor bytes per body byte. kmsg rejects an
+// array that cannot fit in the remaining body, so this limit also bounds arrays and tags. Produce
+// requests may be larger and are validated before decoding.
 const MaxControlBytes = 8 << 20
 
-// ParseBody decodes the body of a request whose header is known. Byte fields of the result are
-// parts of body.
+// ParseBody decodes a request body. Byte slices in the result alias body. All errors wrap
+// ErrMalformed.
 func ParseBody(h Header, body []byte) (kmsg.Request, error) {
 	request := kmsg.RequestForKey(h.Key.Int16())
 	if request == nil {
-		return nil, malformed("API %d is not known", h.Key)
+		return nil, malformedErrorf("unknown API key %d", h.Key)
 	}
 	request.SetVersion(h.Version)
-	if err := guard(h, body, request.IsFlexible()); err != nil {
+	if err := checkBodyLimits(h, body, request.IsFlexible()); err != nil {
 		return nil, err
 	}
 	if err := request.ReadFrom(body); err != nil {
-		return nil, malformed("%s v%d: %v", h.Key.Name(), h.Version, err)
+		return nil, malformedErrorf("%s v%d: %v", h.Key.Name(), h.Version, err)
 	}
-	if len(body) > MaxElements && h.Key != kmsg.Produce { // no element takes less than a byte
-		if n := elements(reflect.ValueOf(request).Elem()); n > MaxElements {
-			return nil, malformed("%s v%d: %d elements are more than %d", h.Key.Name(), h.Version, n, MaxElements)
+	if len(body) > MaxElements && h.Key != kmsg.Produce { // each element occupies at least one byte
+		if n := countElements(reflect.ValueOf(request).Elem()); n > MaxElements {
+			return nil, malformedErrorf("%s v%d: %d array elements exceed the limit of %d", h.Key.Name(), h.Version, n, MaxElements)
 		}
 	}
 	return request, nil
 }
 
-// elements counts those of all arrays of a request.
-func elements(v reflect.Value) (n int) {
+// countElements returns the total number of array elements in v, stopping early above MaxElements.
+func countElements(v reflect.Value) (n int) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			n += elements(v.Field(i))
+			n += countElements(v.Field(i))
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
@@ -53,79 +52,79 @@ func elements(v reflect.Value) (n int) {
 		}
 		n = v.Len()
 		for i := 0; i < v.Len() && n <= MaxElements; i++ {
-			n += elements(v.Index(i))
+			n += countElements(v.Index(i))
 		}
 	}
 	return n
 }
 
-func guard(h Header, body []byte, flexible bool) error {
+func checkBodyLimits(h Header, body []byte, flexible bool) error {
 	if h.Key == kmsg.Produce {
 		return walkProduce(h.Version, body, flexible)
 	}
 	if len(body) > MaxControlBytes {
-		return malformed("%s v%d of %d bytes is larger than %d", h.Key.Name(), h.Version, len(body), MaxControlBytes)
+		return malformedErrorf("%s v%d: body size of %d bytes exceeds the limit of %d", h.Key.Name(), h.Version, len(body), MaxControlBytes)
 	}
 	return nil
 }
 
-// walkProduce looks at the arrays and tags of a produce request without taking memory for them.
+// walkProduce validates the array lengths and tag counts of a Produce request without decoding it.
 func walkProduce(version int16, body []byte, flexible bool) error {
-	r := &walker{reader: reader{b: body}, flexible: flexible}
+	r := &bodyWalker{reader: reader{b: body}, flexible: flexible}
 	if version >= 3 {
-		r.string() // transactional id
+		r.skipString() // transactional id
 	}
 	r.skip(2 + 4) // acks, timeout
 	for range r.array() {
 		if version >= 13 {
 			r.skip(16)
 		} else {
-			r.string()
+			r.skipString()
 		}
 		for range r.array() {
 			r.skip(4)
-			r.bytes()
-			r.tags()
+			r.skipBytes()
+			r.skipFlexibleTags()
 		}
-		r.tags()
+		r.skipFlexibleTags()
 	}
-	r.tags()
+	r.skipFlexibleTags()
 	if r.err != nil {
 		return fmt.Errorf("%w (Produce v%d)", r.err, version)
 	}
 	return nil
 }
 
-// walker skips over the fields of a body.
-type walker struct {
+// bodyWalker skips the fields of a request body while counting array elements and tags.
+type bodyWalker struct {
 	reader
 	flexible bool
-	elements int64 // of all arrays so far
+	elements int64 // total array elements seen
 }
 
-func (w *walker) string() {
-	w.skip(w.length(w.flexible, func() int64 { return int64(w.int16()) }))
+func (w *bodyWalker) skipString() {
+	w.skip(w.readLength(w.flexible, func() int64 { return int64(w.int16()) }))
 }
 
-func (w *walker) bytes() {
-	w.skip(w.length(w.flexible, func() int64 { return int64(w.int32()) }))
+func (w *bodyWalker) skipBytes() {
+	w.skip(w.readLength(w.flexible, func() int64 { return int64(w.int32()) }))
 }
 
-func (w *walker) tags() {
+func (w *bodyWalker) skipFlexibleTags() {
 	if w.flexible {
 		w.skipTags()
 	}
 }
 
-// array yields once for each element of an array while there is no error. None that is walked over
-// may be null.
-func (w *walker) array() func(yield func() bool) {
-	n := w.length(w.flexible, func() int64 { return int64(w.int32()) })
+// array reads an array length and yields once per element, stopping on error. A null array is an
+// error.
+func (w *bodyWalker) array() func(yield func() bool) {
+	n := w.readLength(w.flexible, func() int64 { return int64(w.int32()) })
 	if n < 0 {
-		w.fail("an array is null")
+		w.fail("non-nullable array is null")
 	}
 	if w.elements += max(n, 0); w.elements > MaxElements {
-		w.fail("%d elements are more than %d", w.elements, MaxElements)
+		w.fail("%d array elements exceed the limit of %d", w.elements, MaxElements)
 	}
 	return func(yield func() bool) {
 		for ; n > 0 && w.err == nil; n-- {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestParseBodyOfEveryRequest(t *testing.T) {
-	requests(func(r kmsg.Request, frame []byte) {
+	forEachRequest(func(r kmsg.Request, frame []byte) {
 		h, body, _, err := ParseHeader(frame)
 		if err != nil {
 			t.Fatal(err)
@@ -26,8 +26,7 @@ func TestParseBodyOfEveryRequest(t *testing.T) {
 	})
 }
 
-// A request of many bytes may have as many elements as MaxElements says, whether they are in one
-// array or in arrays of arrays, and no more.
+// MaxElements limits the total element count, including nested arrays.
 func TestElementsAreBounded(t *testing.T) {
 	groups := func(n int) kmsg.Request {
 		r := kmsg.NewPtrDescribeGroupsRequest()
@@ -44,18 +43,18 @@ func TestElementsAreBounded(t *testing.T) {
 		return r
 	}
 	for name, test := range map[string]struct {
-		request kmsg.Request
-		taken   bool
+		request  kmsg.Request
+		accepted bool
 	}{
-		"as many as may be":          {groups(MaxElements), true},
-		"one more":                   {groups(MaxElements + 1), false},
-		"many in all":                {partitions(1000, 999), true},
-		"too many in all":            {partitions(1000, 1000), false},
+		"at limit":                   {groups(MaxElements), true},
+		"above limit":                {groups(MaxElements + 1), false},
+		"nested at limit":            {partitions(1000, 999), true},
+		"nested above limit":         {partitions(1000, 1000), false},
 		"few elements of many bytes": {partitions(1, 400_000), true},
 	} {
 		h := Header{Key: kmsg.Key(test.request.Key()), Version: test.request.GetVersion()}
 		_, err := ParseBody(h, test.request.AppendTo(nil))
-		if test.taken && err != nil || !test.taken && !errors.Is(err, ErrMalformed) {
+		if test.accepted && err != nil || !test.accepted && !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -83,7 +82,7 @@ func drawProduce(t *rapid.T) *kmsg.ProduceRequest {
 	return r
 }
 
-func TestWalkProduceTakesWhatKmsgWrites(t *testing.T) {
+func TestWalkProduceAcceptsKmsgEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := drawProduce(t)
 		body := r.AppendTo(nil)
@@ -95,12 +94,12 @@ func TestWalkProduceTakesWhatKmsgWrites(t *testing.T) {
 		}
 		cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
 		if _, err := ParseBody(Header{Key: kmsg.Produce, Version: r.Version}, body[:cut]); !errors.Is(err, ErrMalformed) {
-			t.Fatalf("v%d cut to %d of %d bytes: %v", r.Version, cut, len(body), err)
+			t.Fatalf("v%d truncated to %d of %d bytes: got %v, want ErrMalformed", r.Version, cut, len(body), err)
 		}
 	})
 }
 
-func TestParseBodyRefusesWhatClaimsTooMuch(t *testing.T) {
+func TestParseBodyRejectsInvalidLengths(t *testing.T) {
 	produce := func(elements uint32, rest int) []byte {
 		body := []byte{0xff, 0xff, 0, 1, 0, 0, 0, 0} // no transactional id, acks, timeout
 		return append(binary.BigEndian.AppendUint32(body, elements), make([]byte, rest)...)
@@ -108,8 +107,8 @@ func TestParseBodyRefusesWhatClaimsTooMuch(t *testing.T) {
 	for name, body := range map[string][]byte{
 		"more elements than bytes": produce(1000, 10),
 		"too many elements":        produce(MaxElements+1, 8*MaxElements),
-		"lying elements":           produce(0x7fffffff, 100),
-		"no array at all":          produce(0xffffffff, 0),
+		"huge declared length":     produce(0x7fffffff, 100),
+		"null array":               produce(0xffffffff, 0),
 	} {
 		if _, err := ParseBody(Header{Key: kmsg.Produce, Version: 3}, body); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
@@ -117,34 +116,33 @@ func TestParseBodyRefusesWhatClaimsTooMuch(t *testing.T) {
 	}
 	_, err := ParseBody(Header{Key: kmsg.Metadata, Version: 12}, make([]byte, MaxControlBytes+1))
 	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), "Metadata") {
-		t.Errorf("a large Metadata: %v", err)
+		t.Errorf("oversized Metadata request: got %v, want ErrMalformed naming the API", err)
 	}
 }
 
-// Every string of every request that may not be null, made null, spoils the request: none is read
-// as an empty name.
-func TestANullStringIsMalformed(t *testing.T) {
+// A null in any non-nullable string must be rejected instead of decoded as an empty string.
+func TestParseBodyRejectsNullStrings(t *testing.T) {
 	const needle = "instead of null"
-	spoiled, requests := 0, 0
+	corrupted, requests := 0, 0
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		r := kmsg.RequestForKey(key.Int16())
 		if r == nil {
 			continue
 		}
 		requests++
-		fill(reflect.ValueOf(r).Elem(), needle)
+		populateRequest(reflect.ValueOf(r).Elem(), needle)
 		for v := range r.MaxVersion() + 1 {
 			r.SetVersion(v)
 			body := r.AppendTo(nil)
 			if _, err := ParseBody(Header{Key: key, Version: v}, body); err != nil {
-				t.Fatalf("%s v%d as it should be: %v", key.Name(), v, err)
+				t.Fatalf("parse valid %s v%d: %v", key.Name(), v, err)
 			}
 			text, null := binary.BigEndian.AppendUint16(nil, uint16(len(needle))), []byte{0xff, 0xff}
 			if r.IsFlexible() {
 				text, null = binary.AppendUvarint(nil, uint64(len(needle)+1)), []byte{0}
 			}
 			text = append(text, needle...)
-			for at := 0; ; spoiled++ {
+			for at := 0; ; corrupted++ {
 				next := bytes.Index(body[at:], text)
 				if next < 0 {
 					break
@@ -158,32 +156,32 @@ func TestANullStringIsMalformed(t *testing.T) {
 			}
 		}
 	}
-	if spoiled < requests {
-		t.Errorf("only %d strings were made null", spoiled)
+	if corrupted < requests {
+		t.Errorf("tested only %d null strings, want at least as many as APIs", corrupted)
 	}
 }
 
-// fill gives every array of a request an element and every string that cannot be null a text.
-func fill(v reflect.Value, text string) {
+// populateRequest adds one element to every array and sets every non-nullable string to text.
+func populateRequest(v reflect.Value, text string) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(text)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() && v.Type().Field(i).Name != "UnknownTags" {
-				fill(v.Field(i), text)
+				populateRequest(v.Field(i), text)
 			}
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-			fill(v.Index(0), text)
+			populateRequest(v.Index(0), text)
 		}
 	}
 }
 
 func FuzzParseBody(f *testing.F) {
-	requests(func(r kmsg.Request, _ []byte) { f.Add(r.Key(), r.GetVersion(), r.AppendTo(nil)) })
+	forEachRequest(func(r kmsg.Request, _ []byte) { f.Add(r.Key(), r.GetVersion(), r.AppendTo(nil)) })
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		known := kmsg.RequestForKey(key)
 		if known == nil || version < 0 || version > known.MaxVersion() {

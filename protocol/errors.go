@@ -9,31 +9,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Error is a failure that a client is told about: one of Kafka's error codes and what is worth
-// saying beside it. Cores return it; actors/kafka/handler writes Code into answers. Any other error is
-// UNKNOWN_SERVER_ERROR at that edge.
+// Error is a client-visible error with a Kafka error code and an optional message. State machines
+// return it, and actors/kafka/handler writes its code to the response. Errors without a code map to
+// UNKNOWN_SERVER_ERROR.
 type Error struct {
 	Kafka  *kerr.Error `json:"Kafka"`
-	Detail string      `json:"Detail"` // says what was wrong and what to do about it; may be empty
+	Detail string      `json:"Detail"` // cause and remedy; may be empty
 }
 
-// mostDetail is the most bytes of a detail. It often names what the client named, which may be a
-// megabyte long, and a request may ask for ten thousand of it: the answers to all of them are held
-// until the last is known.
-const mostDetail = 2000
+// maxDetailBytes is the maximum length of Error.Detail. Details often quote client input, which may
+// be a megabyte long and fail ten thousand times in one request. All of these errors stay in memory
+// until the response is complete.
+const maxDetailBytes = 2000
 
-// Errorf returns an Error with one of kerr's codes and a formatted detail, of which no more than
-// mostDetail bytes are kept.
+// Errorf returns an Error with the given code and a formatted detail, truncated to maxDetailBytes.
 func Errorf(kafka *kerr.Error, format string, args ...any) *Error {
 	for i, arg := range args {
-		if text, ok := arg.(string); ok && len(text) > mostDetail {
+		if text, ok := arg.(string); ok && len(text) > maxDetailBytes {
 			args = slices.Clone(args)
-			args[i] = text[:mostDetail] // quoting a megabyte ten thousand times takes a minute
+			args[i] = text[:maxDetailBytes] // truncate first because quoting large strings is slow
 		}
 	}
 	detail := fmt.Sprintf(format, args...)
-	if len(detail) > mostDetail {
-		detail = strings.ToValidUTF8(strings.Clone(detail[:mostDetail]), "") + "…"
+	if len(detail) > maxDetailBytes {
+		detail = strings.ToValidUTF8(strings.Clone(detail[:maxDetailBytes]), "") + "…"
 	}
 	return &Error{Kafka: kafka, Detail: detail}
 }
@@ -49,8 +48,7 @@ func (e *Error) Error() string {
 // Unwrap lets errors.Is find the kerr code.
 func (e *Error) Unwrap() error { return e.Kafka }
 
-// Code returns the code that stands for err in an answer: 0 for nil, UNKNOWN_SERVER_ERROR for an
-// error without a code.
+// Code returns the Kafka error code for err: 0 for nil, or UNKNOWN_SERVER_ERROR if err has no code.
 func Code(err error) int16 {
 	if err == nil {
 		return 0
@@ -62,7 +60,7 @@ func Code(err error) int16 {
 	return kerr.UnknownServerError.Code
 }
 
-// Detail returns the text that goes into an answer's error message field, nil for nil.
+// Detail returns the value of a response's error message field, or nil if err is nil.
 func Detail(err error) *string {
 	if err == nil {
 		return nil

@@ -7,34 +7,34 @@ import (
 	"io"
 )
 
-// DefaultMaxRequestBytes is Kafka's default of socket.request.max.bytes: the largest frame behind
-// its size.
+// DefaultMaxRequestBytes is Kafka's default socket.request.max.bytes: the maximum frame size,
+// excluding the size prefix.
 const DefaultMaxRequestBytes = 100 << 20
 
-// firstStep is how much memory a frame is given before any of its bytes arrived. Each further step
-// multiplies what is there; those of large frames less, for what has not come yet is taken from
-// others.
+// A frame buffer starts at initialFrameBytes and grows geometrically as data arrives. Large buffers
+// grow more slowly because their unused capacity is unavailable to other connections.
 const (
-	firstStep       = 4 << 10
-	stepFactor      = 4
-	largeFrame      = 1 << 20
-	largeStepFactor = 2
+	initialFrameBytes = 4 << 10
+	growthFactor      = 4
+	largeFrameBytes   = 1 << 20
+	largeGrowthFactor = 2
 )
 
-// ErrMalformed is behind every error over bytes that are not Kafka's protocol. What follows them on
-// the connection cannot be understood either: it must be closed.
+// ErrMalformed is wrapped by all request parsing errors. The rest of the stream cannot be parsed,
+// so the caller must close the connection.
 var ErrMalformed = errors.New("malformed request")
 
-func malformed(format string, args ...any) error {
+func malformedErrorf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-// ReadFrame reads a size and as many bytes. Sizes beyond limit, or too small for a header, are
-// ErrMalformed; io.EOF says that the stream ended before a frame, io.ErrUnexpectedEOF that it ended
-// in one.
+// ReadFrame reads a size-prefixed frame. It returns ErrMalformed if the size exceeds limit or
+// cannot hold a header, io.EOF if the stream ends before the frame, and io.ErrUnexpectedEOF if it
+// ends within the frame.
 //
-// Memory follows what has arrived, not what the size claims. Before each step grow is told how many
-// more bytes of memory the frame takes; it may wait. Its error ends the reading and is returned.
+// Allocation is proportional to the bytes received, not the declared size. Before each allocation,
+// ReadFrame calls grow with the number of additional bytes. grow may block; if it fails, ReadFrame
+// returns its error.
 func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 	n, err := readSize(r, limit)
 	if err != nil {
@@ -42,18 +42,18 @@ func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 	}
 	var frame []byte
 	for len(frame) < n {
-		factor := stepFactor
-		if len(frame) >= largeFrame {
-			factor = largeStepFactor
+		factor := growthFactor
+		if len(frame) >= largeFrameBytes {
+			factor = largeGrowthFactor
 		}
-		step := min(n, max(firstStep, factor*len(frame)))
+		step := min(n, max(initialFrameBytes, factor*len(frame)))
 		if err := grow(step - len(frame)); err != nil {
 			return nil, err
 		}
 		larger := make([]byte, step)
 		have := copy(larger, frame)
 		if _, err := io.ReadFull(r, larger[have:]); err != nil {
-			return nil, unexpected(err)
+			return nil, toUnexpectedEOF(err)
 		}
 		frame = larger
 	}
@@ -66,17 +66,17 @@ func readSize(r io.Reader, limit int) (int, error) {
 		return 0, err
 	}
 	n := int32(binary.BigEndian.Uint32(prefix[:]))
-	if n < minHeader {
-		return 0, malformed("a frame of %d bytes cannot hold a request header", n)
+	if n < minHeaderBytes {
+		return 0, malformedErrorf("frame size of %d bytes is too small for a request header", n)
 	}
 	if int(n) > limit {
-		return 0, malformed("a frame of %d bytes is larger than socket.request.max.bytes, %d", n, limit)
+		return 0, malformedErrorf("frame size of %d bytes exceeds socket.request.max.bytes (%d)", n, limit)
 	}
 	return int(n), nil
 }
 
-// unexpected makes of the end of the stream the end of a frame.
-func unexpected(err error) error {
+// toUnexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
+func toUnexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}

@@ -2,114 +2,116 @@ package protocol
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// groupBodies walk over bodies that are as large as a group, but for their last tags. Whatever
-// version it is: kmsg.MaxVersion of each is held against them by a test.
-var groupBodies = map[kmsg.Key]func(w *walker, version int16){
+// groupRequestWalkers holds walkers for requests whose size grows with the group. Each skips the
+// body up to the trailing tagged fields. A test covers every version that kmsg supports.
+var groupRequestWalkers = map[kmsg.Key]func(w *bodyWalker, version int16){
 	kmsg.JoinGroup:       walkJoinGroup,
 	kmsg.SyncGroup:       walkSyncGroup,
 	kmsg.OffsetCommit:    walkOffsetCommit,
 	kmsg.TxnOffsetCommit: walkTxnOffsetCommit,
 }
 
-func walkJoinGroup(w *walker, version int16) {
-	const rebalances, instances, flexible, reasons = 1, 5, 6, 8 // the first versions with them
+func walkJoinGroup(w *bodyWalker, version int16) {
+	const rebalances, instances, flexible, reasons = 1, 5, 6, 8 // first version with each feature
 	w.flexible = version >= flexible
-	w.string() // group
-	w.skip(4)  // session time-out
+	w.skipString() // group
+	w.skip(4)      // session timeout
 	if version >= rebalances {
 		w.skip(4)
 	}
-	w.string() // member
+	w.skipString() // member
 	if version >= instances {
-		w.string()
+		w.skipString()
 	}
-	w.string() // type of the protocols
-	w.said()
+	w.skipString() // protocol type
+	w.skipNamedPayloads()
 	if version >= reasons {
-		w.string()
+		w.skipString()
 	}
 }
 
-func walkSyncGroup(w *walker, version int16) {
+func walkSyncGroup(w *bodyWalker, version int16) {
 	const instances, flexible, protocols = 3, 4, 5
 	w.flexible = version >= flexible
-	w.string() // group
-	w.skip(4)  // generation
-	w.string() // member
+	w.skipString() // group
+	w.skip(4)      // generation
+	w.skipString() // member
 	if version >= instances {
-		w.string()
+		w.skipString()
 	}
 	if version >= protocols {
-		w.string()
-		w.string()
+		w.skipString()
+		w.skipString()
 	}
-	w.said()
+	w.skipNamedPayloads()
 }
 
-// said walks over what a member says for its protocols, or a leader for members: names with bytes.
-func (w *walker) said() {
+// skipNamedPayloads skips an array of (string, bytes) pairs: JoinGroup protocols or SyncGroup
+// assignments.
+func (w *bodyWalker) skipNamedPayloads() {
 	for range w.array() {
-		w.string()
-		w.bytes()
-		w.tags()
+		w.skipString()
+		w.skipBytes()
+		w.skipFlexibleTags()
 	}
 }
 
-func walkOffsetCommit(w *walker, version int16) {
+func walkOffsetCommit(w *bodyWalker, version int16) {
 	const members, timestamps, retention, last, epochs, instances, flexible, ids = 1, 1, 2, 4, 6, 7, 8, 10
 	w.flexible = version >= flexible
-	w.string() // group
+	w.skipString() // group
 	if version >= members {
 		w.skip(4) // generation
-		w.string()
+		w.skipString()
 	}
 	if version >= instances {
-		w.string()
+		w.skipString()
 	}
 	if version >= retention && version <= last {
 		w.skip(8)
 	}
-	partition := int64(4 + 8) // number and offset
+	partitionBytes := int64(4 + 8) // partition index and offset
 	if version == timestamps {
-		partition += 8
+		partitionBytes += 8
 	}
 	if version >= epochs {
-		partition += 4
+		partitionBytes += 4
 	}
-	w.offsets(partition, version >= ids)
+	w.skipOffsets(partitionBytes, version >= ids)
 }
 
-func walkTxnOffsetCommit(w *walker, version int16) {
+func walkTxnOffsetCommit(w *bodyWalker, version int16) {
 	const epochs, flexible, members, ids = 2, 3, 3, 6
 	w.flexible = version >= flexible
-	w.string()    // transactional id
-	w.string()    // group
-	w.skip(8 + 2) // producer
+	w.skipString() // transactional id
+	w.skipString() // group
+	w.skip(8 + 2)  // producer
 	if version >= members {
 		w.skip(4) // generation
-		w.string()
-		w.string() // instance
+		w.skipString()
+		w.skipString() // instance
 	}
-	partition := int64(4 + 8)
+	partitionBytes := int64(4 + 8)
 	if version >= epochs {
-		partition += 4
+		partitionBytes += 4
 	}
-	w.offsets(partition, version >= ids)
+	w.skipOffsets(partitionBytes, version >= ids)
 }
 
-// offsets walks over topics with partitions that take so many bytes before their metadata.
-func (w *walker) offsets(partition int64, ids bool) {
+// skipOffsets skips the topics of an offset commit. partitionBytes is the size of the fixed fields
+// before each partition's metadata. ids selects topic IDs instead of names.
+func (w *bodyWalker) skipOffsets(partitionBytes int64, ids bool) {
 	for range w.array() {
 		if ids {
 			w.skip(16)
 		} else {
-			w.string()
+			w.skipString()
 		}
 		for range w.array() {
-			w.skip(partition)
-			w.string()
-			w.tags()
+			w.skip(partitionBytes)
+			w.skipString()
+			w.skipFlexibleTags()
 		}
-		w.tags()
+		w.skipFlexibleTags()
 	}
 }

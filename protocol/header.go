@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// minHeader is the size of the header before the client id.
-const minHeader = 8
+// minHeaderBytes is the size of the header fields before the client ID.
+const minHeaderBytes = 8
 
-// MaxTags is the most tagged fields that a request's header may have, and all parts together of the
-// body of a produce request.
+// MaxTags is the maximum number of tagged fields in a request header, and the maximum total in a
+// Produce request body.
 const MaxTags = 10_000
 
-// Header is what precedes every request.
+// Header is a Kafka request header.
 type Header struct {
 	Key           kmsg.Key
 	Version       int16
@@ -21,17 +21,16 @@ type Header struct {
 	ClientID      string // empty if null
 }
 
-// ParseHeader reads the header of a frame and returns the bytes of the body. For an API or a
-// version that kmsg does not know, body is nil and known false: how its header ends is not known
-// either.
+// ParseHeader parses the header of a request frame and returns the body. If kmsg does not support
+// the API or version, the header length cannot be determined, so body is nil and known is false.
 func ParseHeader(frame []byte) (h Header, body []byte, known bool, err error) {
-	if len(frame) < minHeader {
-		return h, nil, false, malformed("%d bytes are too few for a request header", len(frame))
+	if len(frame) < minHeaderBytes {
+		return h, nil, false, malformedErrorf("request header truncated: got %d bytes", len(frame))
 	}
 	h.Key = kmsg.Key(int16(binary.BigEndian.Uint16(frame)))
 	h.Version = int16(binary.BigEndian.Uint16(frame[2:]))
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
-	r := reader{b: frame[minHeader:]}
+	r := reader{b: frame[minHeaderBytes:]}
 	if h.Key == kmsg.ControlledShutdown && h.Version == 0 {
 		return h, r.b, true, nil // header v0
 	}
@@ -47,11 +46,11 @@ func ParseHeader(frame []byte) (h Header, body []byte, known bool, err error) {
 	return h, r.b, true, r.err
 }
 
-// ResponseBytes is about how many bytes a response takes, if it is one that may take many; else 0.
+// ResponseBytes returns the approximate encoded size of a Fetch response, or 0 for other APIs.
 func ResponseBytes(response kmsg.Response) int {
 	switch r := response.(type) {
-	case *Fetched:
-		return r.made() + r.RecordBytes()
+	case *FetchResponse:
+		return r.estimateCopiedBytes() + r.RecordBytes()
 	case *kmsg.FetchResponse:
 		n := 256
 		for i := range r.Topics {

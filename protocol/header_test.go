@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// requests calls f with an empty request of every API in every version that kmsg knows, encoded as
-// franz-go does.
-func requests(f func(r kmsg.Request, frame []byte)) {
+// forEachRequest calls f with an empty request and its frame for every API version that kmsg
+// supports.
+func forEachRequest(f func(r kmsg.Request, frame []byte)) {
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("me"))
 	for key := int16(0); key <= kmsg.MaxKey; key++ {
 		r := kmsg.RequestForKey(key)
@@ -28,14 +28,14 @@ func requests(f func(r kmsg.Request, frame []byte)) {
 }
 
 func TestParseHeaderOfEveryRequest(t *testing.T) {
-	requests(func(r kmsg.Request, frame []byte) {
+	forEachRequest(func(r kmsg.Request, frame []byte) {
 		h, body, known, err := ParseHeader(frame)
 		want := Header{Key: kmsg.Key(r.Key()), Version: r.GetVersion(), CorrelationID: 77, ClientID: "me"}
 		if err != nil || !known || h != want {
 			t.Fatalf("%s v%d: %+v, known %v, %v", want.Key.Name(), want.Version, h, known, err)
 		}
 		if !bytes.Equal(body, r.AppendTo(nil)) {
-			t.Fatalf("%s v%d: the body is cut in the wrong place", want.Key.Name(), want.Version)
+			t.Fatalf("%s v%d: incorrect body boundary", want.Key.Name(), want.Version)
 		}
 	})
 }
@@ -47,7 +47,7 @@ func TestParseHeaderOfVersion0HasNoClientID(t *testing.T) {
 	}
 }
 
-func TestParseHeaderOfUnknownVersionsTellsWhoAsked(t *testing.T) {
+func TestParseHeaderUnknownVersionReturnsClientID(t *testing.T) {
 	r := kmsg.NewPtrApiVersionsRequest()
 	r.Version = r.MaxVersion() + 1
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("me")).AppendRequest(nil, r, 5)[4:]
@@ -57,7 +57,7 @@ func TestParseHeaderOfUnknownVersionsTellsWhoAsked(t *testing.T) {
 	}
 }
 
-func TestParseHeaderRefusesTruncatedFrames(t *testing.T) {
+func TestParseHeaderRejectsTruncatedFrames(t *testing.T) {
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version = 12
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("me")).AppendRequest(nil, r, 5)[4:]
@@ -90,9 +90,9 @@ func TestResponseHeaderHasNoTagsForApiVersions(t *testing.T) {
 			header = 5 // flexible
 		}
 		before := []byte("before")
-		e := Encoded{Made: before}
+		e := ResponseBuffer{Buf: before}
 		e.Append(77, r)
-		got := e.Made[len(before):]
+		got := e.Buf[len(before):]
 		if n := int(binary.BigEndian.Uint32(got)); n != len(got)-4 {
 			t.Errorf("%s v%d: size %d of %d bytes", key.Name(), version, n, len(got))
 		}
@@ -103,21 +103,20 @@ func TestResponseHeaderHasNoTagsForApiVersions(t *testing.T) {
 }
 
 func FuzzParseHeader(f *testing.F) {
-	requests(func(_ kmsg.Request, frame []byte) { f.Add(frame) })
+	forEachRequest(func(_ kmsg.Request, frame []byte) { f.Add(frame) })
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		_, body, known, err := ParseHeader(frame)
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			t.Fatal(err)
 		}
 		if err == nil && known && !bytes.HasSuffix(frame, body) {
-			t.Fatal("the body is not the end of the frame")
+			t.Fatal("body is not a suffix of the frame")
 		}
 	})
 }
 
-// TestAFetchResponseIsAppendedInOneGo: its buffer is made as large as what is to be sent, not grown
-// to it in many steps.
-func TestAFetchResponseIsAppendedInOneGo(t *testing.T) {
+// The buffer must be allocated at its final size instead of growing repeatedly.
+func TestResponseBufferPreallocatesForFetch(t *testing.T) {
 	r := kmsg.NewPtrFetchResponse()
 	r.SetVersion(13)
 	topic := kmsg.NewFetchResponseTopic()
@@ -127,8 +126,8 @@ func TestAFetchResponseIsAppendedInOneGo(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	r.Topics = append(r.Topics, topic)
-	// with the race detector slices.Grow makes two
-	if n := testing.AllocsPerRun(3, func() { e := Encoded{Copies: true}; e.Append(1, r) }); n > 2 {
-		t.Errorf("%v allocations for one response", n)
+	// slices.Grow allocates twice under the race detector.
+	if n := testing.AllocsPerRun(3, func() { e := ResponseBuffer{CopyRecords: true}; e.Append(1, r) }); n > 2 {
+		t.Errorf("got %v allocations per response, want at most 2", n)
 	}
 }

@@ -5,17 +5,17 @@ import (
 	"unicode/utf8"
 )
 
-// LongestLabel is the most bytes of a Label.
-const LongestLabel = 255
+// MaxLabelBytes is the maximum length of a sanitized label.
+const MaxLabelBytes = 255
 
-// Label returns a client's text as metrics, traces and pages show it: UTF-8, since one value that
-// is not spoils all that is sent with it, and no longer than LongestLabel.
-func Label(s string) string {
+// SanitizeLabel prepares a client-supplied string for metrics, traces and the console. It truncates
+// s to MaxLabelBytes and replaces invalid UTF-8, which would cause an entire export to fail.
+func SanitizeLabel(s string) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= LongestLabel {
+	if len(s) <= MaxLabelBytes {
 		return s
 	}
-	at := LongestLabel
+	at := MaxLabelBytes
 	for !utf8.RuneStart(s[at]) {
 		at--
 	}

@@ -6,34 +6,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DecodeFactor is how many bytes of memory decoding takes at most for each byte of a body: kmsg
-// makes an array as long as it claims to be before it reads the first element, and a map for the
-// tags that it does not know of each element that has some.
+// DecodeFactor is the maximum number of bytes that decoding allocates per body byte. kmsg allocates
+// each array at its declared length before reading it, and a map for each element with unknown
+// tags.
 const DecodeFactor = 100
 
 const (
-	// producedBytes is about what a topic or a partition of a produce request takes, decoded, and at
-	// most what an element does of a body in groupBodies.
-	producedBytes = 64
-	// tagBytes is about what a tag that is not known takes where there is one, and the most then.
+	// decodedElementBytes approximates the decoded size of a Produce topic or partition. It is an
+	// upper bound for elements of the requests in groupRequestWalkers.
+	decodedElementBytes = 64
+	// tagBytes approximates the memory per unknown tag in the worst case of one tag per map.
 	tagBytes = 360
 )
 
-// MostDecoded is how much memory it takes at most to decode a body other than Produce's. Those are
-// looked through that are large where a group is: they hold long fields, or a great many of one
-// kind, and the factor would refuse them.
-func MostDecoded(h Header, body []byte) (int, error) {
-	walk := groupBodies[h.Key]
+// MaxDecodedBytes returns an upper bound on the memory needed to decode a non-Produce request body.
+// It scans group requests for a tighter bound, because DecodeFactor would reject valid requests
+// from large groups.
+func MaxDecodedBytes(h Header, body []byte) (int, error) {
+	walk := groupRequestWalkers[h.Key]
 	if walk == nil {
 		return len(body) * DecodeFactor, nil
 	}
-	w := &walker{reader: reader{b: body}}
+	w := &bodyWalker{reader: reader{b: body}}
 	walk(w, h.Version)
-	w.tags()
-	return len(body) + int(w.elements)*producedBytes + int(w.reader.tags)*tagBytes, w.err
+	w.skipFlexibleTags()
+	return len(body) + int(w.elements)*decodedElementBytes + int(w.reader.tags)*tagBytes, w.err
 }
 
-// DecodedBytes is about how much memory a request takes beside the bytes of its body.
+// DecodedBytes estimates the memory used by a decoded request, excluding its raw body.
 func DecodedBytes(r kmsg.Request) int {
 	p, ok := r.(*kmsg.ProduceRequest)
 	if !ok {
@@ -47,42 +47,42 @@ func DecodedBytes(r kmsg.Request) int {
 			tags += p.Topics[i].Partitions[j].UnknownTags.Len()
 		}
 	}
-	return n*producedBytes + tags*tagBytes
+	return n*decodedElementBytes + tags*tagBytes
 }
 
-// HeldBytes is about how much memory an answer takes, with its texts.
-func HeldBytes(r kmsg.Response) int {
+// ResponseMemoryBytes estimates the memory used by a response, including its strings.
+func ResponseMemoryBytes(r kmsg.Response) int {
 	v := reflect.ValueOf(r).Elem()
-	return int(v.Type().Size()) + heldBytes(v)
+	return int(v.Type().Size()) + referencedBytes(v)
 }
 
-// heldBytes is what a value takes beside itself.
-func heldBytes(v reflect.Value) (n int) {
+// referencedBytes returns the size of the memory reachable from v, excluding v itself.
+func referencedBytes(v reflect.Value) (n int) {
 	switch v.Kind() {
 	case reflect.String:
 		return v.Len()
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return int(v.Type().Elem().Size()) + heldBytes(v.Elem())
+			return int(v.Type().Elem().Size()) + referencedBytes(v.Elem())
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			n += heldBytes(v.Field(i))
+			n += referencedBytes(v.Field(i))
 		}
 	case reflect.Slice:
 		n = v.Len() * int(v.Type().Elem().Size())
 		switch v.Type().Elem().Kind() {
 		case reflect.Struct, reflect.String, reflect.Pointer, reflect.Slice:
 			for i := range v.Len() {
-				n += heldBytes(v.Index(i))
+				n += referencedBytes(v.Index(i))
 			}
 		}
 	}
 	return n
 }
 
-// arrayBytes is what all arrays and unknown tags under a value take, without their own texts and
-// bytes.
+// arrayBytes returns the memory used by the arrays and unknown tags in v, excluding string and byte
+// slice contents.
 func arrayBytes(v reflect.Value) (n int) {
 	switch v.Kind() {
 	case reflect.Map:

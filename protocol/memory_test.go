@@ -10,38 +10,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestDecodingTakesWhatItMay has each array of each request be long while its elements say nothing
-// but one tag that nobody knows, or none: what is smallest in a body and largest in memory.
-func TestDecodingTakesWhatItMay(t *testing.T) {
-	var most float64
+// The test fills each request array with empty elements that have at most one unknown tag. This
+// maximizes the ratio of decoded size to encoded size.
+func TestMaxDecodedBytesIsUpperBound(t *testing.T) {
+	var maxRatio float64
 	for key := range int16(kmsg.MaxKey + 1) {
 		r := kmsg.RequestForKey(key)
 		if r == nil || key == kmsg.Produce.Int16() {
 			continue
 		}
-		least := r.MaxVersion()
-		if groupBodies[kmsg.Key(key)] != nil {
-			least = 0 // each is walked over differently
+		minVersion := r.MaxVersion()
+		if groupRequestWalkers[kmsg.Key(key)] != nil {
+			minVersion = 0 // the walker differs by version
 		}
-		for version := least; version <= r.MaxVersion(); version++ {
+		for version := minVersion; version <= r.MaxVersion(); version++ {
 			r.SetVersion(version)
 			for tags := range 2 {
 				eachArray(reflect.ValueOf(r).Elem(), tags, func(of reflect.Type) {
 					body := r.AppendTo(nil)
-					took := decoding(t, r, body)
-					most = max(most, float64(took)/float64(len(body)))
-					if may, err := MostDecoded(Header{Key: kmsg.Key(key), Version: version}, body); err != nil || took > uint64(may) {
-						t.Errorf("%s v%d: %d bytes take %d, %d are expected, with many %s of %d tags: %v", kmsg.NameForKey(key), version, len(body), took, may, of, tags, err)
+					allocated := measureDecodeAllocation(t, r, body)
+					maxRatio = max(maxRatio, float64(allocated)/float64(len(body)))
+					if bound, err := MaxDecodedBytes(Header{Key: kmsg.Key(key), Version: version}, body); err != nil || allocated > uint64(bound) {
+						t.Errorf("%s v%d: decoding %d bytes allocated %d, want at most %d (array of %s with %d tags): %v", kmsg.NameForKey(key), version, len(body), allocated, bound, of, tags, err)
 					}
 				})
 			}
 		}
 	}
-	t.Logf("at most %.0f bytes for each", most)
+	t.Logf("maximum allocation per body byte: %.0f", maxRatio)
 }
 
-// decoding returns how many bytes it takes to decode a body.
-func decoding(t *testing.T, like kmsg.Request, body []byte) uint64 {
+// measureDecodeAllocation returns the bytes allocated while decoding body.
+func measureDecodeAllocation(t *testing.T, like kmsg.Request, body []byte) uint64 {
 	t.Helper()
 	r := kmsg.RequestForKey(like.Key())
 	r.SetVersion(like.GetVersion())
@@ -54,7 +54,7 @@ func decoding(t *testing.T, like kmsg.Request, body []byte) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// eachArray makes one array after the other long, and calls f for each.
+// eachArray enlarges each array in v, one at a time, and calls f with its element type.
 func eachArray(v reflect.Value, tags int, f func(of reflect.Type)) {
 	for i := range v.NumField() {
 		array := v.Field(i)
@@ -86,9 +86,8 @@ func unknownTags(n int) (t kmsg.Tags) {
 	return t
 }
 
-// TestTagsOfProducedAreBounded: each partition of a request may have tags, and each is kept in a
-// map of its own.
-func TestTagsOfProducedAreBounded(t *testing.T) {
+// Tags are limited per request because each partition stores its tags in a separate map.
+func TestProduceTagLimit(t *testing.T) {
 	with := func(partitions, each int) kmsg.Request {
 		topic := kmsg.NewProduceRequestTopic()
 		for range partitions {
@@ -102,27 +101,26 @@ func TestTagsOfProducedAreBounded(t *testing.T) {
 	}
 	h := Header{Key: kmsg.Produce, Version: with(0, 0).GetVersion()}
 	if _, err := ParseBody(h, with(100, MaxTags/100+1).AppendTo(nil)); err == nil {
-		t.Errorf("more than %d tags in all are taken", MaxTags)
+		t.Errorf("request with more than %d tags was accepted", MaxTags)
 	}
 	r, err := ParseBody(h, with(MaxTags, 1).AppendTo(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took, counted := decoding(t, r, r.AppendTo(nil)), DecodedBytes(r); uint64(counted) < took/2 {
-		t.Errorf("%d bytes are counted for %d", counted, took)
+	if allocated, counted := measureDecodeAllocation(t, r, r.AppendTo(nil)), DecodedBytes(r); uint64(counted) < allocated/2 {
+		t.Errorf("estimated %d bytes, want at least half of %d", counted, allocated)
 	}
 }
 
-// TestALargeGroupIsTaken: what members say for a large group, and its assignments, are a few long
-// fields; its offsets are many.
-func TestALargeGroupIsTaken(t *testing.T) {
+// Large groups send a few large subscription and assignment fields, and many offsets.
+func TestMaxDecodedBytesIsTightForLargeGroups(t *testing.T) {
 	text := kmsg.StringPtr("x")
-	taken := func(r kmsg.Request, version int16, times int) {
+	checkBound := func(r kmsg.Request, version int16, times int) {
 		t.Helper()
 		r.SetVersion(version)
 		body := r.AppendTo(nil)
-		if n, err := MostDecoded(Header{Key: kmsg.Key(r.Key()), Version: version}, body); err != nil || n > times*len(body) || len(body) < 1<<20 {
-			t.Errorf("%T v%d: %d bytes are to take %d: %v", r, version, len(body), n, err)
+		if n, err := MaxDecodedBytes(Header{Key: kmsg.Key(r.Key()), Version: version}, body); err != nil || n > times*len(body) || len(body) < 1<<20 {
+			t.Errorf("%T v%d: %d-byte body has decode estimate %d: %v", r, version, len(body), n, err)
 		}
 	}
 	join, sync := kmsg.NewPtrJoinGroupRequest(), kmsg.NewPtrSyncGroupRequest()
@@ -133,10 +131,10 @@ func TestALargeGroupIsTaken(t *testing.T) {
 		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: "m", MemberAssignment: make([]byte, 20_000)})
 	}
 	for v := range join.MaxVersion() + 1 {
-		taken(join, v, 2)
+		checkBound(join, v, 2)
 	}
 	for v := range sync.MaxVersion() + 1 {
-		taken(sync, v, 2)
+		checkBound(sync, v, 2)
 	}
 	commit, inTransaction := kmsg.NewPtrOffsetCommitRequest(), kmsg.NewPtrTxnOffsetCommitRequest()
 	commit.Group, commit.MemberID, commit.InstanceID = "g", "m", text
@@ -149,9 +147,9 @@ func TestALargeGroupIsTaken(t *testing.T) {
 		}
 	}
 	for v := range commit.MaxVersion() + 1 {
-		taken(commit, v, 6)
+		checkBound(commit, v, 6)
 	}
 	for v := range inTransaction.MaxVersion() + 1 {
-		taken(inTransaction, v, 6)
+		checkBound(inTransaction, v, 6)
 	}
 }

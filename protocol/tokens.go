@@ -1,6 +1,7 @@
 package protocol
 
-// EndAnyTokenMS is the period in ExpireDelegationToken, in ms, by which who may alter the cluster
-// ends a token of somebody else. Kafka has no way to do that: to it every negative period says "at
-// once", for owner and renewers alone. Its tools say -1, which means just that here, too.
-const EndAnyTokenMS = -2
+// ForceExpireTokenMS is a special ExpireDelegationToken period that lets a principal with ALTER on
+// the cluster expire any user's token. It is a Troupe extension: in Kafka, any negative period
+// expires the token immediately, but only for its owner and renewers. Kafka's tools send -1, which
+// retains that meaning.
+const ForceExpireTokenMS = -2

@@ -186,7 +186,7 @@ func (j *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 func (j *txnVerifier) onMarker(m batch.Marker, version int8) {
 	delete(j.rejected, m.ProducerID)
 	delete(j.owners, m.ProducerID)
-	if pending := j.pending[m.ProducerID]; pending != nil && m.MayEnd(pending.waiting[0].Transaction.ProducerEpoch, version) {
+	if pending := j.pending[m.ProducerID]; pending != nil && m.CanEndTransaction(pending.waiting[0].Transaction.ProducerEpoch, version) {
 		pending.markerSeen = true
 	}
 }

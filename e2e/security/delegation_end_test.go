@@ -58,7 +58,7 @@ func TestAnOperatorEndsTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const anybodys = protocol.EndAnyTokenMS * time.Millisecond
+	const anybodys = protocol.ForceExpireTokenMS * time.Millisecond
 	_, ended := s.users["carol"].ExpireDelegationToken(ctx, token.HMAC, anybodys)
 	_, byKafkas := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond)
 	_, later := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, 48*time.Hour)

@@ -9,19 +9,19 @@ import (
 const HeaderBytes = 61
 
 const (
-	lengthAt    = 8
-	epochAt     = 12
-	magicAt     = 16
-	crcAt       = 17
-	attributeAt = 21
-	deltaAt     = 23
-	baseTimeAt  = 27
-	maxTimeAt   = 35
-	producerAt  = 43
-	producerEAt = 51
-	sequenceAt  = 53
-	countAt     = 57
-	prefixBytes = 12 // what the length does not count
+	lengthAt        = 8
+	epochAt         = 12
+	magicAt         = 16
+	crcAt           = 17
+	attributeAt     = 21
+	deltaAt         = 23
+	baseTimeAt      = 27
+	maxTimeAt       = 35
+	producerAt      = 43
+	producerEpochAt = 51
+	sequenceAt      = 53
+	countAt         = 57
+	prefixBytes     = 12 // base offset and length, which the length excludes
 )
 
 // Attributes of a batch.
@@ -35,12 +35,12 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Batch is the bytes of one whole record batch. The accessors need HeaderBytes; Next and Check see
-// to that.
+// Batch is one complete encoded record batch. The accessors require at least HeaderBytes, which
+// Next and Check guarantee.
 type Batch []byte
 
-// Next returns the first batch of some that lie back to back, and the rest. ok is false if what is
-// there is not a whole batch of magic 2.
+// Next splits b into its first batch and the remaining bytes. ok is false unless b starts with a
+// complete batch with magic 2.
 func Next(b []byte) (first Batch, rest []byte, ok bool) {
 	if len(b) < HeaderBytes || b[magicAt] != 2 {
 		return nil, b, false
@@ -62,10 +62,10 @@ func (b Batch) BaseOffset() int64 { return b.i64(0) }
 // LastOffset is the offset of the last record.
 func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDelta()) }
 
-// NextOffset is the offset behind the last record.
+// NextOffset returns the offset after the last record.
 func (b Batch) NextOffset() int64 { return b.LastOffset() + 1 }
 
-// LastOffsetDelta is the distance of the last offset from the first.
+// LastOffsetDelta returns the last offset relative to the base offset.
 func (b Batch) LastOffsetDelta() int32 { return b.i32(deltaAt) }
 
 // LeaderEpoch is the epoch of the leader that appended the batch.
@@ -74,7 +74,7 @@ func (b Batch) LeaderEpoch() int32 { return b.i32(epochAt) }
 // Magic is the format's version.
 func (b Batch) Magic() int8 { return int8(b[magicAt]) }
 
-// Attributes are codec and flags.
+// Attributes returns the compression codec and flag bits.
 func (b Batch) Attributes() int16 { return b.i16(attributeAt) }
 
 // Codec is the compression of the records: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
@@ -86,26 +86,25 @@ func (b Batch) Transactional() bool { return b.Attributes()&transactionalBit != 
 // Control reports whether the batch holds control records, which clients do not see.
 func (b Batch) Control() bool { return b.Attributes()&controlBit != 0 }
 
-// AppendTime reports whether the timestamps are the broker's.
+// AppendTime reports whether the timestamp type is LogAppendTime.
 func (b Batch) AppendTime() bool { return b.Attributes()&appendTimeBit != 0 }
 
-// BaseTimestamp is what the records' timestamps count from, in ms since the epoch.
+// BaseTimestamp returns the base for record timestamp deltas, in Unix milliseconds.
 func (b Batch) BaseTimestamp() int64 { return b.i64(baseTimeAt) }
 
-// MaxTimestamp is the largest timestamp, in ms since the epoch.
+// MaxTimestamp returns the maximum record timestamp, in Unix milliseconds.
 func (b Batch) MaxTimestamp() int64 { return b.i64(maxTimeAt) }
 
-// ProducerID is the idempotent producer's id, -1 if there is none.
+// ProducerID returns the producer ID, or -1 for a non-idempotent producer.
 func (b Batch) ProducerID() int64 { return b.i64(producerAt) }
 
-// ProducerEpoch is the epoch of the producer's id.
-func (b Batch) ProducerEpoch() int16 { return b.i16(producerEAt) }
+// ProducerEpoch returns the producer epoch.
+func (b Batch) ProducerEpoch() int16 { return b.i16(producerEpochAt) }
 
-// BaseSequence is the producer's sequence number of the first record, -1 if there is none.
+// BaseSequence returns the first record's sequence number, or -1 if unset.
 func (b Batch) BaseSequence() int32 { return b.i32(sequenceAt) }
 
-// LastSequence is the producer's sequence number of the last record; numbers go on at 0 after
-// 2³¹-1.
+// LastSequence returns the last record's sequence number. Sequences wrap to 0 after 2³¹-1.
 func (b Batch) LastSequence() int32 {
 	return int32((int64(b.BaseSequence()) + int64(b.LastOffsetDelta())) & 0x7fffffff)
 }
@@ -113,7 +112,7 @@ func (b Batch) LastSequence() int32 {
 // Count is the number of records.
 func (b Batch) Count() int32 { return b.i32(countAt) }
 
-// Payload is the records, compressed if Codec says so.
+// Payload returns the encoded records, which may be compressed.
 func (b Batch) Payload() []byte { return b[HeaderBytes:] }
 
 // SetBaseOffset writes the base offset, which the checksum does not cover.
@@ -122,29 +121,28 @@ func (b Batch) SetBaseOffset(offset int64) { binary.BigEndian.PutUint64(b, uint6
 // SetLeaderEpoch writes the leader's epoch, which the checksum does not cover.
 func (b Batch) SetLeaderEpoch(epoch int32) { binary.BigEndian.PutUint32(b[epochAt:], uint32(epoch)) }
 
-// SetAppendTime makes the broker's time, in ms since the epoch, the timestamp of all records.
+// SetAppendTime sets the LogAppendTime timestamp, in Unix milliseconds, and updates the CRC.
 func (b Batch) SetAppendTime(ms int64) {
 	binary.BigEndian.PutUint16(b[attributeAt:], uint16(b.Attributes()|appendTimeBit))
 	binary.BigEndian.PutUint64(b[maxTimeAt:], uint64(ms))
 	b.SetCRC()
 }
 
-// SetMaxTimestamp writes the largest timestamp, in ms since the epoch.
+// SetMaxTimestamp sets the maximum timestamp, in Unix milliseconds, and updates the CRC.
 func (b Batch) SetMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint64(b[maxTimeAt:], uint64(ms))
 	b.SetCRC()
 }
 
-// SetProducer makes the batch an idempotent producer's, from a sequence number on.
+// SetProducer sets the producer ID, epoch and base sequence, and updates the CRC.
 func (b Batch) SetProducer(id int64, epoch int16, sequence int32) {
 	binary.BigEndian.PutUint64(b[producerAt:], uint64(id))
-	binary.BigEndian.PutUint16(b[producerEAt:], uint16(epoch))
+	binary.BigEndian.PutUint16(b[producerEpochAt:], uint16(epoch))
 	binary.BigEndian.PutUint32(b[sequenceAt:], uint32(sequence))
 	b.SetCRC()
 }
 
-// SetTransaction says whether the batch belongs to its producer's transaction, and whether it holds
-// the marker that ends one.
+// SetTransaction sets the transactional and control attributes and updates the CRC.
 func (b Batch) SetTransaction(transactional, control bool) {
 	attributes := b.Attributes() &^ (transactionalBit | controlBit)
 	if transactional {
@@ -157,13 +155,13 @@ func (b Batch) SetTransaction(transactional, control bool) {
 	b.SetCRC()
 }
 
-// SetCRC writes the checksum of the batch as it is.
+// SetCRC recomputes and stores the checksum.
 func (b Batch) SetCRC() { binary.BigEndian.PutUint32(b[crcAt:], b.checksum()) }
 
 func (b Batch) checksum() uint32 { return crc32.Checksum(b[attributeAt:], castagnoli) }
 
-// Intact reports whether the batch is what its checksum says.
-func (b Batch) Intact() bool { return b.CRC() == b.checksum() }
+// HasValidCRC reports whether the stored checksum matches the contents.
+func (b Batch) HasValidCRC() bool { return b.CRC() == b.checksum() }
 
-// CRC is the checksum that the batch carries.
+// CRC returns the stored checksum.
 func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[crcAt:]) }

@@ -108,7 +108,7 @@ func TestRecordsReadsFranzGoCompression(t *testing.T) {
 func withPayload(b Batch, codec int8, payload []byte) Batch {
 	out := append(append(Batch{}, b[:HeaderBytes]...), payload...)
 	binary.BigEndian.PutUint16(out[attributeAt:], uint16(b.Attributes()&^codecMask|int16(codec)))
-	out.finish()
+	out.setLengthAndCRC()
 	return out
 }
 

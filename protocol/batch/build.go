@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Build makes an uncompressed batch of records, without a producer. Record offsets count from 0 in
-// the order given; the largest timestamp becomes the batch's.
+// Build encodes records as an uncompressed batch without a producer ID. It assigns consecutive
+// offsets from 0 and computes the maximum timestamp. records must not be empty.
 func Build(records []Record) Batch {
-	base, largest := records[0].Timestamp, records[0].Timestamp
+	base, maxTimestamp := records[0].Timestamp, records[0].Timestamp
 	for _, r := range records {
-		largest = max(largest, r.Timestamp)
+		maxTimestamp = max(maxTimestamp, r.Timestamp)
 	}
 	b := make(Batch, HeaderBytes)
 	for i, r := range records {
@@ -24,17 +24,17 @@ func Build(records []Record) Batch {
 	binary.BigEndian.PutUint32(b[epochAt:], 0xffffffff)
 	binary.BigEndian.PutUint32(b[deltaAt:], uint32(len(records)-1))
 	binary.BigEndian.PutUint64(b[baseTimeAt:], uint64(base))
-	binary.BigEndian.PutUint64(b[maxTimeAt:], uint64(largest))
+	binary.BigEndian.PutUint64(b[maxTimeAt:], uint64(maxTimestamp))
 	binary.BigEndian.PutUint64(b[producerAt:], ^uint64(0))
-	binary.BigEndian.PutUint16(b[producerEAt:], 0xffff)
+	binary.BigEndian.PutUint16(b[producerEpochAt:], 0xffff)
 	binary.BigEndian.PutUint32(b[sequenceAt:], 0xffffffff)
 	binary.BigEndian.PutUint32(b[countAt:], uint32(len(records)))
-	b.finish()
+	b.setLengthAndCRC()
 	return b
 }
 
-// finish sets what depends on the size.
-func (b Batch) finish() {
+// setLengthAndCRC finalizes the header after the payload changes.
+func (b Batch) setLengthAndCRC() {
 	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-prefixBytes))
 	b.SetCRC()
 }
@@ -69,18 +69,18 @@ func (b Batch) Recompress(codec int8) (Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if records, err = encode(codec, records); err != nil {
+	if records, err = compress(codec, records); err != nil {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
 	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
 	attributes := b.Attributes()&^codecMask | int16(codec)
 	binary.BigEndian.PutUint16(out[attributeAt:], uint16(attributes))
-	out.finish()
+	out.setLengthAndCRC()
 	return out, nil
 }
 
-// encode returns records in a codec.
-func encode(codec int8, records []byte) ([]byte, error) {
+// compress compresses encoded records with codec.
+func compress(codec int8, records []byte) ([]byte, error) {
 	if codec == 0 {
 		return records, nil
 	}
@@ -92,7 +92,7 @@ func encode(codec int8, records []byte) ([]byte, error) {
 	return records, nil
 }
 
-// compressors by codec. They keep what they need from one batch to the next, which is a lot.
+// compressors holds one shared compressor per codec, so their large internal buffers are reused.
 var compressors = [5]func() (kgo.Compressor, error){
 	1: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.GzipCompression()) }),
 	2: sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(kgo.SnappyCompression()) }),

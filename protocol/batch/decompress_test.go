@@ -41,7 +41,7 @@ func TestDecompressRefusesGarbage(t *testing.T) {
 
 // xerialOf frames blocks as the Java client does.
 func xerialOf(blocks ...[]byte) []byte {
-	b := append(append([]byte{}, xerial...), 0, 0, 0, 1, 0, 0, 0, 1)
+	b := append(append([]byte{}, xerialMagic...), 0, 0, 0, 1, 0, 0, 0, 1)
 	for _, block := range blocks {
 		c := s2.EncodeSnappy(nil, block)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(c))), c...)
@@ -58,7 +58,7 @@ func TestSnappyInXerialFrames(t *testing.T) {
 	if _, err := Decompress(2, b, 100); !errors.Is(err, ErrTooLarge) {
 		t.Fatalf("beyond the limit over all blocks: %v", err)
 	}
-	for n := len(xerial); n < len(b)-1; n += 7 {
+	for n := len(xerialMagic); n < len(b)-1; n += 7 {
 		if got, err := Decompress(2, b[:n], 1<<20); err == nil && string(got) == want {
 			t.Fatalf("%d of %d bytes are taken for all", n, len(b))
 		}

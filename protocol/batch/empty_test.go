@@ -15,7 +15,7 @@ func TestEmptyBatches(t *testing.T) {
 		b        Batch
 		producer int64
 		sequence int32
-	}{{full.Emptied(), 7, 40}, {Empty(10, 12, 3), -1, -1}} {
+	}{{full.WithoutRecords(), 7, 40}, {Empty(10, 12, 3), -1, -1}} {
 		b, rest, ok := Next(c.b)
 		if !ok || len(rest) > 0 || b.CRC() != b.checksum() {
 			t.Fatalf("% x is no batch", c.b)

@@ -5,18 +5,17 @@ import (
 	"fmt"
 )
 
-// Filter returns the batch with the records that keep wants: itself if that is all, nil if it is
-// none. The records that stay are the bytes that they were, in the batch's codec; offsets, sequence
-// numbers and the base timestamp stay, and so does the last offset, whether its record does or not.
-// It is what Kafka's cleaner makes of a batch. It holds the records that stay in memory if some go,
-// else none.
+// Filter returns a batch with the records for which keep returns true: b itself if all match, or
+// nil if none do. Like Kafka's log cleaner, it preserves the record bytes, codec, offsets, sequence
+// numbers, base timestamp and last offset, even if the last record is removed. It buffers the
+// retained records only if some records are removed.
 func (b Batch) Filter(keep func(Outline) bool) (Batch, error) {
-	var stays []bool
-	count, largest := int32(0), int64(-1)
+	var retain []bool
+	count, maxTimestamp := int32(0), int64(-1)
 	err := b.Outlines(func(o Outline) bool {
-		stays = append(stays, keep(o))
-		if stays[len(stays)-1] {
-			largest = max(largest, o.Timestamp)
+		retain = append(retain, keep(o))
+		if retain[len(retain)-1] {
+			maxTimestamp = max(maxTimestamp, o.Timestamp)
 			count++
 		}
 		return true
@@ -29,20 +28,21 @@ func (b Batch) Filter(keep func(Outline) bool) (Batch, error) {
 	case count == 0:
 		return nil, nil
 	}
-	kept, err := b.cut(stays)
+	kept, err := b.copyRetainedRecords(retain)
 	if err != nil {
 		return nil, err
 	}
-	return b.with(kept, count, largest)
+	return b.withRecords(kept, count, maxTimestamp)
 }
 
-// cut returns the bytes of the records that stay.
-func (b Batch) cut(stays []bool) (kept []byte, err error) {
+// copyRetainedRecords returns the uncompressed encoding of each record i for which retain[i] is
+// true.
+func (b Batch) copyRetainedRecords(retain []bool) (kept []byte, err error) {
 	s := b.open(MaxDecompressed)
 	defer s.close()
-	for _, stay := range stays {
+	for _, retained := range retain {
 		size := s.int()
-		if stay {
+		if retained {
 			kept = s.copy(binary.AppendVarint(kept, size), size)
 		} else {
 			s.skip(size)
@@ -51,9 +51,9 @@ func (b Batch) cut(stays []bool) (kept []byte, err error) {
 	return kept, s.err
 }
 
-// first reads the first of the records that lie back to back, with at most so many headers, and
-// tells how many bytes it takes.
-func (b Batch) first(rest []byte, headers int) (Record, int, error) {
+// parseFirstRecord decodes the first record in rest and returns it with its encoded size. headers
+// limits the number of headers returned.
+func (b Batch) parseFirstRecord(rest []byte, headers int) (Record, int, error) {
 	n, used := binary.Varint(rest)
 	if used <= 0 || n < 0 || n > int64(len(rest)-used) {
 		return Record{}, 0, ErrRecords
@@ -70,15 +70,16 @@ func (b Batch) first(rest []byte, headers int) (Record, int, error) {
 	return r, used + int(n), nil
 }
 
-// with returns the batch with other records in it, compressed as these were.
-func (b Batch) with(records []byte, count int32, largest int64) (Batch, error) {
-	records, err := encode(b.Codec(), records)
+// withRecords returns a copy of the batch with its records replaced and compressed with the same
+// codec.
+func (b Batch) withRecords(records []byte, count int32, maxTimestamp int64) (Batch, error) {
+	records, err := compress(b.Codec(), records)
 	if err != nil {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
 	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
 	binary.BigEndian.PutUint32(out[countAt:], uint32(count))
-	binary.BigEndian.PutUint64(out[maxTimeAt:], uint64(largest))
-	out.finish()
+	binary.BigEndian.PutUint64(out[maxTimeAt:], uint64(maxTimestamp))
+	out.setLengthAndCRC()
 	return out, nil
 }

@@ -17,7 +17,7 @@ func TestFilterKeepsWhatIsWanted(t *testing.T) {
 		plain.SetBaseOffset(1000)
 		plain.SetLeaderEpoch(7)
 		binary.BigEndian.PutUint64(plain[producerAt:], 4711)
-		binary.BigEndian.PutUint16(plain[producerEAt:], 3)
+		binary.BigEndian.PutUint16(plain[producerEpochAt:], 3)
 		binary.BigEndian.PutUint32(plain[sequenceAt:], 99)
 		b, err := plain.Recompress(int8(rapid.IntRange(0, 4).Draw(t, "codec")))
 		if err != nil {
@@ -56,12 +56,12 @@ func TestFilterKeepsWhatIsWanted(t *testing.T) {
 			got.ProducerID() != 4711 || got.ProducerEpoch() != 3 || got.LeaderEpoch() != 7 || got.BaseTimestamp() != b.BaseTimestamp() {
 			t.Fatalf("header %x of %x", got[:HeaderBytes], b[:HeaderBytes])
 		}
-		largest := int64(-1)
+		maxTimestamp := int64(-1)
 		for _, r := range want {
-			largest = max(largest, r.Timestamp)
+			maxTimestamp = max(maxTimestamp, r.Timestamp)
 		}
-		if got.MaxTimestamp() != largest {
-			t.Fatalf("largest timestamp %d, want %d", got.MaxTimestamp(), largest)
+		if got.MaxTimestamp() != maxTimestamp {
+			t.Fatalf("largest timestamp %d, want %d", got.MaxTimestamp(), maxTimestamp)
 		}
 	})
 }

@@ -2,16 +2,16 @@ package batch
 
 import "encoding/binary"
 
-// longestValue is the most that a header's value may have for Headers.
-const longestValue = 1 << 10
+// maxHeaderValueBytes is the maximum size of a header value that Headers reports.
+const maxHeaderValueBytes = 1 << 10
 
-// Headers calls f, until it returns false, with the records in order that have a header of a name,
-// and with the value of the first such one, which is good until f returns; one that is longer than
-// 1 KiB counts as none. As Outlines, it holds little in memory, whatever is in the batch.
+// Headers calls f, in offset order, for each record with the named header, until f returns false.
+// value is the first matching header's value and is valid only during the call. Values over 1 KiB
+// are treated as absent. Records are streamed, so memory use is bounded.
 func (b Batch) Headers(name string, f func(offset int64, value []byte) (more bool)) error {
 	s := b.open(MaxDecompressed)
 	defer s.close()
-	var room []byte
+	var scratch []byte
 	for range b.Count() {
 		end := s.begin()
 		s.byte() // attributes are unused
@@ -20,9 +20,9 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 		for range 2 { // key and value
 			s.skip(max(s.length(end), 0))
 		}
-		value := s.header(end, name, &room)
+		value := s.findHeader(end, name, &scratch)
 		if s.read > end {
-			s.fail("a record ends behind where it should")
+			s.fail("record exceeds its declared length")
 		}
 		if s.err != nil {
 			return s.err
@@ -35,13 +35,14 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 	return s.err
 }
 
-// header reads headers up to the first of a name, and returns its value; nil if there is none.
-func (s *scan) header(end int64, name string, room *[]byte) []byte {
+// findHeader returns the value of the first header with the given name, or nil if it is absent or
+// too large.
+func (s *scan) findHeader(end int64, name string, scratch *[]byte) []byte {
 	for left := s.int(); left > 0 && s.err == nil; left-- {
 		found := false
 		if n := max(s.length(end), 0); n == int64(len(name)) {
-			*room = s.copy((*room)[:0], n)
-			found = string(*room) == name
+			*scratch = s.copy((*scratch)[:0], n)
+			found = string(*scratch) == name
 		} else {
 			s.skip(n)
 		}
@@ -49,11 +50,11 @@ func (s *scan) header(end int64, name string, room *[]byte) []byte {
 		switch {
 		case !found:
 			s.skip(n)
-		case n > longestValue:
+		case n > maxHeaderValueBytes:
 			return nil
 		default:
-			*room = s.copy((*room)[:0], n)
-			return *room
+			*scratch = s.copy((*scratch)[:0], n)
+			return *scratch
 		}
 	}
 	return nil

@@ -9,35 +9,37 @@ import (
 // writes it (EndTransactionMarker).
 type Marker struct {
 	ProducerID int64 `json:"ProducerID"`
-	// ProducerEpoch is that of the transaction's batches, or by KIP-890 the one after it, with which
-	// the producer goes on.
+	// ProducerEpoch is the epoch of the transaction's batches or, with KIP-890, the bumped epoch
+	// that the producer uses next.
 	ProducerEpoch int16 `json:"ProducerEpoch"`
-	// CoordinatorEpoch is the leader epoch of the coordinator's partition when it decided. A partition
-	// takes no marker of an older one than it knows.
+	// CoordinatorEpoch is the coordinator partition's leader epoch at the time of the decision.
+	// Partitions reject markers with a stale coordinator epoch.
 	CoordinatorEpoch int32 `json:"CoordinatorEpoch"`
-	Commit           bool  `json:"Commit"` // else the transaction is aborted
+	Commit           bool  `json:"Commit"` // false means abort
 }
 
-// NoCoordinator is the CoordinatorEpoch of an operator's marker until it is written; see After.
+// NoCoordinator is the placeholder CoordinatorEpoch of an operator-issued marker. See
+// ResolveCoordinatorEpoch.
 const NoCoordinator = math.MinInt32
 
-// After returns the marker as it is written where the producer's last one had a coordinator's
-// epoch, -1 if there was none. An operator's leaves that as it is: by a later one the producer's
-// own coordinator would be refused, and none of its transactions would end there again.
-func (m Marker) After(coordinator int32) Marker {
+// ResolveCoordinatorEpoch replaces NoCoordinator with coordinator, the epoch of the producer's
+// previous marker (-1 if absent, which resolves to 0). An operator-issued marker must not raise the
+// epoch: that would fence the real coordinator and prevent the producer's later transactions from
+// completing.
+func (m Marker) ResolveCoordinatorEpoch(coordinator int32) Marker {
 	if m.CoordinatorEpoch == NoCoordinator {
 		m.CoordinatorEpoch = max(coordinator, 0)
 	}
 	return m
 }
 
-// MayEnd reports whether a marker may be that of a producer's transaction of an epoch. version is
-// that of transactions by which the producer works: from 2 on the marker has a later epoch.
-func (m Marker) MayEnd(epoch int16, version int8) bool {
+// CanEndTransaction reports whether m can end a transaction with the given producer epoch.
+// Transaction version 2 and later require the marker to have a higher epoch.
+func (m Marker) CanEndTransaction(epoch int16, version int8) bool {
 	return m.ProducerEpoch > epoch || m.ProducerEpoch == epoch && version < 2
 }
 
-// Types of control records, as their keys say.
+// Control record types, stored in the record key.
 const (
 	abortMarker  = 0
 	commitMarker = 1
@@ -50,7 +52,7 @@ const (
 	markerValueBytes = 6
 )
 
-// Batch makes the marker's batch, written at a time in ms since the epoch.
+// Batch encodes the marker as a control batch with a timestamp in Unix milliseconds.
 func (m Marker) Batch(ms int64) Batch {
 	key, value := m.Record()
 	b := Build([]Record{{Timestamp: ms, Key: key, Value: value}})
@@ -59,8 +61,7 @@ func (m Marker) Batch(ms int64) Batch {
 	return b
 }
 
-// NoSequence is in place of a sequence number in a producer's batch that the producer did not send
-// itself.
+// NoSequence is the base sequence of a batch that the broker writes on behalf of a producer.
 const NoSequence = -1
 
 // Record returns key and value of the marker's record.
@@ -73,9 +74,9 @@ func (m Marker) Record() (key, value []byte) {
 	return key, value
 }
 
-// MarkerOf reads a marker from its record and its batch's producer. ok is false for control records
-// of other kinds, which end nothing.
-func MarkerOf(id int64, epoch int16, key, value []byte) (m Marker, ok bool) {
+// ParseMarker decodes a control record written for the given producer. ok is false unless it is a
+// commit or abort marker.
+func ParseMarker(id int64, epoch int16, key, value []byte) (m Marker, ok bool) {
 	if len(key) < markerKeyBytes || len(value) < markerValueBytes {
 		return m, false
 	}
@@ -84,13 +85,13 @@ func MarkerOf(id int64, epoch int16, key, value []byte) (m Marker, ok bool) {
 	return m, kind == abortMarker || kind == commitMarker
 }
 
-// Marker returns the marker that a batch is; ok is false if it is none.
+// Marker decodes the batch's transaction marker. ok is false if the batch is not a marker.
 func (b Batch) Marker() (m Marker, ok bool) {
 	if !b.Control() || b.ProducerID() < 0 || b.Count() != 1 {
 		return m, false
 	}
-	err := b.EachWith(0, func(r Record) bool { // whoever made the batch may have put millions there
-		m, ok = MarkerOf(b.ProducerID(), b.ProducerEpoch(), r.Key, r.Value)
+	err := b.EachWith(0, func(r Record) bool { // skip headers: an untrusted batch may contain millions
+		m, ok = ParseMarker(b.ProducerID(), b.ProducerEpoch(), r.Key, r.Value)
 		return false
 	})
 	return m, ok && err == nil

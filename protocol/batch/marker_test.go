@@ -49,7 +49,7 @@ func TestNoMarkers(t *testing.T) {
 	other.SetProducer(7, 0, NoSequence)
 	other.SetTransaction(false, true)
 	for name, b := range map[string]Batch{
-		"data": data, "a control record of another kind": other, "an emptied batch": good.Emptied(), "nobody's": {},
+		"data": data, "a control record of another kind": other, "an emptied batch": good.WithoutRecords(), "nobody's": {},
 	} {
 		if len(b) == 0 {
 			b = append(Batch(nil), good...)

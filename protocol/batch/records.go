@@ -61,7 +61,7 @@ func (b Batch) EachWith(headers int, f func(Record) (more bool)) error {
 		return ErrRecords
 	}
 	for range b.Count() {
-		r, size, err := b.first(rest, headers)
+		r, size, err := b.parseFirstRecord(rest, headers)
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ type scan struct {
 	err   error
 	limit int64 // most bytes that may be inflated; what is not compressed has no limit
 
-	from  inflater // nil if the records are not compressed
+	from  decompressor // nil if the records are not compressed
 	codec int8
 	came  int64  // bytes that from gave
 	room  []byte // memory of buf while from is not nil
@@ -47,7 +47,7 @@ func (b Batch) open(limit int) *scan {
 		return s
 	}
 	s.buf = s.room[:0]
-	if s.from, s.err = inflate(s.codec, b.Payload(), limit); s.err != nil {
+	if s.from, s.err = acquireDecompressor(s.codec, b.Payload(), limit); s.err != nil {
 		s.err = fmt.Errorf("%w: %w", ErrRecords, s.err)
 	}
 	return s
@@ -55,7 +55,7 @@ func (b Batch) open(limit int) *scan {
 
 func (s *scan) close() {
 	if s.from != nil {
-		release(s.codec, s.from)
+		releaseDecompressor(s.codec, s.from)
 	}
 	key := s.key
 	if cap(key) > scanBytes {
@@ -99,7 +99,7 @@ func (s *scan) ended() {
 	if n := s.from.unread(); n > 0 {
 		s.fail("%d bytes follow what is compressed", n)
 	}
-	release(s.codec, s.from)
+	releaseDecompressor(s.codec, s.from)
 	s.from = nil
 }
 

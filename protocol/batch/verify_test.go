@@ -22,7 +22,7 @@ var anything = Demands{Earliest: math.MinInt64, Latest: math.MaxInt64, Inflated:
 // holding returns a batch that says that it holds n records, which are these bytes in a codec.
 func holding(t testing.TB, n int, codec int8, plain []byte) Batch {
 	t.Helper()
-	payload, err := encode(codec, plain)
+	payload, err := compress(codec, plain)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func undecodable() map[string]struct {
 	payload []byte
 } {
 	plain := record(0, append([]byte{1}, append(binary.AppendVarint(nil, 200), bytes.Repeat([]byte("words "), 50)[:201]...)...)...)
-	one := func(codec int8) []byte { return must(encode(codec, plain)) }
+	one := func(codec int8) []byte { return must(compress(codec, plain)) }
 	var dependent bytes.Buffer
 	w := lz4.NewWriter(&dependent)
 	must(w.Write(plain))
@@ -133,8 +133,8 @@ func undecodable() map[string]struct {
 		"snappy: 200 MiB claimed":   {2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')},
 		"snappy: cut off":           {2, one(2)[:20]},
 		"snappy: a block of S2":     {2, s2.Encode(nil, bytes.Repeat([]byte("0123456789abcdef0123456789"), 40))},
-		"snappy: no frame":          {2, append(append([]byte{}, xerial...), 0, 0)},
-		"snappy: a frame too long":  {2, append(append(append([]byte{}, xerial...), make([]byte, 8)...), 0x7f, 0xff, 0xff, 0xff)},
+		"snappy: no frame":          {2, append(append([]byte{}, xerialMagic...), 0, 0)},
+		"snappy: a frame too long":  {2, append(append(append([]byte{}, xerialMagic...), make([]byte, 8)...), 0x7f, 0xff, 0xff, 0xff)},
 		"snappy: garbage in frames": {2, append(xerialOf(plain), 0, 0, 0, 1, 'x')},
 		"lz4: garbage":              {3, []byte("no lz4 here")},
 		"lz4: dependent blocks":     {3, linked},
@@ -202,11 +202,11 @@ func TestVerifyReadsWhatClientsSend(t *testing.T) {
 		"lz4 in blocks of 4 MiB":   {3, frame(lz4.BlockSizeOption(lz4.Block4Mb))},
 		"zstd with a checksum":     {4, must(zstd.NewWriter(nil, zstd.WithEncoderCRC(true))).EncodeAll(plain, nil)},
 		"zstd, a window of 8 MiB":  {4, must(zstd.NewWriter(nil, zstd.WithWindowSize(8<<20), zstd.WithSingleSegment(false))).EncodeAll(plain, nil)},
-		"gzip in two members":      {1, append(must(encode(1, plain[:5])), must(encode(1, plain[5:]))...)},
+		"gzip in two members":      {1, append(must(compress(1, plain[:5])), must(compress(1, plain[5:]))...)},
 		"records that are not so":  {0, plain},
-		"zstd in two frames":       {4, append(must(encode(4, plain[:5])), must(encode(4, plain[5:]))...)},
-		"gzip":                     {1, must(encode(1, plain))},
-		"zstd, skipped at the end": {4, append(must(encode(4, plain)), 0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 'x')},
+		"zstd in two frames":       {4, append(must(compress(4, plain[:5])), must(compress(4, plain[5:]))...)},
+		"gzip":                     {1, must(compress(1, plain))},
+		"zstd, skipped at the end": {4, append(must(compress(4, plain)), 0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 'x')},
 	} {
 		if _, err := claiming(2, sent.codec, sent.payload).Verify(anything); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -308,8 +308,8 @@ func TestBombsTakeNoMemory(t *testing.T) {
 		"a window of 2 GiB":      claiming(1, 4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0xa8, 0x01, 0, 0}),
 		"a size of 4 GiB":        claiming(1, 4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0xe0, 0, 0, 0, 0, 1, 0, 0, 0, 0x01, 0, 0}),
 		"a block of 200 MiB":     claiming(1, 2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')),
-		"two thousand million":   claiming(math.MaxInt32, 1, must(encode(1, record(0, 1, 1, 0)))),
-		"a key of 2 GiB":         claiming(1, 1, must(encode(1, append(binary.AppendVarint(nil, math.MaxInt32), append([]byte{0, 0, 0}, binary.AppendVarint(nil, math.MaxInt32-20)...)...)))),
+		"two thousand million":   claiming(math.MaxInt32, 1, must(compress(1, record(0, 1, 1, 0)))),
+		"a key of 2 GiB":         claiming(1, 1, must(compress(1, append(binary.AppendVarint(nil, math.MaxInt32), append([]byte{0, 0, 0}, binary.AppendVarint(nil, math.MaxInt32-20)...)...)))),
 		"lz4 that has 8 EiB":     claiming(1, 3, []byte{0x04, 0x22, 0x4d, 0x18, 0x68, 0x40, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0x00, 0, 0, 0, 0}),
 		"a record of 2 GiB less": holding(t, 1, 3, binary.AppendVarint(nil, math.MaxInt32)),
 	} {

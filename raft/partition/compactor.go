@@ -226,7 +226,7 @@ func (s *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
 	if len(retained) > 0 {
 		entry = s.appendBatch(retained)
 	} else {
-		s.emptyTail = b.Emptied()
+		s.emptyTail = b.WithoutRecords()
 		s.emptyTail.SetTransaction(false, false)
 	}
 	s.next = b.NextOffset()

@@ -27,7 +27,7 @@ func (p *Partition) StageMarker(m batch.Marker, version int8, limit int, now int
 		return 0, errNotLeader
 	}
 	known := p.producer(m.ProducerID)
-	m = m.After(known.lastCoordinatorEpoch())
+	m = m.ResolveCoordinatorEpoch(known.lastCoordinatorEpoch())
 	if err := known.validateMarker(m, version); err != nil {
 		return 0, err
 	}

@@ -26,7 +26,7 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 	var merged []node.GroupStats
 	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
-		label := protocol.Label(g.Group)
+		label := protocol.SanitizeLabel(g.Group)
 		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}
@@ -52,7 +52,7 @@ func limitShareGroups(all []sharepartition.GroupReading) (merged []sharepartitio
 	})
 	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
-		label := protocol.Label(g.Group)
+		label := protocol.SanitizeLabel(g.Group)
 		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}

@@ -37,7 +37,7 @@ func TestGroupLabelsSanitized(t *testing.T) {
 		t.Errorf("got merged lag %g s, want 3", got)
 	}
 	for _, m := range f["troupe_group_members"].GetMetric() {
-		if v := m.Label[0].GetValue(); len(v) > protocol.LongestLabel {
+		if v := m.Label[0].GetValue(); len(v) > protocol.MaxLabelBytes {
 			t.Errorf("label of %d bytes exceeds the maximum length", len(v))
 		}
 	}

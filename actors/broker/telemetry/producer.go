@@ -98,7 +98,7 @@ func toAttributeSet(names, values []string) attribute.Set {
 	pairs := make([]attribute.KeyValue, 0, len(values))
 	for i, v := range values {
 		if v != "" {
-			pairs = append(pairs, attribute.String(names[i], protocol.Label(v)))
+			pairs = append(pairs, attribute.String(names[i], protocol.SanitizeLabel(v)))
 		}
 	}
 	return attribute.NewSet(pairs...)

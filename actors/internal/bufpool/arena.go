@@ -87,7 +87,7 @@ func (b *Arena) isUnderutilized(recordBytes int) bool {
 
 // AttachToResponse transfers ownership of the blocks to r. If the blocks are underutilized, it
 // copies the records to the heap and releases the blocks instead.
-func (b *Arena) AttachToResponse(r *protocol.Fetched, recordBytes int) {
+func (b *Arena) AttachToResponse(r *protocol.FetchResponse, recordBytes int) {
 	switch {
 	case len(b.blocks) == 0:
 	case b.isUnderutilized(recordBytes):
@@ -100,6 +100,6 @@ func (b *Arena) AttachToResponse(r *protocol.Fetched, recordBytes int) {
 		}
 		b.Release()
 	default:
-		r.GiveBack = b.Release
+		r.Release = b.Release
 	}
 }

@@ -11,20 +11,20 @@ import (
 )
 
 // buildResponse returns a response whose records are allocated from the arena.
-func (b *Arena) buildResponse(sizes ...int) (r *protocol.Fetched, records int) {
-	r = &protocol.Fetched{FetchResponse: kmsg.NewPtrFetchResponse()}
+func (b *Arena) buildResponse(sizes ...int) (r *protocol.FetchResponse, records int) {
+	r = &protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse()}
 	topic := r.AddTopic(kmsg.NewFetchResponseTopic())
 	for i, n := range sizes {
 		piece := b.Alloc(n)
 		copy(piece, bytes.Repeat([]byte{byte(i + 1)}, n))
-		r.Add(topic, kmsg.NewFetchResponseTopicPartition(), protocol.Pieces{piece})
+		r.AddPartition(topic, kmsg.NewFetchResponseTopicPartition(), protocol.RecordChunks{piece})
 		records += n
 	}
 	return r, records
 }
 
 // recordsIntact reports whether the records still have their original contents.
-func recordsIntact(r *protocol.Fetched) bool {
+func recordsIntact(r *protocol.FetchResponse) bool {
 	for i, pieces := range r.Records[0] {
 		if bytes.Count(pieces[0], []byte{byte(i + 1)}) != len(pieces[0]) {
 			return false
@@ -38,10 +38,10 @@ func TestResponseOwnsBlocks(t *testing.T) {
 	b := Arena{InFlight: l}
 	r, records := b.buildResponse(300_000, 300_000, 300_000, 300_000, 2<<20, 1, blockBytes)
 	b.AttachToResponse(r, records)
-	if open := l.Read().Outstanding(); !recordsIntact(r) || r.GiveBack == nil || open != "buffers=3" {
+	if open := l.Read().Outstanding(); !recordsIntact(r) || r.Release == nil || open != "buffers=3" {
 		t.Fatalf("in flight: %s; want an intact response that owns 3 buffers", open)
 	}
-	if r.GiveBack(); l.Read().Outstanding() != "" {
+	if r.Release(); l.Read().Outstanding() != "" {
 		t.Errorf("leaked after release: %s", l.Read().Outstanding())
 	}
 }
@@ -52,7 +52,7 @@ func TestSmallResponseReleasesBlocks(t *testing.T) {
 	b := Arena{InFlight: l}
 	r, records := b.buildResponse(300_000, 100)
 	b.AttachToResponse(r, records)
-	if open := l.Read().Outstanding(); r.GiveBack != nil || open != "" {
+	if open := l.Read().Outstanding(); r.Release != nil || open != "" {
 		t.Fatalf("in flight: %s; want no buffers", open)
 	}
 	other := Arena{InFlight: l}
@@ -80,7 +80,7 @@ func TestRewindFreesLaterAllocations(t *testing.T) {
 	if open := l.Read().Outstanding(); !recordsIntact(r) || open != "buffers=2" {
 		t.Errorf("in flight: %s; want an intact response that owns 2 buffers", open)
 	}
-	if r.GiveBack(); l.Read().Outstanding() != "" {
+	if r.Release(); l.Read().Outstanding() != "" {
 		t.Errorf("leaked after release: %s", l.Read().Outstanding())
 	}
 }

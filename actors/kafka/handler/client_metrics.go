@@ -65,7 +65,7 @@ func pushTelemetry(c *Call) {
 func (c *Call) telemetryClient(id clientmetrics.InstanceID) *clientmetrics.Client {
 	host, port, _ := net.SplitHostPort(c.Client.String())
 	return &clientmetrics.Client{
-		Instance: id, ID: protocol.Label(c.ClientID), SoftwareName: c.Connection.SoftwareName, SoftwareVersion: c.Connection.SoftwareVersion,
+		Instance: id, ID: protocol.SanitizeLabel(c.ClientID), SoftwareName: c.Connection.SoftwareName, SoftwareVersion: c.Connection.SoftwareVersion,
 		Address: host, Port: port, Principal: c.From.Principal.String(),
 	}
 }

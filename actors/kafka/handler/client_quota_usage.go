@@ -78,7 +78,7 @@ func (c *Call) applyThrottle(r kmsg.Response) {
 	tracker, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
 	wait := max(u.throttledUntil.Sub(now), tracker.Charge(c.currentQuotas(), now, u.client, quota.Worked, 0))
 	switch r := r.(type) {
-	case *protocol.Fetched:
+	case *protocol.FetchResponse:
 		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(r.RecordBytes())))
 	case *kmsg.ShareFetchResponse:
 		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(shareFetchRecordBytes(r))))

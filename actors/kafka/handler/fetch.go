@@ -147,7 +147,7 @@ func (f *fetchState) reject(err *protocol.Error) {
 }
 
 // finish releases the fetch's resources and sends the response.
-func (f *fetchState) finish(r *protocol.Fetched) {
+func (f *fetchState) finish(r *protocol.FetchResponse) {
 	f.sessions.waiters.unregister(f)
 	f.sessions.counters.Release(inflight.Fetches, 1)
 	f.call.Answer(r)
@@ -155,7 +155,7 @@ func (f *fetchState) finish(r *protocol.Fetched) {
 
 // fetchResult accumulates the result of one pass over a fetch's partitions.
 type fetchResult struct {
-	response       *protocol.Fetched
+	response       *protocol.FetchResponse
 	topics         map[fetchKey]int // index in response.Topics, by topic
 	blocks         bufpool.Arena    // buffers that hold the records
 	maxBytes       int              // maximum record bytes in the response
@@ -172,7 +172,7 @@ type fetchResult struct {
 // tryComplete returns the response, or nil if the fetch should keep waiting. It skips the read if
 // MinBytes cannot have been reached. expired means that the wait time is over. A fetch without
 // partitions, which clients use to close a session, never waits.
-func (f *fetchState) tryComplete(expired bool) *protocol.Fetched {
+func (f *fetchState) tryComplete(expired bool) *protocol.FetchResponse {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
 	expired = expired || f.partitions == 0
@@ -189,7 +189,7 @@ func (f *fetchState) tryComplete(expired bool) *protocol.Fetched {
 
 // readPartitions reserves response memory and reads all partitions. It returns nil if the fetch
 // must wait for memory or more records. The caller must hold f.session.mu.
-func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protocol.Fetched {
+func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protocol.FetchResponse {
 	begin := f.call.look()
 	var maxBytes int
 	if f.call.isOverFetchQuota() {
@@ -241,7 +241,7 @@ func (g *fetchResult) missingBytes(minBytes int) int {
 
 // supersededResponse locks the session and returns the error response for a fetch that the client
 // has abandoned.
-func (f *fetchState) supersededResponse() *protocol.Fetched {
+func (f *fetchState) supersededResponse() *protocol.FetchResponse {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
 	return f.supersededResponseLocked()
@@ -249,22 +249,22 @@ func (f *fetchState) supersededResponse() *protocol.Fetched {
 
 // supersededResponseLocked returns INVALID_FETCH_SESSION_EPOCH for a fetch whose session has
 // received a newer request. The caller must hold f.session.mu.
-func (f *fetchState) supersededResponseLocked() *protocol.Fetched {
+func (f *fetchState) supersededResponseLocked() *protocol.FetchResponse {
 	r := f.newResponse()
 	r.ErrorCode = errSessionEpoch(f.session.epoch, f.epoch).Kafka.Code
 	return r
 }
 
 // newResponse returns an empty response of the request's version.
-func (f *fetchState) newResponse() *protocol.Fetched {
-	return &protocol.Fetched{FetchResponse: f.request.ResponseKind().(*kmsg.FetchResponse)}
+func (f *fetchState) newResponse() *protocol.FetchResponse {
+	return &protocol.FetchResponse{FetchResponse: f.request.ResponseKind().(*kmsg.FetchResponse)}
 }
 
 // partitionFetchResult is the result of reading one partition.
 type partitionFetchResult struct {
 	cached   *cachedPartition
 	response kmsg.FetchResponseTopicPartition
-	records  protocol.Pieces
+	records  protocol.RecordChunks
 	ref      *replica.Ref // replica that served the read
 }
 
@@ -315,7 +315,7 @@ func (f *fetchState) preferredReadReplica(image *metadata.Image, l led) (metadat
 
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
 // first batch of a response may exceed the size limits.
-func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) protocol.Pieces {
+func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) protocol.RecordChunks {
 	upto := v.HighWatermark
 	if f.request.IsolationLevel == isolationReadCommitted {
 		upto = v.LastStable
@@ -338,7 +338,7 @@ func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *
 	for _, a := range aborted {
 		out.AbortedTransactions = append(out.AbortedTransactions, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 	}
-	records := make(protocol.Pieces, len(chunks))
+	records := make(protocol.RecordChunks, len(chunks))
 	for i, c := range chunks {
 		records[i] = c
 	}
@@ -392,7 +392,7 @@ func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
 		index = g.response.AddTopic(t)
 		g.topics[key] = index
 	}
-	g.response.Add(index, p.response, p.records)
+	g.response.AddPartition(index, p.response, p.records)
 }
 
 // addLeaderHint adds the current leader to a leadership error (version 12), and the leader's

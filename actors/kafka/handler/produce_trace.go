@@ -81,7 +81,7 @@ func (c *Call) look() latency.Timestamp {
 }
 
 // trace notes which traced records are among those that were read.
-func (g *fetchResult) trace(v *replica.View, p *metadata.Partition, offset int64, records protocol.Pieces) {
+func (g *fetchResult) trace(v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks) {
 	if len(records) == 0 || !v.HasTraces() {
 		return
 	}

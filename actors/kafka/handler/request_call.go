@@ -43,7 +43,7 @@ func (c *Call) Refuse(cause error) { c.pending.Refuse(cause) }
 // complain tells the operator who sent records that are not what they say: a broken client, network
 // or memory, of which the client's owner may see nothing. The node's log holds storms back.
 func (c *Call) complain(topic string, partition int32, err error) {
-	c.log.Warn("a client sent a record batch that is not one", "client", c.Client, "client_id", protocol.Label(c.ClientID), "topic", topic, "partition", partition, "error", err)
+	c.log.Warn("a client sent a record batch that is not one", "client", c.Client, "client_id", protocol.SanitizeLabel(c.ClientID), "topic", topic, "partition", partition, "error", err)
 }
 
 // Go carries on with the call besides the connection's reader goroutine, where it may wait.

@@ -98,7 +98,7 @@ func (t *Table) apiVersions(c *Call) {
 		return
 	}
 	// Kafka bounds neither; they stay in memory for as long as the connection is open
-	c.Connection.SoftwareName, c.Connection.SoftwareVersion = protocol.Label(request.ClientSoftwareName), protocol.Label(request.ClientSoftwareVersion)
+	c.Connection.SoftwareName, c.Connection.SoftwareVersion = protocol.SanitizeLabel(request.ClientSoftwareName), protocol.SanitizeLabel(request.ClientSoftwareVersion)
 	r.ApiKeys = t.versions
 	addFeatures(r, c.Cluster.Image())
 	c.Answer(r)

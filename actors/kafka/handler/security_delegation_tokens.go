@@ -198,7 +198,7 @@ func renewDelegationToken(c *Call) {
 func expireDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.ExpireDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
-	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.EndAnyTokenMS, func(ctx context.Context, t metadata.Token, err error) {
+	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.ForceExpireTokenMS, func(ctx context.Context, t metadata.Token, err error) {
 		until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
 		if request.ExpiryPeriodMillis >= 0 {
 			if err == nil && !t.IsValidAt(until) {

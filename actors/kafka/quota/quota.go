@@ -44,7 +44,7 @@ type Client struct {
 // crowd is whose use a client's counts as where there are too many entities: anybody can take
 // other client ids, or addresses of its own network, so only its own others are to pay for that.
 func (c Client) crowd() metadata.QuotaEntity {
-	e := metadata.QuotaEntity{User: protocol.Label(c.User), ClientID: metadata.DefaultEntity}
+	e := metadata.QuotaEntity{User: protocol.SanitizeLabel(c.User), ClientID: metadata.DefaultEntity}
 	if c.From.IsValid() {
 		e.IP = preauth.Network(c.From).String()
 	}
@@ -64,10 +64,10 @@ func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata
 				continue
 			}
 			if user != "" {
-				shared.User = protocol.Label(c.User)
+				shared.User = protocol.SanitizeLabel(c.User)
 			}
 			if id != "" {
-				shared.ClientID = protocol.Label(c.ClientID)
+				shared.ClientID = protocol.SanitizeLabel(c.ClientID)
 			}
 			return rate, shared, true
 		}

@@ -16,8 +16,8 @@ import (
 
 // records is the answer of a fetch with so many bytes in it.
 func records(n int) kmsg.Response {
-	r := &protocol.Fetched{FetchResponse: kmsg.NewPtrFetchResponse()}
-	r.Add(r.AddTopic(kmsg.NewFetchResponseTopic()), kmsg.NewFetchResponseTopicPartition(), protocol.Pieces{make([]byte, n/2), make([]byte, n-n/2)})
+	r := &protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse()}
+	r.AddPartition(r.AddTopic(kmsg.NewFetchResponseTopic()), kmsg.NewFetchResponseTopicPartition(), protocol.RecordChunks{make([]byte, n/2), make([]byte, n-n/2)})
 	return r
 }
 
@@ -282,11 +282,11 @@ func TestNoRequestsAreReadFromAClientThatDoesNotTakeItsAnswer(t *testing.T) {
 
 // owned is an answer whose records are overwritten as soon as they are given back.
 func owned(n int, back *atomic.Int32) kmsg.Response {
-	r := records(n).(*protocol.Fetched)
+	r := records(n).(*protocol.FetchResponse)
 	for _, piece := range r.Records[0][0] {
 		copy(piece, bytes.Repeat([]byte{1}, len(piece)))
 	}
-	r.GiveBack = func() {
+	r.Release = func() {
 		back.Add(1)
 		for _, piece := range r.Records[0][0] {
 			clear(piece)

@@ -32,7 +32,7 @@ type said struct {
 func (c *conn) introduce(id string) {
 	now := said{c.state.From.Principal, id, c.state.SoftwareName, c.state.SoftwareVersion}
 	if was := c.said.Load(); was == nil || *was != now {
-		c.said.Store(&said{now.who, protocol.Label(id), now.software, now.version})
+		c.said.Store(&said{now.who, protocol.SanitizeLabel(id), now.software, now.version})
 	}
 }
 

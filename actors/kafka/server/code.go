@@ -12,7 +12,7 @@ import (
 // codeOf returns the first error code in an answer, 0 if there is none. The two that matter to
 // throughput are looked through by hand.
 func codeOf(response kmsg.Response) int16 {
-	if f, ok := response.(*protocol.Fetched); ok {
+	if f, ok := response.(*protocol.FetchResponse); ok {
 		response = f.FetchResponse
 	}
 	switch r := response.(type) {

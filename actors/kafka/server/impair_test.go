@@ -18,7 +18,7 @@ func TestImpair(t *testing.T) {
 	_, address, _ := serve(t, Options{}, func(r *Request, p *Pending) {
 		if r.Body.Key() == kmsg.Fetch.Int16() {
 			p.Impair(Impairment{Lost: errors.New("a test")})
-			p.Resolve(&protocol.Fetched{FetchResponse: kmsg.NewPtrFetchResponse(), GiveBack: func() { close(given) }})
+			p.Resolve(&protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse(), Release: func() { close(given) }})
 			return
 		}
 		p.Impair(Impairment{Delay: late})

@@ -257,7 +257,7 @@ func (c *conn) decodeWithin(h protocol.Header, rest []byte, p *Pending) (kmsg.Re
 	}
 	most := 2 * c.server.options.InFlightBytes
 	if h.Key != kmsg.Produce {
-		n, err := protocol.MostDecoded(h, rest)
+		n, err := protocol.MaxDecodedBytes(h, rest)
 		if err != nil {
 			return nil, err
 		}

@@ -155,8 +155,8 @@ func (p *Pending) resolve(response kmsg.Response, refused error) {
 		p.conn.polls.Add(-1)
 	}
 	p.response, p.refused = response, refused
-	if f, ok := response.(*protocol.Fetched); ok {
-		p.giveBack = f.GiveBack
+	if f, ok := response.(*protocol.FetchResponse); ok {
+		p.giveBack = f.Release
 	}
 	if p.impairment != nil {
 		p.impair()
@@ -174,8 +174,8 @@ func (p *Pending) Ready() <-chan struct{} { return p.ready }
 // Response returns the answer as kmsg has it, valid after Ready is closed and until it is written.
 // It is for those who ask without a socket.
 func (p *Pending) Response() kmsg.Response {
-	if f, ok := p.response.(*protocol.Fetched); ok {
-		return f.Joined()
+	if f, ok := p.response.(*protocol.FetchResponse); ok {
+		return f.ToKmsg()
 	}
 	return p.response
 }

@@ -144,7 +144,7 @@ func (p *Pending) stow(response kmsg.Response) {
 	}
 	behind := p.ration.number != p.conn.line.written.Load()
 	if behind && response != nil {
-		p.stowed = int64(protocol.HeldBytes(response))
+		p.stowed = int64(protocol.ResponseMemoryBytes(response))
 		p.conn.stowed.bytes.Add(p.stowed)
 	}
 	if n := p.stowed - p.unreserve(); n != 0 {

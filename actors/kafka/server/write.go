@@ -67,7 +67,7 @@ func giveBack(b []byte) {
 // write is the connection's writer goroutine.
 func (c *conn) write() {
 	// TLS would make a record of every small piece, and copies all of it in any case
-	w := &writer{c: c, out: protocol.Encoded{Copies: c.nc != c.raw}}
+	w := &writer{c: c, out: protocol.ResponseBuffer{CopyRecords: c.nc != c.raw}}
 	if w.answerAll() == nil {
 		w.flush()
 	}
@@ -96,7 +96,7 @@ func (c *conn) abandon() {
 // writer gathers answers that are ready and writes them together.
 type writer struct {
 	c    *conn
-	out  protocol.Encoded
+	out  protocol.ResponseBuffer
 	lent bool // its buffer is counted as lent
 	// what is being sent, to be used again
 	pieces, now net.Buffers
@@ -143,8 +143,8 @@ func (w *writer) answerAll() error {
 
 // encode adds an answer to those to be written, and lets go of what it was made of.
 func (w *writer) encode(p *Pending) {
-	if w.out.Made == nil {
-		w.out.Made = spare(w.out.Takes(p.response))
+	if w.out.Buf == nil {
+		w.out.Buf = spare(w.out.EstimateSize(p.response))
 	}
 	w.lend(true)
 	w.out.Append(p.correlationID, p.response)
@@ -217,7 +217,7 @@ func (w *writer) flush() error {
 // send writes what is gathered, some at a time, so that the deadline is one for progress and not
 // for the whole.
 func (w *writer) send() error {
-	w.pieces = w.out.Pieces(w.pieces[:0])
+	w.pieces = w.out.AppendBuffers(w.pieces[:0])
 	defer func() { clear(w.pieces[:cap(w.pieces)]) }()
 	for rest := w.pieces; len(rest) > 0; {
 		w.now, rest = cut(w.now[:0], rest, pieceBytes)
@@ -250,20 +250,20 @@ func cut(now, rest net.Buffers, n int) (front, back net.Buffers) {
 // letGo gives a large buffer to others.
 func (w *writer) letGo() {
 	w.lend(false)
-	if w.out.Reset(); cap(w.out.Made) > keepBuffer {
+	if w.out.Reset(); cap(w.out.Buf) > keepBuffer {
 		w.giveOut()
 	}
 }
 
 // giveOut gives the buffer to others, whatever is in it.
 func (w *writer) giveOut() {
-	if w.out.Made == nil {
+	if w.out.Buf == nil {
 		return
 	}
 	w.lend(false)
 	w.out.Reset()
-	giveBack(w.out.Made)
-	w.out.Made = nil
+	giveBack(w.out.Buf)
+	w.out.Buf = nil
 }
 
 // lend counts a buffer with answers in it as lent; an empty one that the connection keeps is its

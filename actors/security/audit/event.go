@@ -99,9 +99,9 @@ func (l *Log) event(d Decision, now time.Time) event {
 	return event{
 		Category: applicationActivity, Class: apiActivity, Type: apiActivity*100 + activity, Activity: activity,
 		Severity: informational, Status: status, Time: now.UnixMilli(),
-		Actor: actor{named{protocol.Label(d.Client.Principal.String())}, protocol.Label(d.ClientID), []authorization{{decision, named{d.Operation.String()}}}},
-		API:   api{protocol.Label(d.API), named{d.Service}}, Source: endpoint{d.Client.Host.String()},
-		Resources: []resource{{protocol.Label(d.Resource.Name), d.Resource.Kind.String()}},
+		Actor: actor{named{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID), []authorization{{decision, named{d.Operation.String()}}}},
+		API:   api{protocol.SanitizeLabel(d.API), named{d.Service}}, Source: endpoint{d.Client.Host.String()},
+		Resources: []resource{{protocol.SanitizeLabel(d.Resource.Name), d.Resource.Kind.String()}},
 		Metadata:  metadata{"1.1.0", product{"Troupe", "Troupe", l.options.Version}},
 		Unmapped:  &unmapped{l.options.Node, l.leftOut},
 	}

@@ -28,7 +28,7 @@ func (c *Manager) EndTransaction(m batch.Marker, version int8, done func(*kerr.E
 func (c *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	p := c.producers[m.ProducerID]
 	open := c.HasOpenTransaction(m.ProducerID)
-	m = m.After(p.lastCoordinatorEpoch())
+	m = m.ResolveCoordinatorEpoch(p.lastCoordinatorEpoch())
 	switch {
 	case p != nil && m.CoordinatorEpoch < p.coordinatorEpoch:
 		return kerr.TransactionCoordinatorFenced
@@ -88,7 +88,7 @@ func markerRecord(m batch.Marker) coordination.Record {
 
 // decodeMarker decodes a transaction marker. It returns nil for other control records.
 func (c *Manager) decodeMarker(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
-	if m, ok := batch.MarkerOf(producer.ID, producer.Epoch, r.Key, r.Value); ok {
+	if m, ok := batch.ParseMarker(producer.ID, producer.Epoch, r.Key, r.Value); ok {
 		return &markerChange{c, m}, nil
 	}
 	return nil, nil

@@ -63,7 +63,7 @@ func (c *Manager) ReleaseGuard(guard *VerificationGuard) bool {
 // invalidateGuards invalidates the guards of transactions that m may end.
 func (c *Manager) invalidateGuards(m batch.Marker, version int8) {
 	for _, guard := range c.guards[m.ProducerID] {
-		guard.invalidated = guard.invalidated || m.MayEnd(guard.epoch, version)
+		guard.invalidated = guard.invalidated || m.CanEndTransaction(guard.epoch, version)
 	}
 }
 

@@ -200,7 +200,7 @@ func encodeAttributes(all []clientmetrics.Attribute) (b []byte) {
 		}
 		pair := text(nil, fieldKey, a.Name)
 		pair = protowire.AppendTag(pair, fieldValue, protowire.BytesType)
-		pair = protowire.AppendBytes(pair, text(nil, fieldStringValue, protocol.Label(a.Value)))
+		pair = protowire.AppendBytes(pair, text(nil, fieldStringValue, protocol.SanitizeLabel(a.Value)))
 		b = protowire.AppendBytes(protowire.AppendTag(b, fieldAttributes, protowire.BytesType), pair)
 	}
 	return b

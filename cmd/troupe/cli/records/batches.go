@@ -70,7 +70,7 @@ var maxJSONTime = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 
 func newBatchRow(partition int32, b batch.Batch) batchRow {
 	row := batchRow{Partition: partition, Offset: b.BaseOffset(), LastOffset: b.LastOffset(), Records: b.Count(), LeaderEpoch: b.LeaderEpoch(),
-		AppendTime: b.AppendTime(), Codec: codecNames[b.Codec()], Bytes: len(b), CRC: b.CRC(), Intact: b.Intact()}
+		AppendTime: b.AppendTime(), Codec: codecNames[b.Codec()], Bytes: len(b), CRC: b.CRC(), Intact: b.HasValidCRC()}
 	if ms := b.MaxTimestamp(); ms >= 0 {
 		row.Time = time.UnixMilli(min(ms, maxJSONTime.UnixMilli())).UTC()
 	}

@@ -203,7 +203,7 @@ func expireToken(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.De
 	if a.PlanOnly() {
 		return "would be expired", nil
 	}
-	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.EndAnyTokenMS*time.Millisecond)
+	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.ForceExpireTokenMS*time.Millisecond)
 	return "expired", err
 }
 

@@ -7,43 +7,43 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Fetched is the answer to a Fetch from version 4 on, with the records where they were read: they
-// are not joined, and copied into no answer. RecordBatches of its partitions are not used.
-type Fetched struct {
+// FetchResponse is a Fetch response (v4 or later) that references record data in its read buffers
+// to avoid copying. The RecordBatches fields of the embedded response are unused.
+type FetchResponse struct {
 	*kmsg.FetchResponse
-	// Records are those of every partition, by topic and partition as the response has them.
-	Records [][]Pieces
-	// GiveBack takes back the memory that the records lie in, once they are sent or never will be; nil
-	// if nobody waits for it.
-	GiveBack func()
+	// Records holds the record data, indexed like the response's topics and partitions.
+	Records [][]RecordChunks
+	// Release, if non-nil, releases the record buffers. Call it after the response is sent or
+	// discarded.
+	Release func()
 }
 
-// Pieces are record batches back to back, in as many pieces as they were read in. A batch may not
-// lie in two of them.
-type Pieces [][]byte
+// RecordChunks holds consecutive record batches in one or more buffers. A batch never spans two
+// buffers.
+type RecordChunks [][]byte
 
-// Len is how many bytes there are.
-func (p Pieces) Len() (n int) {
-	for _, piece := range p {
-		n += len(piece)
+// Len returns the total size in bytes.
+func (p RecordChunks) Len() (n int) {
+	for _, chunk := range p {
+		n += len(chunk)
 	}
 	return n
 }
 
-// AddTopic adds a topic without partitions, and returns where it is.
-func (f *Fetched) AddTopic(t kmsg.FetchResponseTopic) int {
+// AddTopic appends a topic without partitions and returns its index.
+func (f *FetchResponse) AddTopic(t kmsg.FetchResponseTopic) int {
 	f.Topics, f.Records = append(f.Topics, t), append(f.Records, nil)
 	return len(f.Topics) - 1
 }
 
-// Add adds a partition to a topic, with its records in pieces.
-func (f *Fetched) Add(topic int, p kmsg.FetchResponseTopicPartition, records Pieces) {
+// AddPartition appends a partition and its records to the topic at the given index.
+func (f *FetchResponse) AddPartition(topic int, p kmsg.FetchResponseTopicPartition, records RecordChunks) {
 	f.Topics[topic].Partitions = append(f.Topics[topic].Partitions, p)
 	f.Records[topic] = append(f.Records[topic], records)
 }
 
-// RecordBytes is how many bytes of records there are.
-func (f *Fetched) RecordBytes() (n int) {
+// RecordBytes returns the total size of the record data in bytes.
+func (f *FetchResponse) RecordBytes() (n int) {
 	for _, topic := range f.Records {
 		for _, records := range topic {
 			n += records.Len()
@@ -52,8 +52,8 @@ func (f *Fetched) RecordBytes() (n int) {
 	return n
 }
 
-// Joined returns the answer with copies of the records, as kmsg has it.
-func (f *Fetched) Joined() *kmsg.FetchResponse {
+// ToKmsg returns an equivalent kmsg response that contains copies of the records.
+func (f *FetchResponse) ToKmsg() *kmsg.FetchResponse {
 	r := *f.FetchResponse
 	r.Topics = append([]kmsg.FetchResponseTopic(nil), r.Topics...)
 	for i := range r.Topics {
@@ -67,22 +67,22 @@ func (f *Fetched) Joined() *kmsg.FetchResponse {
 }
 
 // AppendTo implements kmsg.Response.
-func (f *Fetched) AppendTo(dst []byte) []byte {
-	e := Encoded{Made: dst, Copies: true}
+func (f *FetchResponse) AppendTo(dst []byte) []byte {
+	e := ResponseBuffer{Buf: dst, CopyRecords: true}
 	f.encode(&e)
-	return e.Made
+	return e.Buf
 }
 
-// made is about how many bytes the answer takes without what is lent.
-func (f *Fetched) made() int {
+// estimateCopiedBytes returns the approximate encoded size, excluding chunks sent by reference.
+func (f *FetchResponse) estimateCopiedBytes() int {
 	n := 256
 	for i := range f.Topics {
 		n += 64 + len(f.Topics[i].Topic)
 		for k := range f.Topics[i].Partitions {
 			n += 128
-			for _, piece := range f.Records[i][k] {
-				if len(piece) < leastLent {
-					n += len(piece)
+			for _, chunk := range f.Records[i][k] {
+				if len(chunk) < minZeroCopyBytes {
+					n += len(chunk)
 				}
 			}
 		}
@@ -90,41 +90,41 @@ func (f *Fetched) made() int {
 	return n
 }
 
-// flexibleFetch is the first version of Fetch with tags and short lengths.
-const flexibleFetch = 12
+// firstFlexibleFetchVersion is the first Fetch version with tagged fields and compact lengths.
+const firstFlexibleFetchVersion = 12
 
-// encode writes the body as kmsg would.
-func (f *Fetched) encode(e *Encoded) {
-	flexible := f.Version >= flexibleFetch
-	b := binary.BigEndian.AppendUint32(e.Made, uint32(f.ThrottleMillis))
+// encode appends the response body to e. The output is identical to kmsg's.
+func (f *FetchResponse) encode(e *ResponseBuffer) {
+	flexible := f.Version >= firstFlexibleFetchVersion
+	b := binary.BigEndian.AppendUint32(e.Buf, uint32(f.ThrottleMillis))
 	if f.Version >= 7 {
 		b = binary.BigEndian.AppendUint16(b, uint16(f.ErrorCode))
 		b = binary.BigEndian.AppendUint32(b, uint32(f.SessionID))
 	}
-	e.Made = appendLength(b, len(f.Topics), flexible)
+	e.Buf = appendLength(b, len(f.Topics), flexible)
 	for i := range f.Topics {
 		t := &f.Topics[i]
 		if f.Version >= 13 {
-			e.Made = append(e.Made, t.TopicID[:]...)
+			e.Buf = append(e.Buf, t.TopicID[:]...)
 		} else {
-			e.Made = appendName(e.Made, t.Topic, flexible)
+			e.Buf = appendString(e.Buf, t.Topic, flexible)
 		}
-		e.Made = appendLength(e.Made, len(t.Partitions), flexible)
+		e.Buf = appendLength(e.Buf, len(t.Partitions), flexible)
 		for k := range t.Partitions {
 			f.encodePartition(e, &t.Partitions[k], f.Records[i][k])
 		}
 		if flexible {
-			e.Made = append(e.Made, 0)
+			e.Buf = append(e.Buf, 0)
 		}
 	}
 	if flexible {
-		e.Made = f.appendBrokers(e.Made)
+		e.Buf = f.appendBrokers(e.Buf)
 	}
 }
 
-func (f *Fetched) encodePartition(e *Encoded, p *kmsg.FetchResponseTopicPartition, records Pieces) {
-	flexible := f.Version >= flexibleFetch
-	b := binary.BigEndian.AppendUint32(e.Made, uint32(p.Partition))
+func (f *FetchResponse) encodePartition(e *ResponseBuffer, p *kmsg.FetchResponseTopicPartition, records RecordChunks) {
+	flexible := f.Version >= firstFlexibleFetchVersion
+	b := binary.BigEndian.AppendUint32(e.Buf, uint32(p.Partition))
 	b = binary.BigEndian.AppendUint16(b, uint16(p.ErrorCode))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.HighWatermark))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.LastStableOffset))
@@ -146,17 +146,17 @@ func (f *Fetched) encodePartition(e *Encoded, p *kmsg.FetchResponseTopicPartitio
 	if f.Version >= 11 {
 		b = binary.BigEndian.AppendUint32(b, uint32(p.PreferredReadReplica))
 	}
-	e.Made = appendLength(b, records.Len(), flexible)
-	for _, piece := range records {
-		e.lend(piece)
+	e.Buf = appendLength(b, records.Len(), flexible)
+	for _, chunk := range records {
+		e.appendRecords(chunk)
 	}
 	if flexible {
-		e.Made = appendPlaces(e.Made, p)
+		e.Buf = appendPartitionTags(e.Buf, p)
 	}
 }
 
-// appendPlaces appends the tagged fields of a partition that a broker of consumers has to say.
-func appendPlaces(b []byte, p *kmsg.FetchResponseTopicPartition) []byte {
+// appendPartitionTags appends the DivergingEpoch and CurrentLeader tagged fields if they are set.
+func appendPartitionTags(b []byte, p *kmsg.FetchResponseTopicPartition) []byte {
 	count := len(b)
 	b = append(b, 0)
 	if d := p.DivergingEpoch; d.Epoch != -1 || d.EndOffset != -1 {
@@ -174,9 +174,9 @@ func appendPlaces(b []byte, p *kmsg.FetchResponseTopicPartition) []byte {
 	return b
 }
 
-// appendBrokers appends the tagged fields of the whole: where current leaders are. There is more in
-// them than numbers, and they are rare: kmsg knows how.
-func (f *Fetched) appendBrokers(b []byte) []byte {
+// appendBrokers appends the top-level tagged field that lists leader endpoints. The field is
+// complex and rare, so kmsg encodes it.
+func (f *FetchResponse) appendBrokers(b []byte) []byte {
 	if len(f.Brokers) == 0 {
 		return append(b, 0)
 	}
@@ -193,7 +193,7 @@ func appendLength(b []byte, n int, flexible bool) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(n))
 }
 
-func appendName(b []byte, s string, flexible bool) []byte {
+func appendString(b []byte, s string, flexible bool) []byte {
 	if flexible {
 		return append(binary.AppendUvarint(b, uint64(len(s)+1)), s...)
 	}
