@@ -56,8 +56,8 @@ type Server interface {
 	// Addresses returns the bound addresses in configuration order, or nil if the server has no
 	// sockets.
 	Addresses() []net.Addr
-	// Read returns the server's cumulative statistics.
-	Read() server.Reading
+	// Stats returns the server's cumulative statistics.
+	Stats() server.Stats
 	// Clients returns up to limit connections that match filter. See server.Server.
 	Clients(filter string, limit int) []server.Client
 	Close() error

@@ -45,12 +45,12 @@ func (n *Node) openServer() error {
 		Logger:          n.nodeCtx.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
-		Crowded:         n.isWriteBacklogFull,
-		Admits:          n.admitConnection,
-		AnswerBytes:     n.config.Memory / responseMemoryDivisor,
+		DiskBacklogged:  n.isWriteBacklogFull,
+		AllowConnection: n.admitConnection,
+		ResponseBytes:   n.config.Memory / responseMemoryDivisor,
 		MaxConnections:  int(n.settings().Number("max.connections")),
 		MaxPerAddress:   int(n.settings().Number("max.connections.per.ip")),
-		Ledger:          &n.counters,
+		Counters:        &n.counters,
 		Stages:          &n.stages,
 		Tracer:          n.config.Tracer,
 		IdleTimeout:     n.settings().Millis("connections.max.idle.ms"),
@@ -77,7 +77,7 @@ type fencingHandler struct {
 // Handle implements server.Handler.
 func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 	if h.node.Fenced() {
-		p.Refuse(nodectx.ErrFenced)
+		p.Reject(nodectx.ErrFenced)
 		return
 	}
 	h.Handler.Handle(r, p)

@@ -167,7 +167,7 @@ func sendControlResponse(r kmsg.Request, p *server.Pending, response kmsg.Respon
 	produce, _ := r.(*kmsg.ProduceRequest)
 	switch {
 	case err != nil:
-		p.Refuse(err)
+		p.Reject(err)
 	case response == nil || produce != nil && produce.Acks == 0: // acks=0 has no response
 		p.Resolve(nil)
 	default:

@@ -57,7 +57,7 @@ func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
 	if f := h.faults; f.ExemptClientID == "" || r.ClientID != f.ExemptClientID {
 		action := f.Drops.nextAction(r.Body.Key())
 		if action == dropRequest {
-			p.Refuse(errDropped)
+			p.Reject(errDropped)
 			return
 		}
 		i := server.Impairment{Delay: time.Duration(f.responseDelay.Load())}

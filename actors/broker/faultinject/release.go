@@ -71,10 +71,10 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 	return &older
 }
 
-// Speaks implements server.Handler.
-func (h faultHandler) Speaks(key, version int16) bool {
+// Supports implements server.Handler.
+func (h faultHandler) Supports(key, version int16) bool {
 	r := h.faults.Release
-	return h.Handler.Speaks(key, version) && (r == nil || r.supportsVersion(key, version))
+	return h.Handler.Supports(key, version) && (r == nil || r.supportsVersion(key, version))
 }
 
 // Versions implements server.Handler.
@@ -91,8 +91,8 @@ func (h faultHandler) handleAPIVersions(r *server.Request, p *server.Pending) {
 	newer := server.NewPending()
 	h.Handler.Handle(r, newer)
 	<-newer.Ready()
-	if err := newer.Refused(); err != nil {
-		p.Refuse(err)
+	if err := newer.RejectCause(); err != nil {
+		p.Reject(err)
 		return
 	}
 	p.Resolve(h.faults.Release.downgradeAPIVersions(newer.Response()))

@@ -51,14 +51,14 @@ func underReplicated(r *scrapeData, p *pointSet) {
 
 var requestFamilies = []metricFamily{
 	{"troupe_requests_total", counter, "{request}", []string{"api", "error"}, "Total number of completed Kafka requests, by API and the first error code in the response.", func(r *scrapeData, p *pointSet) {
-		for _, a := range r.Server.Answered {
-			p.addValue(float64(a.Took.Count), kmsg.NameForKey(a.Key), errorName(a.Code))
+		for _, a := range r.Server.Requests {
+			p.addValue(float64(a.Latency.Count), kmsg.NameForKey(a.Key), errorName(a.Code))
 		}
 	}},
 	{"troupe_request_latency_ms", histogram, "ms", []string{"api", "error"}, "Time from reading a Kafka request to writing its response, in milliseconds, by API " +
 		"and error code. Includes intentional waits in Fetch and JoinGroup.", func(r *scrapeData, p *pointSet) {
-		for _, a := range r.Server.Answered {
-			p.addHistogram(a.Took, millisBuckets, kmsg.NameForKey(a.Key), errorName(a.Code))
+		for _, a := range r.Server.Requests {
+			p.addHistogram(a.Latency, millisBuckets, kmsg.NameForKey(a.Key), errorName(a.Code))
 		}
 	}},
 	{"troupe_request_bytes_total", counter, "By", nil, "Total size of Kafka requests received, in bytes.", readScalar(func(o *node.Observation) uint64 { return o.Server.BytesIn })},
@@ -74,13 +74,13 @@ var requestFamilies = []metricFamily{
 	{"troupe_connections", gauge, "{connection}", nil, "Number of open Kafka client connections.", readScalar(func(o *node.Observation) int { return o.Server.Connections })},
 	{"troupe_connections_total", counter, "{connection}", nil, "Total number of accepted Kafka client connections.", readScalar(func(o *node.Observation) uint64 { return o.Server.Accepted })},
 	{"troupe_connections_refused_total", counter, "{connection}", nil, "Total number of client connections closed because of an invalid request or an " +
-		"authentication timeout.", readScalar(func(o *node.Observation) uint64 { return o.Server.Refused })},
+		"authentication timeout.", readScalar(func(o *node.Observation) uint64 { return o.Server.ClosedOnError })},
 	{"troupe_connections_turned_away_total", counter, "{connection}", nil, "Total number of client connections rejected because of max.connections, " +
 		"max.connections.per.ip or the file descriptor limit.",
-		readScalar(func(o *node.Observation) uint64 { return o.Server.TurnedAway })},
+		readScalar(func(o *node.Observation) uint64 { return o.Server.Rejected })},
 	{"troupe_connections_gave_way_total", counter, "{connection}", nil, "Total number of idle client connections evicted for new connections because of " +
 		"max.connections or the file descriptor limit.",
-		readScalar(func(o *node.Observation) uint64 { return o.Server.GaveWay })},
+		readScalar(func(o *node.Observation) uint64 { return o.Server.Evicted })},
 	{"troupe_logins_total", counter, "{login}", []string{"listener", "mechanism", "result"}, "Total number of authentication attempts, by listener, mechanism and result. The " +
 		"mechanism TLS counts handshakes.", func(r *scrapeData, p *pointSet) {
 		for o, n := range r.Server.Security.Outcomes {

@@ -38,7 +38,7 @@ func newObservation(partitions int) *node.Observation {
 	o := &node.Observation{
 		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
 		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, UnlistedCounters: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
-		Server: server.Reading{Answered: []server.Answered{{Key: 0, Code: 6, Took: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
+		Server: server.Stats{Requests: []server.RequestStats{{Key: 0, Code: 6, Latency: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
 		Peers:  []transport.PeerStats{{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}}},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Reclaimed: 2000}

@@ -105,7 +105,7 @@ func (u untold) ClientMetrics() *clientmetrics.Keeper { return clientmetrics.New
 // As Kafka's brokers without a plugin for it.
 func TestClientsAreAskedOnlyWhereSomebodyWantsToKnow(t *testing.T) {
 	table := NewTable(untold{&operated{}}, nil, nil, nil, slog.New(slog.DiscardHandler))
-	if len(table.versions) != len(apis)-2 || !table.Speaks(int16(kmsg.PushTelemetry), 0) {
+	if len(table.versions) != len(apis)-2 || !table.Supports(int16(kmsg.PushTelemetry), 0) {
 		t.Errorf("%d of %d are advertised", len(table.versions), len(apis))
 	}
 }

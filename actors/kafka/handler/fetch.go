@@ -194,7 +194,7 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	var maxBytes int
 	if f.call.isOverFetchQuota() {
 		expired = true // Return the throttle time immediately, without records.
-	} else if maxBytes, f.memoryAvailable = f.call.pending.Room(f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 && (!expired || !f.evicted.Load() && !f.call.pending.First()) {
+	} else if maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 && (!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
 		return nil
 	}
 	g := &fetchResult{response: f.newResponse(), topics: make(map[fetchKey]int), maxBytes: maxBytes, blocks: bufpool.Arena{InFlight: f.call.Cluster.InFlight()}}
@@ -203,9 +203,9 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
 		parts = append(parts, f.readPartition(image, e.Value.(*cachedPartition), g, expired))
 	}
-	f.call.pending.Took(g.bytes)
+	f.call.pending.SetResponseSize(g.bytes)
 	if !expired && !g.respondNow && !g.hasMinBytes(int(f.request.MinBytes)) {
-		f.call.pending.Took(0)
+		f.call.pending.SetResponseSize(0)
 		g.blocks.Release()
 		f.shortfall = fetchShortfall{int64(g.missingBytes(int(f.request.MinBytes))), g.progress}
 		return nil

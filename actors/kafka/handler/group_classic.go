@@ -42,7 +42,7 @@ func syncGroup(c *Call) {
 // releaseRequestMemory releases the request's memory reservation, except for the client ID. Call it
 // before waiting for group members or records: clients control the duration of these waits, which
 // can outlast the connection.
-func (c *Call) releaseRequestMemory() { c.pending.Keep(len(c.ClientID)) }
+func (c *Call) releaseRequestMemory() { c.pending.ShrinkRequest(len(c.ClientID)) }
 
 // heartbeat keeps a member's session alive.
 func heartbeat(c *Call, tracker *coordinator.TopicTracker) {

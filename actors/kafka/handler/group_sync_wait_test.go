@@ -25,8 +25,8 @@ type syncs struct {
 	taken  int
 }
 
-func (*syncs) Speaks(int16, int16) bool { return true }
-func (*syncs) Waits(int16) bool         { return false }
+func (*syncs) Supports(int16, int16) bool { return true }
+func (*syncs) IsLongPoll(int16) bool      { return false }
 
 func (s *syncs) Handle(r *server.Request, p *server.Pending) {
 	if _, ok := r.Body.(*kmsg.SyncGroupRequest); !ok {

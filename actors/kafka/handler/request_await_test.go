@@ -36,8 +36,8 @@ type polls struct {
 	ended chan woken
 }
 
-func (*polls) Speaks(int16, int16) bool { return true }
-func (*polls) Waits(int16) bool         { return true }
+func (*polls) Supports(int16, int16) bool { return true }
+func (*polls) IsLongPoll(int16) bool      { return true }
 
 func (s *polls) Handle(r *server.Request, p *server.Pending) {
 	go func() {

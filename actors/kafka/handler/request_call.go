@@ -38,7 +38,7 @@ func (c *Call) Answer(r kmsg.Response) {
 
 // Refuse closes the connection in place of an answer; cause is logged. It ends the call like
 // Answer.
-func (c *Call) Refuse(cause error) { c.pending.Refuse(cause) }
+func (c *Call) Refuse(cause error) { c.pending.Reject(cause) }
 
 // complain tells the operator who sent records that are not what they say: a broken client, network
 // or memory, of which the client's owner may see nothing. The node's log holds storms back.
@@ -78,7 +78,7 @@ const (
 // is up early where too much waits behind the answer (see Pending.Due).
 func (c *Call) await(d time.Duration, news, later, advanced <-chan struct{}) woken {
 	switch {
-	case later != nil && !c.pending.First():
+	case later != nil && !c.pending.IsNextResponse():
 		news, d = later, actors.Forever
 	case d == 0:
 		news = nil

@@ -55,14 +55,16 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 	return t
 }
 
-// Speaks implements server.Handler.
-func (t *Table) Speaks(key, version int16) bool {
+// Supports implements server.Handler.
+func (t *Table) Supports(key, version int16) bool {
 	h, ok := t.handlers[key]
 	return ok && version >= h.Min && version <= h.Max
 }
 
-// Waits implements server.Handler.
-func (t *Table) Waits(key int16) bool { return t.handlers[key].API != nil && t.handlers[key].API.Waits }
+// IsLongPoll implements server.Handler.
+func (t *Table) IsLongPoll(key int16) bool {
+	return t.handlers[key].API != nil && t.handlers[key].API.Waits
+}
 
 // Handle implements server.Handler.
 func (t *Table) Handle(r *server.Request, p *server.Pending) {

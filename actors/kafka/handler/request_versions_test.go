@@ -28,7 +28,7 @@ func TestWhatIsAdvertisedIsHandled(t *testing.T) {
 			t.Errorf("%s: %+v is advertised", a.Key.Name(), told)
 		case a.Max > kmsg.RequestForKey(int16(a.Key)).MaxVersion():
 			t.Errorf("%s: version %d is not known to kmsg", a.Key.Name(), a.Max)
-		case !table.Speaks(int16(a.Key), a.Min) || table.Speaks(int16(a.Key), a.Min-1) || table.Speaks(int16(a.Key), a.Max+1):
+		case !table.Supports(int16(a.Key), a.Min) || table.Supports(int16(a.Key), a.Min-1) || table.Supports(int16(a.Key), a.Max+1):
 			t.Errorf("%s is spoken in other versions than %d to %d", a.Key.Name(), a.Min, a.Max)
 		}
 	}

@@ -100,7 +100,7 @@ func (f *shareFetching) run() {
 			return
 		}
 		got, later := f.take()
-		behind := later != nil && !f.call.pending.First() // another answer, which goes out first
+		behind := later != nil && !f.call.pending.IsNextResponse() // another answer, which goes out first
 		if last && !behind || len(got) > 0 {
 			f.answer(got)
 			return
@@ -125,7 +125,7 @@ func (f *shareFetching) rests() {
 	for _, report := range f.reports {
 		report.verdicts = nil
 	}
-	f.call.pending.Keep(len(f.call.ClientID) + reportBytes*len(f.reports))
+	f.call.pending.ShrinkRequest(len(f.call.ClientID) + reportBytes*len(f.reports))
 }
 
 // watch has wake called when there may be something new in a partition of the session.
@@ -156,7 +156,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	if r.MaxRecords <= 0 || r.MaxBytes <= 0 {
 		return nil, nil
 	}
-	room, later := f.call.pending.Room(f.call.maxFetchBytes(r.MaxBytes))
+	room, later := f.call.pending.ReserveResponse(f.call.maxFetchBytes(r.MaxBytes))
 	if room == 0 {
 		return nil, later
 	}
@@ -169,7 +169,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 			f.call.pending.Hand(s)
 		}
 	}
-	f.call.pending.Took(bytes)
+	f.call.pending.SetResponseSize(bytes)
 	return all, nil
 }
 

@@ -91,7 +91,7 @@ func (l *listing) gather(now int64, coord *txn.Coordinator) {
 	if !l.crowded.Load() {
 		piece = coord.List(now, l.filter)
 	}
-	if !l.call.pending.Grow(bytesOfListed(piece)) {
+	if !l.call.pending.GrowResponse(bytesOfListed(piece)) {
 		l.crowded.Store(true)
 		l.keep(nil)
 		return
@@ -115,7 +115,7 @@ func (l *listing) matching(piece idList) (kept idList) {
 			kept = append(kept, t)
 		}
 	}
-	l.call.pending.Grow(bytesOfListed(kept) - bytesOfListed(piece))
+	l.call.pending.GrowResponse(bytesOfListed(kept) - bytesOfListed(piece))
 	return kept
 }
 
@@ -128,7 +128,7 @@ func (l *listing) keep(piece idList) {
 	})
 }
 
-func (l *listing) drop(piece idList) { l.call.pending.Grow(-bytesOfListed(piece)) }
+func (l *listing) drop(piece idList) { l.call.pending.GrowResponse(-bytesOfListed(piece)) }
 
 // dropAll gives back at once what is of no use any more, so that of many lists some become whole.
 func (l *listing) dropAll() {

@@ -88,8 +88,8 @@ type lister struct {
 	taken chan struct{}
 }
 
-func (*lister) Speaks(int16, int16) bool { return true }
-func (*lister) Waits(int16) bool         { return false }
+func (*lister) Supports(int16, int16) bool { return true }
+func (*lister) IsLongPoll(int16) bool      { return false }
 
 func (l *lister) Handle(r *server.Request, p *server.Pending) {
 	listTransactions(&Call{Request: r, Cluster: &operated{}, transactions: l.tills, pending: p})
@@ -104,7 +104,7 @@ func TestListsOfTransactionalIDsAreBoundedTogether(t *testing.T) {
 	l.tills.take(last, "late") // all lists wait until this is committed
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: l,
-		Logger: slog.New(slog.DiscardHandler), AnswerBytes: 4 << 20, CloseGrace: time.Millisecond,
+		Logger: slog.New(slog.DiscardHandler), ResponseBytes: 4 << 20, CloseGrace: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -26,8 +26,8 @@ func records(n int) kmsg.Response {
 func fetched(want int) func(*Request, *Pending) {
 	return func(r *Request, p *Pending) {
 		go func() {
-			n, later := p.Room(want)
-			for ; n == 0; n, later = p.Room(want) {
+			n, later := p.ReserveResponse(want)
+			for ; n == 0; n, later = p.ReserveResponse(want) {
 				select {
 				case <-later:
 				case <-r.Connection.Closed:
@@ -35,7 +35,7 @@ func fetched(want int) func(*Request, *Pending) {
 					return
 				}
 			}
-			p.Took(n)
+			p.SetResponseSize(n)
 			response := records(n)
 			response.SetVersion(r.Body.GetVersion())
 			p.Resolve(response)
@@ -47,7 +47,7 @@ func fetched(want int) func(*Request, *Pending) {
 // sooner than at other times, and one that reads gets all its answers meanwhile.
 func TestAnswersThatNobodyTakesAreBounded(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib, ScarceTimeout: 2 * time.Second, StallTimeout: time.Hour}, fetched(4*mib))
+	s, address, _ := serve(t, Options{ResponseBytes: 16 * mib, PressureTimeout: 2 * time.Second, StallTimeout: time.Hour}, fetched(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
 	for range 40 {
 		deaf := dial(t, address)
@@ -56,29 +56,29 @@ func TestAnswersThatNobodyTakesAreBounded(t *testing.T) {
 			deaf.send(fetch)
 		}
 	}
-	eventually(t, "most of the memory is taken", s.answers.scarce)
+	eventually(t, "most of the memory is taken", s.responseBudget.isUnderPressure)
 	reads := dial(t, address)
 	reads.SetDeadline(time.Now().Add(time.Minute))
 	for range 10 {
 		reads.send(fetch)
-		if _, answer := reads.receive(); len(answer) < leastAnswer {
+		if _, answer := reads.receive(); len(answer) < minResponseBytes {
 			t.Fatalf("an answer has %d bytes", len(answer))
 		}
-		if used := s.answers.used.Load(); used > 16*mib {
+		if used := s.responseBudget.used.Load(); used > 16*mib {
 			t.Errorf("%d bytes are taken", used)
 		}
 	}
-	for _, c := range s.open() {
+	for _, c := range s.openConns() {
 		c.close()
 	}
-	eventually(t, "all is given back", func() bool { return s.answers.used.Load() == 0 })
+	eventually(t, "all is given back", func() bool { return s.responseBudget.used.Load() == 0 })
 }
 
 // Clients that read slowly, though not so slowly that they are given up, leave room to one that is
 // quick.
 func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib}, fetched(4*mib))
+	s, address, _ := serve(t, Options{ResponseBytes: 16 * mib}, fetched(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
 	for range 20 {
 		slow := dial(t, address)
@@ -98,7 +98,7 @@ func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
 	}
 	eventually(t, "most of them have an answer that they have not taken", func() bool {
 		n := 0
-		for _, c := range s.open() {
+		for _, c := range s.openConns() {
 			if c.blocked.Load() {
 				n++
 			}
@@ -109,7 +109,7 @@ func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
 	for i := range 10 {
 		quick.SetDeadline(time.Now().Add(time.Second))
 		quick.send(fetch)
-		if _, answer := quick.receive(); len(answer) < leastAnswer {
+		if _, answer := quick.receive(); len(answer) < minResponseBytes {
 			t.Fatalf("answer %d has %d bytes", i, len(answer))
 		}
 	}
@@ -118,9 +118,9 @@ func TestSlowReadersLeaveRoomToAQuickOne(t *testing.T) {
 // While others hold memory, a client that asks ahead and takes nothing holds one answer, not two.
 func TestNoAnswerIsMadeAheadWhileOthersHoldMemory(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{AnswerBytes: 512 * mib}, func(r *Request, p *Pending) {
-		if n, _ := p.Room(mib); n > 0 && p.ration.number == 0 {
-			p.Took(32 * mib) // a batch that no socket holds
+	s, address, _ := serve(t, Options{ResponseBytes: 512 * mib}, func(r *Request, p *Pending) {
+		if n, _ := p.ReserveResponse(mib); n > 0 && p.responseGrant.index == 0 {
+			p.SetResponseSize(32 * mib) // a batch that no socket holds
 			p.Resolve(records(32 * mib))
 			return
 		}
@@ -129,15 +129,15 @@ func TestNoAnswerIsMadeAheadWhileOthersHoldMemory(t *testing.T) {
 			<-r.Connection.Closed
 		}()
 	})
-	others := ration{of: s.answers, line: &line{}}
-	others.took(64 * mib)
-	defer others.leave()
+	others := responseGrant{budget: s.responseBudget, sequence: &responseSequence{}}
+	others.setUsed(64 * mib)
+	defer others.release()
 	deaf := dial(t, address)
 	deaf.send(bytes.Repeat(encode(kmsg.NewPtrFetchRequest(), 11, 1), 2))
 	eventually(t, "the first answer is being written", func() bool {
-		return len(s.open()) == 1 && s.open()[0].blocked.Load()
+		return len(s.openConns()) == 1 && s.openConns()[0].blocked.Load()
 	})
-	turn := &s.open()[0].line.written
+	turn := &s.openConns()[0].sequence.written
 	if turn.Load() != 0 {
 		t.Fatal("it is the second answer's turn, and the first was not taken")
 	}
@@ -149,13 +149,13 @@ func TestNoAnswerIsMadeAheadWhileOthersHoldMemory(t *testing.T) {
 // what it takes.
 func TestAnswersAreAsLargeAsTheirClientTakesThem(t *testing.T) {
 	const mib = 1 << 20
-	a := &answers{limit: 512 * mib}
+	a := &responseBudget{limit: 512 * mib}
 	a.used.Store(a.limit / 4)
-	mine := &line{}
+	mine := &responseSequence{}
 	granted := func() int {
-		r := ration{of: a, line: mine, number: mine.written.Load()}
-		defer r.leave()
-		n, _ := r.ask(32 * mib)
+		r := responseGrant{budget: a, sequence: mine, index: mine.written.Load()}
+		defer r.release()
+		n, _ := r.reserve(32 * mib)
 		return n
 	}
 	for _, want := range []int{1, 2, 4, 8, 16, 32, 32} {
@@ -163,27 +163,27 @@ func TestAnswersAreAsLargeAsTheirClientTakesThem(t *testing.T) {
 		if n != want*mib {
 			t.Errorf("the next answer may have %d bytes, want %d MiB", n, want)
 		}
-		mine.pace.begin(n)
-		mine.pace.end(n)
-		mine.pace.again()
+		mine.pacer.beginWrite(n)
+		mine.pacer.endWrite(n)
+		mine.pacer.onNextRequest()
 	}
-	mine.pace.begin(32 * mib)
-	mine.pace.since.Add(-int64(16 * time.Second))
-	mine.pace.end(32 * mib)
-	mine.pace.again()
+	mine.pacer.beginWrite(32 * mib)
+	mine.pacer.since.Add(-int64(16 * time.Second))
+	mine.pacer.endWrite(32 * mib)
+	mine.pacer.onNextRequest()
 	if n := granted(); n > 2*mib || n < mib {
 		t.Errorf("after one that took 16 s the next may have %d bytes", n)
 	}
-	mine.pace.begin(mib)
-	mine.pace.since.Add(-int64(20 * time.Second))
-	mine.pace.end(mib)
-	mine.pace.again()
+	mine.pacer.beginWrite(mib)
+	mine.pacer.since.Add(-int64(20 * time.Second))
+	mine.pacer.endWrite(mib)
+	mine.pacer.onNextRequest()
 	n := granted()
 	for range 20 {
 		n -= n % 16300 // whole batches
-		mine.pace.begin(n + 100)
-		mine.pace.end(n + 100)
-		mine.pace.again()
+		mine.pacer.beginWrite(n + 100)
+		mine.pacer.endWrite(n + 100)
+		mine.pacer.onNextRequest()
 		n = granted()
 	}
 	if n != 32*mib {
@@ -193,61 +193,61 @@ func TestAnswersAreAsLargeAsTheirClientTakesThem(t *testing.T) {
 
 // A first answer that is smaller than what its client might have had shows nothing bad of it.
 func TestASmallFirstAnswerIsNoReasonForAnother(t *testing.T) {
-	var p pace
-	p.begin(70 << 10)
-	p.end(70 << 10)
-	p.again()
-	if n := p.most(1 << 30); n < firstAnswer {
-		t.Errorf("the next answer may have %d bytes, the first one %d", n, firstAnswer)
+	var p responsePacer
+	p.beginWrite(70 << 10)
+	p.endWrite(70 << 10)
+	p.onNextRequest()
+	if n := p.maxResponseBytes(1 << 30); n < initialResponseBytes {
+		t.Errorf("the next answer may have %d bytes, the first one %d", n, initialResponseBytes)
 	}
 }
 
 // The answers of one connection are made one after the other, however many requests it sends ahead.
 func TestTheAnswersOfAConnectionAreMadeInTurn(t *testing.T) {
-	a := &answers{limit: 800 << 20}
-	mine := &line{}
-	first, second := ration{of: a, line: mine}, ration{of: a, line: mine, number: 1}
-	if n, _ := first.ask(1 << 30); n != 100<<20 {
+	a := &responseBudget{limit: 800 << 20}
+	mine := &responseSequence{}
+	first, second := responseGrant{budget: a, sequence: mine}, responseGrant{budget: a, sequence: mine, index: 1}
+	if n, _ := first.reserve(1 << 30); n != 100<<20 {
 		t.Errorf("a first answer may have %d bytes, want an eighth of the memory: a quarter, and it is there twice", n)
 	}
-	n, later := second.ask(1 << 20)
+	n, later := second.reserve(1 << 20)
 	if n != 0 {
 		t.Errorf("a second answer of the connection may have %d bytes", n)
 	}
-	other := ration{of: a, line: &line{}}
-	if n, _ := other.ask(1 << 20); n != 1<<20 {
+	other := responseGrant{budget: a, sequence: &responseSequence{}}
+	if n, _ := other.reserve(1 << 20); n != 1<<20 {
 		t.Errorf("an answer of another connection may have %d bytes", n)
 	}
-	first.turn()
+	first.advanceSequence()
 	select {
 	case <-later:
 	default:
 		t.Error("who waits is not told that the answer before is being written")
 	}
-	if n, _ := second.ask(1 << 20); n != 1<<20 {
+	if n, _ := second.reserve(1 << 20); n != 1<<20 {
 		t.Errorf("then it may have %d bytes", n)
 	}
 }
 
 // However little memory there is, one answer is made at a time.
 func TestSomeAnswerAlwaysGoes(t *testing.T) {
-	a := &answers{limit: 1}
-	one, other := ration{of: a, line: &line{}}, ration{of: a, line: &line{}}
-	if n, _ := one.ask(1 << 20); n == 0 {
+	a := &responseBudget{limit: 1}
+	one, other := responseGrant{budget: a, sequence: &responseSequence{}}, responseGrant{budget: a, sequence: &responseSequence{}}
+	if n, _ := one.reserve(1 << 20); n == 0 {
 		t.Error("no answer may be made")
 	}
-	one.took(1 << 20) // one batch
-	n, later := other.ask(1 << 20)
+	one.setUsed(1 << 20) // one batch
+	n, later := other.reserve(1 << 20)
 	if n != 0 {
 		t.Errorf("another one may have %d bytes", n)
 	}
-	one.leave()
+	one.release()
 	select {
 	case <-later:
 	default:
 		t.Error("who waits is not told that memory came back")
 	}
-	if n, _ := other.ask(1 << 20); n == 0 || a.used.Load() != int64(n)*answerCopies {
+	if n, _ := other.reserve(1 << 20); n == 0 || a.used.Load() != int64(n)*responseCopies {
 		t.Errorf("then it may have %d bytes, %d are taken", n, a.used.Load())
 	}
 }
@@ -261,7 +261,7 @@ func TestNoRequestsAreReadFromAClientThatDoesNotTakeItsAnswer(t *testing.T) {
 	large := records(24 << 20) // more than any socket holds
 	large.SetVersion(11)
 	(<-calls).Resolve(large)
-	eventually(t, "the answer is being written", func() bool { return s.open()[0].blocked.Load() })
+	eventually(t, "the answer is being written", func() bool { return s.openConns()[0].blocked.Load() })
 	const more = 10
 	for range more {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
@@ -321,7 +321,7 @@ func TestRecordsAreGivenBackByAConnectionThatDies(t *testing.T) {
 	for range 3 {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
 	}
-	eventually(t, "an answer is being written", func() bool { return len(s.open()) > 0 && s.open()[0].blocked.Load() })
+	eventually(t, "an answer is being written", func() bool { return len(s.openConns()) > 0 && s.openConns()[0].blocked.Load() })
 	c.Close()
 	eventually(t, "the connection is gone", func() bool { return s.Connections() == 0 })
 	eventually(t, "all of it is given back", func() bool { return back.Load() == made.Load() })
@@ -330,7 +330,7 @@ func TestRecordsAreGivenBackByAConnectionThatDies(t *testing.T) {
 // Neither do a few that ask ahead and read nothing keep it waiting until they are given up.
 func TestDeafReadersLeaveRoomToAQuickOne(t *testing.T) {
 	const mib, deaf = 1 << 20, 16
-	s, address, _ := serve(t, Options{AnswerBytes: 16 * mib, ScarceTimeout: time.Hour, StallTimeout: time.Hour}, fetched(4*mib))
+	s, address, _ := serve(t, Options{ResponseBytes: 16 * mib, PressureTimeout: time.Hour, StallTimeout: time.Hour}, fetched(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
 	for range deaf {
 		c := dial(t, address)
@@ -338,14 +338,14 @@ func TestDeafReadersLeaveRoomToAQuickOne(t *testing.T) {
 		c.send(bytes.Repeat(fetch, 200))
 	}
 	eventually(t, "all have an answer that they have not taken", func() bool {
-		open := s.open()
+		open := s.openConns()
 		return len(open) == deaf && !slices.ContainsFunc(open, func(c *conn) bool { return !c.blocked.Load() })
 	})
 	quick := dial(t, address)
 	for i := range 10 {
 		quick.SetDeadline(time.Now().Add(10 * time.Second))
 		quick.send(fetch)
-		if _, answer := quick.receive(); len(answer) < leastAnswer {
+		if _, answer := quick.receive(); len(answer) < minResponseBytes {
 			t.Fatalf("answer %d has %d bytes", i, len(answer))
 		}
 	}

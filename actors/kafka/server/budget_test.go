@@ -9,11 +9,11 @@ import (
 // TestOneRequestAtATimeGoesBeyondTheLimit steps through a budget of 10 with three requests of which
 // each has begun.
 func TestOneRequestAtATimeGoesBeyondTheLimit(t *testing.T) {
-	b := &budget{limit: 10}
-	one, two, three := &claim{budget: b}, &claim{budget: b}, &claim{budget: b}
-	takes := func(what string, c *claim, n int64, want bool) {
+	b := &requestBudget{limit: 10}
+	one, two, three := &requestGrant{budget: b}, &requestGrant{budget: b}, &requestGrant{budget: b}
+	takes := func(what string, c *requestGrant, n int64, want bool) {
 		t.Helper()
-		if got := c.try(n) == nil; got != want {
+		if got := c.tryAcquire(n) == nil; got != want {
 			t.Fatalf("%s: taken %v, %d are in use", what, got, b.inUse())
 		}
 	}
@@ -23,12 +23,12 @@ func TestOneRequestAtATimeGoesBeyondTheLimit(t *testing.T) {
 	takes("one that has begun may exceed", one, 5, true)
 	takes("and go on so", one, 5, true)
 	takes("a second one may not", two, 1, false)
-	one.giveBack()
+	one.release()
 	takes("until all are within the limit", two, 8, true)
 	takes("again one at a time", three, 1, false)
-	two.giveBack()
+	two.release()
 	takes("larger than the whole, alone", three, 100, true)
-	three.giveBack()
+	three.release()
 	if b.inUse() != 0 {
 		t.Fatalf("%d bytes are left in use", b.inUse())
 	}
@@ -39,54 +39,54 @@ func TestOneRequestAtATimeGoesBeyondTheLimit(t *testing.T) {
 // or of a smaller one, and in the end all is given back.
 func TestRequestsWaitForNoLargerOneThatStops(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := &budget{limit: rapid.Int64Range(1<<20, 32<<20).Draw(t, "limit")}
-		stopping := rapid.IntRange(usualClass, largestClass).Draw(t, "the smallest class of which some stop")
-		var all []*claim
-		stopsAt := map[*claim]int64{}
-		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{100, smallRequest, 1 << 20, usualRequest, 8 << 20, 100 << 20}), 1, 40).Draw(t, "sizes") {
-			c := &claim{budget: b, size: size}
-			if b.begin(c); c.class() >= stopping && rapid.Bool().Draw(t, "stops") {
+		b := &requestBudget{limit: rapid.Int64Range(1<<20, 32<<20).Draw(t, "limit")}
+		stopping := rapid.IntRange(mediumClass, largestClass).Draw(t, "the smallest class of which some stop")
+		var all []*requestGrant
+		stopsAt := map[*requestGrant]int64{}
+		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{100, maxSmallRequestBytes, 1 << 20, maxMediumRequestBytes, 8 << 20, 100 << 20}), 1, 40).Draw(t, "sizes") {
+			c := &requestGrant{budget: b, size: size}
+			if b.beginReceive(c); c.sizeClass() >= stopping && rapid.Bool().Draw(t, "stops") {
 				stopsAt[c] = int64(size / 3)
 			}
 			all = append(all, c)
 		}
-		most := b.limit + 100<<20 + 2*b.limit/laneShare + usualRequest + smallRequest
+		upperBound := b.limit + 100<<20 + 2*b.limit/overtakeDivisor + maxMediumRequestBytes + maxSmallRequestBytes
 		for moved := true; moved; {
 			moved = false
 			for _, c := range rapid.Permutation(all).Draw(t, "order") {
-				if moved = step(c, stopsAt) || moved; b.used > most {
-					t.Fatalf("%d bytes are taken, %d may be", b.used, most)
+				if moved = step(c, stopsAt) || moved; b.used > upperBound {
+					t.Fatalf("%d bytes are taken, %d may be", b.used, upperBound)
 				}
 			}
 		}
 		for _, c := range all {
-			if c.arrives && (c.class() < stopping || len(stopsAt) == 0) {
+			if c.receiving && (c.sizeClass() < stopping || len(stopsAt) == 0) {
 				t.Fatalf("a request of %d bytes waits for ever with %d", c.size, c.bytes)
 			}
 		}
 		for _, c := range all {
-			c.giveBack()
+			c.release()
 		}
-		if b.used != 0 || b.over != nil || b.lanes != [classes]lane{} {
-			t.Fatalf("%d bytes are left, and %+v", b.used, b.lanes)
+		if b.used != 0 || b.overLimit != nil || b.classes != [numSizeClasses]sizeClassState{} {
+			t.Fatalf("%d bytes are left, and %+v", b.used, b.classes)
 		}
 	})
 }
 
 // step has a request take more, be whole, or wait for something else with next to nothing, and
 // reports whether it did.
-func step(c *claim, stopsAt map[*claim]int64) bool {
+func step(c *requestGrant, stopsAt map[*requestGrant]int64) bool {
 	const kept = 10
 	at, stops := stopsAt[c]
 	switch {
-	case stops && c.bytes >= at, !c.arrives && c.bytes <= kept:
+	case stops && c.bytes >= at, !c.receiving && c.bytes <= kept:
 		return false
-	case !c.arrives:
+	case !c.receiving:
 		c.shrink(kept)
 	case c.bytes == int64(c.size):
-		c.budget.arrivedWhole(c)
+		c.budget.endReceive(c)
 	default:
-		return c.try(min(int64(c.size), max(4<<10, 4*c.bytes))-c.bytes) == nil
+		return c.tryAcquire(min(int64(c.size), max(4<<10, 4*c.bytes))-c.bytes) == nil
 	}
 	return true
 }

@@ -10,62 +10,62 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Client is a connection as operators see it.
+// Client describes a client connection for operators.
 type Client struct {
 	Listener  string    `json:"listener"`
 	Address   string    `json:"address"` // host:port
 	Principal string    `json:"principal"`
-	ClientID  string    `json:"client_id"` // as of its last request
-	Software  string    `json:"software"`  // and its version, if it has said so
+	ClientID  string    `json:"client_id"` // from the latest request
+	Software  string    `json:"software"`  // name and version, if reported
 	Since     time.Time `json:"since"`
-	Waiting   int64     `json:"waiting"` // requests without an answer
+	Waiting   int64     `json:"waiting"` // requests awaiting a response
 }
 
-// said is what a client has told of itself.
-type said struct {
-	who                   authz.Principal
-	id, software, version string // each a protocol.Label
+// clientIdentity holds a client's principal and self-reported identifiers.
+type clientIdentity struct {
+	principal             authz.Principal
+	id, software, version string // sanitized by protocol.Label
 }
 
-// introduce lets others see what the client has told of itself with the last request. Mostly that
-// is what it told before, and nothing is done.
-func (c *conn) introduce(id string) {
-	now := said{c.state.From.Principal, id, c.state.SoftwareName, c.state.SoftwareVersion}
-	if was := c.said.Load(); was == nil || *was != now {
-		c.said.Store(&said{now.who, protocol.SanitizeLabel(id), now.software, now.version})
+// publishIdentity makes the identity from the latest request visible to other goroutines. It does
+// nothing if the identity is unchanged.
+func (c *conn) publishIdentity(id string) {
+	now := clientIdentity{c.state.From.Principal, id, c.state.SoftwareName, c.state.SoftwareVersion}
+	if previous := c.identity.Load(); previous == nil || *previous != now {
+		c.identity.Store(&clientIdentity{now.principal, protocol.SanitizeLabel(id), now.software, now.version})
 	}
 }
 
-// Clients are the connections on which a text can be found, in the address, the user, the id or the
-// software of the client: the oldest first, and no more than most.
-func (s *Server) Clients(find string, most int) []Client {
-	all := s.open()
+// Clients returns up to upperBound connections, oldest first, whose address, principal, client ID
+// or software contains filter.
+func (s *Server) Clients(filter string, upperBound int) []Client {
+	all := s.openConns()
 	slices.SortFunc(all, func(a, b *conn) int {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.raw.RemoteAddr().String(), b.raw.RemoteAddr().String()))
 	})
-	some := []Client{}
+	matches := []Client{}
 	for _, c := range all {
-		if len(some) >= most {
+		if len(matches) >= upperBound {
 			break
 		}
-		if one := c.client(); one.has(find) {
-			some = append(some, one)
+		if info := c.describeClient(); info.matches(filter) {
+			matches = append(matches, info)
 		}
 	}
-	return some
+	return matches
 }
 
-func (c *conn) client() Client {
-	one := Client{Listener: c.listener, Address: c.raw.RemoteAddr().String(), Principal: authz.Anonymous.String(), Since: c.since.UTC(), Waiting: c.waiting.Load()}
-	if told := c.said.Load(); told != nil {
-		one.Principal, one.ClientID, one.Software = told.who.String(), told.id, told.software
-		if told.version != "" {
-			one.Software += " " + told.version
+func (c *conn) describeClient() Client {
+	info := Client{Listener: c.listener, Address: c.raw.RemoteAddr().String(), Principal: authz.Anonymous.String(), Since: c.since.UTC(), Waiting: c.waiting.Load()}
+	if identity := c.identity.Load(); identity != nil {
+		info.Principal, info.ClientID, info.Software = identity.principal.String(), identity.id, identity.software
+		if identity.version != "" {
+			info.Software += " " + identity.version
 		}
 	}
-	return one
+	return info
 }
 
-func (c *Client) has(text string) bool {
+func (c *Client) matches(text string) bool {
 	return slices.ContainsFunc([]string{c.Address, c.Principal, c.ClientID, c.Software}, func(s string) bool { return strings.Contains(s, text) })
 }

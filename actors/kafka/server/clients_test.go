@@ -10,8 +10,8 @@ import (
 // What is remembered of a hundred thousand connections has a bound.
 func TestClientsAreRememberedByShortNames(t *testing.T) {
 	c := &conn{state: &Connection{}}
-	c.introduce(strings.Repeat("x", 1<<15))
-	if n := len(c.said.Load().id); n > 255 {
+	c.publishIdentity(strings.Repeat("x", 1<<15))
+	if n := len(c.identity.Load().id); n > 255 {
 		t.Errorf("%d bytes of its id are kept", n)
 	}
 }
@@ -26,7 +26,7 @@ func TestAFewOfManyClients(t *testing.T) {
 	s := &Server{conns: map[*conn]struct{}{}}
 	for i, id := range []string{"billing", "orders", "billing-2", "audit"} {
 		c := &conn{state: &Connection{}, raw: from{}, since: time.Unix(int64(i), 0)}
-		c.introduce(id)
+		c.publishIdentity(id)
 		s.conns[c] = struct{}{}
 	}
 	for _, x := range []struct {

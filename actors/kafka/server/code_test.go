@@ -37,7 +37,7 @@ func TestCodeOf(t *testing.T) {
 		{"none at all", kmsg.NewPtrListGroupsResponse(), 0},
 	} {
 		for range 2 { // the second time the plan is known
-			if got := codeOf(c.response); got != c.want {
+			if got := firstErrorCode(c.response); got != c.want {
 				t.Errorf("%s: %d, want %d", c.name, got, c.want)
 			}
 		}
@@ -69,7 +69,7 @@ func TestNoCodeIsOverlooked(t *testing.T) {
 			if !strings.HasSuffix(name, "ErrorCode") {
 				return
 			}
-			if found++; codes[name] == apart[name] {
+			if found++; errorCodeFields[name] == apart[name] {
 				t.Errorf("%T has a %s: is it a code for what was asked (codes), or none (apart)?", response, name)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 // coming in for as long as they may take.
 func TestHalfHandshakesKeepNobodyWaiting(t *testing.T) {
 	security, trusts := encrypted(t)
-	s, address, _ := serve(t, Options{HurryTimeout: 20 * time.Millisecond, Security: security}, echo)
+	s, address, _ := serve(t, Options{SlowCheckInterval: 20 * time.Millisecond, Security: security}, echo)
 	const large, record = 60 << 10, 16 << 10
 	hello := []byte{1, 0, large >> 8, large & 0xff} // the message, and how long it is to be
 	hello = append(hello, make([]byte, 3*record-len(hello))...)
@@ -24,14 +24,14 @@ func TestHalfHandshakesKeepNobodyWaiting(t *testing.T) {
 		sent = append(append(sent, 22, 3, 1, record>>8, record&0xff), part...)
 	}
 	dial(t, address).send(sent)
-	eventually(t, "what is kept of a handshake is counted", func() bool { return s.strangersBudget.inUse() > 2*record })
-	for range strangerBytes / (2 * record) { // more than there is for all
+	eventually(t, "what is kept of a handshake is counted", func() bool { return s.preauthBudget.inUse() > 2*record })
+	for range preauthBudgetBytes / (2 * record) { // more than there is for all
 		dial(t, address).send(sent)
 	}
 	if err := tls.Client(dial(t, address), trusts).Handshake(); err != nil {
 		t.Errorf("behind handshakes that do not arrive: %v", err)
 	}
-	if most := int64(strangerBytes + strangerBytes/reserveShare + record); s.strangersBudget.inUse() > most {
-		t.Errorf("handshakes take %d bytes, at most %d", s.strangersBudget.inUse(), most)
+	if upperBound := int64(preauthBudgetBytes + preauthBudgetBytes/reserveDivisor + record); s.preauthBudget.inUse() > upperBound {
+		t.Errorf("handshakes take %d bytes, at most %d", s.preauthBudget.inUse(), upperBound)
 	}
 }

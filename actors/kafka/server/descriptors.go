@@ -5,25 +5,25 @@ import (
 	"syscall"
 )
 
-// Descriptors of files are shared by clients, the store and the links between nodes. The store
-// cannot begin a file without one, which ends the node, so clients are turned away before the last
-// ones: an eighth of them, within these bounds, is for everybody else.
+// Clients, the store and peer connections share the process's file descriptors. A failure to open a
+// store file is fatal, so an eighth of the descriptors, clamped to these bounds, is unavailable to
+// clients.
 const (
-	leastReserve = 64
-	mostReserve  = 4096
+	minReservedDescriptors = 64
+	maxReservedDescriptors = 4096
 )
 
-// mostDescriptor returns the largest descriptor that a client's connection may have in a process
-// that may have so many. The system gives out the smallest that is free, so the number of a new one
-// tells how many are in use at least. 0 means that there is no bound.
-func mostDescriptor(limit int) int {
+// maxClientDescriptor returns the highest descriptor number allowed for a client connection under
+// the given process limit, or 0 if unlimited. The OS assigns the lowest free number, so a new
+// descriptor is a lower bound on the number in use.
+func maxClientDescriptor(limit int) int {
 	if limit <= 0 {
 		return 0
 	}
-	return max(limit-min(max(limit/8, leastReserve), mostReserve), limit/2)
+	return max(limit-min(max(limit/8, minReservedDescriptors), maxReservedDescriptors), limit/2)
 }
 
-// descriptorOf returns the number of a connection's descriptor, 0 if it has none.
+// descriptorOf returns the file descriptor of c, or 0 if unavailable.
 func descriptorOf(c net.Conn) (n int) {
 	s, ok := c.(syscall.Conn)
 	if !ok {
@@ -36,24 +36,24 @@ func descriptorOf(c net.Conn) (n int) {
 	return n
 }
 
-// spared is a listener that closes what would take the descriptors that are kept for the store.
-type spared struct {
+// descriptorLimitedListener closes connections that would use descriptors reserved for the store.
+type descriptorLimitedListener struct {
 	net.Listener
-	most int
+	maxDescriptor int
 }
 
-// Spare makes of a listener one that is for operators: what comes in while clients may not connect
-// is let in as long as half of what is kept for the store is free.
-func Spare(l net.Listener) net.Listener {
+// LimitDescriptors wraps an admin listener so that it accepts connections only while half of the
+// reserved file descriptors are free. Operators can thus connect when Kafka clients cannot.
+func LimitDescriptors(l net.Listener) net.Listener {
 	limit := descriptorLimit()
-	return &spared{l, (mostDescriptor(limit) + limit) / 2}
+	return &descriptorLimitedListener{l, (maxClientDescriptor(limit) + limit) / 2}
 }
 
 // Accept implements net.Listener.
-func (s *spared) Accept() (net.Conn, error) {
+func (s *descriptorLimitedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := s.Listener.Accept()
-		if err != nil || s.most == 0 || descriptorOf(c) <= s.most {
+		if err != nil || s.maxDescriptor == 0 || descriptorOf(c) <= s.maxDescriptor {
 			return c, err
 		}
 		c.Close()

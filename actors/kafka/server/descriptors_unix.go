@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// descriptorLimit is how many descriptors the process may have, 0 if that is not known or without
-// an end.
+// descriptorLimit returns the process's open file limit, or 0 if it is unknown or unlimited.
 func descriptorLimit() int {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || uint64(l.Cur) > math.MaxInt32 {

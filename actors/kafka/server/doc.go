@@ -1,3 +1,4 @@
-// Package server holds the client connections: one reader and one writer goroutine each, a FIFO of
-// pending answers between them, and a bound on the bytes in flight.
+// Package server manages Kafka client connections. Each connection has a reader and a writer
+// goroutine, linked by a FIFO queue of pending responses. Node-wide budgets limit the memory of
+// in-flight requests and responses.
 package server

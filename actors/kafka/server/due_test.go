@@ -18,7 +18,7 @@ var much = slices.Repeat(encode(kmsg.NewPtrListOffsetsRequest(), 4, 2), 6)
 // storeroom. Polls end as those of a node do, produce requests are given to the test, and
 // others are answered at once.
 func hoard(t *testing.T, o Options, poll kmsg.Request, behind []byte) (s *Server, address string, logged *logs, hoarders []client, produced chan *Pending) {
-	o.AnswerBytes, produced = stowedShare*4<<20, make(chan *Pending, 100)
+	o.ResponseBytes, produced = stowedShare*4<<20, make(chan *Pending, 100)
 	full := make(chan struct{})
 	var polls atomic.Int64
 	s, address, logged = serve(t, o, func(r *Request, p *Pending) {
@@ -52,7 +52,7 @@ func hoard(t *testing.T, o Options, poll kmsg.Request, behind []byte) (s *Server
 	for _, c := range hoarders {
 		c.send(behind)
 	}
-	eventually(t, "the storeroom is full", func() bool { return !s.storeroom.reserve(0) })
+	eventually(t, "the storeroom is full", func() bool { return !s.backlogBudget.reserve(0) })
 	close(full)
 	return s, address, logged, hoarders, produced
 }
@@ -86,7 +86,7 @@ func TestClientsThatAreGoneLeaveTheStoreroom(t *testing.T) {
 	for _, c := range hoarders {
 		c.Close()
 	}
-	eventually(t, "the storeroom is empty and they are gone", func() bool { return s.storeroom.bytes.Load() == 0 && s.Connections() == 0 })
+	eventually(t, "the storeroom is empty and they are gone", func() bool { return s.backlogBudget.bytes.Load() == 0 && s.Connections() == 0 })
 }
 
 // Clients that are there may have long polls and much behind them, but not keep others from having
@@ -107,7 +107,7 @@ func TestAnAnswerThatDoesNotComeMakesRoom(t *testing.T) {
 	s, address, logged, _, produced := hoard(t, Options{StallTimeout: time.Second}, kmsg.NewPtrJoinGroupRequest(), much)
 	several(t, address, produced)
 	eventually(t, "it is told", func() bool {
-		return strings.Contains(logged.String(), "behind one that does not come") && s.Read().Refused > 0
+		return strings.Contains(logged.String(), "behind one that does not come") && s.Stats().ClosedOnError > 0
 	})
 }
 
@@ -122,7 +122,7 @@ func TestARequestThatDoesNotArriveMakesRoom(t *testing.T) {
 // Moments at which the storeroom is full do not add up: who waits for others, as in a JoinGroup, is
 // not closed for the second of them.
 func TestNobodyIsClosedForMomentsOfWant(t *testing.T) {
-	o := Options{StallTimeout: 100 * time.Millisecond, AnswerBytes: stowedShare * 4 << 20}
+	o := Options{StallTimeout: 100 * time.Millisecond, ResponseBytes: stowedShare * 4 << 20}
 	s, address, _ := serve(t, o, func(r *Request, p *Pending) {
 		if r.Body.Key() != kmsg.JoinGroup.Int16() {
 			p.Resolve(large(300_000))
@@ -136,26 +136,26 @@ func TestNobodyIsClosedForMomentsOfWant(t *testing.T) {
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrJoinGroupRequest(), 5, 1))
 	c.send(encode(kmsg.NewPtrListOffsetsRequest(), 4, 2))
-	eventually(t, "an answer waits", func() bool { return s.storeroom.bytes.Load() > 0 })
-	eventually(t, "somebody finds it full", func() bool { s.clearStoreroom(); return s.storeroom.looked.Load() != 0 })
+	eventually(t, "an answer waits", func() bool { return s.backlogBudget.bytes.Load() > 0 })
+	eventually(t, "somebody finds it full", func() bool { s.reclaimBacklog(); return s.backlogBudget.looked.Load() != 0 })
 	began := time.Now()
-	eventually(t, "nobody finds it full for a while", func() bool { return time.Since(began) > 2*fullPause })
-	s.clearStoreroom()
-	if n := s.Read().Refused; n != 0 {
+	eventually(t, "nobody finds it full for a while", func() bool { return time.Since(began) > 2*backlogFullResetTime })
+	s.reclaimBacklog()
+	if n := s.Stats().ClosedOnError; n != 0 {
 		t.Errorf("%d connections were closed", n)
 	}
 }
 
 // Only who has something in the storeroom has to take it quickly while that is full.
 func TestOthersMayTakeTheirAnswersSlowly(t *testing.T) {
-	s, address, _, hoarders, _ := hoard(t, Options{StallTimeout: time.Hour, ScarceTimeout: time.Minute}, kmsg.NewPtrFetchRequest(), much)
+	s, address, _, hoarders, _ := hoard(t, Options{StallTimeout: time.Hour, PressureTimeout: time.Minute}, kmsg.NewPtrFetchRequest(), much)
 	dial(t, address)
 	eventually(t, "another client is there", func() bool { return s.Connections() == len(hoarders)+1 })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slow := 0
 	for c := range s.conns {
-		has := c.stowed.bytes.Load() > 0
+		has := c.backlog.bytes.Load() > 0
 		if has {
 			slow++
 		}
@@ -203,25 +203,25 @@ func TestWhoIsFirstHasNothingReserved(t *testing.T) {
 	c.send(encode(kmsg.NewPtrHeartbeatRequest(), 3, 1))
 	before := <-s.given
 	s.create(c)
-	if n := s.storeroom.bytes.Load(); n != mostStowed {
+	if n := s.backlogBudget.bytes.Load(); n != mostStowed {
 		t.Errorf("%d bytes are reserved behind another request", n)
 	}
 	before.Resolve(kmsg.NewPtrHeartbeatResponse())
 	c.receive()
-	eventually(t, "nothing is reserved", func() bool { return s.storeroom.bytes.Load() == 0 })
+	eventually(t, "nothing is reserved", func() bool { return s.backlogBudget.bytes.Load() == 0 })
 }
 
 // What is reserved for answers that do not come is taken from others as what is made, whether a
 // few have all of it or many have little each.
 func TestWhatIsReservedMakesRoom(t *testing.T) {
 	for _, clients := range []int64{4, 120} {
-		s := newCreating(t, Options{StallTimeout: time.Second, AnswerBytes: stowedShare * clients * mostStowed})
+		s := newCreating(t, Options{StallTimeout: time.Second, ResponseBytes: stowedShare * clients * mostStowed})
 		for range clients {
 			c := dial(t, s.address)
 			s.create(c)
 			s.create(c)
 		}
-		if s.storeroom.reserve(0) {
+		if s.backlogBudget.reserve(0) {
 			t.Fatalf("%d clients do not fill the storeroom", clients)
 		}
 		several(t, s.address, s.given)

@@ -26,10 +26,10 @@ func TestConnectionsLeaveDescriptorsForTheStore(t *testing.T) {
 	}
 	const clients = 40
 	// both ends of a connection are in this process
-	limit := 2*(int(probe.Fd())+2*clients) + leastReserve
+	limit := 2*(int(probe.Fd())+2*clients) + minReservedDescriptors
 	probe.Close()
-	s, address, logged := serve(t, Options{Descriptors: limit, LeastIdle: time.Hour}, echo)
-	most := mostDescriptor(limit)
+	s, address, logged := serve(t, Options{Descriptors: limit, MinIdleTime: time.Hour}, echo)
+	upperBound := maxClientDescriptor(limit)
 	var first client
 	for range limit {
 		c := dial(t, address)
@@ -44,12 +44,12 @@ func TestConnectionsLeaveDescriptorsForTheStore(t *testing.T) {
 				t.Error("one that was let in is not served any more")
 			}
 			eventually(t, "it is told and counted", func() bool {
-				return strings.Contains(logged.String(), "ulimit -n") && s.Read().TurnedAway > 0
+				return strings.Contains(logged.String(), "ulimit -n") && s.Stats().Rejected > 0
 			})
 			return
 		}
 	}
-	t.Fatalf("%d clients are connected, descriptor %d is the last", s.Connections(), most)
+	t.Fatalf("%d clients are connected, descriptor %d is the last", s.Connections(), upperBound)
 }
 
 func TestOneAddressGetsItsShareOfConnections(t *testing.T) {
@@ -68,14 +68,14 @@ func TestOneAddressGetsItsShareOfConnections(t *testing.T) {
 	if !alive(dial(t, address)) {
 		t.Error("another one in its place is turned away")
 	}
-	if !strings.Contains(logged.String(), "max.connections.per.ip") || s.Read().TurnedAway != 1 {
-		t.Errorf("%d were turned away; %s", s.Read().TurnedAway, logged)
+	if !strings.Contains(logged.String(), "max.connections.per.ip") || s.Stats().Rejected != 1 {
+		t.Errorf("%d were turned away; %s", s.Stats().Rejected, logged)
 	}
 }
 
 func TestReserveOfDescriptors(t *testing.T) {
 	for limit, want := range map[int]int{0: 0, 100: 50, 512: 448, 1024: 896, 65536: 61440, 1 << 20: 1<<20 - 4096} {
-		if got := mostDescriptor(limit); got != want {
+		if got := maxClientDescriptor(limit); got != want {
 			t.Errorf("of %d descriptors clients may have those up to %d, want %d", limit, got, want)
 		}
 	}
@@ -84,8 +84,8 @@ func TestReserveOfDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	spare := Spare(l).(*spared)
-	spare.most = 1 // all descriptors of a test are beyond it
+	spare := LimitDescriptors(l).(*descriptorLimitedListener)
+	spare.maxDescriptor = 1 // all descriptors of a test are beyond it
 	go spare.Accept()
 	c := dial(t, l.Addr().String())
 	c.ends()

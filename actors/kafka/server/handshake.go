@@ -6,67 +6,68 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
-// littleHandshake is what the client of a connection may send for its TLS handshake without being
-// counted: all that most send, certificates among it.
-const littleHandshake = 8 << 10
+// freeHandshakeBytes is the amount of TLS handshake data that is exempt from memory accounting. It
+// covers most handshakes, including client certificates.
+const freeHandshakeBytes = 8 << 10
 
-// shaking is a connection below TLS. TLS keeps up to 256 KiB of a message until it is there as a
-// whole, and thousands may have begun one. So what goes beyond littleHandshake counts as other
-// bytes do of those who have not proved who they are. It belongs to the connection's reader.
-type shaking struct {
+// handshakeConn wraps the socket below TLS to account for handshake memory. TLS buffers up to 256
+// KiB of an incomplete message on each of possibly thousands of connections, so data beyond
+// freeHandshakeBytes is charged to the pre-authentication budget. It is owned by the reader
+// goroutine.
+type handshakeConn struct {
 	net.Conn
-	of   *conn
-	came int
-	held *claim            // nil while nothing is counted
-	over bool              // the handshake is
-	at   latency.Timestamp // when the last Read returned, 0 before the first
+	owner    *conn
+	received int
+	grant    *requestGrant     // nil until freeHandshakeBytes is exceeded
+	finished bool              // the handshake has ended
+	lastRead latency.Timestamp // when the last Read returned, 0 before the first
 }
 
 // Read implements net.Conn.
-func (s *shaking) Read(b []byte) (int, error) {
-	if s.over {
+func (s *handshakeConn) Read(b []byte) (int, error) {
+	if s.finished {
 		return s.Conn.Read(b)
 	}
-	s.rests()
+	s.markIdle()
 	n, err := s.Conn.Read(b)
-	s.at = latency.Now()
+	s.lastRead = latency.Now()
 	if n == 0 {
 		return n, err
 	}
-	s.of.reading.Store(true) // it is the server's turn
-	s.came += n
-	beyond := min(s.came-littleHandshake, n)
-	if beyond <= 0 {
+	s.owner.reading.Store(true) // the server is now processing
+	s.received += n
+	excess := min(s.received-freeHandshakeBytes, n)
+	if excess <= 0 {
 		return n, err
 	}
-	if s.held == nil {
-		s.held = &claim{budget: s.of.server.strangersBudget, slow: s.of.closeSlow}
-		s.held.budget.begin(s.held)
+	if s.grant == nil {
+		s.grant = &requestGrant{budget: s.owner.server.preauthBudget, onTooSlow: s.owner.closeSlow}
+		s.grant.budget.beginReceive(s.grant)
 	}
-	s.held.arrived.Add(int64(beyond))
-	if takes := s.of.take(s.held, beyond); takes != nil {
-		return 0, takes
+	s.grant.received.Add(int64(excess))
+	if acquireErr := s.owner.acquireMemory(s.grant, excess); acquireErr != nil {
+		return 0, acquireErr
 	}
 	return n, err
 }
 
-// rests notes that the server waits for more. Only the time that the server took counts as use:
-// else who sends a byte now and then would keep its place from those who log in.
-func (s *shaking) rests() {
-	if s.at == 0 {
-		s.of.rests()
+// markIdle records that the server is waiting for data. Only server processing time counts as
+// activity. Otherwise a client could avoid eviction by trickling bytes.
+func (s *handshakeConn) markIdle() {
+	if s.lastRead == 0 {
+		s.owner.markIdle()
 		return
 	}
-	s.of.used.Add(int64(s.at.NanosUntil(latency.Now())))
-	s.of.reading.Store(false)
+	s.owner.lastUsed.Add(int64(s.lastRead.NanosUntil(latency.Now())))
+	s.owner.reading.Store(false)
 }
 
-// end gives back what the handshake took, however it ended.
-func (s *shaking) end() {
-	s.over = true
-	s.of.rests()
-	if s.held != nil {
-		s.held.giveBack()
-		s.held = nil
+// finish releases the handshake's memory, whether or not it succeeded.
+func (s *handshakeConn) finish() {
+	s.finished = true
+	s.owner.markIdle()
+	if s.grant != nil {
+		s.grant.release()
+		s.grant = nil
 	}
 }

@@ -2,20 +2,19 @@ package server
 
 import "time"
 
-// Impairment is what becomes of an answer on its way to the client, where a test says so.
+// Impairment is a fault that a test injects into the delivery of a response.
 type Impairment struct {
-	Delay time.Duration // it leaves so much later than it was there
-	Lost  error         // why the connection ends in its place; nil: it does not
+	Delay time.Duration // delay between resolving and sending the response
+	Lost  error         // if set, the connection closes with this cause instead of responding
 }
 
-// Impair has something become of the answer. It is called before the request is handled, at most
-// once.
+// Impair injects a fault into the response. Call it at most once, before the request is handled.
 func (p *Pending) Impair(i Impairment) { p.impairment = &i }
 
-// impair does so, once the answer is there.
-func (p *Pending) impair() {
+// applyImpairment applies the injected fault when the response is resolved.
+func (p *Pending) applyImpairment() {
 	if p.impairment.Lost != nil {
-		p.response, p.refused = nil, p.impairment.Lost
+		p.response, p.rejectErr = nil, p.impairment.Lost
 	}
 	if at := time.Now().Add(p.impairment.Delay); at.After(p.heldUntil) {
 		p.heldUntil = at

@@ -31,10 +31,10 @@ func flood(c client, frame []byte) {
 
 func TestAClientThatFloodsLeavesRoomForOthers(t *testing.T) {
 	const mib = 1 << 20
-	held := make(chan *Pending, 1000)
+	grant := make(chan *Pending, 1000)
 	s, address, _ := serve(t, Options{InFlightBytes: 16 * mib, ConnectionBytes: 4 * mib}, func(r *Request, p *Pending) {
 		if r.Body.Key() == int16(kmsg.Produce) {
-			held <- p // nothing is ever committed
+			grant <- p // nothing is ever committed
 			return
 		}
 		echo(r, p)
@@ -50,8 +50,8 @@ func TestAClientThatFloodsLeavesRoomForOthers(t *testing.T) {
 
 func TestRequestsUnderWayAreBoundedForTheNode(t *testing.T) {
 	const mib = 1 << 20
-	held := make(chan *Pending, 1000)
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib}, func(_ *Request, p *Pending) { held <- p })
+	grant := make(chan *Pending, 1000)
+	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib}, func(_ *Request, p *Pending) { grant <- p })
 	done := make(chan struct{})
 	var clients []client
 	for range 8 {
@@ -70,7 +70,7 @@ func TestRequestsUnderWayAreBoundedForTheNode(t *testing.T) {
 		c.Close() // with half a request on the way
 	}
 	go func() {
-		for p := range held {
+		for p := range grant {
 			p.Resolve(nil)
 		}
 	}()
@@ -131,16 +131,16 @@ func TestAClientThatReadsNothingIsClosed(t *testing.T) {
 		p.Resolve(answer)
 	})
 	dial(t, address).send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	eventually(t, "the request is there", func() bool { return s.last.Load() == 1 })
+	eventually(t, "the request is there", func() bool { return s.lastConnID.Load() == 1 })
 	eventually(t, "the connection is closed", func() bool { return s.Connections() == 0 && s.budget.inUse() == 0 })
 }
 
 func TestWhatADeadConnectionHoldsStaysUnderWayUntilItIsResolved(t *testing.T) {
-	held := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{}, func(_ *Request, p *Pending) { held <- p })
+	grant := make(chan *Pending, 1)
+	s, address, _ := serve(t, Options{}, func(_ *Request, p *Pending) { grant <- p })
 	c := dial(t, address)
 	c.send(produceOf(1 << 20))
-	p := <-held
+	p := <-grant
 	c.Close()
 	eventually(t, "the connection is forgotten", func() bool { return s.Connections() == 0 })
 	if n := s.budget.inUse(); n < 1<<20 {

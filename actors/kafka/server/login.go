@@ -12,106 +12,109 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// What connections may take whose clients have not proved who they are, on listeners that ask for
-// it: time, number, and bytes of requests on all of them together, apart from everybody else's. If
-// there are too many, an address makes room that has most of them: who can log in does so within
-// moments. The first two are defaults of Options.
+// Limits on the lifetime, number and combined request memory of unauthenticated connections on
+// listeners that require authentication. The memory is separate from the main budget. At the
+// connection limit, the address with the most connections loses one, since legitimate clients
+// authenticate quickly. The first two constants are Options defaults.
 const (
-	loginTimeout  = 30 * time.Second
-	mostStrangers = 4096
-	strangerBytes = 16 << 20
+	defaultLoginTimeout       = 30 * time.Second
+	defaultMaxUnauthenticated = 4096
+	preauthBudgetBytes        = 16 << 20
 )
 
-// refused is the end of a connection over who its client is, or is not. Answers under way still
-// leave: they tell the client.
-type refused struct{ error }
+// authError ends a connection because authentication failed or is missing. Pending responses are
+// still sent so that the client learns the cause.
+type authError struct{ error }
 
-func (r refused) Unwrap() error { return r.error }
+func (r authError) Unwrap() error { return r.error }
 
-// meet has the client prove who it is, as far as TLS does that.
-func (c *conn) meet() error {
+// beginAuthentication registers the connection as unauthenticated, starts the login timeout and
+// performs the TLS handshake, if any.
+func (c *conn) beginAuthentication() error {
 	session := c.state.Session
 	if session == nil {
 		return nil
 	}
-	if out, full := c.server.lobby.Enter(c, c.state.From.Host); full {
-		out.close()
-		c.server.meters.turnedAway.Add(1)
-		c.server.log.warn("a client that had not logged in was closed for others that want to", "client", out.nc.RemoteAddr(), "listener", out.listener, "most", c.server.options.MaxStrangers)
+	if evicted, full := c.server.preauthConns.Enter(c, c.state.From.Host); full {
+		evicted.close()
+		c.server.metrics.rejected.Add(1)
+		c.server.log.warn("evicted unauthenticated client: too many unauthenticated connections", "client", evicted.nc.RemoteAddr(), "listener", evicted.listener, "limit", c.server.options.MaxUnauthenticated)
 	}
-	c.login = time.Now().Add(c.server.options.LoginTimeout)
+	c.loginDeadline = time.Now().Add(c.server.options.LoginTimeout)
 	t, encrypted := c.nc.(*tls.Conn)
 	if !encrypted {
 		return nil
 	}
-	if err := c.within(c.server.options.LoginTimeout); err != nil {
+	if err := c.setReadTimeout(c.server.options.LoginTimeout); err != nil {
 		return err
 	}
-	c.nc.SetWriteDeadline(c.login)
+	c.nc.SetWriteDeadline(c.loginDeadline)
 	err := t.Handshake()
-	c.inTurn.End()
-	c.below.end()
+	c.scheduledHandshake.End()
+	c.handshakeConn.finish()
 	if err != nil {
-		if err != io.EOF { // who only looks whether somebody listens is no client
+		if err != io.EOF { // a port probe is not a failed handshake
 			session.NotEncrypted()
 		}
 		return handshakeError(err)
 	}
 	if err := session.Encrypted(t.ConnectionState()); err != nil {
-		return refused{err}
+		return authError{err}
 	}
-	// the writer sets one for each answer; what TLS itself writes later must not meet this one
+	// The writer sets a deadline per response. Later writes by TLS itself must not hit the login
+	// deadline.
 	c.nc.SetWriteDeadline(time.Time{})
 	c.state.From.Principal = session.Principal()
-	c.met()
+	c.leavePreauthIfAuthenticated()
 	return nil
 }
 
-// met notes that the client is known, if it is.
-func (c *conn) met() {
+// leavePreauthIfAuthenticated removes an authenticated connection from the pre-authentication
+// limiter.
+func (c *conn) leavePreauthIfAuthenticated() {
 	if c.state.Session.Known() {
-		c.server.lobby.Leave(c)
+		c.server.preauthConns.Leave(c)
 	}
 }
 
-// tooLate reports whether reading ended because the time of a client was over that is not known
-// yet. A server that stops ends reading by a deadline too, which is no client's fault.
-func (c *conn) tooLate(err error) bool {
+// isLoginTimeout reports whether err is a read timeout of an unauthenticated client. It excludes
+// shutdown, which also interrupts reads with a deadline.
+func (c *conn) isLoginTimeout(err error) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) && !c.state.Session.Known() && !c.server.isStopping()
 }
 
-// awaited is what a client that is not known has yet to do.
-func (c *conn) awaited() string {
+// pendingAuthStep names the authentication step that the client has not completed.
+func (c *conn) pendingAuthStep() string {
 	if t, encrypted := c.nc.(*tls.Conn); encrypted && !t.ConnectionState().HandshakeComplete {
-		return "the TLS handshake"
+		return "TLS handshake"
 	}
-	return "a login by SASL"
+	return "SASL authentication"
 }
 
-// handshakeError says in words what is wrong with most clients whose TLS handshake fails.
+// handshakeError classifies a TLS handshake failure and adds a diagnostic for common causes.
 func handshakeError(err error) error {
 	if header := (tls.RecordHeaderError{}); errors.As(err, &header) {
-		if s := strange(header.RecordHeader[:4]); s != "" {
-			return &stranger{s}
+		if s := detectWrongProtocol(header.RecordHeader[:4]); s != "" {
+			return &wrongProtocolError{s}
 		}
-		return &stranger{"it does not speak TLS, and this listener does: set the client's security.protocol to SSL or SASL_SSL"}
+		return &wrongProtocolError{"received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL"}
 	}
-	if ended(err) || err == io.EOF || errors.Is(err, errStopped) {
+	if isConnectionError(err) || err == io.EOF || errors.Is(err, errStopped) {
 		return err
 	}
-	return refused{fmt.Errorf("the TLS handshake failed: %w", err)}
+	return authError{fmt.Errorf("TLS handshake failed: %w", err)}
 }
 
-// budget is what the connection's requests are counted in.
-func (c *conn) budget() *budget {
+// currentBudget returns the request budget for the connection's authentication state.
+func (c *conn) currentBudget() *requestBudget {
 	if c.state.Session.Known() {
 		return c.server.budget
 	}
-	return c.server.strangersBudget
+	return c.server.preauthBudget
 }
 
-// largest is the largest request that the client may send now.
-func (c *conn) largest() int {
+// maxRequestBytes returns the current request size limit, which can be lower during authentication.
+func (c *conn) maxRequestBytes() int {
 	if c.state.Session.LoggingIn() {
 		if l := c.server.options.Security.Listener(c.listener); l.MaxBytes > 0 {
 			return min(l.MaxBytes, c.server.options.MaxRequestBytes)
@@ -120,71 +123,71 @@ func (c *conn) largest() int {
 	return c.server.options.MaxRequestBytes
 }
 
-// admit looks whether the client may send a request of a kind now.
-func (c *conn) admit(h protocol.Header) error {
+// checkRequestAllowed returns an authError if the session state does not permit the request's API.
+func (c *conn) checkRequestAllowed(h protocol.Header) error {
 	if c.state.Session == nil {
 		return nil
 	}
 	if err := c.state.Session.Admits(h.Key.Int16()); err != nil {
-		return refused{err}
+		return authError{err}
 	}
 	return nil
 }
 
-// seen looks what a request has made of the session.
-func (c *conn) seen() error {
+// checkSession runs after each request and returns an authError if authentication has failed.
+func (c *conn) checkSession() error {
 	session := c.state.Session
 	if session == nil {
 		return nil
 	}
 	if err := session.Refused(); err != nil {
-		return refused{err}
+		return authError{err}
 	}
-	c.met()
+	c.leavePreauthIfAuthenticated()
 	return nil
 }
 
-// token reads a token of SASL that comes without a request around it (SaslHandshake v0), and has it
-// answered likewise.
-func (c *conn) token() error {
+// exchangeRawSASLToken reads and responds to a SASL token without Kafka request headers, as used
+// after SaslHandshake v0.
+func (c *conn) exchangeRawSASLToken() error {
 	var size [4]byte
-	if err := c.within(c.server.options.StallTimeout); err != nil {
+	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
 		return err
 	}
 	if _, err := io.ReadFull(c.in, size[:]); err != nil {
-		return begun(err)
+		return wrapIncomplete(err)
 	}
 	n := int32(binary.BigEndian.Uint32(size[:]))
-	if n < 0 || int(n) > c.largest() {
-		return refused{fmt.Errorf("it sent a token of %d bytes, at most %d", n, c.largest())}
+	if n < 0 || int(n) > c.maxRequestBytes() {
+		return authError{fmt.Errorf("invalid SASL token size: got %d bytes, maximum is %d", n, c.maxRequestBytes())}
 	}
-	held := &claim{budget: c.budget(), slow: c.closeSlow}
-	defer held.giveBack()
-	held.budget.begin(held)
-	if err := c.take(held, int(n)); err != nil {
+	grant := &requestGrant{budget: c.currentBudget(), onTooSlow: c.closeSlow}
+	defer grant.release()
+	grant.budget.beginReceive(grant)
+	if err := c.acquireMemory(grant, int(n)); err != nil {
 		return err
 	}
 	token := make([]byte, n)
-	if _, err := io.ReadFull(steady{c, held}, token); err != nil {
-		return begun(err)
+	if _, err := io.ReadFull(progressReader{c, grant}, token); err != nil {
+		return wrapIncomplete(err)
 	}
-	held.budget.arrivedWhole(held)
-	answer, err := c.state.Session.Authenticate(token)
-	if err != nil || answer.Err != nil {
-		c.server.passes(time.Now().Add(answer.Delay), c.closed, c.server.stopping)
-		return c.seen() // such a client is told by the end of the connection
+	grant.budget.endReceive(grant)
+	response, err := c.state.Session.Authenticate(token)
+	if err != nil || response.Err != nil {
+		c.server.passes(time.Now().Add(response.Delay), c.closed, c.server.stopping)
+		return c.checkSession() // v0 reports failure only by closing the connection
 	}
 	c.state.From.Principal = c.state.Session.Principal()
 	c.nc.SetWriteDeadline(time.Now().Add(c.server.options.StallTimeout))
-	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer.Token))), answer.Token...)); err != nil {
-		return begun(err)
+	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))), response.Token...)); err != nil {
+		return wrapIncomplete(err)
 	}
-	return c.seen()
+	return c.checkSession()
 }
 
-// farewell tells a client over TLS that the connection ends as it should.
-func (c *conn) farewell() {
+// sendCloseNotify sends the TLS close_notify alert on an encrypted connection.
+func (c *conn) sendCloseNotify() {
 	if t, encrypted := c.nc.(*tls.Conn); encrypted {
-		_ = t.CloseWrite() // it may be gone, or never have come so far
+		_ = t.CloseWrite() // the client may have disconnected or never completed the handshake
 	}
 }

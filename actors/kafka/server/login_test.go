@@ -60,7 +60,7 @@ func handshakes(r *Request, p *Pending) {
 
 // Tokens that are begun and do not arrive keep nobody from logging in for as long as they may take.
 func TestHalfTokensKeepNobodyWaiting(t *testing.T) {
-	_, address, _ := serve(t, Options{Security: byPassword(t), HurryTimeout: 20 * time.Millisecond, StallTimeout: time.Hour}, handshakes)
+	_, address, _ := serve(t, Options{Security: byPassword(t), SlowCheckInterval: 20 * time.Millisecond, StallTimeout: time.Hour}, handshakes)
 	bare := func(size int, token string) client {
 		c, shake := dial(t, address), kmsg.NewPtrSASLHandshakeRequest()
 		shake.Mechanism = "PLAIN"
@@ -70,7 +70,7 @@ func TestHalfTokensKeepNobodyWaiting(t *testing.T) {
 		return c
 	}
 	const large = 512 << 10 // as many of them take all that there is
-	for range strangerBytes/large + 1 {
+	for range preauthBudgetBytes/large + 1 {
 		bare(large, "\x00alice")
 	}
 	token := "\x00alice\x00secret"
@@ -129,7 +129,7 @@ func TestTheHandshakesDeadlineEndsWithIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &timed{Conn: inner}
-	s.welcome("PLAINTEXT", c)
+	s.admitConn("PLAINTEXT", c)
 	if err := client.Handshake(); err != nil {
 		t.Fatal(err)
 	}

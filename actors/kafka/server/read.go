@@ -16,47 +16,47 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// errStopped ends a reader because the server or the connection does.
+// errStopped ends the reader when the server stops or the connection closes.
 var errStopped = errors.New("server: stopped")
 
-// read is the connection's reader goroutine.
-func (c *conn) read() {
-	err := c.meet()
+// readLoop runs the connection's reader goroutine.
+func (c *conn) readLoop() {
+	err := c.beginAuthentication()
 	if err == nil {
-		err = c.readAll()
+		err = c.readRequests()
 	}
 	close(c.queue)
-	c.report(err)
-	if !c.server.isStopping() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(refused)) {
-		c.close() // after a deadline or a login that failed the answers under way still leave
+	c.logCloseReason(err)
+	if !c.server.isStopping() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(authError)) {
+		c.close() // after a timeout or failed login, pending responses are sent first
 	}
 }
 
-func (c *conn) readAll() error {
+func (c *conn) readRequests() error {
 	for {
-		for _, step := range []func() error{c.awaitRoom, c.awaitRequest, c.awaitUnmuted, c.one} {
+		for _, step := range []func() error{c.awaitCapacity, c.awaitRequest, c.awaitUnmuted, c.readRequest} {
 			if err := step(); err != nil {
 				return err
 			}
 		}
-		c.rests()
+		c.markIdle()
 	}
 }
 
-// awaitRoom waits until the connection may have another request under way: not while an answer is
-// being written, or clients that do not read would have more and more of them made, nor while too
-// much waits behind another (see stowed). That one is due when it takes long: nobody sees
-// meanwhile whether the client is gone.
-func (c *conn) awaitRoom() error {
-	for c.blocked.Load() || c.stowed.full() || c.unanswered.Load() >= c.server.options.ConnectionBytes || c.waiting.Load() >= int64(c.server.options.MaxPending) {
-		var late <-chan time.Time
-		if !c.blocked.Load() { // else the write has an end of its own
-			late = time.After(c.server.options.StallTimeout)
+// awaitCapacity blocks until the connection may read another request. It waits during response
+// writes, so that a client that does not read cannot accumulate responses, and while the backlog or
+// in-flight limits are reached. After StallTimeout it expedites the head response, because a paused
+// reader cannot detect a disconnect.
+func (c *conn) awaitCapacity() error {
+	for c.blocked.Load() || c.backlog.full() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes || c.waiting.Load() >= int64(c.server.options.MaxPending) {
+		var timeout <-chan time.Time
+		if !c.blocked.Load() { // a blocked write has its own deadline
+			timeout = time.After(c.server.options.StallTimeout)
 		}
 		select {
-		case <-c.answered:
-		case <-late:
-			c.hurry()
+		case <-c.readerWakeup:
+		case <-timeout:
+			c.expedite()
 		case <-c.closed:
 			return errStopped
 		case <-c.server.stopping:
@@ -66,33 +66,34 @@ func (c *conn) awaitRoom() error {
 	return nil
 }
 
-// awaitRequest waits for the first byte of a request. A connection is idle only if it does not wait
-// for an answer.
+// awaitRequest waits for the first byte of a request. The idle timeout does not apply while a
+// response is pending.
 func (c *conn) awaitRequest() error {
 	for {
-		if err := c.within(c.server.options.IdleTimeout); err != nil {
+		if err := c.setReadTimeout(c.server.options.IdleTimeout); err != nil {
 			return err
 		}
 		_, err := c.in.Peek(1)
 		if c.server.options.Tracer != nil {
-			c.began = latency.Now()
+			c.requestStart = latency.Now()
 		}
-		c.reading.Store(err == nil && !c.silent()) // a byte does not make it a client
+		c.reading.Store(err == nil && !c.isUnused()) // a partial first request does not prevent eviction
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 || !c.state.Session.Known() {
 			return err
 		}
 	}
 }
 
-// within sets how long reads may take from now on, negative for ever. It looks for the server's end
-// after that, because it may have overridden stopReading.
-func (c *conn) within(d time.Duration) error {
+// setReadTimeout sets the read deadline to d from now, capped by the login deadline. A negative d
+// disables the timeout. It checks for shutdown afterward, because it may have overwritten the
+// deadline set by stopReading.
+func (c *conn) setReadTimeout(d time.Duration) error {
 	var at time.Time
 	if d > 0 {
 		at = time.Now().Add(d)
 	}
-	if !c.state.Session.Known() && (at.IsZero() || c.login.Before(at)) {
-		at = c.login
+	if !c.state.Session.Known() && (at.IsZero() || c.loginDeadline.Before(at)) {
+		at = c.loginDeadline
 	}
 	c.nc.SetReadDeadline(at)
 	if c.server.isStopping() {
@@ -101,170 +102,174 @@ func (c *conn) within(d time.Duration) error {
 	return nil
 }
 
-// steady is the connection while a request is read: each read has to bring something in time.
-type steady struct {
-	c    *conn
-	held *claim
+// progressReader reads request data, applying StallTimeout to each read and counting received
+// bytes.
+type progressReader struct {
+	c     *conn
+	grant *requestGrant
 }
 
-func (s steady) Read(b []byte) (int, error) {
+func (s progressReader) Read(b []byte) (int, error) {
 	if s.c.in.Buffered() == 0 {
-		if err := s.c.within(s.c.server.options.StallTimeout); err != nil {
+		if err := s.c.setReadTimeout(s.c.server.options.StallTimeout); err != nil {
 			return 0, err
 		}
 	}
 	n, err := s.c.in.Read(b)
-	s.held.arrived.Add(int64(n))
+	s.grant.received.Add(int64(n))
 	return n, err
 }
 
-// one reads a request and hands it over.
-func (c *conn) one() error {
+// readRequest reads and dispatches one request or raw SASL token.
+func (c *conn) readRequest() error {
 	if c.state.Session != nil && c.state.Session.Raw() {
-		return c.token()
+		return c.exchangeRawSASLToken()
 	}
-	held, err := c.claim()
+	grant, err := c.beginRequest()
 	if err != nil {
 		return err
 	}
-	h, err := c.whole(held)
+	h, err := c.readAndDispatch(grant)
 	if err != nil {
-		c.server.storeroom.bytes.Add(-held.reserved)
-		held.giveBack()
+		c.server.backlogBudget.bytes.Add(-grant.reserved)
+		grant.release()
 		return err
 	}
-	err = c.seen()
-	c.introduce(h.ClientID)
+	err = c.checkSession()
+	c.publishIdentity(h.ClientID)
 	return err
 }
 
-// whole reads a request that has begun to arrive, and hands it over.
-func (c *conn) whole(held *claim) (h protocol.Header, err error) {
-	frame, err := protocol.ReadFrame(steady{c, held}, c.largest(), func(n int) error { return c.grow(held, n) })
-	c.owes.Store(0)
+// readAndDispatch reads a complete request frame and dispatches it.
+func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err error) {
+	frame, err := protocol.ReadFrame(progressReader{c, grant}, c.maxRequestBytes(), func(n int) error { return c.growGrant(grant, n) })
+	c.receiveDeadline.Store(0)
 	if err != nil {
-		if ended(err) {
-			return h, unfinished{err}
+		if isConnectionError(err) {
+			return h, incompleteRequestError{err}
 		}
 		return h, err
 	}
 	h, rest, _, err := protocol.ParseHeader(frame)
 	if err == nil {
-		err = c.admit(h)
+		err = c.checkRequestAllowed(h)
 	}
 	if err == nil {
-		err = c.hand(h, rest, held, len(frame))
+		err = c.dispatch(h, rest, grant, len(frame))
 	}
 	return h, err
 }
 
-// claim looks at how a request begins: how large it is to be, and of what kind.
-func (c *conn) claim() (*claim, error) {
-	if err := c.within(c.server.options.StallTimeout); err != nil {
+// beginRequest peeks at the next request's size and API key, and returns an empty grant for it.
+func (c *conn) beginRequest() (*requestGrant, error) {
+	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
 		return nil, err
 	}
-	held, there := &claim{budget: c.budget(), slow: c.closeSlow}, false
+	grant, buffered := &requestGrant{budget: c.currentBudget(), onTooSlow: c.closeSlow}, false
 	head, err := c.in.Peek(4)
 	if err != nil {
-		return nil, begun(err)
+		return nil, wrapIncomplete(err)
 	}
 	size := int32(binary.BigEndian.Uint32(head))
-	switch held.size = int(size); {
+	switch grant.size = int(size); {
 	case int64(size) > int64(c.server.options.MaxRequestBytes):
-		if s := strange(head); s != "" {
-			return nil, &stranger{s}
+		if s := detectWrongProtocol(head); s != "" {
+			return nil, &wrongProtocolError{s}
 		}
-	case int(size) > c.largest():
-		return nil, refused{fmt.Errorf("it sent a request of %d bytes before it has logged in, at most %d", size, c.largest())}
-	case size >= 2 && size <= smallRequest:
+	case int(size) > c.maxRequestBytes():
+		return nil, authError{fmt.Errorf("request too large before authentication: got %d bytes, maximum is %d", size, c.maxRequestBytes())}
+	case size >= 2 && size <= maxSmallRequestBytes:
 		if head, err = c.in.Peek(4 + 2); err != nil {
-			return nil, begun(err)
+			return nil, wrapIncomplete(err)
 		}
-		held.small = int16(binary.BigEndian.Uint16(head[4:])) != kmsg.Produce.Int16()
-		there = c.in.Buffered() >= 4+int(size)
+		grant.small = int16(binary.BigEndian.Uint16(head[4:])) != kmsg.Produce.Int16()
+		buffered = c.in.Buffered() >= 4+int(size)
 	}
-	if err := c.awaitStowable(held); err != nil {
+	if err := c.awaitStowable(grant); err != nil {
 		return nil, err
 	}
-	if !there { // else it need not be watched
-		held.budget.begin(held)
+	if !buffered { // a fully buffered request cannot be slow
+		grant.budget.beginReceive(grant)
 	}
-	return held, nil
+	return grant, nil
 }
 
-// begun makes of an error in the first bytes of a request one in a request.
-func begun(err error) error {
+// wrapIncomplete wraps EOF and connection errors in an incompleteRequestError.
+func wrapIncomplete(err error) error {
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
 	}
-	if ended(err) {
-		return unfinished{err}
+	if isConnectionError(err) {
+		return incompleteRequestError{err}
 	}
 	return err
 }
 
-// take takes n bytes more for a request, waiting for them.
-func (c *conn) take(held *claim, n int) error {
-	if !held.take(int64(n), c.closed, c.server.stopping) {
+// acquireMemory adds n bytes to grant, blocking until they are available. It returns errStopped if
+// interrupted.
+func (c *conn) acquireMemory(grant *requestGrant, n int) error {
+	if !grant.acquire(int64(n), c.closed, c.server.stopping) {
 		return errStopped
 	}
 	return nil
 }
 
-// hand decodes a request and has it handled. Nothing is queued if it returns an error.
-func (c *conn) hand(h protocol.Header, rest []byte, held *claim, size int) error {
-	held.budget.arrivedWhole(held)
+// dispatch decodes a request, queues its Pending and calls the handler. On error, nothing is
+// queued.
+func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, size int) error {
+	grant.budget.endReceive(grant)
 	p := NewPending()
-	p.correlationID, p.held, p.bytes, p.conn = h.CorrelationID, held, size, c
-	p.ration = ration{of: c.server.answers, line: &c.line, number: c.queued}
-	if c.queued == c.line.written.Load() {
-		c.line.pace.again()
+	p.correlationID, p.requestGrant, p.bytes, p.conn = h.CorrelationID, grant, size, c
+	p.responseGrant = responseGrant{budget: c.server.responseBudget, sequence: &c.sequence, index: c.queued}
+	if c.queued == c.sequence.written.Load() {
+		c.sequence.pacer.onNextRequest()
 	}
-	p.tracer, p.began = c.server.options.Tracer, c.began
-	c.server.meters.in.Add(uint64(size))
-	body, err := c.decodeWithin(h, rest, p)
+	p.tracer, p.requestStart = c.server.options.Tracer, c.requestStart
+	c.server.metrics.in.Add(uint64(size))
+	body, err := c.decodeWithinBudget(h, rest, p)
 	if err != nil {
 		return err
 	}
-	c.server.options.Ledger.Acquire(inflight.Requests, 1)
-	c.unanswered.Add(int64(size))
+	c.server.options.Counters.Acquire(inflight.Requests, 1)
+	c.inFlightBytes.Add(int64(size))
 	c.waiting.Add(1)
-	if p.polls = c.server.options.Handler.Waits(h.Key.Int16()); p.polls {
-		c.polls.Add(1)
-		p.due.told = make(chan struct{})
+	if p.longPoll = c.server.options.Handler.IsLongPoll(h.Key.Int16()); p.longPoll {
+		c.longPolls.Add(1)
+		p.due.ch = make(chan struct{})
 	}
-	c.stowed.expect(p, h.Key.Int16())
+	c.backlog.expect(p, h.Key.Int16())
 	c.queued++
-	c.queue <- p // has room: awaitRoom saw to it
+	c.queue <- p // cannot block after awaitCapacity
 	if body != nil {
-		c.server.handle(c.request(h, body), p)
+		c.server.handle(c.newRequest(h, body), p)
 	}
 	return nil
 }
 
-// littleBody is the size of a body up to which what it takes decoded is not counted; answerFactor
-// is how often an array is in memory, in the request, in its answer and while it is worked on.
+// maxUnaccountedBodyBytes is the largest body whose decoded size is not charged to the budget.
+// decodedMemoryFactor estimates the copies of each array in the request, the response and
+// intermediate state.
 const (
-	littleBody   = 4 << 10
-	answerFactor = 4
+	maxUnaccountedBodyBytes = 4 << 10
+	decodedMemoryFactor     = 4
 )
 
-// decodeWithin decodes a request within the node's budget: while it is decoded it is taken to need
-// the most it can, after that what it does.
-func (c *conn) decodeWithin(h protocol.Header, rest []byte, p *Pending) (kmsg.Request, error) {
-	if len(rest) <= littleBody || !c.server.options.Handler.Speaks(h.Key.Int16(), h.Version) {
+// decodeWithinBudget decodes a request, charging its worst-case size to the budget during decoding
+// and its actual size afterward.
+func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (kmsg.Request, error) {
+	if len(rest) <= maxUnaccountedBodyBytes || !c.server.options.Handler.Supports(h.Key.Int16(), h.Version) {
 		return c.decode(h, rest, p)
 	}
-	most := 2 * c.server.options.InFlightBytes
+	upperBound := 2 * c.server.options.InFlightBytes
 	if h.Key != kmsg.Produce {
 		n, err := protocol.MaxDecodedBytes(h, rest)
 		if err != nil {
 			return nil, err
 		}
-		if int64(n) > most {
-			return nil, fmt.Errorf("%w: %s of %d bytes takes more memory than there is for requests", protocol.ErrMalformed, h.Key.Name(), len(rest))
+		if int64(n) > upperBound {
+			return nil, fmt.Errorf("%w: decoding %s request of %d bytes would exceed the request memory limit", protocol.ErrMalformed, h.Key.Name(), len(rest))
 		}
-		if err := c.take(p.held, n); err != nil {
+		if err := c.acquireMemory(p.requestGrant, n); err != nil {
 			return nil, err
 		}
 	}
@@ -272,57 +277,57 @@ func (c *conn) decodeWithin(h protocol.Header, rest []byte, p *Pending) (kmsg.Re
 	if err != nil || body == nil {
 		return body, err
 	}
-	n := protocol.DecodedBytes(body) * answerFactor
-	if int64(n) > most {
-		return nil, fmt.Errorf("%w: %s of %d bytes has arrays that take more memory than there is for requests", protocol.ErrMalformed, h.Key.Name(), len(rest))
+	n := protocol.DecodedBytes(body) * decodedMemoryFactor
+	if int64(n) > upperBound {
+		return nil, fmt.Errorf("%w: arrays in %s request of %d bytes exceed the request memory limit", protocol.ErrMalformed, h.Key.Name(), len(rest))
 	}
-	p.held.settle(int64(p.bytes + n))
+	p.requestGrant.resize(int64(p.bytes + n))
 	return body, nil
 }
 
-// decode makes a request. One in a version that is not spoken is answered here, where there is an
-// answer for it: body is then nil.
+// decode parses a request body. For an unsupported ApiVersions version, it resolves p and returns a
+// nil body. Any other unsupported version is an error.
 func (c *conn) decode(h protocol.Header, rest []byte, p *Pending) (body kmsg.Request, err error) {
-	if c.server.options.Handler.Speaks(h.Key.Int16(), h.Version) {
+	if c.server.options.Handler.Supports(h.Key.Int16(), h.Version) {
 		return protocol.ParseBody(h, rest)
 	}
 	if h.Key == kmsg.ApiVersions {
 		p.Resolve(c.server.options.Handler.Versions())
 		return nil, nil
 	}
-	return nil, &unspoken{h}
+	return nil, &unsupportedVersionError{h}
 }
 
-func (c *conn) request(h protocol.Header, body kmsg.Request) *Request {
+func (c *conn) newRequest(h protocol.Header, body kmsg.Request) *Request {
 	local, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
 	return &Request{
 		Body: body, ClientID: h.ClientID, Client: c.nc.RemoteAddr(), From: c.state.From, Listener: c.listener, Host: local, Connection: c.state,
 	}
 }
 
-// report logs why a connection ended, unless it ended as connections do.
-func (c *conn) report(err error) {
-	foreign := (*stranger)(nil)
+// logCloseReason logs and counts an abnormal end of the connection.
+func (c *conn) logCloseReason(err error) {
+	protocolErr := (*wrongProtocolError)(nil)
 	switch {
 	case c.tooSlow.Load():
-		c.server.meters.refused.Add(1)
-		c.server.log.warn("a client connection was closed because others waited for the memory of a request that arrived too slowly", "client", c.nc.RemoteAddr(), "listener", c.listener, "least_bytes_per_second", leastRate, "longest", longestArrival)
-	case errors.As(err, &foreign):
-		c.server.meters.refused.Add(1)
-		c.server.strangers.warn("a client connection was closed: "+foreign.Error(), "client", c.nc.RemoteAddr(), "listener", c.listener)
-	case errors.As(err, new(refused)):
-		c.server.meters.refused.Add(1)
-		c.server.log.warn("a client was refused", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
-	case c.tooLate(err):
-		c.server.meters.refused.Add(1)
-		c.server.log.warn("a client was closed that had not logged in in time", "client", c.nc.RemoteAddr(), "listener", c.listener,
-			"awaited", c.awaited(), "after", time.Since(c.since).Round(time.Millisecond))
+		c.server.metrics.closedOnError.Add(1)
+		c.server.log.warn("closed client connection: request arrived too slowly while other clients waited for memory", "client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minReceiveRate, "max_receive_time", maxReceiveTime)
+	case errors.As(err, &protocolErr):
+		c.server.metrics.closedOnError.Add(1)
+		c.server.wrongProtocolLog.warn("closed client connection: "+protocolErr.Error(), "client", c.nc.RemoteAddr(), "listener", c.listener)
+	case errors.As(err, new(authError)):
+		c.server.metrics.closedOnError.Add(1)
+		c.server.log.warn("client authentication failed", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+	case c.isLoginTimeout(err):
+		c.server.metrics.closedOnError.Add(1)
+		c.server.log.warn("closed client connection: authentication timed out", "client", c.nc.RemoteAddr(), "listener", c.listener,
+			"pending_step", c.pendingAuthStep(), "after", time.Since(c.since).Round(time.Millisecond))
 	case err == io.EOF || errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed):
-	case ended(err) && (c.server.isStopping() || !errors.As(err, new(unfinished))):
-	case ended(err):
-		c.server.log.info("a client connection ended within a request", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+	case isConnectionError(err) && (c.server.isStopping() || !errors.As(err, new(incompleteRequestError))):
+	case isConnectionError(err):
+		c.server.log.info("client connection ended mid-request", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	default:
-		c.server.meters.refused.Add(1)
-		c.server.log.warn("a client connection was closed over what it sent", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+		c.server.metrics.closedOnError.Add(1)
+		c.server.log.warn("closed client connection: invalid request", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	}
 }

@@ -23,9 +23,9 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	// both ends of a connection are in this process
-	limit := 2*(int(probe.Fd())+80) + leastReserve
+	limit := 2*(int(probe.Fd())+80) + minReservedDescriptors
 	probe.Close()
-	s, address, logged := serve(t, Options{Descriptors: limit, LeastIdle: time.Nanosecond}, echo)
+	s, address, logged := serve(t, Options{Descriptors: limit, MinIdleTime: time.Nanosecond}, echo)
 	var ended atomic.Uint64
 	for n := range limit {
 		c := dial(t, address)
@@ -34,15 +34,15 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		}
 		c.SetDeadline(time.Time{}) // it stays for as long as it may, however slow the machine is
 		go func() { io.Copy(io.Discard, c); c.Close(); ended.Add(1) }()
-		eventually(t, "who had to go has closed its end", func() bool { return ended.Load() == s.Read().GaveWay })
+		eventually(t, "who had to go has closed its end", func() bool { return ended.Load() == s.Stats().Evicted })
 	}
-	if s.Read().GaveWay == 0 || !strings.Contains(logged.String(), "idle longest") {
-		t.Errorf("%d gave way; %s", s.Read().GaveWay, logged)
+	if s.Stats().Evicted == 0 || !strings.Contains(logged.String(), "idle longest") {
+		t.Errorf("%d gave way; %s", s.Stats().Evicted, logged)
 	}
 }
 
 func TestWhoWasIdleLongestMakesRoom(t *testing.T) {
-	s, address, _ := serve(t, Options{MaxConnections: 3, LeastIdle: time.Nanosecond}, echo)
+	s, address, _ := serve(t, Options{MaxConnections: 3, MinIdleTime: time.Nanosecond}, echo)
 	uses := func(c client) client {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		c.receive()
@@ -67,15 +67,15 @@ func TestWhoWasIdleLongestMakesRoom(t *testing.T) {
 
 // Who waits for an answer is not idle, nor is whoever sends a request.
 func TestWhoIsServedStays(t *testing.T) {
-	held := make(chan *Pending, 1)
-	s, address, logged := serve(t, Options{MaxConnections: 2, LeastIdle: time.Nanosecond}, func(_ *Request, p *Pending) { held <- p })
+	grant := make(chan *Pending, 1)
+	s, address, logged := serve(t, Options{MaxConnections: 2, MinIdleTime: time.Nanosecond}, func(_ *Request, p *Pending) { grant <- p })
 	waits, sends := dial(t, address), dial(t, address)
 	request := encode(kmsg.NewPtrMetadataRequest(), 12, 1)
 	sends.send(request)
-	(<-held).Resolve(kmsg.NewPtrMetadataResponse())
+	(<-grant).Resolve(kmsg.NewPtrMetadataResponse())
 	sends.receive()
 	waits.send(request)
-	p := <-held
+	p := <-grant
 	sends.send(request[:10])
 	eventually(t, "both are busy", func() bool {
 		s.mu.Lock()
@@ -84,7 +84,7 @@ func TestWhoIsServedStays(t *testing.T) {
 	})
 	dial(t, address).ends()
 	eventually(t, "it is told why somebody was turned away", func() bool {
-		return s.Read().TurnedAway == 1 && strings.Contains(logged.String(), "max.connections says, 2, and all of them are used")
+		return s.Stats().Rejected == 1 && strings.Contains(logged.String(), "max.connections says, 2, and all of them are used")
 	})
 	p.Resolve(kmsg.NewPtrMetadataResponse())
 	waits.receive()
@@ -92,7 +92,7 @@ func TestWhoIsServedStays(t *testing.T) {
 
 // One byte does not make a client of a connection.
 func TestWhoHasOnlyBegunItsFirstRequestGivesWay(t *testing.T) {
-	s, address, _ := serve(t, Options{MaxConnections: 1, LeastIdle: time.Nanosecond}, echo)
+	s, address, _ := serve(t, Options{MaxConnections: 1, MinIdleTime: time.Nanosecond}, echo)
 	begun := dial(t, address)
 	half(begun, 1<<20, 10)
 	eventually(t, "its request is being read", func() bool { return s.budget.inUse() > 0 })
@@ -104,26 +104,26 @@ func TestWhoHasOnlyBegunItsFirstRequestGivesWay(t *testing.T) {
 // An address that has fewer connections than others makes no room for those; and the first that is
 // found is the one that was idle longest, however many there are.
 func TestWhoHasLittleKeepsIt(t *testing.T) {
-	s := &Server{conns: make(map[*conn]struct{}), from: make(map[string]int), options: Options{LeastIdle: time.Second}}
+	s := &Server{conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), options: Options{MinIdleTime: time.Second}}
 	now, oldest := latency.Timestamp(time.Hour), latency.Timestamp(time.Hour)
 	for n := range 1000 {
 		c := &conn{address: "10.0.0.9"}
 		if n < 10 {
 			c.address = net.IPv4(10, 0, 0, byte(n)).String()
-			c.used.Store(1) // since ever
+			c.lastUsed.Store(1) // since ever
 			if c.address == "10.0.0.9" {
 				c.address = "10.0.0.10"
 			}
 		} else {
 			since := now - latency.Timestamp(rand.N(2*time.Second))
-			c.used.Store(int64(since))
+			c.lastUsed.Store(int64(since))
 			oldest = min(oldest, since)
 		}
 		s.conns[c] = struct{}{}
-		s.from[c.address]++
+		s.connsByAddress[c.address]++
 	}
 	all := s.findIdle(now)
-	if len(all) != mostIdlers || all[0].since != oldest {
+	if len(all) != maxEvictionCandidates || all[0].since != oldest {
 		t.Fatalf("%d are found, the first idle since %v, want %v", len(all), all[0].since, oldest)
 	}
 	for i, one := range all {
@@ -141,8 +141,8 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 	defer client.Close()
 	defer nc.Close()
 	c := &conn{}
-	c.used.Store(1) // since ever
-	s := &shaking{Conn: nc, of: c}
+	c.lastUsed.Store(1) // since ever
+	s := &handshakeConn{Conn: nc, owner: c}
 	read := func() {
 		t.Helper()
 		go client.Write([]byte{1})
@@ -155,18 +155,18 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 	}
 	begun := latency.Now()
 	read()
-	if since := latency.Timestamp(c.used.Load()); since < begun {
+	if since := latency.Timestamp(c.lastUsed.Load()); since < begun {
 		t.Errorf("the server has waited for it since %d, and began to at %d", since, begun)
 	}
 	const worked, waited = 4 * time.Second, 6 * time.Second
-	s.at = latency.Now() - latency.Timestamp(worked)
-	c.used.Store(int64(s.at) - int64(waited))
+	s.lastRead = latency.Now() - latency.Timestamp(worked)
+	c.lastUsed.Store(int64(s.lastRead) - int64(waited))
 	read()
-	if idle := time.Duration(latency.Timestamp(c.used.Load()).NanosUntil(latency.Now())); idle < waited || idle >= waited+worked {
+	if idle := time.Duration(latency.Timestamp(c.lastUsed.Load()).NanosUntil(latency.Now())); idle < waited || idle >= waited+worked {
 		t.Errorf("it counts as idle for %s after the server waited for it for %s", idle, waited)
 	}
 	before := latency.Now()
-	s.end()
+	s.finish()
 	if since := c.idleSince(); since < before {
 		t.Errorf("its handshake ended at %d, and it is idle since %d", before, since)
 	}
@@ -176,31 +176,31 @@ func TestAHandshakeIsNoIdleness(t *testing.T) {
 // quickly they come; they give way themselves.
 func TestACrowdThatSaysNothingPushesNobodyOut(t *testing.T) {
 	const places, pausing = 100, 10
-	s := &Server{conns: make(map[*conn]struct{}), from: make(map[string]int), options: Options{LeastIdle: time.Second}}
+	s := &Server{conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), options: Options{MinIdleTime: time.Second}}
 	now := latency.Timestamp(time.Hour)
-	come := func(n int, address string, idle time.Duration, told *said) {
+	come := func(n int, address string, idle time.Duration, told *clientIdentity) {
 		for range n {
 			c := &conn{address: address}
-			c.used.Store(int64(now) - int64(idle))
-			c.said.Store(told)
+			c.lastUsed.Store(int64(now) - int64(idle))
+			c.identity.Store(told)
 			s.conns[c] = struct{}{}
-			s.from[address]++
+			s.connsByAddress[address]++
 		}
 	}
-	come(pausing, "10.0.0.1", time.Minute, &said{})
+	come(pausing, "10.0.0.1", time.Minute, &clientIdentity{})
 	come(1, "10.0.0.1", 2*time.Second, nil)
-	if all := s.findIdle(now); len(all) != pausing+1 || all[0].c.said.Load() == nil {
+	if all := s.findIdle(now); len(all) != pausing+1 || all[0].c.identity.Load() == nil {
 		t.Errorf("%d may give way, and the first is one newcomer who is slow to say something", len(all))
 	}
 	come(places-len(s.conns), "10.0.0.1", time.Millisecond, nil)
-	if all := s.findIdle(now); len(all) != 1 || all[0].c.said.Load() != nil {
+	if all := s.findIdle(now); len(all) != 1 || all[0].c.identity.Load() != nil {
 		t.Errorf("%d are to give way to a crowd, want the one of its own that is old enough", len(all))
 	}
 
 	// Those that are spared for their address do not count: nobody would make room else.
 	clear(s.conns)
-	clear(s.from)
-	come(places/2, "10.0.0.1", time.Minute, &said{})
+	clear(s.connsByAddress)
+	come(places/2, "10.0.0.1", time.Minute, &clientIdentity{})
 	for n := range places / 2 {
 		come(1, net.IPv4(10, 0, 1, byte(n)).String(), time.Minute, nil)
 	}

@@ -20,56 +20,60 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
-// Listener is where clients connect to.
+// Listener is a named address that accepts client connections.
 type Listener struct {
 	Name   string // e.g. PLAINTEXT
 	Listen string // host:port
 }
 
-// Options are how a server behaves. Zero fields take the default.
+// Options configures a Server. Zero values select the defaults.
 type Options struct {
 	Listeners       []Listener
 	Handler         Handler
 	Logger          *slog.Logger
-	Security        *authn.Security // how clients prove who they are; nil: they need not
-	MaxRequestBytes int             // largest request (socket.request.max.bytes), 100 MiB
-	// most bytes of requests under way on the node (queued.max.request.bytes), 512 MiB
+	Security        *authn.Security // TLS and authentication settings; nil disables both
+	MaxRequestBytes int             // maximum request size (socket.request.max.bytes); default 100 MiB
+	// InFlightBytes limits the node's in-flight request memory (queued.max.request.bytes). The
+	// default is 512 MiB.
 	InFlightBytes int64
-	// the same for one connection, which may exceed it by one request, 32 MiB
+	// ConnectionBytes limits a connection's in-flight request memory, and can be exceeded by one
+	// request. The default is 32 MiB.
 	ConnectionBytes int64
-	// most memory for fetched records that clients have not taken yet, 512 MiB
-	AnswerBytes    int64
-	MaxPending     int // most requests of one connection that wait for an answer, 256
-	MaxConnections int // 100,000
-	MaxPerAddress  int // most connections from one IP address, MaxConnections
-	MaxStrangers   int // most connections whose clients have yet to prove who they are, 4,096
-	// how many files and connections the process may have open; some are kept for its files. Default:
-	// what the system says
+	// ResponseBytes limits the memory of fetched records not yet sent. The default is 512 MiB.
+	ResponseBytes      int64
+	MaxPending         int // maximum pending responses per connection; default 256
+	MaxConnections     int // default 100,000
+	MaxPerAddress      int // maximum connections per IP address; default MaxConnections
+	MaxUnauthenticated int // maximum unauthenticated connections; default 4,096
+	// Descriptors is the open file limit, part of which is reserved for storage. It defaults to the
+	// OS limit.
 	Descriptors int
-	// a connection silent this long is closed (connections.max.idle.ms), 10 min; negative: never
+	// IdleTimeout closes inactive connections (connections.max.idle.ms). The default is 10 minutes,
+	// and a negative value disables it.
 	IdleTimeout time.Duration
-	// how long a client may take to prove who it is, on a listener that asks for it, 30 s
+	// LoginTimeout limits the time to authenticate. The default is 30 seconds.
 	LoginTimeout time.Duration
-	// how long a connection must have been idle to be closed for another one where there is no more
-	// room, 1 s
-	LeastIdle time.Duration
-	// how long a client may take for the next bytes of a request or to take some of an answer, and an
-	// answer behind which no more requests are taken, 30 s
+	// MinIdleTime is the idle time after which a connection can be evicted at the connection limit.
+	// The default is 1 second.
+	MinIdleTime time.Duration
+	// StallTimeout limits the time without progress while reading a request, writing a response or
+	// waiting for a response that has paused the reader. The default is 30 seconds.
 	StallTimeout time.Duration
-	// how long to take some of an answer while most of AnswerBytes is taken, or of its part for those
-	// that wait, 5 s
-	ScarceTimeout time.Duration
-	// how long one waits for the memory of others before requests that arrive too slowly are closed,
-	// 500 ms
-	HurryTimeout time.Duration
-	// reports whether too many records wait for the disk for more to be taken; nil: never
-	Crowded func() bool
-	// reports whether an IP address may open another connection, which is then counted; nil: it may
-	Admits     func(netip.Addr) bool
-	CloseGrace time.Duration      // how long Close waits for answers under way, 1 s
-	Tracer     *tracing.Tracer    // nil while tracing is off
-	Ledger     *inflight.Counters // where what is in flight is counted; may be nil
-	Stages     *latency.Recorder  // where the time of produce requests is counted; may be nil
+	// PressureTimeout replaces StallTimeout for writes while the response or backlog budget is
+	// mostly used. The default is 5 seconds.
+	PressureTimeout time.Duration
+	// SlowCheckInterval is the time that a request waits for memory between checks that close slow
+	// senders. The default is 500 ms.
+	SlowCheckInterval time.Duration
+	// DiskBacklogged, if set, reports whether too many records await the disk to accept more.
+	DiskBacklogged func() bool
+	// AllowConnection, if set, reports whether an IP address may open another connection, and
+	// charges it to the address's quota.
+	AllowConnection func(netip.Addr) bool
+	CloseGrace      time.Duration      // time that Close waits for pending responses; default 1 s
+	Tracer          *tracing.Tracer    // nil while tracing is off
+	Counters        *inflight.Counters // in-flight counters; may be nil
+	Stages          *latency.Recorder  // records Produce latency by stage; may be nil
 }
 
 func (o *Options) setDefaults() {
@@ -82,8 +86,8 @@ func (o *Options) setDefaults() {
 	if o.ConnectionBytes <= 0 {
 		o.ConnectionBytes = 32 << 20
 	}
-	if o.AnswerBytes <= 0 {
-		o.AnswerBytes = 512 << 20
+	if o.ResponseBytes <= 0 {
+		o.ResponseBytes = 512 << 20
 	}
 	if o.MaxPending == 0 {
 		o.MaxPending = 256
@@ -94,89 +98,89 @@ func (o *Options) setDefaults() {
 	if o.MaxPerAddress <= 0 {
 		o.MaxPerAddress = o.MaxConnections
 	}
-	if o.MaxStrangers <= 0 {
-		o.MaxStrangers = mostStrangers
+	if o.MaxUnauthenticated <= 0 {
+		o.MaxUnauthenticated = defaultMaxUnauthenticated
 	}
 	if o.Descriptors <= 0 {
 		o.Descriptors = descriptorLimit()
 	}
-	o.setTimes()
+	o.setDefaultTimeouts()
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 }
 
-// setTimes is setDefaults for what takes time.
-func (o *Options) setTimes() {
+// setDefaultTimeouts applies the defaults for unset durations.
+func (o *Options) setDefaultTimeouts() {
 	if o.IdleTimeout == 0 {
 		o.IdleTimeout = 10 * time.Minute
 	}
 	if o.LoginTimeout <= 0 {
-		o.LoginTimeout = loginTimeout
+		o.LoginTimeout = defaultLoginTimeout
 	}
-	if o.LeastIdle <= 0 {
-		o.LeastIdle = leastIdle
+	if o.MinIdleTime <= 0 {
+		o.MinIdleTime = defaultMinIdleTime
 	}
 	if o.StallTimeout <= 0 {
 		o.StallTimeout = 30 * time.Second
 	}
-	if o.ScarceTimeout <= 0 {
-		o.ScarceTimeout = min(5*time.Second, o.StallTimeout)
+	if o.PressureTimeout <= 0 {
+		o.PressureTimeout = min(5*time.Second, o.StallTimeout)
 	}
-	if o.HurryTimeout <= 0 {
-		o.HurryTimeout = 500 * time.Millisecond
+	if o.SlowCheckInterval <= 0 {
+		o.SlowCheckInterval = 500 * time.Millisecond
 	}
 	if o.CloseGrace == 0 {
 		o.CloseGrace = time.Second
 	}
 }
 
-// reserveShare is the part of InFlightBytes that small requests may take beyond it.
-const reserveShare = 8
+// reserveDivisor sets the reserve for small requests to InFlightBytes/reserveDivisor.
+const reserveDivisor = 8
 
-// Server accepts client connections and hands their requests to the handler. Listen binds, Start
-// lets clients in.
+// Server accepts client connections and dispatches their requests to a Handler. Create it with
+// Listen, then call Start.
 type Server struct {
-	options   Options
-	log       *limitedLog
-	strangers *limitedLog // for what speaks another protocol
-	budget    *budget
-	// of requests of clients that are not known yet, who are in the lobby
-	strangersBudget *budget
-	lobby           *preauth.Lobby[*conn]
-	handshakes      *preauth.Turns // in which those of TLS are worked on
-	answers         *answers
-	storeroom       storeroom
-	meters          meters
-	listeners       []net.Listener
-	last            atomic.Uint64  // connection id
-	stopping        chan struct{}  // closed when no more requests are read
-	running         sync.WaitGroup // acceptors, readers and writers
-	// of requests whose connection is gone; they end with the handlers' work, and nobody waits for
-	// them
+	options          Options
+	log              *limitedLog
+	wrongProtocolLog *limitedLog // logs clients that use the wrong protocol
+	budget           *requestBudget
+	// preauthBudget limits the request memory of unauthenticated connections.
+	preauthBudget  *requestBudget
+	preauthConns   *preauth.Lobby[*conn]
+	handshakes     *preauth.Turns // limits concurrent TLS handshake work
+	responseBudget *responseBudget
+	backlogBudget  storeroom
+	metrics        serverMetrics
+	listeners      []net.Listener
+	lastConnID     atomic.Uint64  // most recently assigned connection ID
+	stopping       chan struct{}  // closed when no more requests are read
+	running        sync.WaitGroup // acceptors, readers and writers
+	// orphans tracks the cleanup of requests whose connection has closed. It ends when the handlers
+	// finish, and Close does not wait for it.
 	orphans sync.WaitGroup
 
-	mu     sync.Mutex
-	conns  map[*conn]struct{}
-	from   map[string]int // connections by the IP address of their client
-	idle   idlers
-	closed bool
+	mu             sync.Mutex
+	conns          map[*conn]struct{}
+	connsByAddress map[string]int // connection count per client IP address
+	idle           evictionCandidates
+	closed         bool
 }
 
-// keepAlive finds clients whose machine is gone within some two minutes.
+// keepAlive detects unreachable clients within about two minutes.
 var keepAlive = net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4}}
 
 // Listen binds all listeners. Clients that connect before Start wait.
 func Listen(o Options) (*Server, error) {
 	o.setDefaults()
 	s := &Server{
-		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), strangers: newLimitedLog(o.Logger, time.Minute, strangersPerMinute),
-		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), from: make(map[string]int), answers: &answers{limit: o.AnswerBytes, ledger: o.Ledger},
-		budget: &budget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveShare, hurry: o.HurryTimeout, crowded: o.Crowded, ledger: o.Ledger},
-		lobby:  preauth.New[*conn](min(o.MaxStrangers, o.MaxConnections)), storeroom: storeroom{limit: o.AnswerBytes / stowedShare},
+		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
+		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), responseBudget: &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
+		budget:       &requestBudget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, diskBacklogged: o.DiskBacklogged, counters: o.Counters},
+		preauthConns: preauth.New[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: storeroom{limit: o.ResponseBytes / stowedShare},
 	}
 	s.handshakes = preauth.NewTurns(preauth.HalfTheProcessors())
-	s.strangersBudget = &budget{limit: strangerBytes, reserve: strangerBytes / reserveShare, hurry: o.HurryTimeout, ledger: o.Ledger}
+	s.preauthBudget = &requestBudget{limit: preauthBudgetBytes, reserve: preauthBudgetBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, counters: o.Counters}
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
 		if err != nil {
@@ -187,7 +191,7 @@ func Listen(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Addresses are where the listeners are bound, in the order of the options.
+// Addresses returns the bound addresses in the order of Options.Listeners.
 func (s *Server) Addresses() []net.Addr {
 	var all []net.Addr
 	for _, l := range s.listeners {
@@ -196,7 +200,7 @@ func (s *Server) Addresses() []net.Addr {
 	return all
 }
 
-// Start begins to accept.
+// Start begins accepting connections in the background.
 func (s *Server) Start() {
 	for i, l := range s.listeners {
 		s.running.Go(func() { s.accept(s.options.Listeners[i].Name, l) })
@@ -212,76 +216,78 @@ func (s *Server) accept(name string, l net.Listener) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // out of file descriptors, most likely: others may end
-			s.log.warn("a client could not be accepted", "error", err)
+		if err != nil { // probably out of file descriptors, which can be temporary
+			s.log.warn("failed to accept client connection", "error", err)
 			select {
 			case <-time.After(acceptRetry):
 			case <-s.stopping:
 			}
 			continue
 		}
-		s.welcome(name, c)
+		s.admitConn(name, c)
 	}
 }
 
-// welcome starts the goroutines of a connection, or turns it away.
-func (s *Server) welcome(listener string, nc net.Conn) {
+// admitConn starts the connection's goroutines, or closes it if a limit is exceeded.
+func (s *Server) admitConn(listener string, nc net.Conn) {
 	c := s.newConn(listener, nc)
-	made, why := s.makeRoom(c)
+	evicted, reason := s.evictIfFull(c)
 	s.mu.Lock()
-	if why == "" {
-		why = s.full(c, made)
+	if reason == "" {
+		reason = s.checkCapacity(c, evicted)
 	}
-	if why == "" && !s.closed {
+	if reason == "" && !s.closed {
 		s.conns[c] = struct{}{}
-		s.from[c.address]++
-		s.meters.accepted.Add(1)
-		s.running.Go(c.read)
+		s.connsByAddress[c.address]++
+		s.metrics.accepted.Add(1)
+		s.running.Go(c.readLoop)
 		s.running.Go(c.write)
 		s.mu.Unlock()
 		return
 	}
 	s.mu.Unlock()
 	nc.Close()
-	if why != "" {
-		s.meters.turnedAway.Add(1)
-		s.log.warn("a client was turned away: "+why, "client", nc.RemoteAddr(), "listener", listener)
+	if reason != "" {
+		s.metrics.rejected.Add(1)
+		s.log.warn("rejected client connection: "+reason, "client", nc.RemoteAddr(), "listener", listener)
 	}
 }
 
-// barred tells why an address may have no other connection, empty if it may. The caller holds mu.
-func (s *Server) barred(c *conn) string {
+// checkAddressLimits returns the reason why a per-address limit rejects c, or "". The caller must
+// hold s.mu.
+func (s *Server) checkAddressLimits(c *conn) string {
 	o := &s.options
 	switch {
-	case o.MaxPerAddress < o.MaxConnections && s.from[c.address] >= o.MaxPerAddress:
-		return fmt.Sprintf("its address has as many connections as max.connections.per.ip says, %d", o.MaxPerAddress)
-	case o.Admits != nil && !o.Admits(c.state.From.Host):
-		return "its address has opened more connections than its quota says (connection_creation_rate)"
+	case o.MaxPerAddress < o.MaxConnections && s.connsByAddress[c.address] >= o.MaxPerAddress:
+		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", o.MaxPerAddress)
+	case o.AllowConnection != nil && !o.AllowConnection(c.state.From.Host):
+		return "address has exceeded its connection_creation_rate quota"
 	}
 	return ""
 }
 
-// full tells why there is no room for another connection, empty if there is; it may have been made.
-// The caller holds mu.
-func (s *Server) full(c *conn, made bool) string {
+// checkCapacity returns the reason why a node-wide limit rejects c, or "". evicted indicates that a
+// connection was closed to admit c. The caller must hold s.mu.
+func (s *Server) checkCapacity(c *conn, evicted bool) string {
 	o := &s.options
-	most, last := mostDescriptor(o.Descriptors), mostDescriptor(o.Descriptors)
-	if made { // there are as many as before, whatever the number of the new one
-		last += beyond
+	upperBound, last := maxClientDescriptor(o.Descriptors), maxClientDescriptor(o.Descriptors)
+	if evicted { // the connection count is unchanged, regardless of the descriptor number
+		last += descriptorSlack
 	}
 	switch {
 	case len(s.conns) >= o.MaxConnections:
-		return fmt.Sprintf("there are as many connections as max.connections says, %d, and all of them are used", o.MaxConnections)
-	case most > 0 && descriptorOf(c.raw) > last:
-		return fmt.Sprintf("the process may have %d files and connections open, and the last %d are kept for its files: raise the limit (ulimit -n, LimitNOFILE), or lower max.connections",
-			o.Descriptors, o.Descriptors-most)
+		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", o.MaxConnections)
+	case upperBound > 0 && descriptorOf(c.raw) > last:
+		return fmt.Sprintf("open file limit of %d nearly reached and the last %d descriptors are reserved for "+
+			"storage: raise the limit (ulimit -n, LimitNOFILE), or lower max.connections",
+			o.Descriptors, o.Descriptors-upperBound)
 	}
 	return ""
 }
 
-func (s *Server) forget(c *conn) {
+func (s *Server) removeConn(c *conn) {
 	if c.state.Session != nil {
-		s.lobby.Leave(c)
+		s.preauthConns.Leave(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -289,19 +295,19 @@ func (s *Server) forget(c *conn) {
 		return
 	}
 	delete(s.conns, c)
-	if s.from[c.address]--; s.from[c.address] == 0 {
-		delete(s.from, c.address)
+	if s.connsByAddress[c.address]--; s.connsByAddress[c.address] == 0 {
+		delete(s.connsByAddress, c.address)
 	}
 }
 
-// Connections is how many clients are connected.
+// Connections returns the number of open client connections.
 func (s *Server) Connections() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
 }
 
-// isStopping reports whether the server reads no more requests.
+// isStopping reports whether shutdown has begun.
 func (s *Server) isStopping() bool {
 	select {
 	case <-s.stopping:
@@ -311,9 +317,9 @@ func (s *Server) isStopping() bool {
 	}
 }
 
-// Close stops accepting and reading, lets answers under way leave for a moment, and closes all
-// connections; those on which only long polls are open at once. When it returns no request is
-// handed to the handler any more; one that is still open may be resolved later, to nobody.
+// Close stops accepting and reading, waits up to CloseGrace for pending responses and closes all
+// connections. Connections with only long polls close immediately. No request is dispatched after
+// Close returns. Outstanding requests may still be resolved, and their responses are discarded.
 func (s *Server) Close() error {
 	var errs []error
 	for _, l := range s.listeners {
@@ -330,8 +336,8 @@ func (s *Server) Close() error {
 		c.stopReading()
 	}
 	s.mu.Unlock()
-	for _, c := range s.open() {
-		if c.idle() {
+	for _, c := range s.openConns() {
+		if c.hasOnlyLongPolls() {
 			c.close()
 		}
 	}
@@ -341,14 +347,14 @@ func (s *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// closeAll closes all connections at once.
+// closeAll closes all connections immediately.
 func (s *Server) closeAll() {
-	for _, c := range s.open() {
+	for _, c := range s.openConns() {
 		c.close()
 	}
 }
 
-func (s *Server) open() []*conn {
+func (s *Server) openConns() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Collect(maps.Keys(s.conns))

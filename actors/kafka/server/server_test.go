@@ -23,12 +23,12 @@ type fake struct{ handle func(*Request, *Pending) }
 
 func (f fake) Handle(r *Request, p *Pending) { f.handle(r, p) }
 
-func (f fake) Speaks(key, version int16) bool {
+func (f fake) Supports(key, version int16) bool {
 	r := kmsg.RequestForKey(key)
 	return r != nil && version >= 0 && version <= r.MaxVersion() && (key != kmsg.Fetch.Int16() || version >= 4)
 }
 
-func (f fake) Waits(key int16) bool {
+func (f fake) IsLongPoll(key int16) bool {
 	return key == kmsg.Fetch.Int16() || key == kmsg.JoinGroup.Int16() || key == kmsg.SyncGroup.Int16()
 }
 
@@ -64,8 +64,8 @@ func serve(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, s
 	t.Helper()
 	l := &logs{}
 	o.Listeners = []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}
-	if o.Ledger == nil {
-		o.Ledger = &inflight.Counters{}
+	if o.Counters == nil {
+		o.Counters = &inflight.Counters{}
 	}
 	o.Handler, o.Logger = fake{handle}, slog.New(slog.NewTextHandler(l, nil))
 	s, err := Listen(o)
@@ -74,7 +74,7 @@ func serve(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, s
 	}
 	s.Start()
 	t.Cleanup(func() { s.Close() })
-	t.Cleanup(func() { s.balanced(t, o.Ledger) })
+	t.Cleanup(func() { s.balanced(t, o.Counters) })
 	return s, s.Addresses()[0].String(), l
 }
 
@@ -299,7 +299,7 @@ func TestACutFrameIsTold(t *testing.T) {
 		c.Close()
 		peer := "client=" + c.LocalAddr().String() + " "
 		eventually(t, "the connection is forgotten, and told if a request was begun", func() bool {
-			return s.last.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 && strings.Contains(logged.String(), peer) == (n > 0)
+			return s.lastConnID.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 && strings.Contains(logged.String(), peer) == (n > 0)
 		})
 	}
 }
@@ -400,12 +400,12 @@ func TestListenTellsWhichListenerFailed(t *testing.T) {
 // TestConnectedClientsHoldNothing: a client that has its answers and stays connected has nothing in
 // flight.
 func TestConnectedClientsHoldNothing(t *testing.T) {
-	o := Options{Ledger: &inflight.Counters{}}
+	o := Options{Counters: &inflight.Counters{}}
 	_, address, _ := serve(t, o, echo)
 	c := dial(t, address)
 	for i := range int32(3) {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
 		c.receive()
-		eventually(t, "nothing is in flight", func() bool { return o.Ledger.Read().Outstanding() == "" })
+		eventually(t, "nothing is in flight", func() bool { return o.Counters.Read().Outstanding() == "" })
 	}
 }

@@ -43,7 +43,7 @@ func trickle(t *testing.T, c client) (closed chan struct{}) {
 
 func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 	const mib = 1 << 20
-	s, address, logged := serve(t, Options{InFlightBytes: 4 * mib, HurryTimeout: 50 * time.Millisecond}, echo)
+	s, address, logged := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond}, echo)
 	slow := dial(t, address)
 	half(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
@@ -68,7 +68,7 @@ func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 // kind overtake it: several at once, none of which would fit.
 func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, HurryTimeout: time.Hour, StallTimeout: time.Hour}, echo)
+	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour}, echo)
 	half(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
 	var all sync.WaitGroup
@@ -94,7 +94,7 @@ func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 // same.
 func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, HurryTimeout: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
+	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
 	half(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
 	waits, small := dial(t, address), dial(t, address)
@@ -102,13 +102,13 @@ func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
 	eventually(t, "the slow one is closed", func() bool {
 		small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		small.receive()
-		return s.Read().Refused == 1
+		return s.Stats().ClosedOnError == 1
 	})
 	waits.receive()
 }
 
 func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
-	s, address, _ := serve(t, Options{InFlightBytes: 4 << 20, HurryTimeout: time.Millisecond}, echo)
+	s, address, _ := serve(t, Options{InFlightBytes: 4 << 20, SlowCheckInterval: time.Millisecond}, echo)
 	c, frame := dial(t, address), produceOf(1<<20)
 	c.send(frame[:1<<19])
 	eventually(t, "the first half is there", func() bool { return s.budget.inUse() > 0 })
@@ -124,22 +124,22 @@ func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
 // TestClosingTheSlow looks at the rule alone: who brings enough, and who waits for the budget
 // itself, is left alone.
 func TestClosingTheSlow(t *testing.T) {
-	b := &budget{limit: 1 << 20, hurry: time.Second}
+	b := &requestBudget{limit: 1 << 20, slowCheckInterval: time.Second}
 	closed := map[string]bool{}
 	var mu sync.Mutex
-	arrives := func(name string) *claim {
-		c := &claim{budget: b, slow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
-		b.begin(c)
-		c.try(1 << 10)
+	arrives := func(name string) *requestGrant {
+		c := &requestGrant{budget: b, onTooSlow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
+		b.beginReceive(c)
+		c.tryAcquire(1 << 10)
 		return c
 	}
 	slow, quick, waits := arrives("slow"), arrives("quick"), arrives("waits")
-	waits.waits, waits.waited = true, true
+	waits.waiting, waits.waited = true, true
 	now := time.Unix(1000, 0)
 	for range 3 {
 		b.closeSlow(now)
-		slow.arrived.Add(100)
-		quick.arrived.Add(leastRate)
+		slow.received.Add(100)
+		quick.received.Add(minReceiveRate)
 		now = now.Add(time.Second)
 	}
 	if !closed["slow"] || closed["quick"] || closed["waits"] {
@@ -150,15 +150,15 @@ func TestClosingTheSlow(t *testing.T) {
 	if closed["late"] {
 		t.Error("one that has just begun was closed")
 	}
-	late.giveBack()
+	late.release()
 	if len(b.arriving) != 2 {
 		t.Errorf("%d requests arrive, two do", len(b.arriving))
 	}
 	for began := now; !closed["quick"]; now = now.Add(time.Second) {
-		if now.Sub(began) > longestArrival {
+		if now.Sub(began) > maxReceiveTime {
 			t.Fatal("who brings just enough keeps others waiting for ever")
 		}
-		quick.arrived.Add(2 * leastRate)
+		quick.received.Add(2 * minReceiveRate)
 		b.closeSlow(now)
 	}
 }
@@ -166,27 +166,27 @@ func TestClosingTheSlow(t *testing.T) {
 // TestWhoWaitedIsNotSlow: what a request waited for is here, and somebody else, who still waits,
 // looks at once for those that are slow.
 func TestWhoWaitedIsNotSlow(t *testing.T) {
-	b := &budget{limit: 10, hurry: time.Second}
+	b := &requestBudget{limit: 10, slowCheckInterval: time.Second}
 	closed := false
-	holds, over := &claim{budget: b}, &claim{budget: b}
-	waited := &claim{budget: b, slow: func() { closed = true }}
-	b.begin(waited)
+	holds, over := &requestGrant{budget: b}, &requestGrant{budget: b}
+	waited := &requestGrant{budget: b, onTooSlow: func() { closed = true }}
+	b.beginReceive(waited)
 	now := time.Unix(1000, 0)
 	b.closeSlow(now)
-	for _, c := range []*claim{holds, over, waited} {
-		if c.try(1) != nil {
+	for _, c := range []*requestGrant{holds, over, waited} {
+		if c.tryAcquire(1) != nil {
 			t.Fatal("there is no room")
 		}
 	}
-	if over.try(20) != nil || waited.try(1) == nil {
+	if over.tryAcquire(20) != nil || waited.tryAcquire(1) == nil {
 		t.Fatal("it does not wait")
 	}
 	for range 2 {
 		now = now.Add(time.Second)
 		b.closeSlow(now)
 	}
-	over.giveBack()
-	if waited.try(1) != nil {
+	over.release()
+	if waited.tryAcquire(1) != nil {
 		t.Fatal("it still waits")
 	}
 	now = now.Add(time.Second)
@@ -216,9 +216,9 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 	}
 	go c.Write(bytes.Repeat(produceOf(mib), 8)) // ends with the connection
 	go io.Copy(io.Discard, c)
-	var held []func()
+	var grant []func()
 	for range 4 {
-		held = append(held, <-drops)
+		grant = append(grant, <-drops)
 	}
 	select {
 	case <-drops:
@@ -226,7 +226,7 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 	case <-time.After(100 * time.Millisecond):
 	}
 	c.Close()
-	for _, drop := range held {
+	for _, drop := range grant {
 		drop()
 	}
 	eventually(t, "all is given back", func() bool {
@@ -242,8 +242,8 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 }
 
 func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
-	held := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { held <- p })
+	grant := make(chan *Pending, 1)
+	s, address, _ := serve(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { grant <- p })
 	r := kmsg.NewPtrMetadataRequest()
 	for range 10_000 {
 		r.Topics = append(r.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr("")})
@@ -251,7 +251,7 @@ func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
 	frame := encode(r, 8, 1)
 	c := dial(t, address)
 	c.send(frame)
-	p := <-held
+	p := <-grant
 	if n := s.budget.inUse(); n < 10*int64(len(frame)) {
 		t.Errorf("a request of %d bytes, with arrays of many times as many, is counted as %d", len(frame), n)
 	}
@@ -285,7 +285,7 @@ func TestStrangersAreCalledByTheirNames(t *testing.T) {
 		c.ends()
 	}
 	eventually(t, "all are forgotten", func() bool { return s.Connections() == 0 })
-	if n := strings.Count(logged.String(), "\n"); n > 2*strangersPerMinute {
+	if n := strings.Count(logged.String(), "\n"); n > 2*wrongProtocolLinesPerMinute {
 		t.Errorf("53 of them made %d lines", n)
 	}
 }

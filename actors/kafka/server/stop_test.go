@@ -10,15 +10,15 @@ import (
 // TestStoppingWaitsForAnswersAndNotForPolls: the grace is for what is under way; a consumer that
 // waits for records would use all of it.
 func TestStoppingWaitsForAnswersAndNotForPolls(t *testing.T) {
-	held := make(chan *Pending, 2)
-	s, address, _ := serve(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { held <- p })
+	grant := make(chan *Pending, 2)
+	s, address, _ := serve(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { grant <- p })
 	poll, both := dial(t, address), dial(t, address)
 	poll.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	never := <-held
+	never := <-grant
 	both.send(produceOf(10))
-	produce := <-held
+	produce := <-grant
 	both.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
-	third := <-held
+	third := <-grant
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	poll.ends()

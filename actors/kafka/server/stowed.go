@@ -83,27 +83,27 @@ var lengthy = func() (all [kmsg.MaxKey + 1]bool) {
 // awaitStowable waits until a request may be read whose answer may have to wait for others. An
 // answer that may be large has mostStowed reserved until it is made or none is before it, or as
 // many could be begun at once as there are connections.
-func (c *conn) awaitStowable(held *claim) error {
+func (c *conn) awaitStowable(grant *requestGrant) error {
 	if c.waiting.Load() == 0 {
 		return nil
 	}
 	head, err := c.in.Peek(4 + 2)
 	if err != nil {
-		return begun(err)
+		return wrapIncomplete(err)
 	}
-	most := int64(0)
+	upperBound := int64(0)
 	if key := binary.BigEndian.Uint16(head[4:]); int(key) < len(lengthy) && lengthy[key] {
-		most = mostStowed
+		upperBound = mostStowed
 	}
 	for c.waiting.Load() > 0 {
-		if c.server.storeroom.reserve(most) {
-			held.reserved = most
+		if c.server.backlogBudget.reserve(upperBound) {
+			grant.reserved = upperBound
 			return nil
 		}
 		select {
-		case <-c.answered:
+		case <-c.readerWakeup:
 		case <-time.After(stowedRetry):
-			c.server.clearStoreroom()
+			c.server.reclaimBacklog()
 		case <-c.closed:
 			return errStopped
 		case <-c.server.stopping:
@@ -115,11 +115,11 @@ func (c *conn) awaitStowable(held *claim) error {
 
 // expect counts a request before it is handled.
 func (s *stowed) expect(p *Pending, key int16) {
-	if p.lengthy = lengthy[key]; p.lengthy {
+	if p.mayBeLarge = lengthy[key]; p.mayBeLarge {
 		s.lengthy.Add(1)
 	}
-	if n := p.held.reserved; n != 0 {
-		p.held.reserved = 0
+	if n := p.requestGrant.reserved; n != 0 {
+		p.requestGrant.reserved = 0
 		p.reserved.Store(n)
 		s.reserved.Add(n)
 	}
@@ -130,7 +130,7 @@ func (s *stowed) expect(p *Pending, key int16) {
 func (p *Pending) unreserve() int64 {
 	n := p.reserved.Swap(0)
 	if n != 0 {
-		p.conn.stowed.reserved.Add(-n)
+		p.conn.backlog.reserved.Add(-n)
 	}
 	return n
 }
@@ -142,27 +142,27 @@ func (p *Pending) stow(response kmsg.Response) {
 	if p.conn == nil {
 		return
 	}
-	behind := p.ration.number != p.conn.line.written.Load()
+	behind := p.responseGrant.index != p.conn.sequence.written.Load()
 	if behind && response != nil {
-		p.stowed = int64(protocol.ResponseMemoryBytes(response))
-		p.conn.stowed.bytes.Add(p.stowed)
+		p.backlogBytes = int64(protocol.ResponseMemoryBytes(response))
+		p.conn.backlog.bytes.Add(p.backlogBytes)
 	}
-	if n := p.stowed - p.unreserve(); n != 0 {
-		p.conn.server.storeroom.bytes.Add(n)
+	if n := p.backlogBytes - p.unreserve(); n != 0 {
+		p.conn.server.backlogBudget.bytes.Add(n)
 	}
 	if behind {
-		p.ration.leave() // what it was gathered in (see Grow) is the storeroom's from now on
-		p.leaveAnswer()
+		p.responseGrant.release() // what it was gathered in (see Grow) is the storeroom's from now on
+		p.releaseRequestMemory()
 	}
 }
 
 // unstow gives back what a request whose answer has left, or never will, counted for.
 func (c *conn) unstow(p *Pending) {
-	if p.stowed != 0 {
-		c.stowed.bytes.Add(-p.stowed)
-		c.server.storeroom.bytes.Add(-p.stowed)
+	if p.backlogBytes != 0 {
+		c.backlog.bytes.Add(-p.backlogBytes)
+		c.server.backlogBudget.bytes.Add(-p.backlogBytes)
 	}
-	if p.lengthy {
-		c.stowed.lengthy.Add(-1)
+	if p.mayBeLarge {
+		c.backlog.lengthy.Add(-1)
 	}
 }

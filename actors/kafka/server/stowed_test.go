@@ -18,10 +18,10 @@ func behind(t *testing.T, n int, frame []byte, answer func(*Request, *Pending)) 
 // behindEach is behind on several connections at once. It waits for the least that must be taken.
 func behindEach(t *testing.T, o Options, connections, n int, least int64, frame []byte, answer func(*Request, *Pending)) (handled int64) {
 	var count atomic.Int64
-	held := make(chan *Pending, connections)
+	grant := make(chan *Pending, connections)
 	s, address, _ := serve(t, o, func(r *Request, p *Pending) {
 		if _, ok := r.Body.(*kmsg.FetchRequest); ok {
-			held <- p
+			grant <- p
 			return
 		}
 		count.Add(1)
@@ -32,7 +32,7 @@ func behindEach(t *testing.T, o Options, connections, n int, least int64, frame 
 	for range connections {
 		c := dial(t, address)
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-		clients, first = append(clients, c), append(first, <-held)
+		clients, first = append(clients, c), append(first, <-grant)
 	}
 	for _, c := range clients {
 		for range n {
@@ -56,7 +56,7 @@ func behindEach(t *testing.T, o Options, connections, n int, least int64, frame 
 		c.Close()
 	}
 	eventually(t, "all is given back", func() bool {
-		return s.budget.inUse() == 0 && s.storeroom.bytes.Load() == 0 && s.options.Ledger.Read().Outstanding() == ""
+		return s.budget.inUse() == 0 && s.backlogBudget.bytes.Load() == 0 && s.options.Counters.Read().Outstanding() == ""
 	})
 	return handled
 }
@@ -93,10 +93,10 @@ func TestLargeAnswersDoNotPileUpBehindASlowOne(t *testing.T) {
 // take as long as the client likes, and nobody else could send anything meanwhile.
 func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 	const mib = 1 << 20
-	held := make(chan *Pending, 1)
+	grant := make(chan *Pending, 1)
 	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
 		if _, ok := r.Body.(*kmsg.FetchRequest); ok {
-			held <- p
+			grant <- p
 			return
 		}
 		over := p.Hold()
@@ -105,7 +105,7 @@ func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 	})
 	c, other := dial(t, address), dial(t, address)
 	c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	first := <-held
+	first := <-grant
 	for range 8 {
 		c.send(produceOf(mib))
 	}
@@ -122,7 +122,7 @@ func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 func TestLargeAnswersOfManyConnectionsAreBounded(t *testing.T) {
 	const mib, connections, each = 1 << 20, 60, 6
 	request := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
-	o := Options{AnswerBytes: 4 * stowedShare * mib}
+	o := Options{ResponseBytes: 4 * stowedShare * mib}
 	for name, answer := range map[string]func(*Pending){
 		"at once": func(p *Pending) { p.Resolve(large(100_000)) },
 		"later":   func(p *Pending) { time.AfterFunc(20*time.Millisecond, func() { p.Resolve(large(100_000)) }) },

@@ -61,8 +61,8 @@ func TestTheTimeToLogInEnds(t *testing.T) {
 			_, _ = c.Write(late.sent) // on a busy machine the time may be over already
 			c.ends()
 			eventually(t, "it is logged", func() bool { return strings.Contains(logged.String(), "had not logged in in time") })
-			if log := logged.String(); s.Read().Refused != 1 || !strings.Contains(log, late.awaited) || !strings.Contains(log, c.LocalAddr().String()) {
-				t.Errorf("%d were refused; %s", s.Read().Refused, log)
+			if log := logged.String(); s.Stats().ClosedOnError != 1 || !strings.Contains(log, late.awaited) || !strings.Contains(log, c.LocalAddr().String()) {
+				t.Errorf("%d were refused; %s", s.Stats().ClosedOnError, log)
 			}
 		})
 	}
@@ -104,7 +104,7 @@ func TestChattingIsNoLogin(t *testing.T) {
 	go io.Copy(io.Discard, c)
 	eventually(t, "it is refused", func() bool {
 		_, _ = c.Write(encode(kmsg.NewPtrApiVersionsRequest(), 0, 1)) // until it is closed
-		return s.Read().Refused == 1
+		return s.Stats().ClosedOnError == 1
 	})
 }
 
@@ -118,23 +118,23 @@ func TestWhoIsNotLateIsNotLogged(t *testing.T) {
 		check.Conn.(*net.TCPConn).CloseWrite()
 		check.ends()
 		dial(t, address)
-		eventually(t, "the second is there", func() bool { return s.Read().Accepted == 2 })
+		eventually(t, "the second is there", func() bool { return s.Stats().Accepted == 2 })
 		s.Close() // waits for what readers report
-		if s.Read().Refused > 0 || logged.String() != "" {
-			t.Errorf("%s: %d were refused; %s", name, s.Read().Refused, logged)
+		if s.Stats().ClosedOnError > 0 || logged.String() != "" {
+			t.Errorf("%s: %d were refused; %s", name, s.Stats().ClosedOnError, logged)
 		}
 	}
 	s, address, logged := serve(t, Options{IdleTimeout: time.Millisecond}, echo)
 	dial(t, address).ends()
 	s.Close()
-	if s.Read().Refused > 0 || logged.String() != "" {
-		t.Errorf("idle: %d were refused; %s", s.Read().Refused, logged)
+	if s.Stats().ClosedOnError > 0 || logged.String() != "" {
+		t.Errorf("idle: %d were refused; %s", s.Stats().ClosedOnError, logged)
 	}
 }
 
 // Where too many have not logged in the first of them makes room, and nobody who has.
 func TestStrangersMakeRoom(t *testing.T) {
-	s, address, logged := serve(t, Options{Security: byPassword(t), MaxStrangers: 2, LoginTimeout: time.Hour}, handshakes)
+	s, address, logged := serve(t, Options{Security: byPassword(t), MaxUnauthenticated: 2, LoginTimeout: time.Hour}, handshakes)
 	alice := dial(t, address)
 	alice.logIn()
 	alice.chats() // by now she has left the lobby
@@ -142,14 +142,14 @@ func TestStrangersMakeRoom(t *testing.T) {
 	first.chats() // and so it is there before the second
 	second := dial(t, address)
 	second.chats()
-	if n := s.Read().TurnedAway; n > 0 {
+	if n := s.Stats().Rejected; n > 0 {
 		t.Fatalf("%d were turned away while there was room", n)
 	}
 	dial(t, address).logIn()
 	first.ends()
 	alice.chats()
 	second.chats()
-	if log := logged.String(); s.Read().TurnedAway != 1 || !strings.Contains(log, `closed for others that want to" client=`+first.LocalAddr().String()) {
-		t.Errorf("%d were turned away; %s", s.Read().TurnedAway, log)
+	if log := logged.String(); s.Stats().Rejected != 1 || !strings.Contains(log, `closed for others that want to" client=`+first.LocalAddr().String()) {
+		t.Errorf("%d were turned away; %s", s.Stats().Rejected, log)
 	}
 }

@@ -68,8 +68,8 @@ func (s *Server) passes(at time.Time, ended, stopped <-chan struct{}) bool {
 	if left <= 0 {
 		return true
 	}
-	s.options.Ledger.Acquire(inflight.Waits, 1)
-	defer s.options.Ledger.Release(inflight.Waits, 1)
+	s.options.Counters.Acquire(inflight.Waits, 1)
+	defer s.options.Counters.Release(inflight.Waits, 1)
 	t := time.NewTimer(left)
 	defer t.Stop()
 	select {

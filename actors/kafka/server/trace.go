@@ -18,7 +18,7 @@ func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 // context that was sampled. It ends when the answer is written. It must be called before anything
 // that resolves the Pending can.
 func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Location) *tracing.RequestTrace {
-	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.began}
+	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.requestStart}
 	t.SetLocation(place)
 	t.RecordStage("read", p.read)
 	t.RecordStage("check", latency.Now())

@@ -72,7 +72,7 @@ func (c *conn) write() {
 		w.flush()
 	}
 	w.giveOut()
-	c.farewell()
+	c.sendCloseNotify()
 	c.close()
 	for _, p := range w.sent {
 		c.release(p)
@@ -100,8 +100,8 @@ type writer struct {
 	lent bool // its buffer is counted as lent
 	// what is being sent, to be used again
 	pieces, now net.Buffers
-	sent        []*Pending // whose answers are in out
-	alone       *ration    // of the last of them, if the next answer is made when that is written
+	sent        []*Pending     // whose answers are in out
+	alone       *responseGrant // of the last of them, if the next answer is made when that is written
 }
 
 // answerAll gathers and writes answers until there are no more requests, or the connection ends.
@@ -119,15 +119,15 @@ func (w *writer) answerAll() error {
 			w.c.server.orphans.Go(func() { <-p.ready; w.c.release(p) })
 			return err
 		}
-		if p.ration.alone() {
-			w.alone = &p.ration
+		if p.responseGrant.mustWriteBeforeNext() {
+			w.alone = &p.responseGrant
 		} else {
-			p.ration.turn()
+			p.responseGrant.advanceSequence()
 		}
 		w.sent = append(w.sent, p)
-		if p.refused != nil {
-			w.c.server.meters.refused.Add(1)
-			w.c.server.log.warn("a client connection was closed over a request without an answer", "client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.refused)
+		if p.rejectErr != nil {
+			w.c.server.metrics.closedOnError.Add(1)
+			w.c.server.log.warn("a client connection was closed over a request without an answer", "client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
 			return nil
 		}
 		if p.response != nil {
@@ -148,7 +148,7 @@ func (w *writer) encode(p *Pending) {
 	}
 	w.lend(true)
 	w.out.Append(p.correlationID, p.response)
-	p.code, p.encoded, p.response = codeOf(p.response), true, nil
+	p.code, p.encoded, p.response = firstErrorCode(p.response), true, nil
 }
 
 // next takes the next request, writing what is gathered before it waits for one; nil after the
@@ -180,7 +180,7 @@ func (w *writer) await(p *Pending) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	w.c.expects(p)
+	w.c.setHead(p)
 	defer w.c.head.Store(nil)
 	select {
 	case <-p.ready:
@@ -194,17 +194,17 @@ func (w *writer) await(p *Pending) error {
 func (w *writer) flush() error {
 	n := w.out.Len()
 	w.c.blocked.Store(n > 0)
-	w.c.line.pace.begin(n)
+	w.c.sequence.pacer.beginWrite(n)
 	err := w.send()
-	w.c.line.pace.end(n)
+	w.c.sequence.pacer.endWrite(n)
 	if w.alone != nil { // before the next request is read, which would count as asked ahead
-		w.alone.turn()
+		w.alone.advanceSequence()
 		w.alone = nil
 	}
 	w.c.blocked.Store(false)
 	w.letGo()
 	if err == nil {
-		w.c.server.measure(w.sent)
+		w.c.server.recordSent(w.sent)
 	}
 	for _, p := range w.sent {
 		w.c.release(p)
@@ -224,7 +224,7 @@ func (w *writer) send() error {
 		w.c.nc.SetWriteDeadline(time.Now().Add(w.c.patience()))
 		now := w.now // writing takes it apart
 		n, err := now.WriteTo(w.c.nc)
-		w.c.server.meters.out.Add(uint64(n))
+		w.c.server.metrics.out.Add(uint64(n))
 		if err != nil {
 			return err
 		}
@@ -273,16 +273,16 @@ func (w *writer) lend(lent bool) {
 		return
 	}
 	if w.lent = lent; lent {
-		w.c.server.options.Ledger.Acquire(inflight.Buffers, 1)
+		w.c.server.options.Counters.Acquire(inflight.Buffers, 1)
 	} else {
-		w.c.server.options.Ledger.Release(inflight.Buffers, 1)
+		w.c.server.options.Counters.Release(inflight.Buffers, 1)
 	}
 }
 
 // patience is how long a client may take no bytes of its answer.
 func (c *conn) patience() time.Duration {
-	if s := c.server; s.answers.scarce() || s.storeroom.scarce() && c.stowed.bytes.Load() > 0 {
-		return s.options.ScarceTimeout
+	if s := c.server; s.responseBudget.isUnderPressure() || s.backlogBudget.scarce() && c.backlog.bytes.Load() > 0 {
+		return s.options.PressureTimeout
 	}
 	return c.server.options.StallTimeout
 }

@@ -171,7 +171,7 @@ func (w *Load) handle(k *connection, h protocol.Header, body []byte, q *question
 				return
 			}
 			q.response = answered.Response()
-			if q.response == nil && !q.silent || answered.Refused() != nil {
+			if q.response == nil && !q.silent || answered.RejectCause() != nil {
 				q.failed = errGone
 				k.hangUp()
 			}

@@ -109,8 +109,8 @@ func (s serving) Start() {
 // Addresses implements node.Server.
 func (s serving) Addresses() []net.Addr { return nil }
 
-// Read implements node.Server: nothing is measured.
-func (s serving) Read() (none server.Reading) { return none }
+// Stats implements node.Server: nothing is measured.
+func (s serving) Stats() (none server.Stats) { return none }
 
 // Clients implements node.Server: simulated clients have no connections.
 func (s serving) Clients(string, int) []server.Client { return nil }

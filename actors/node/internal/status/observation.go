@@ -34,7 +34,7 @@ type Observation struct {
 	UnlistedCounters map[string]replica.Counters
 	Meters           *replica.Metrics
 	Stages           *latency.Recorder
-	Server           server.Reading
+	Server           server.Stats
 	Peers            []transport.PeerStats
 	Groups           []GroupStats // coordinated here
 
@@ -97,7 +97,7 @@ func (o *Observer) observe() *Observation {
 	obs := &Observation{
 		Status: o.Status(), Version: o.Version, Image: o.nodeCtx.Image(),
 		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), QuarantinedStores: storage.QuarantinedStores(o.Disk), Scrub: o.LogMgr.ScrubStats(),
-		Server: o.Server.Read(), Peers: o.nodeCtx.Transport.Stats(), RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
+		Server: o.Server.Stats(), Peers: o.nodeCtx.Transport.Stats(), RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.DeadLetters = o.DeadLetterStats()

@@ -46,7 +46,7 @@ func (stubDeps) Free() int64                                             { retur
 func (stubDeps) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
 func (stubDeps) Queued() (int, int64)                                    { return 0, 0 }
 func (stubDeps) CommitElapsed() time.Duration                            { return 0 }
-func (stubDeps) Read() server.Reading                                    { return server.Reading{} }
+func (stubDeps) Stats() server.Stats                                     { return server.Stats{} }
 
 // slowTxnManager responds only at the deadline, as if one coordinator were unresponsive.
 type slowTxnManager struct{}

@@ -70,7 +70,7 @@ type GroupCommitWriter interface {
 }
 
 // Server provides the Kafka server's statistics.
-type Server interface{ Read() server.Reading }
+type Server interface{ Stats() server.Stats }
 
 // Options holds the components that an Observer monitors.
 type Options struct {

@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// unsupportedVersionError reports a request version that this build does not support.
+type unsupportedVersionError struct{ h protocol.Header }
+
+func (u *unsupportedVersionError) Error() string {
+	return fmt.Sprintf("%s (key %d) version %d is not supported", u.h.Key.Name(), u.h.Key, u.h.Version)
+}
+
+// incompleteRequestError reports a connection that ended mid-request: the client disconnected,
+// stalled or sent fewer bytes than it declared.
+type incompleteRequestError struct{ error }
+
+func (u incompleteRequestError) Error() string {
+	return fmt.Sprintf("incomplete request: %s", u.error)
+}
+
+func (u incompleteRequestError) Unwrap() error { return u.error }
+
+// wrongProtocolError reports a client that does not use the listener's protocol.
+type wrongProtocolError struct{ message string }
+
+func (s *wrongProtocolError) Error() string { return s.message }
+
+// detectWrongProtocol returns a diagnostic if the first four bytes of a request belong to TLS, HTTP
+// or SSH, and "" otherwise. Read as a size, these bytes are hundreds of megabytes, above the
+// default socket.request.max.bytes.
+func detectWrongProtocol(head []byte) string {
+	if head[0] == 0x16 && head[1] == 3 && head[2] <= 4 {
+		return "received a TLS handshake on a plaintext listener: set the client's security.protocol to PLAINTEXT"
+	}
+	for method := range strings.FieldsSeq("GET HEAD POST PUT PATCH DELETE OPTIONS CONNECT PRI") {
+		if strings.HasPrefix(method+" ", string(head)) {
+			return "received HTTP on a Kafka listener: metrics and health checks are served at metrics.listen"
+		}
+	}
+	if string(head) == "SSH-" {
+		return "received SSH on a Kafka listener"
+	}
+	return ""
+}
+
+// isConnectionError reports whether err is a truncation, timeout or reset rather than a protocol
+// error.
+func isConnectionError(err error) bool {
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrDeadlineExceeded) || isReset(err)
+}
+
+func isReset(err error) bool {
+	if runtime.GOOS == "windows" {
+		const aborted, reset syscall.Errno = 10053, 10054 // WSAECONNABORTED, WSAECONNRESET
+		return errors.Is(err, aborted) || errors.Is(err, reset)
+	}
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// limitedLog rate-limits log messages that clients can trigger, and reports the number suppressed.
+type limitedLog struct {
+	log      *slog.Logger
+	interval time.Duration
+	maxLines int // maximum lines per interval
+
+	mu      sync.Mutex
+	period  int64
+	lines   int
+	skipped int
+}
+
+// Log rate limits. Wrong-protocol connections are usually recurring health checks or scans.
+const (
+	linesPerSecond              = 10
+	wrongProtocolLinesPerMinute = 3
+)
+
+func newLimitedLog(log *slog.Logger, interval time.Duration, maxLines int) *limitedLog {
+	return &limitedLog{log: log, interval: interval, maxLines: maxLines}
+}
+
+func (l *limitedLog) warn(message string, args ...any) { l.emit(slog.LevelWarn, message, args...) }
+
+func (l *limitedLog) info(message string, args ...any) { l.emit(slog.LevelInfo, message, args...) }
+
+func (l *limitedLog) emit(level slog.Level, message string, args ...any) {
+	l.mu.Lock()
+	now := time.Now().UnixNano() / int64(l.interval)
+	if now != l.period {
+		l.period, l.lines = now, 0
+	}
+	l.lines++
+	if l.lines > l.maxLines {
+		l.skipped++
+		l.mu.Unlock()
+		return
+	}
+	skipped := l.skipped
+	l.skipped = 0
+	l.mu.Unlock()
+	if skipped > 0 {
+		args = append(args, "suppressed_lines", skipped)
+	}
+	l.log.Log(context.Background(), level, message, args...)
+}

@@ -1,0 +1,159 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/instrument/latency"
+)
+
+// At the connection limit, a new connection evicts the longest-idle connection among the addresses
+// with at least the average number of connections. Otherwise early clients could lock out all later
+// clients.
+
+const (
+	// defaultMinIdleTime is the minimum idle time before eviction. If all connections are active,
+	// the new connection is rejected, so that clients do not evict each other endlessly.
+	defaultMinIdleTime = time.Second
+	// maxEvictionCandidates is the number of candidates collected per scan. A scan per connection
+	// would be too expensive during a connection storm.
+	maxEvictionCandidates = 64
+	// unusedConnDivisor restricts eviction to unused connections when they exceed
+	// 1/unusedConnDivisor of all connections. Otherwise a burst within the minimum idle time would
+	// evict every client that pauses.
+	unusedConnDivisor = 4
+	// descriptorSlack is the distance by which a connection that replaces an evicted connection may
+	// reach into the reserved descriptors. A higher number means that more files are open, so the
+	// connection count must shrink.
+	descriptorSlack = minReservedDescriptors / 8
+)
+
+// evictionCandidate is an idle connection and its last activity time as of the scan.
+type evictionCandidate struct {
+	c     *conn
+	since latency.Timestamp
+}
+
+// evictionCandidates caches the longest-idle connections of the last scan. The order stays valid,
+// because connections that became idle later have shorter idle times.
+type evictionCandidates struct {
+	all           []evictionCandidate // longest idle first
+	lastEmptyScan latency.Timestamp   // time of the last scan without candidates; delays the next scan
+}
+
+// idleSince returns the time of the last activity, or 0 if a request is being read or awaits a
+// response.
+func (c *conn) idleSince() latency.Timestamp {
+	if c.reading.Load() || c.waiting.Load() > 0 {
+		return 0
+	}
+	return latency.Timestamp(c.lastUsed.Load())
+}
+
+// markIdle records that the server has consumed the client's input and is waiting for more.
+func (c *conn) markIdle() {
+	c.lastUsed.Store(int64(latency.Now()))
+	c.reading.Store(false)
+}
+
+// nextEvictionCandidate returns the connection to evict, or the zero value if none qualifies. The
+// caller must hold s.mu.
+func (s *Server) nextEvictionCandidate() evictionCandidate {
+	now := latency.Now()
+	if s.idle.lastEmptyScan != 0 && time.Duration(s.idle.lastEmptyScan.NanosUntil(now)) < defaultMinIdleTime/10 {
+		return evictionCandidate{}
+	}
+	for {
+		for len(s.idle.all) > 0 {
+			first := s.idle.all[0]
+			s.idle.all = s.idle.all[1:]
+			if _, open := s.conns[first.c]; open && first.c.idleSince() == first.since && s.hasFairShare(first.c) {
+				return first
+			}
+		}
+		if s.idle = (evictionCandidates{all: s.findIdle(now)}); len(s.idle.all) == 0 {
+			s.idle.lastEmptyScan = now
+			return evictionCandidate{}
+		}
+	}
+}
+
+// hasFairShare reports whether c's address has at least the average number of connections per
+// address.
+func (s *Server) hasFairShare(c *conn) bool {
+	return s.connsByAddress[c.address]*len(s.connsByAddress) >= len(s.conns)
+}
+
+// isUnused reports whether the client has never sent a complete request.
+func (c *conn) isUnused() bool { return c.identity.Load() == nil }
+
+// hasManyUnusedConns reports whether eviction is restricted to unused connections. See
+// unusedConnDivisor.
+func (s *Server) hasManyUnusedConns() bool {
+	unused := 0
+	for c := range s.conns {
+		if c.isUnused() && s.hasFairShare(c) {
+			unused++
+		}
+	}
+	return unused*unusedConnDivisor > len(s.conns)
+}
+
+func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
+	unusedOnly := s.hasManyUnusedConns()
+	for c := range s.conns {
+		since := c.idleSince()
+		if since == 0 || time.Duration(since.NanosUntil(now)) < s.options.MinIdleTime || !s.hasFairShare(c) || unusedOnly && !c.isUnused() {
+			continue
+		}
+		at, _ := slices.BinarySearchFunc(all, since, func(i evictionCandidate, m latency.Timestamp) int { return cmp.Compare(i.since, m) })
+		if at < maxEvictionCandidates {
+			all = slices.Insert(all[:min(len(all), maxEvictionCandidates-1)], at, evictionCandidate{c, since})
+		}
+	}
+	return all
+}
+
+// evictIfFull closes an idle connection if the server has no capacity for c or the next connection,
+// and reports whether it did. A non-empty reason means that a per-address limit rejects c
+// regardless of capacity.
+func (s *Server) evictIfFull(c *conn) (evicted bool, reason string) {
+	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
+	s.mu.Lock()
+	if reason = s.checkAddressLimits(c); reason == "" && (last || len(s.conns) >= s.options.MaxConnections) {
+		victim = s.nextEvictionCandidate()
+	}
+	s.mu.Unlock()
+	if victim.c != nil {
+		s.metrics.evicted.Add(1)
+		victim.c.close()
+		s.log.warn("evicted longest-idle client connection: connection limit reached", "client", victim.c.nc.RemoteAddr(), "listener", victim.c.listener,
+			"idle", time.Duration(victim.since.NanosUntil(latency.Now())).Round(time.Millisecond))
+	}
+	return victim.c != nil, reason
+}
+
+// isAtDescriptorLimit reports whether the next connection would use a reserved file descriptor.
+func (s *Server) isAtDescriptorLimit() bool {
+	upperBound := maxClientDescriptor(s.options.Descriptors)
+	return upperBound > 0 && nextDescriptor() > upperBound
+}
+
+// nextDescriptor returns the lowest free file descriptor, math.MaxInt if none is free, or 0 if
+// unknown.
+func nextDescriptor() int {
+	f, err := os.Open(os.DevNull)
+	if errors.Is(err, syscall.EMFILE) {
+		return math.MaxInt
+	}
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	return int(f.Fd())
+}

@@ -1,0 +1,233 @@
+package server
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+)
+
+// requestBudget limits the memory of requests on all connections. It covers requests that are being
+// read, await a response, or were abandoned by the client but are still executing.
+//
+// A request acquires memory incrementally as it arrives, so partial requests could deadlock. One
+// request may therefore exceed the limit, and another only after usage is within the limit again.
+// Small requests other than Produce have an additional reserve, so that a saturating load cannot
+// block them.
+//
+// A slow sender would hold memory that other requests need. Smaller requests can overtake it (see
+// size_class.go), and its connection is closed if it stays too slow while there are waiters.
+type requestBudget struct {
+	limit             int64
+	reserve           int64         // bytes beyond limit available to small requests
+	slowCheckInterval time.Duration // interval at which waiters check for slow senders; 0 disables
+	counters          *inflight.Counters
+	diskBacklogged    func() bool // reports disk backpressure, which blocks new records; may be nil
+
+	mu            sync.Mutex
+	used          int64
+	overLimit     *requestGrant              // the request allowed to exceed the limit
+	changed       chan struct{}              // closed when memory is released; nil without waiters
+	arriving      map[*requestGrant]struct{} // partially received requests
+	lastSlowCheck time.Time                  // time of the last check for slow senders
+	classes       [numSizeClasses]sizeClassState
+}
+
+// maxSmallRequestBytes is the maximum size of a request that may use the reserve. minReceiveRate is
+// the rate, in bytes per second, that a request must sustain while other requests wait for memory.
+// maxReceiveTime limits the time it may block them, and matches the request timeout of Kafka
+// clients.
+const (
+	maxSmallRequestBytes = 64 << 10
+	minReceiveRate       = 128 << 10
+	maxReceiveTime       = 30 * time.Second
+)
+
+// requestGrant is the memory that one request holds in a requestBudget.
+type requestGrant struct {
+	budget    *requestBudget
+	size      int    // declared request size; 0 for handshake data
+	small     bool   // may use the reserve
+	onTooSlow func() // closes the connection; called with the budget's mutex held
+
+	received atomic.Int64 // bytes received so far
+
+	reserved      int64 // backlog bytes reserved for the response until the request is dispatched
+	blockedOnDisk bool  // the last attempt hit disk backpressure, so closing slow senders cannot help
+
+	// Guarded by the budget's mutex.
+	bytes        int64
+	receiving    bool  // bytes count as unfinished in the size class
+	waiting      bool  // blocked on the budget, so the client is not at fault for the delay
+	waited       bool  // waiting was set at some point since the last slow sender check
+	lastReceived int64 // value of received at the last slow sender check
+	sampled      bool  // lastReceived is valid
+
+	blockingTime time.Duration // time spent blocking other requests while not blocked itself
+}
+
+// acquire adds n bytes to the grant, blocking until they are available. It returns false if the
+// connection closes or the server stops first.
+func (c *requestGrant) acquire(n int64, closed, stopping <-chan struct{}) bool {
+	wait := c.tryAcquire(n)
+	if wait == nil {
+		return true
+	}
+	var tick <-chan time.Time
+	if c.budget.slowCheckInterval > 0 {
+		t := time.NewTicker(c.budget.slowCheckInterval) // shared by all attempts, which can be frequent
+		defer t.Stop()
+		tick = t.C
+	}
+	for ; wait != nil; wait = c.tryAcquire(n) {
+		select {
+		case <-wait:
+		case <-tick:
+			if !c.blockedOnDisk {
+				c.budget.closeSlow(time.Now())
+			}
+		case <-closed:
+			return false
+		case <-stopping:
+			return false
+		}
+	}
+	return true
+}
+
+// tryAcquire acquires n bytes and returns nil, or returns a channel to wait on before retrying.
+func (c *requestGrant) tryAcquire(n int64) <-chan struct{} {
+	b := c.budget
+	c.blockedOnDisk = !c.small && b.diskBacklogged != nil && b.diskBacklogged()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	limit := b.limit
+	if c.small {
+		limit += b.reserve
+	}
+	if c.waiting = c.blockedOnDisk || b.used+n > limit && b.used > 0 && !c.mayOvertake(n) && !c.mayExceed(); c.waiting {
+		c.waited = true
+		if b.changed == nil {
+			b.changed = make(chan struct{})
+		}
+		return b.changed
+	}
+	c.addLocked(n)
+	return nil
+}
+
+// mayExceed reports whether c may exceed the limit. One partially received request at a time is
+// allowed to, which guarantees progress.
+func (c *requestGrant) mayExceed() bool {
+	if c.bytes > 0 && c.budget.overLimit == nil {
+		c.budget.overLimit = c
+	}
+	return c.budget.overLimit == c
+}
+
+// resize sets the grant to n bytes without blocking, because the memory is already allocated.
+func (c *requestGrant) resize(n int64) {
+	b := c.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	less := n < c.bytes
+	if c.addLocked(n - c.bytes); less {
+		b.notifyReleased(c)
+	}
+}
+
+// shrink reduces the grant to at most n bytes.
+func (c *requestGrant) shrink(n int64) {
+	b := c.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if n < c.bytes {
+		c.addLocked(n - c.bytes)
+		b.notifyReleased(c)
+	}
+}
+
+// addLocked adjusts the grant by n bytes. The caller must hold the budget's mutex.
+func (c *requestGrant) addLocked(n int64) {
+	c.bytes += n
+	c.budget.used += n
+	if c.receiving {
+		c.classState().unfinished += n
+	}
+	c.budget.counters.Acquire(inflight.RequestBytes, n)
+}
+
+// release returns the entire grant to the budget.
+func (c *requestGrant) release() {
+	b := c.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.arriving, c) // in case the request was never fully received
+	c.addLocked(-c.bytes)
+	b.notifyReleased(c)
+}
+
+// notifyReleased wakes all waiters after c released memory. The caller must hold b.mu.
+func (b *requestBudget) notifyReleased(c *requestGrant) {
+	if b.overLimit == c && c.bytes == 0 || b.used <= b.limit {
+		b.overLimit = nil
+	}
+	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
+	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
+		l.overLimit = nil
+	}
+	if b.changed != nil {
+		close(b.changed)
+		b.changed = nil
+	}
+}
+
+// beginReceive marks the request as partially received until endReceive is called.
+func (b *requestBudget) beginReceive(c *requestGrant) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.arriving == nil {
+		b.arriving = make(map[*requestGrant]struct{})
+	}
+	b.arriving[c] = struct{}{}
+	c.setReceiving(true)
+}
+
+func (b *requestBudget) endReceive(c *requestGrant) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.arriving, c)
+	c.setReceiving(false)
+}
+
+// closeSlow closes connections whose requests fell below minReceiveRate since the last check, or
+// have blocked other requests for more than maxReceiveTime.
+func (b *requestBudget) closeSlow(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	since := now.Sub(b.lastSlowCheck)
+	if since < b.slowCheckInterval*9/10 { // a tick can be early after a late tick
+		return // another waiter has just checked
+	}
+	b.lastSlowCheck = now
+	since = min(since, 2*b.slowCheckInterval) // checks run only while there are waiters
+	minBytes := int64(since.Seconds() * minReceiveRate)
+	for c := range b.arriving {
+		arrived := c.received.Load()
+		if c.sampled && !c.waited && c.bytes > 0 {
+			if c.blockingTime += since; arrived-c.lastReceived < minBytes || c.blockingTime > maxReceiveTime {
+				c.onTooSlow()
+				delete(b.arriving, c)
+			}
+		}
+		c.lastReceived, c.sampled, c.waited = arrived, true, c.waiting
+	}
+}
+
+// inUse returns the number of acquired bytes.
+func (b *requestBudget) inUse() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}

@@ -1,0 +1,181 @@
+package server
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+)
+
+// responseBudget limits the memory of unsent responses whose size the client controls.
+//
+// A response is granted at most a quarter of the free memory, so stalled clients cannot starve the
+// rest. A connection's responses are built in request order, each once the previous response is
+// being written. Responses queued after an unread response are therefore never built.
+//
+// Once usage exceeds the pacing threshold, a response is limited to the bytes that its client reads
+// in about a second, and must be written before the next is built. Otherwise a few slow readers
+// would hold the entire budget, twice as fast if they pipeline requests.
+type responseBudget struct {
+	limit    int64
+	counters *inflight.Counters
+	used     atomic.Int64 // written with mu held
+
+	mu    sync.Mutex
+	freed chan struct{} // closed when memory is released; nil without waiters
+}
+
+// responseCopies is the number of copies of a response in memory: the collected data and its
+// encoding. minResponseBytes is the smallest partial grant.
+const (
+	responseCopies   = 2
+	minResponseBytes = 64 << 10
+	// pacingThresholdDivisor enables pacing when usage exceeds limit/pacingThresholdDivisor.
+	pacingThresholdDivisor = 8
+)
+
+// responseSequence tracks a connection's progress in writing responses.
+type responseSequence struct {
+	written   atomic.Uint64 // number of responses written or being written
+	hasWaiter atomic.Bool   // a handler is waiting on advanced
+	pacer     responsePacer
+	// advanced is closed when written increases, and is nil without waiters. Guarded by
+	// responseBudget.mu.
+	advanced chan struct{}
+}
+
+// responseGrant is the memory that one response holds in the responseBudget.
+type responseGrant struct {
+	budget   *responseBudget // nil means unlimited
+	sequence *responseSequence
+	index    uint64 // position of the response in sequence
+	bytes    int64
+}
+
+// reserve reserves memory for a response of up to want bytes and returns the granted size. If it
+// grants 0, the caller can try again after retry is closed.
+func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
+	if r.budget == nil {
+		return want, nil
+	}
+	a := r.budget
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if r.sequence.hasWaiter.Store(true); r.index != r.sequence.written.Load() { // store before load; see advanceSequence
+		return 0, ensureChannel(&r.sequence.advanced)
+	}
+	used := a.used.Load()
+	if used > a.limit/pacingThresholdDivisor {
+		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(a.limit)))
+	}
+	n := min(int64(want)*responseCopies, max((a.limit-used)/4, 0))
+	if n < min(int64(want), minResponseBytes)*responseCopies && used > 0 {
+		return 0, ensureChannel(&a.freed)
+	}
+	n = max(n, responseCopies)
+	r.add(n)
+	return int(n / responseCopies), nil
+}
+
+// ensureChannel returns *c, allocating it first if it is nil.
+func ensureChannel(c *chan struct{}) <-chan struct{} {
+	if *c == nil {
+		*c = make(chan struct{})
+	}
+	return *c
+}
+
+// notifyWaiters closes and clears *c if it is not nil.
+func notifyWaiters(c *chan struct{}) {
+	if *c != nil {
+		close(*c)
+		*c = nil
+	}
+}
+
+// setUsed adjusts the grant to the actual response size and releases any excess. The size can
+// exceed the grant if even the smallest possible response did not fit.
+func (r *responseGrant) setUsed(bytes int) {
+	if r.budget == nil {
+		return
+	}
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	r.add(int64(bytes)*responseCopies - r.bytes)
+}
+
+// grow extends the grant by bytes. It returns false if the response would exceed minResponseBytes
+// while other responses hold more than half of the budget.
+func (r *responseGrant) grow(bytes int) bool {
+	a, n := r.budget, int64(bytes)*responseCopies
+	if a == nil {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if n > 0 && r.bytes+n > minResponseBytes*responseCopies && a.used.Load()-r.bytes > a.limit/2 {
+		return false
+	}
+	r.add(n)
+	return true
+}
+
+// mustWriteBeforeNext reports whether the response must be written before the next is built. That
+// applies to a large response while other responses exceed the pacing threshold.
+func (r *responseGrant) mustWriteBeforeNext() bool {
+	return r.bytes >= minSampleBytes*responseCopies && r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
+}
+
+// advanceSequence marks the response as being written, which allows the next to be built.
+func (r *responseGrant) advanceSequence() {
+	if r.sequence.written.Add(1); !r.sequence.hasWaiter.Load() {
+		return
+	}
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	r.sequence.hasWaiter.Store(false)
+	notifyWaiters(&r.sequence.advanced)
+}
+
+// release frees the grant after the response is sent or discarded.
+func (r *responseGrant) release() {
+	if r.bytes != 0 {
+		r.setUsed(0)
+	}
+}
+
+// add adjusts the grant by n bytes. The caller must hold r.budget.mu.
+func (r *responseGrant) add(n int64) {
+	r.bytes += n
+	r.budget.used.Add(n)
+	r.budget.counters.Acquire(inflight.ResponseBytes, n)
+	if n < 0 {
+		notifyWaiters(&r.budget.freed)
+	}
+}
+
+// isUnderPressure reports whether more than half of the budget is in use.
+func (a *responseBudget) isUnderPressure() bool { return a.used.Load() > a.limit/2 }
+
+// ReserveResponse reserves memory for a response of up to want bytes and returns the granted size.
+// It grants 0 if earlier responses are still pending or the budget is exhausted. The caller can
+// then try again after retry is closed, or respond without the large payload. It must be called
+// before Resolve.
+func (p *Pending) ReserveResponse(want int) (granted int, retry <-chan struct{}) {
+	return p.responseGrant.reserve(want)
+}
+
+// IsNextResponse reports whether all earlier responses are written or being written. If so,
+// ReserveResponse fails only for lack of memory.
+func (p *Pending) IsNextResponse() bool {
+	return p.responseGrant.budget == nil || p.responseGrant.index == p.responseGrant.sequence.written.Load()
+}
+
+// SetResponseSize adjusts the reservation to the actual response size in bytes.
+func (p *Pending) SetResponseSize(bytes int) { p.responseGrant.setUsed(bytes) }
+
+// GrowResponse reserves additional bytes for a response that is built incrementally and cannot be
+// truncated. A negative value releases memory. It returns false if other responses hold too much
+// memory, in which case the client must retry. A sole response can grow to any size. It is safe to
+// call from any goroutine before Resolve.
+func (p *Pending) GrowResponse(bytes int) bool { return p.responseGrant.grow(bytes) }

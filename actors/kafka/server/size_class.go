@@ -1,0 +1,72 @@
+package server
+
+// A large request holds memory while it arrives, and on a small node it can fill the entire budget.
+// Requests are therefore divided into three size classes, and never wait for a request of a larger
+// class to arrive. Each class can overtake using a small additional allowance that follows the same
+// rules as the main budget.
+
+// Request size classes.
+const (
+	smallClass  = iota // up to maxSmallRequestBytes
+	mediumClass        // up to maxMediumRequestBytes
+	largestClass
+	numSizeClasses
+)
+
+const (
+	// maxMediumRequestBytes exceeds the typical request size of clients with default settings.
+	maxMediumRequestBytes = 2 << 20
+	// overtakeDivisor sets a class's allowance for overtaking to limit/overtakeDivisor.
+	overtakeDivisor = 8
+)
+
+// sizeClassState is the accounting of one size class. Guarded by the budget's mutex.
+type sizeClassState struct {
+	unfinished int64         // bytes held by partially received requests
+	overLimit  *requestGrant // may exceed the allowance, so that partial requests cannot deadlock
+}
+
+func (c *requestGrant) sizeClass() int {
+	switch {
+	case c.size <= maxSmallRequestBytes:
+		return smallClass
+	case c.size <= maxMediumRequestBytes:
+		return mediumClass
+	}
+	return largestClass
+}
+
+func (c *requestGrant) classState() *sizeClassState { return &c.budget.classes[c.sizeClass()] }
+
+// setReceiving marks the request as partially or fully received. The caller must hold the budget's
+// mutex.
+func (c *requestGrant) setReceiving(receiving bool) {
+	switch {
+	case receiving && !c.receiving:
+		c.classState().unfinished += c.bytes
+	case !receiving && c.receiving:
+		c.classState().unfinished -= c.bytes
+	}
+	c.receiving = receiving
+}
+
+// mayOvertake reports whether c may acquire n bytes from a budget that is full of partially
+// received larger requests. The caller must hold the budget's mutex.
+func (c *requestGrant) mayOvertake(n int64) bool {
+	b, l := c.budget, c.classState()
+	rest := b.used
+	for _, larger := range b.classes[c.sizeClass()+1:] {
+		rest -= larger.unfinished
+	}
+	switch {
+	case l.overLimit == c:
+		return true
+	case rest == b.used || rest > b.limit:
+		return false
+	case rest == 0 || rest+n <= b.limit/overtakeDivisor:
+		return true
+	case l.overLimit == nil:
+		l.overLimit = c
+	}
+	return l.overLimit == c
+}
