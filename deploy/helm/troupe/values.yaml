@@ -20,7 +20,7 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 2Gi}   # the node keeps to a third of it for itself; mapped files use the rest
 
-# Settings of troupe.yaml (docs/operate/configuration.md), such as
+# Settings of troupe.yaml (docs/reference/configuration.md), such as
 #   default.replication.factor: "3"
 settings: {}
 
@@ -36,13 +36,13 @@ secrets: []
 env: []
 
 # Links between nodes by mutual TLS. The secret has tls.crt, tls.key and ca.crt, as cert-manager makes
-# them, with the URI name troupe://CLUSTER/node/* (docs/operate/security.md).
+# them, with the URI name troupe://CLUSTER/node/* (docs/guides/security.md).
 peerTLS:
   secretName: ""
 
 # Metrics, status and what operators ask, over TLS, where users can say who they are: with an authorizer
 # Prometheus has to. The secret has tls.crt, tls.key and ca.crt, as cert-manager makes them, with
-# localhost among its names, by which commands in the pod ask (docs/operate/security.md, Over HTTP).
+# localhost among its names, by which commands in the pod ask (docs/guides/security.md, Admin API).
 httpTLS:
   secretName: ""
 
@@ -53,7 +53,7 @@ tolerations: []
 # Pods are spread over nodes and, as far as possible, over these.
 topologyKeys: [topology.kubernetes.io/zone]
 # With an authorizer in settings, Prometheus has to say who it is, which takes httpTLS, or
-# "metrics.allow.anonymous": "true" be set (docs/operate/security.md, Over HTTP).
+# "metrics.allow.anonymous": "true" be set (docs/guides/security.md, Admin API).
 podAnnotations:
   prometheus.io/scrape: "true"
   prometheus.io/port: "9094"

@@ -12,7 +12,7 @@ exports.start = async () => {
   const told = JSON.parse(line)
   return {
     brokers: told.brokers,
-    // suffer has the nodes suffer something, such as kill?node=2 (docs/operate/testing.md)
+    // suffer has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md)
     suffer: (what) => fetch(`${told.faults}/${what}`, { method: 'POST' }),
     stop: async () => {
       troupe.stdin.end() // its end; it would also end if this process died

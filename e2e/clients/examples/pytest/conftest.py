@@ -14,7 +14,7 @@ class Cluster:
         self.faults = told["faults"]
 
     def suffer(self, what):
-        """Has the nodes suffer something, such as kill?node=2 (docs/operate/testing.md)."""
+        """Has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md)."""
         urllib.request.urlopen(f"{self.faults}/{what}", data=b"").close()
 
 

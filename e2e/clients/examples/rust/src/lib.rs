@@ -28,7 +28,7 @@ impl Cluster {
         self.told["bootstrap_servers"].as_str().unwrap()
     }
 
-    /// Has the nodes suffer something, such as kill?node=2 (docs/operate/testing.md).
+    /// Has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md).
     pub fn suffer(&self, what: &str) {
         let faults = self.told["faults"].as_str().unwrap();
         ureq::post(format!("{faults}/{what}")).send_empty().unwrap();

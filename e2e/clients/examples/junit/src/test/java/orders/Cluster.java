@@ -34,7 +34,7 @@ class Cluster implements BeforeAllCallback, AfterAllCallback {
         return told.get("bootstrap_servers").asText();
     }
 
-    /** Has the nodes suffer something, such as kill?node=2 (docs/operate/testing.md). */
+    /** Has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md). */
     void suffer(String what) throws Exception {
         URI fault = URI.create(told.get("faults").asText() + "/" + what);
         HttpRequest request = HttpRequest.newBuilder(fault).POST(HttpRequest.BodyPublishers.noBody()).build();
