@@ -194,7 +194,7 @@ func TestCommands(t *testing.T) {
 	for _, noun := range []struct {
 		name string
 		test func(shell)
-	}{{"readme", readme}, {"topic", topics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests}, {"records", records}, {"schemas", described}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", transactions}, {"scripts", kafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}} {
+	}{{"readme", readme}, {"topic", testTopics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests}, {"records", records}, {"schemas", testSchemas}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}} {
 		t.Run(noun.name, func(t *testing.T) { noun.test(shell{t: t, cluster: s.cluster}) })
 	}
 }

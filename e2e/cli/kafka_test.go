@@ -25,9 +25,9 @@ func TestCommandsOnKafka(t *testing.T) {
 		name string
 		test func(shell)
 	}{
-		{"readme", readme}, {"topic", topics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests},
-		{"records", records}, {"schemas", described}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", transactions},
-		{"scripts", kafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}, {"rights", rights}, {"users", users},
+		{"readme", readme}, {"topic", testTopics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests},
+		{"records", records}, {"schemas", testSchemas}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", testTransactions},
+		{"scripts", testKafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}, {"rights", testACLsAndQuotas}, {"users", testUsers},
 	} {
 		t.Run(noun.name, func(t *testing.T) { noun.test(shell{t: t, kafka: kafka}) })
 	}

@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// kafkaScripts: what run-books type for Kafka prints what they read.
-func kafkaScripts(s shell) {
+// testKafkaScripts checks that the equivalents of Kafka's scripts print the output that existing
+// runbooks expect.
+func testKafkaScripts(s shell) {
 	s.expects(
 		expect{line: "kafka-topics --create --topic book-1 --partitions 2 --replication-factor 3 --config retention.ms=1000", out: "Created topic book-1."},
 		expect{line: "kafka-topics.sh --create --topic book-1", err: "TOPIC_ALREADY_EXISTS", code: 1},
@@ -81,8 +82,8 @@ func kafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1,2 --to-offset 0 --execute", out: "NEW-OFFSET readers book-1 1 0 readers book-1 2 0"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics", err: "say where to", code: 2},
 	)
-	goBack(s)
-	neverRead(s)
+	testOffsetExportAndImport(s)
+	testResetWithoutCommittedOffsets(s)
 	s.expects(
 		expect{line: "kafka-console-consumer --topic book-1 --max-messages 1 --consumer-property group.id=older --consumer-property auto.offset.reset=earliest", err: "a total of 1 messages"},
 		expect{line: "kafka-consumer-groups --describe --group older --timeout 20000", out: "older book-1"},
@@ -96,12 +97,12 @@ func kafkaScripts(s shell) {
 	)
 }
 
-// goBack writes down where a group is, and has it go there again.
-func goBack(s shell) {
+// testOffsetExportAndImport exports a group's offsets and resets the group from a file.
+func testOffsetExportAndImport(s shell) {
 	s.t.Helper()
-	where := s.types("", "kafka-consumer-groups", "--reset-offsets", "--group", "readers", "--topic", "book-1:1,2", "--to-current", "--export")
-	if where.out != "book-1,1,0\nbook-1,2,0\n" || where.code != 0 {
-		s.t.Errorf("%+v", where)
+	exported := s.types("", "kafka-consumer-groups", "--reset-offsets", "--group", "readers", "--topic", "book-1:1,2", "--to-current", "--export")
+	if exported.out != "book-1,1,0\nbook-1,2,0\n" || exported.code != 0 {
+		s.t.Errorf("%+v", exported)
 	}
 	file := filepath.Join(s.t.TempDir(), "plan.csv")
 	if err := os.WriteFile(file, []byte("book-1,1,0\nbook-1,2,1000\n"), 0o600); err != nil {
@@ -117,9 +118,9 @@ func goBack(s shell) {
 	)
 }
 
-// neverRead moves a group that has committed one partition of a topic. The others stay without an
-// offset, so that none of their records is skipped.
-func neverRead(s shell) {
+// testResetWithoutCommittedOffsets resets a group that has committed an offset for only one
+// partition. The remaining partitions must not receive an offset, which could skip records.
+func testResetWithoutCommittedOffsets(s shell) {
 	s.t.Helper()
 	const reset = "kafka-consumer-groups --reset-offsets --group newer "
 	s.expects(
@@ -128,7 +129,7 @@ func neverRead(s shell) {
 	)
 	for _, line := range []string{reset + "--all-topics --to-latest --dry-run --export", reset + "--all-topics --shift-by 1 --dry-run --export", "group reset newer --shift 1 --topic book-1 --dry-run --format awk"} {
 		if got := s.types("", fields(line)...); got.code != 0 || strings.Count(got.out, "\n") != 1 || !strings.HasPrefix(got.out, "book-1") {
-			s.t.Errorf("%s moves what the group has not read: %+v", line, got)
+			s.t.Errorf("%s: got %+v, want only the partition with a committed offset", line, got)
 		}
 	}
 	s.expects(
@@ -136,9 +137,9 @@ func neverRead(s shell) {
 		expect{line: reset + "--topic book-1:1 --shift-by 1 --execute", err: "cannot shift book-1-1", code: 1},
 		expect{line: reset + "--topic book-1:9 --to-latest --execute", err: "no partition is meant", code: 1},
 		expect{line: reset + "--topic book-1:0 --shift-by 1 --execute", out: "newer book-1 0 1"},
-		expect{line: "group reset newer --shift 1 --topic book-1 --dry-run", err: "book-1-1 stays as it is"},
+		expect{line: "group reset newer --shift 1 --topic book-1 --dry-run", err: "skipping book-1-1: no committed offset"},
 	)
 }
 
-// noSuchFile is in the words of the operating system.
+// noSuchFile is the operating system's message for ENOENT.
 var noSuchFile = syscall.ENOENT.Error()

@@ -9,9 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// A record that was printed, and whose acknowledgement the cluster refuses, goes to somebody else,
-// too: whoever runs the command has to hear of it.
-func TestARefusedAcknowledgement(t *testing.T) {
+// The command must report a rejected acknowledgement, because the printed record will be delivered
+// again.
+func TestConsumeReportsRejectedAcknowledgement(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("jobs", 1))}
 	s.expects(
 		expect{line: "produce jobs", in: "a\n"},
@@ -19,14 +19,15 @@ func TestARefusedAcknowledgement(t *testing.T) {
 	)
 	s.cluster.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		s.cluster.KeepControl()
-		answer := refusal(r, kerr.InvalidRecordState.Code)
+		answer := rejectAcknowledgement(r, kerr.InvalidRecordState.Code)
 		return answer, nil, answer != nil
 	})
-	s.expects(expect{line: "consume jobs --share-group crew --num 1", out: "a", err: "jobs-0 was not acknowledged", code: 1})
+	s.expects(expect{line: "consume jobs --share-group crew --num 1", out: "a", err: "failed to acknowledge records in jobs-0", code: 1})
 }
 
-// refusal answers a request that acknowledges records of a first partition; nil for all others.
-func refusal(r kmsg.Request, code int16) kmsg.Response {
+// rejectAcknowledgement returns an error response if r acknowledges records in its first partition,
+// and nil otherwise.
+func rejectAcknowledgement(r kmsg.Request, code int16) kmsg.Response {
 	switch r := r.(type) {
 	case *kmsg.ShareAcknowledgeRequest:
 		if len(r.Topics) > 0 {

@@ -1,9 +1,9 @@
 package cli
 
-func topics(s shell) {
+func testTopics(s shell) {
 	s.expects(
 		expect{line: "topic create orders prices --partitions 2 --set retention.ms=3600000", out: "orders created, partitions: 2, replicas: 3 prices created"},
-		expect{line: "topic create orders", err: "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists. (--if-not-exists", code: 1},
+		expect{line: "topic create orders", err: "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists. (use --if-not-exists", code: 1},
 		expect{line: "topic create orders more --partitions 1 --format json", out: `"name": "more", "result": "created, partitions: 1, replicas: 3"`, err: "orders:", code: 1},
 		expect{line: "topic create orders --if-not-exists", out: "orders exists"},
 		expect{line: "topic create maybe --dry-run", out: "maybe would be created"},
@@ -12,8 +12,8 @@ func topics(s shell) {
 		expect{line: "topic create bad --set no.such=1", err: "bad:", code: 1},
 		expect{line: "topic list", out: "TOPIC PARTITIONS REPLICAS LEADERLESS UNDER-REPLICATED more 1 3 0"},
 		expect{line: "topic ls prices --format json", out: `"topic": "prices", "partitions": 2,`},
-		expect{line: "topic ls --format yaml", err: "--format is text, json or awk", code: 2},
-		expect{line: "topic list nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition. (`troupe topic list`", code: 1},
+		expect{line: "topic ls --format yaml", err: "--format must be text, json or awk", code: 2},
+		expect{line: "topic list nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition. (run `troupe topic list`", code: 1},
 		expect{line: "topic describe orders", out: "SUMMARY TOPIC ID"},
 		expect{line: "topic describe orders nowhere --section configs", out: "NAME VALUE SOURCE " + inherited(s) + "retention.ms 3600000 dynamic_topic", err: "nowhere:", code: 1},
 		expect{line: "topic describe orders --section partitions", out: "PARTITION LEADER EPOCH REPLICAS IN-SYNC OFFLINE START END 0"},
@@ -26,14 +26,14 @@ func topics(s shell) {
 		expect{line: "topic describe like --section configs", out: "NAME VALUE SOURCE cleanup.policy compact dynamic_topic"},
 		expect{line: "topic create like2 --like nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION", code: 1},
 		expect{line: "topic list --regex 'or.*|lik'", out: "orders 2 3"},
-		expect{line: "topic rm --regex lik --yes", err: "no topic has a name that matches lik", code: 1},
+		expect{line: "topic rm --regex lik --yes", err: "no topic matches lik", code: 1},
 		expect{line: "topic rm --regex lik.* --yes", out: "like deleted"},
-		expect{line: "topic add-partitions more --add 1", out: "more has them"},
-		expect{line: "topic add-partitions more --to 4", out: "more has them"},
+		expect{line: "topic add-partitions more --add 1", out: "more partitions added"},
+		expect{line: "topic add-partitions more --to 4", out: "more partitions added"},
 		expect{line: "topic add-partitions more --to 3", err: "more:", code: 1},
-		expect{line: "topic add-partitions more", err: "say how many", code: 2},
+		expect{line: "topic add-partitions more", err: "specify either --add", code: 2},
 		expect{line: "topic list more", out: "more 4 3"},
-		expect{line: "topic delete more", out: "more would be deleted, partitions: 4, offsets: 0", err: "this is the plan, nothing was changed: --yes", code: 1},
+		expect{line: "topic delete more", out: "more would be deleted, partitions: 4, offsets: 0", err: "nothing was changed: rerun with --yes", code: 1},
 		expect{line: "topic delete more --dry-run", out: "more would be deleted"},
 		expect{line: "topic rm more nowhere -y", out: "more deleted", err: "nowhere:", code: 1},
 		expect{line: "topic rm orders prices -y", out: "orders deleted prices deleted"},

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// transactions: one that its producer leaves open is seen, blamed and ended.
-func transactions(s shell) {
+// testTransactions lists, diagnoses and aborts a transaction that its producer leaves open.
+func testTransactions(s shell) {
 	s.expects(expect{line: "topic create paid -p 1", out: "paid created"})
 	begin := func(p *kgo.Client) {
 		s.t.Helper()
@@ -24,10 +24,11 @@ func transactions(s shell) {
 		expect{line: "txn describe till-1", out: "paid-0"},
 		expect{line: "txn describe nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET paid 0"},
-		expect{line: "explain stuck paid/0", out: "cause a transaction is open in paid-0: who reads what is committed gets no further"},
+		expect{line: "explain stuck paid/0", out: "cause an open transaction in paid-0 is blocking read_committed consumers"},
 		expect{line: "explain stuck paid/0", out: "troupe txn abort till-1"},
-		expect{line: "explain txn till-1", out: "the transaction of till-1 is open for", err: ""},
-		expect{line: "explain txn till-1", out: "in 1 partitions; who reads what is committed waits for 1 offsets of paid-0 cause its producer has neither committed nor aborted it"},
+		expect{line: "explain txn till-1", out: "transaction till-1 has been open for", err: ""},
+		expect{line: "explain txn till-1", out: "in 1 partitions; read_committed consumers are waiting for 1 offsets in paid-0 cause " +
+			"its producer has neither committed nor aborted it"},
 		expect{line: "explain txn nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},
 		expect{line: "consume paid -e --read-committed"},
 		expect{line: "consume paid -e", out: "x"},
@@ -35,18 +36,18 @@ func transactions(s shell) {
 		expect{line: "txn abort till-1 --yes", out: "till-1 aborted"},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
-	s.awaits(expect{line: "explain txn till-1", out: "the transaction of till-1 is over"})
+	s.awaits(expect{line: "explain txn till-1", out: "transaction till-1 is not open"})
 	healthy := s.client(kgo.TransactionalID("till-2"), kgo.DefaultProduceTopic("refunds"))
 	s.expects(expect{line: "topic create refunds -p 1", out: "refunds created"})
-	for range 2 { // what is committed is not aborted, and its producer goes on
+	for range 2 { // Aborting a committed transaction fails and does not fence the producer.
 		begin(healthy)
 		if err := healthy.EndTransaction(s.t.Context(), kgo.TryCommit); err != nil {
 			s.t.Fatal(err)
 		}
-		s.expects(expect{line: "txn abort till-2 --yes", err: "till-2: no transaction is open that could be aborted: the state is", code: 1})
+		s.expects(expect{line: "txn abort till-2 --yes", err: "till-2: no open transaction to abort: the state is", code: 1})
 	}
 	if s.kafka != nil {
-		return // the rest takes a fault of troupetest
+		return // The remaining checks require fault injection.
 	}
 	s.cluster.InjectHangingTransaction("paid", 0, 4711)
 	s.expects(

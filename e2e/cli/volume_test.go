@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// TestMuchIsProducedAtOnce: records come faster than they are written, and are put together to
-// batches of no more than the topic takes; a single one may be as large as that.
-func TestMuchIsProducedAtOnce(t *testing.T) {
+// When input arrives faster than it is sent, batches must stay within the topic's size limit. A
+// single record may use the whole limit.
+func TestProduceRespectsMaxMessageBytes(t *testing.T) {
 	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("usual", 1))}
 	s.expects(

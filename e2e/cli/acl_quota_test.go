@@ -11,22 +11,23 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// TestRights has a cluster of its own, in which ACLs decide, and quotas are set.
-func TestRights(t *testing.T) {
+// TestACLQuotaAndUserCommands uses a separate cluster because it enables the authorizer and sets
+// quotas.
+func TestACLQuotaAndUserCommands(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		troupetest.Setting("super.users", "User:ANONYMOUS"))}
-	rights(s)
-	users(s)
+	testACLsAndQuotas(s)
+	testUsers(s)
 }
 
-func rights(s shell) {
+func testACLsAndQuotas(s shell) {
 	s.expects(
 		expect{line: "acl create --allow alice --operation read,describe --topic orders --group billing",
 			out: "PRINCIPAL HOST RESOURCE NAME PATTERN OPERATION PERMISSION User:alice * topic orders literal read allow"},
 		expect{line: "acl create --deny bob --host 10.0.0.1 --operation all --topic bills- --prefixed", out: "User:bob 10.0.0.1 topic bills- prefixed all deny"},
-		expect{line: "acl create --allow alice --operation read", err: "say who", code: 2},
-		expect{line: "acl create --allow alice --operation steal --cluster", err: `there is no "steal"`, code: 2},
+		expect{line: "acl create --allow alice --operation read", err: "specify a principal", code: 2},
+		expect{line: "acl create --allow alice --operation steal --cluster", err: `unknown operation "steal"`, code: 2},
 		expect{line: "acl list --topic orders", out: "PERMISSION User:alice * topic orders literal"},
 		expect{line: "acl ls --format json", out: `"principal": "User:bob", "host": "10.0.0.1"`},
 		expect{line: "acl delete --topic orders2, --yes", err: "is empty", code: 2},
@@ -34,9 +35,9 @@ func rights(s shell) {
 	)
 	for _, line := range []string{"acl delete --allow alice --yes", "kafka-acls --remove --force --allow-principal User:alice --operation Read --topic orders"} {
 		if s.kafka != nil {
-			break // its answers cannot be forged
+			break // Kafka's responses cannot be intercepted.
 		}
-		s.cluster.ControlKey(int16(kmsg.DeleteACLs), oneACLStays)
+		s.cluster.ControlKey(int16(kmsg.DeleteACLs), failACLDeletion)
 		s.expects(expect{line: line, err: "User:alice: SECURITY_DISABLED", code: 1})
 	}
 	s.expects(
@@ -65,8 +66,8 @@ func rights(s shell) {
 		expect{line: "quota alter --user alice --set producer_byte_rate=1048576 --dry-run", out: "user=alice would be altered"},
 		expect{line: "quota alter --user alice --set producer_byte_rate=1048576", out: "user=alice altered"},
 		expect{line: "quota list", out: "ENTITY QUOTAS user=alice producer_byte_rate=1048576"},
-		expect{line: "quota alter --user alice --set producer_byte_rate=fast", err: "is a number", code: 2},
-		expect{line: "quota alter --set producer_byte_rate=1", err: "say whose", code: 2},
+		expect{line: "quota alter --user alice --set producer_byte_rate=fast", err: "must be a number", code: 2},
+		expect{line: "quota alter --set producer_byte_rate=1", err: "specify an entity", code: 2},
 		expect{line: "quota alter --user alice --unset producer_byte_rate", out: "user=alice altered"},
 		expect{line: "kafka-configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-256=[iterations=8192,password=x]", out: "Completed updating config for user bob."},
 		expect{line: "kafka-configs --describe --entity-type users", out: "SCRAM credential configs for user-principal 'bob' are SCRAM-SHA-256=iterations=8192"},
@@ -85,13 +86,13 @@ func rights(s shell) {
 		expect{line: "kafka-configs --alter --ip 10.0.0.1 --add-config producer_byte_rate=1", err: "ips have no", code: 2},
 		expect{line: "quota list --format json", out: "[]"},
 	)
-	imports(s)
+	testQuotaImport(s)
 }
 
-// imports begins and ends with a cluster without quotas.
-func imports(s shell) {
+// testQuotaImport requires a cluster without quotas and removes the quotas that it creates.
+func testQuotaImport(s shell) {
 	const (
-		ofRpk = `quotas:
+		rpkQuotas = `quotas:
 - entity: [{type: client-id, name: <default>}, {type: user, name: "CN=a,OU=b"}]
   values: [{key: producer_byte_rate, values: "1000"}, {key: request_percentage, values: "12.5"}]
 `
@@ -99,22 +100,22 @@ func imports(s shell) {
 		ip   = "[{entity: ip=10.0.0.1, quotas: [connection_creation_rate=5]}]"
 		head = "ENTITY QUOTA OLD NEW "
 	)
-	if s.kafka == nil { // a node that has not heard of the last change would plan another
+	if s.kafka == nil { // Use one node: a node with stale metadata would produce a different plan.
 		s = shell{t: s.t, cluster: troupetest.Start(s.t, troupetest.Nodes(1))}
 	}
 	s.awaits(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
 	s.expects(
-		expect{line: "quota import -", in: ofRpk, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},
-		expect{line: "quota import - --dry-run --format json", in: ofRpk, out: `"quota": "request_percentage", "old": null, "new": 12.5`},
+		expect{line: "quota import -", in: rpkQuotas, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},
+		expect{line: "quota import - --dry-run --format json", in: rpkQuotas, out: `"quota": "request_percentage", "old": null, "new": 12.5`},
 		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1]}, {entity: user=b, quotas: [speed=1]}]", err: "user=b: INVALID_REQUEST", code: 1},
 		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1, speed=high]}]", err: "standard input: entry 1", code: 2},
 		expect{line: "quota import - --replace --yes", err: "no list of quotas", code: 2},
 		expect{line: "quota import nowhere.json", err: "nowhere.json", code: 2},
 		expect{line: "quota list --format json", out: "[]"},
-		expect{line: "quota import - --yes", in: ofRpk, out: both + " request_percentage - 12.5"},
+		expect{line: "quota import - --yes", in: rpkQuotas, out: both + " request_percentage - 12.5"},
 		expect{line: "quota import - --yes --format awk", in: ip, out: "ip=10.0.0.1 connection_creation_rate - 5"},
 	)
-	s.awaits(expect{line: "quota import - --dry-run", in: strings.Replace(ofRpk, "12.5", "20", 1), out: head + both + " request_percentage 12.5 20"})
+	s.awaits(expect{line: "quota import - --dry-run", in: strings.Replace(rpkQuotas, "12.5", "20", 1), out: head + both + " request_percentage 12.5 20"})
 	listed := s.awaits(expect{line: "quota list --format json", out: "ip=10.0.0.1"}).out
 	s.awaits(expect{line: "quota import - --replace", in: listed, err: "nothing to change"})
 	s.awaits(expect{line: "quota import - --replace --yes", in: ip, out: head + both + " producer_byte_rate 1000 -"})
@@ -124,16 +125,16 @@ func imports(s shell) {
 	s.expects(expect{line: "quota list --format json", out: "[]"})
 }
 
-// A new password takes the place of the old one for all mechanisms: what is made anew has other
-// iterations.
-func TestANewPasswordLeavesNoOldOne(t *testing.T) {
+// Setting a password replaces the credentials of every mechanism. The iteration counts show which
+// credentials were regenerated.
+func TestSetPasswordUpdatesAllMechanisms(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.expects(
 		expect{line: "kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4096,password=old]", out: "Completed"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=4096"},
 		expect{line: "user set-password bob", in: "new", out: "bob has this password"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=8192"},
-		// the step in which clients move to the other mechanism, as security.md has it
+		// This is the documented step that migrates clients to the other mechanism.
 		expect{line: "user set-password bob --mechanism SCRAM-SHA-256 --iterations 9000", in: "next", out: "bob has this password", err: "still counts for SCRAM-SHA-512"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=9000, SCRAM-SHA-512=iterations=8192"},
 		expect{line: "user set-password bob", in: "last", out: "bob has this password"},
@@ -143,14 +144,14 @@ func TestANewPasswordLeavesNoOldOne(t *testing.T) {
 	)
 }
 
-// oneACLStays answers that of the ACLs that a filter means one could not be deleted.
-func oneACLStays(r kmsg.Request) (kmsg.Response, error, bool) {
+// failACLDeletion responds to DeleteACLs with one failed deletion per filter.
+func failACLDeletion(r kmsg.Request) (kmsg.Response, error, bool) {
 	a := r.ResponseKind().(*kmsg.DeleteACLsResponse)
-	stays := kmsg.NewDeleteACLsResponseResultMatchingACL()
-	stays.ErrorCode, stays.Principal, stays.ResourceName = kerr.SecurityDisabled.Code, "User:alice", "orders"
+	failed := kmsg.NewDeleteACLsResponseResultMatchingACL()
+	failed.ErrorCode, failed.Principal, failed.ResourceName = kerr.SecurityDisabled.Code, "User:alice", "orders"
 	for range r.(*kmsg.DeleteACLsRequest).Filters {
 		result := kmsg.NewDeleteACLsResponseResult()
-		result.MatchingACLs = append(result.MatchingACLs, stays)
+		result.MatchingACLs = append(result.MatchingACLs, failed)
 		a.Results = append(a.Results, result)
 	}
 	return a, nil, true

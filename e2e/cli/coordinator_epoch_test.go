@@ -17,58 +17,61 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// The way out that docs/operate/running.md tells, where an earlier build has shut a producer's
-// coordinator out of partitions: what hangs is ended by hand, and the producer takes another id.
-func TestTheWayOutOfATooHighCoordinatorEpoch(t *testing.T) {
+// Earlier builds could fence a producer's coordinator from a partition. This test follows the
+// documented recovery: complete the hanging transactions manually and switch to a new transactional
+// ID.
+func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
 	s.expects(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
 	offsets := coordination.PartitionOf("g", len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
 	both := []txnmarker.Topic{{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}}}
-	shutOut(s, "till", both)
-	hangs := func(producer int64) {
+	fenceCoordinator(s, "till", both)
+	awaitHanging := func(producer int64) {
 		t.Helper()
 		s.awaits(expect{line: "txn hanging paid", out: fmt.Sprint("paid 0 ", producer)})
 		s.awaits(expect{line: "txn hanging __consumer_offsets", out: fmt.Sprint("__consumer_offsets ", offsets, " ", producer)})
 	}
 
-	producer, epoch := pays(s, "till", "first", 1)
-	hangs(producer)
+	producer, epoch := commitPayment(s, "till", "first", 1)
+	awaitHanging(producer)
 	s.expects(expect{line: "txn producers paid", out: fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32)})
 	for _, in := range both {
 		const commit = `broker request WriteTxnMarkers '{"Markers": [{"ProducerID": %d, "ProducerEpoch": %d, "Committed": true, "Topics": [{"Topic": %q, "Partitions": %v}]}]}' --to 1 --yes`
 		s.expects(expect{line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions), out: `"ErrorCode": 0`})
 	}
-	isPaid(s, "first", 1)
+	awaitCommittedPayments(s, "first", 1)
 
-	pays(s, "till", "lost", 2) // to start it again is no cure
-	hangs(producer)
+	commitPayment(s, "till", "lost", 2) // Restarting the producer does not help.
+	awaitHanging(producer)
 	s.expects(
 		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
 		expect{line: "txn hanging __consumer_offsets --abort --yes", out: fmt.Sprint("__consumer_offsets-", offsets, " aborted")},
 	)
-	isPaid(s, "first", 1)
+	awaitCommittedPayments(s, "first", 1)
 
-	pays(s, "another-till", "next", 3)
-	isPaid(s, "first next", 3)
+	commitPayment(s, "another-till", "next", 3)
+	awaitCommittedPayments(s, "first next", 3)
 }
 
-// shutOut writes an operator's marker as earlier builds did, with the epoch that was named.
-func shutOut(s shell, id string, of []txnmarker.Topic) {
+// fenceCoordinator writes an administrative marker with the maximum coordinator epoch, as earlier
+// builds allowed.
+func fenceCoordinator(s shell, id string, topics []txnmarker.Topic) {
 	s.t.Helper()
 	producer, epoch, err := s.client(kgo.TransactionalID(id)).ProducerID(s.t.Context())
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: math.MaxInt32}
-	told := make(chan []txnmarker.Failure, 1)
-	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: of}}, func(failed []txnmarker.Failure) { told <- failed })
-	if failed := <-told; len(failed) > 0 {
+	results := make(chan []txnmarker.Failure, 1)
+	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: topics}}, func(failed []txnmarker.Failure) { results <- failed })
+	if failed := <-results; len(failed) > 0 {
 		s.t.Fatal(failed)
 	}
 }
 
-// pays starts a producer that commits one transaction, of a record and an offset of group g.
-func pays(s shell, id, value string, offset int64) (producer int64, epoch int16) {
+// commitPayment starts a producer and commits a transaction with one record and one offset for
+// group g.
+func commitPayment(s shell, id, value string, offset int64) (producer int64, epoch int16) {
 	s.t.Helper()
 	ctx, p := s.t.Context(), s.client(kgo.TransactionalID(id), kgo.DefaultProduceTopic("paid"))
 	producer, epoch, err := p.ProducerID(ctx)
@@ -91,12 +94,13 @@ func pays(s shell, id, value string, offset int64) (producer int64, epoch int16)
 	return producer, epoch
 }
 
-// isPaid waits until some records are all that is committed, and the group has an offset.
-func isPaid(s shell, values string, offset int64) {
+// awaitCommittedPayments waits until exactly the given values are committed and group g has the
+// given offset.
+func awaitCommittedPayments(s shell, values string, offset int64) {
 	s.t.Helper()
 	got := s.awaits(expect{line: "consume paid -e --read-committed", out: values})
 	if !contains(values, got.out) {
-		s.t.Errorf("%q is committed, want %q", got.out, values)
+		s.t.Errorf("committed values: got %q, want %q", got.out, values)
 	}
 	s.awaits(expect{line: "group describe g", out: fmt.Sprint("paid 0 ", offset, " ")})
 }
