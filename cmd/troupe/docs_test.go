@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/operate/cli.md")
+var update = flag.Bool("update", false, "write docs/reference/cli.md")
 
-const referencePath = "../../docs/operate/cli.md"
+const referencePath = "../../docs/reference/cli.md"
 
 // TestCommandsAreDocumented compares the CLI reference with the command tree. With -update, it
 // regenerates the reference.

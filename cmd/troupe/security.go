@@ -90,7 +90,7 @@ func rejectInsecure(c *config.Config, insecure []string, errFormat string) error
 
 const insecureClientListenerHelp = `listeners: %s. To start a new node, do one of the following:
   - Require client certificates: run "troupe tls init", then "troupe tls node %d --host NAME", and apply the printed settings.
-    For passwords, see https://github.com/troupe-mq/troupe/blob/main/docs/operate/security.md
+    For passwords, see https://github.com/troupe-mq/troupe/blob/main/docs/guides/security.md
   - Accept only local clients: --listeners PLAINTEXT://localhost:9092
 ` + allowInsecureHelp
 

@@ -20,7 +20,7 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// What several clients do; docs/compatibility.md explains the words.
+// What several clients do; docs/reference/compatibility.md explains the words.
 const (
 	theContract     = "the contract"
 	theContractAnew = "the contract by the consumer protocol"

@@ -6,6 +6,6 @@
 // them. A tool that the machine lacks fails the test that needs it, and the failure says what to
 // install. One client alone: go test -tags clients -run TestClients/kcat ./e2e/clients
 //
-// The table of clients in docs/compatibility.md is written from the tables of these tests and from
+// The table of clients in docs/reference/compatibility.md is written from the tables of these tests and from
 // what pins the clients' versions (documented_test.go).
 package clients

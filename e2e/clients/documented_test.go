@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of clients into docs/compatibility.md")
+var update = flag.Bool("update", false, "write the table of clients into docs/reference/compatibility.md")
 
 // deed is what a test has clients do, in the document's words.
 type deed struct {
@@ -43,9 +43,9 @@ var byThemselves = map[string]deed{
 // notByThemselves have tables, or are not about clients: the examples are in testing.md.
 var notByThemselves = []string{"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestTheClientsAreDocumented"}
 
-// docs/compatibility.md has the clients as the tests have them; -update writes it.
+// docs/reference/compatibility.md has the clients as the tests have them; -update writes it.
 func TestTheClientsAreDocumented(t *testing.T) {
-	const file, begin, end = "../../docs/compatibility.md", "<!-- the clients of e2e/clients, written by its tests -->\n", "<!-- end -->\n"
+	const file, begin, end = "../../docs/reference/compatibility.md", "<!-- the clients of e2e/clients, written by its tests -->\n", "<!-- end -->\n"
 	told := slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(notByThemselves), maps.Keys(byThemselves))))
 	if there := testsHere(t); !slices.Equal(told, there) {
 		t.Fatalf("the tests are\n%v\nand documented_test.go knows of\n%v", there, told)

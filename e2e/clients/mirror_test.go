@@ -26,7 +26,7 @@ const mirrorMaker = "org.apache.kafka.connect.mirror.MirrorMaker"
 const mirroredKafka = "4.4.0"
 
 // TestMirrorMaker moves what a Kafka cluster holds to one of ours, by MirrorMaker 2 and the file
-// that docs/operate/from-kafka.md shows, while producers still write to the old one.
+// that docs/guides/migration.md shows, while producers still write to the old one.
 func TestMirrorMaker(t *testing.T) {
 	const topic, group, first, all, done = "orders", "billing", 900, 1200, 250
 	jars, err := cluster.KafkaJars(t.Context(), mirroredKafka)
@@ -75,7 +75,7 @@ func mirrorSettings(t *testing.T, old, c *cluster.Cluster) (file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs", "operate", "from-kafka.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "guides", "migration.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // API is one row of the table of Kafka's APIs, from which requests are dispatched, ApiVersions
-// answers, docs/compatibility.md has its table and tests are made. What is not in the table is
+// answers, docs/reference/compatibility.md has its table and tests are made. What is not in the table is
 // neither advertised nor answered.
 type API struct {
 	Key kmsg.Key

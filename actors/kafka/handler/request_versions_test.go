@@ -34,11 +34,11 @@ func TestWhatIsAdvertisedIsHandled(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write the table of APIs into docs/compatibility.md")
+var update = flag.Bool("update", false, "write the table of APIs into docs/reference/compatibility.md")
 
-// docs/compatibility.md has the table as it is; -update writes it.
+// docs/reference/compatibility.md has the table as it is; -update writes it.
 func TestTheTableIsDocumented(t *testing.T) {
-	const file, begin, end = "../../../docs/compatibility.md", "<!-- the table of actors/kafka/handler, written by its tests -->\n", "<!-- end -->\n"
+	const file, begin, end = "../../../docs/reference/compatibility.md", "<!-- the table of actors/kafka/handler, written by its tests -->\n", "<!-- end -->\n"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-var update = flag.Bool("update", false, "write docs/operate/configuration.md")
+var update = flag.Bool("update", false, "write docs/reference/configuration.md")
 
-const referencePath = "../../../../docs/operate/configuration.md"
+const referencePath = "../../../../docs/reference/configuration.md"
 
 // groups are the headings of the page, in order.
 var groups = []string{"Node", "Cluster", "Network", "Disk", "Process", "Telemetry", "Kafka"}
