@@ -22,7 +22,7 @@ func TestACLQuotaAndUserCommands(t *testing.T) {
 }
 
 func testACLsAndQuotas(s shell) {
-	s.expects(
+	s.checkCommands(
 		expect{line: "acl create --allow alice --operation read,describe --topic orders --group billing",
 			out: "PRINCIPAL HOST RESOURCE NAME PATTERN OPERATION PERMISSION User:alice * topic orders literal read allow"},
 		expect{line: "acl create --deny bob --host 10.0.0.1 --operation all --topic bills- --prefixed", out: "User:bob 10.0.0.1 topic bills- prefixed all deny"},
@@ -38,9 +38,9 @@ func testACLsAndQuotas(s shell) {
 			break // Kafka's responses cannot be intercepted.
 		}
 		s.cluster.ControlKey(int16(kmsg.DeleteACLs), failACLDeletion)
-		s.expects(expect{line: line, err: "User:alice: SECURITY_DISABLED", code: 1})
+		s.checkCommands(expect{line: line, err: "User:alice: SECURITY_DISABLED", code: 1})
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: "acl delete --allow alice --yes", out: "User:alice"},
 		expect{line: "acl list --allow alice", out: "PERMISSION"},
 		expect{line: "acl rm --yes", out: "User:bob"},
@@ -73,7 +73,7 @@ func testACLsAndQuotas(s shell) {
 		expect{line: "kafka-configs --describe --entity-type users", out: "SCRAM credential configs for user-principal 'bob' are SCRAM-SHA-256=iterations=8192"},
 		expect{line: "kafka-configs --alter --user bob --add-config producer_byte_rate=10485760,request_percentage=50", out: "Completed"},
 		expect{line: "kafka-configs --describe --entity-type users --entity-name bob", out: "Quota configs for user-principal 'bob' are " +
-			either(s, "producer_byte_rate=1.048576E7, request_percentage=50.0", "request_percentage=50.0, producer_byte_rate=1.048576E7")},
+			troupeOrKafka(s, "producer_byte_rate=1.048576E7, request_percentage=50.0", "request_percentage=50.0, producer_byte_rate=1.048576E7")},
 		expect{line: "kafka-configs --alter --entity-type clients --entity-default --add-config consumer_byte_rate=1", out: "Completed updating default config for clients in the cluster."},
 		expect{line: "kafka-configs --describe --entity-type clients", out: "Quota configs for the default client-id are consumer_byte_rate=1.0"},
 		expect{line: "kafka-configs --alter --entity-type clients --entity-default --delete-config producer_byte_rate", err: "Invalid config(s): producer_byte_rate", code: 1},
@@ -103,8 +103,8 @@ func testQuotaImport(s shell) {
 	if s.kafka == nil { // Use one node: a node with stale metadata would produce a different plan.
 		s = shell{t: s.t, cluster: troupetest.Start(s.t, troupetest.Nodes(1))}
 	}
-	s.awaits(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
-	s.expects(
+	s.awaitOutput(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
+	s.checkCommands(
 		expect{line: "quota import -", in: rpkQuotas, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},
 		expect{line: "quota import - --dry-run --format json", in: rpkQuotas, out: `"quota": "request_percentage", "old": null, "new": 12.5`},
 		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1]}, {entity: user=b, quotas: [speed=1]}]", err: "user=b: INVALID_REQUEST", code: 1},
@@ -115,21 +115,21 @@ func testQuotaImport(s shell) {
 		expect{line: "quota import - --yes", in: rpkQuotas, out: both + " request_percentage - 12.5"},
 		expect{line: "quota import - --yes --format awk", in: ip, out: "ip=10.0.0.1 connection_creation_rate - 5"},
 	)
-	s.awaits(expect{line: "quota import - --dry-run", in: strings.Replace(rpkQuotas, "12.5", "20", 1), out: head + both + " request_percentage 12.5 20"})
-	listed := s.awaits(expect{line: "quota list --format json", out: "ip=10.0.0.1"}).out
-	s.awaits(expect{line: "quota import - --replace", in: listed, err: "nothing to change"})
-	s.awaits(expect{line: "quota import - --replace --yes", in: ip, out: head + both + " producer_byte_rate 1000 -"})
-	s.awaits(expect{line: "quota import - --yes", in: listed, out: head + both + " producer_byte_rate - 1000"})
-	s.awaits(expect{line: "quota import - --replace --dry-run", in: "[]", out: both})
-	s.awaits(expect{line: "quota import - --replace --yes", in: "[]", out: "connection_creation_rate 5 -"})
-	s.expects(expect{line: "quota list --format json", out: "[]"})
+	s.awaitOutput(expect{line: "quota import - --dry-run", in: strings.Replace(rpkQuotas, "12.5", "20", 1), out: head + both + " request_percentage 12.5 20"})
+	listed := s.awaitOutput(expect{line: "quota list --format json", out: "ip=10.0.0.1"}).out
+	s.awaitOutput(expect{line: "quota import - --replace", in: listed, err: "nothing to change"})
+	s.awaitOutput(expect{line: "quota import - --replace --yes", in: ip, out: head + both + " producer_byte_rate 1000 -"})
+	s.awaitOutput(expect{line: "quota import - --yes", in: listed, out: head + both + " producer_byte_rate - 1000"})
+	s.awaitOutput(expect{line: "quota import - --replace --dry-run", in: "[]", out: both})
+	s.awaitOutput(expect{line: "quota import - --replace --yes", in: "[]", out: "connection_creation_rate 5 -"})
+	s.checkCommands(expect{line: "quota list --format json", out: "[]"})
 }
 
 // Setting a password replaces the credentials of every mechanism. The iteration counts show which
 // credentials were regenerated.
 func TestSetPasswordUpdatesAllMechanisms(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.expects(
+	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.checkCommands(
 		expect{line: "kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4096,password=old]", out: "Completed"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=4096"},
 		expect{line: "user set-password bob", in: "new", out: "bob has this password"},

@@ -20,35 +20,35 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// shell types commands for a cluster.
+// shell runs CLI commands in process against a cluster.
 type shell struct {
 	t       *testing.T
 	cluster *troupetest.Cluster
-	login   []string // arguments for a listener with SASL, in place of the open one
-	kafka   foreign  // in place of the cluster
+	login   []string     // Authentication arguments. If set, commands use the SASL listener.
+	kafka   kafkaCluster // If set, commands use Apache Kafka instead of cluster.
 }
 
-// foreign is a cluster of Apache Kafka.
-type foreign interface {
+// kafkaCluster is an Apache Kafka cluster.
+type kafkaCluster interface {
 	Seeds() []string
 	Client(...kgo.Opt) *kgo.Client
 }
 
-// either is what is expected of Troupe, or of Kafka, where the brokers themselves differ.
-func either[T any](s shell, troupe, kafka T) T {
+// troupeOrKafka selects the expected value for the broker under test.
+func troupeOrKafka[T any](s shell, troupe, kafka T) T {
 	if s.kafka != nil {
 		return kafka
 	}
 	return troupe
 }
 
-// of is the same shell in another test.
-func (s shell) of(t *testing.T) shell {
+// withTest returns a copy of s that reports failures to t.
+func (s shell) withTest(t *testing.T) shell {
 	s.t = t
 	return s
 }
 
-// client is one of the cluster, which is closed when the test of the cluster ends.
+// client returns a client that is closed when the test that owns the cluster finishes.
 func (s shell) client(options ...kgo.Opt) *kgo.Client {
 	if s.kafka != nil {
 		return s.kafka.Client(options...)
@@ -56,113 +56,114 @@ func (s shell) client(options ...kgo.Opt) *kgo.Client {
 	return s.cluster.Client(options...)
 }
 
-// ended is what a command left.
-type ended struct {
+// commandResult holds a command's standard output, standard error and exit code.
+type commandResult struct {
 	out, err string
 	code     int
 }
 
-func (s shell) types(in string, args ...string) ended {
+func (s shell) run(in string, args ...string) commandResult {
 	s.t.Helper()
-	return s.reads(strings.NewReader(in), args...)
+	return s.runWithInput(strings.NewReader(in), args...)
 }
 
-// reads types a command that has some input.
-func (s shell) reads(in io.Reader, args ...string) ended {
+// runWithInput runs a command with in as its standard input.
+func (s shell) runWithInput(in io.Reader, args ...string) commandResult {
 	s.t.Helper()
 	if s.kafka != nil {
-		return s.readsAt(s.kafka.Seeds(), in, args...)
+		return s.runAgainst(s.kafka.Seeds(), in, args...)
 	}
-	at := s.cluster.Addresses()
+	addrs := s.cluster.Addresses()
 	if s.login != nil {
-		at = s.cluster.ListenerAddresses("SASL_PLAINTEXT")
+		addrs = s.cluster.ListenerAddresses("SASL_PLAINTEXT")
 	}
-	return s.readsAt(at, in, args...)
+	return s.runAgainst(addrs, in, args...)
 }
 
-// readsAt is reads for brokers that are known already. Safe for any goroutine.
-func (s shell) readsAt(at []string, in io.Reader, args ...string) (e ended) {
+// runAgainst runs a command against the given broker addresses. It is safe for concurrent use.
+func (s shell) runAgainst(addrs []string, in io.Reader, args ...string) (e commandResult) {
 	root := &cobra.Command{Use: "troupe", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(commands.All("test")...)
 	root.AddCommand(kafkatools.Commands("test")...)
-	var out, complaints bytes.Buffer
+	var out, stderr bytes.Buffer
 	root.SetOut(&out)
-	root.SetErr(&complaints)
+	root.SetErr(&stderr)
 	root.SetIn(in)
-	where := "--brokers"
+	brokersFlag := "--brokers"
 	if strings.HasPrefix(args[0], "kafka-") {
-		where = "--bootstrap-server"
+		brokersFlag = "--bootstrap-server"
 	}
-	root.SetArgs(append(append(args, s.login...), where, strings.Join(at, ",")))
+	root.SetArgs(append(append(args, s.login...), brokersFlag, strings.Join(addrs, ",")))
 	if err := root.ExecuteContext(s.t.Context()); err != nil {
-		complaints.WriteString(err.Error())
+		stderr.WriteString(err.Error())
 		e.code = 2
 		if errors.As(err, new(cli.Failure)) {
 			e.code = 1
 		}
 	}
-	e.out, e.err = out.String(), complaints.String()
+	e.out, e.err = out.String(), stderr.String()
 	return e
 }
 
-// expect is a command, and what it has to print, in this order and with any blanks between.
+// expect specifies a command, its exit code and substrings of its output. Whitespace differences
+// are ignored.
 type expect struct {
 	line string // arguments
 	in   string
 	out  string
-	err  string // what is said besides
+	err  string // expected substring of standard error
 	code int
 }
 
-func (s shell) expects(all ...expect) {
+func (s shell) checkCommands(all ...expect) {
 	s.t.Helper()
 	for _, x := range all {
-		if x.looks() {
-			s.awaits(x)
+		if x.isReadOnly() {
+			s.awaitOutput(x)
 			continue
 		}
-		got := s.types(x.in, fields(x.line)...)
-		if !x.met(got) {
-			s.t.Errorf("troupe %s\nends with %d and prints\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
+		got := s.run(x.in, splitArgs(x.line)...)
+		if !x.matches(got) {
+			s.t.Errorf("troupe %s\ngot exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
 		}
-		s.readable(x, got)
+		s.checkJSONOutput(x, got)
 	}
 }
 
-// readable reports what was asked for as JSON and is none.
-func (s shell) readable(x expect, got ended) {
+// checkJSONOutput fails the test if a command with --format json printed invalid JSON.
+func (s shell) checkJSONOutput(x expect, got commandResult) {
 	s.t.Helper()
-	if strings.Contains(x.line, "--format json") && !valid(got.out) {
-		s.t.Errorf("troupe %s prints what is no JSON:\n%s", x.line, got.out)
+	if strings.Contains(x.line, "--format json") && !isValidJSON(got.out) {
+		s.t.Errorf("troupe %s printed invalid JSON:\n%s", x.line, got.out)
 	}
 }
 
-// looks reports whether a command only looks at the cluster. It may ask another broker than the
-// one that made the last change, who learns of it a moment later.
-func (x expect) looks() bool {
-	words := fields(x.line)
+// isReadOnly reports whether x is a list or describe command that should succeed. Such commands are
+// retried because they may reach a broker with stale metadata.
+func (x expect) isReadOnly() bool {
+	words := splitArgs(x.line)
 	return x.code == 0 && len(words) > 1 && slices.Contains([]string{"list", "ls", "describe", "--list", "--describe"}, words[1])
 }
 
-func (x expect) met(got ended) bool {
+func (x expect) matches(got commandResult) bool {
 	return got.code == x.code && contains(got.out, x.out) && contains(got.err, x.err)
 }
 
-// awaits types a command until it prints what it has to: for what the cluster learns by itself.
-func (s shell) awaits(x expect) (got ended) {
+// awaitOutput reruns a command for up to a minute until its result matches x.
+func (s shell) awaitOutput(x expect) (got commandResult) {
 	s.t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
-		if got = s.types(x.in, fields(x.line)...); x.met(got) {
-			s.readable(x, got)
+		if got = s.run(x.in, splitArgs(x.line)...); x.matches(got) {
+			s.checkJSONOutput(x, got)
 			return got
 		}
 	}
-	s.t.Errorf("troupe %s\nended at last with %d and printed\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
+	s.t.Errorf("troupe %s\ntimed out; last got exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
 	return got
 }
 
-// fields splits a command line; a part between quotes is one.
-func fields(line string) (all []string) {
+// splitArgs splits a command line at whitespace outside single quotes.
+func splitArgs(line string) (all []string) {
 	for i, part := range strings.Split(line, "'") {
 		if i%2 == 1 {
 			all = append(all, part)
@@ -177,7 +178,7 @@ func contains(text, want string) bool {
 	return strings.Contains(strings.Join(strings.Fields(text), " "), strings.Join(strings.Fields(want), " "))
 }
 
-func valid(text string) bool {
+func isValidJSON(text string) bool {
 	d := json.NewDecoder(strings.NewReader(text))
 	for d.More() {
 		if d.Decode(new(any)) != nil {
@@ -187,14 +188,14 @@ func valid(text string) bool {
 	return true
 }
 
-// TestCommands has all verbs on one cluster.
+// TestCommands runs the command suites sequentially on one cluster.
 func TestCommands(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3))}
-	for _, noun := range []struct {
+	for _, tc := range []struct {
 		name string
 		test func(shell)
-	}{{"readme", readme}, {"topic", testTopics}, {"places", places}, {"epochs", epochs}, {"analyze", analyses}, {"brokers", brokers}, {"requests", requests}, {"records", records}, {"schemas", testSchemas}, {"group", groups}, {"config", configs}, {"explain", explanations}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", batches}, {"reset", applicationReset}, {"measure", measures}, {"verifiable", verifies}} {
-		t.Run(noun.name, func(t *testing.T) { noun.test(shell{t: t, cluster: s.cluster}) })
+	}{{"readme", testReadme}, {"topic", testTopics}, {"places", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests}, {"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}} {
+		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, cluster: s.cluster}) })
 	}
 }

@@ -12,7 +12,7 @@ import (
 // appendResult is the outcome of a command that appends item to a list setting.
 type appendResult struct {
 	item string
-	ended
+	commandResult
 }
 
 // appendConcurrently runs admins concurrent commands that append to the same list setting through
@@ -22,7 +22,7 @@ func (s shell) appendConcurrently(admins, round int) <-chan appendResult {
 	for admin := range admins {
 		go func() {
 			item := fmt.Sprintf("m%d.%d.", round, admin)
-			results <- appendResult{item, s.readsAt(brokers, strings.NewReader(""), "config", "alter", "client-metrics", "shop", "--set", "metrics+="+item)}
+			results <- appendResult{item, s.runAgainst(brokers, strings.NewReader(""), "config", "alter", "client-metrics", "shop", "--set", "metrics+="+item)}
 		}()
 	}
 	return results
@@ -53,8 +53,8 @@ func TestConcurrentConfigAppendsPreserved(t *testing.T) {
 		t.Fatalf("too few appends succeeded: %v", added)
 	}
 	// A node that has applied this change has applied all earlier changes.
-	s.awaits(expect{line: "config alter client-metrics shop --set metrics+=last.", out: "shop altered"})
-	list := s.awaits(expect{line: "config describe client-metrics shop", out: "last."}).out
+	s.awaitOutput(expect{line: "config alter client-metrics shop --set metrics+=last.", out: "shop altered"})
+	list := s.awaitOutput(expect{line: "config describe client-metrics shop", out: "last."}).out
 	for _, item := range added {
 		if !strings.Contains(list, item) {
 			t.Errorf("acknowledged item %s is missing from\n%s", item, list)

@@ -1,13 +1,16 @@
 package cli
 
-// inherited is what differs from the default in every topic: Kafka's controller sets it.
-func inherited(s shell) string { return either(s, "", "min.insync.replicas 2 dynamic_default_broker ") }
+// inheritedConfig returns the output row for the override that Kafka's controller applies to every
+// topic. It is empty for Troupe.
+func inheritedConfig(s shell) string {
+	return troupeOrKafka(s, "", "min.insync.replicas 2 dynamic_default_broker ")
+}
 
-func configs(s shell) {
-	s.expects(
+func testConfigs(s shell) {
+	s.checkCommands(
 		expect{line: "topic create settled -p 1", out: "settled created"},
 		expect{line: "config alter topic settled --set retention.ms=5000", out: "settled altered"},
-		expect{line: "config describe topic settled", out: "NAME VALUE SOURCE " + inherited(s) + "retention.ms 5000 dynamic_topic"},
+		expect{line: "config describe topic settled", out: "NAME VALUE SOURCE " + inheritedConfig(s) + "retention.ms 5000 dynamic_topic"},
 		expect{line: "config describe topic settled --defaults", out: "cleanup.policy delete"},
 		expect{line: "config describe topic settled --format json", out: `"name": "retention.ms", "value": "5000"`},
 		expect{line: "config alter broker all --set log.retention.ms=777000", out: "all altered"},
@@ -18,11 +21,11 @@ func configs(s shell) {
 		expect{line: "config describe group sharers", out: "NAME VALUE SOURCE errors.deadletterqueue.topic.name dlq.x group"},
 		expect{line: "config alter group sharers --unset errors.deadletterqueue.topic.name --dry-run", out: "sharers would be altered"},
 		expect{line: "config alter group sharers --set errors.deadletterqueue.topic.name=__x", err: "must not start with '__'", code: 1},
-		expect{line: "config alter group sharers --set errors.deadletterqueue.topic.name=a/b", err: either(s, "sharers: ", ""), code: either(s, 1, 0)},
-		expect{line: "config list client-metrics --format json", out: "[]", err: "there are no subscriptions"},
+		expect{line: "config alter group sharers --set errors.deadletterqueue.topic.name=a/b", err: troupeOrKafka(s, "sharers: ", ""), code: troupeOrKafka(s, 1, 0)},
+		expect{line: "config list client-metrics --format json", out: "[]", err: "no subscriptions found"},
 		expect{line: "config alter client-metrics shop --set metrics=a.,b. --set interval.ms=1000", out: "shop altered"},
-		// Kafka takes nothing out of this list
-		expect{line: "config alter client-metrics shop --set " + either(s, "metrics-=b.", "metrics=a."), out: "shop altered"},
+		// Kafka cannot subtract from this list.
+		expect{line: "config alter client-metrics shop --set " + troupeOrKafka(s, "metrics-=b.", "metrics=a."), out: "shop altered"},
 		expect{line: "config describe client-metrics shop", out: "NAME VALUE SOURCE interval.ms 1000 client_metrics metrics a. client_metrics"},
 		expect{line: "config list client-metrics", out: "shop NAME VALUE SOURCE interval.ms 1000"},
 		expect{line: "config alter client-metrics bank --set metrics=c.", out: "bank altered"},
@@ -33,7 +36,7 @@ func configs(s shell) {
 		expect{line: "config alter client-metrics shop --set match=color=red", err: "Illegal client matching pattern: color=red", code: 1},
 		expect{line: "config alter client-metrics shop --unset metrics --unset interval.ms", out: "shop altered"},
 		expect{line: "config describe broker 9", err: "there is no such broker", code: 1},
-		expect{line: "config describe broker one", err: `"one" is no broker's id`, code: 2},
-		expect{line: "config describe planet earth", err: "say topic, broker, group or client-metrics", code: 2},
+		expect{line: "config describe broker one", err: `invalid broker ID "one"`, code: 2},
+		expect{line: "config describe planet earth", err: "must be topic, broker, group or client-metrics", code: 2},
 	)
 }

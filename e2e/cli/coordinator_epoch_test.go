@@ -22,28 +22,28 @@ import (
 // ID.
 func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
-	s.expects(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
+	s.checkCommands(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
 	offsets := coordination.PartitionOf("g", len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
 	both := []txnmarker.Topic{{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}}}
 	fenceCoordinator(s, "till", both)
 	awaitHanging := func(producer int64) {
 		t.Helper()
-		s.awaits(expect{line: "txn hanging paid", out: fmt.Sprint("paid 0 ", producer)})
-		s.awaits(expect{line: "txn hanging __consumer_offsets", out: fmt.Sprint("__consumer_offsets ", offsets, " ", producer)})
+		s.awaitOutput(expect{line: "txn hanging paid", out: fmt.Sprint("paid 0 ", producer)})
+		s.awaitOutput(expect{line: "txn hanging __consumer_offsets", out: fmt.Sprint("__consumer_offsets ", offsets, " ", producer)})
 	}
 
 	producer, epoch := commitPayment(s, "till", "first", 1)
 	awaitHanging(producer)
-	s.expects(expect{line: "txn producers paid", out: fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32)})
+	s.checkCommands(expect{line: "txn producers paid", out: fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32)})
 	for _, in := range both {
 		const commit = `broker request WriteTxnMarkers '{"Markers": [{"ProducerID": %d, "ProducerEpoch": %d, "Committed": true, "Topics": [{"Topic": %q, "Partitions": %v}]}]}' --to 1 --yes`
-		s.expects(expect{line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions), out: `"ErrorCode": 0`})
+		s.checkCommands(expect{line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions), out: `"ErrorCode": 0`})
 	}
 	awaitCommittedPayments(s, "first", 1)
 
 	commitPayment(s, "till", "lost", 2) // Restarting the producer does not help.
 	awaitHanging(producer)
-	s.expects(
+	s.checkCommands(
 		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
 		expect{line: "txn hanging __consumer_offsets --abort --yes", out: fmt.Sprint("__consumer_offsets-", offsets, " aborted")},
 	)
@@ -84,9 +84,9 @@ func commitPayment(s shell, id, value string, offset int64) (producer int64, epo
 		Topic: "paid", TopicID: s.cluster.Broker(1).Node().Image().Topics["paid"].ID,
 		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
 	}}
-	answer, err := r.RequestWith(ctx, p)
+	resp, err := r.RequestWith(ctx, p)
 	if err == nil {
-		err = cmp.Or(kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode), p.EndTransaction(ctx, kgo.TryCommit))
+		err = cmp.Or(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), p.EndTransaction(ctx, kgo.TryCommit))
 	}
 	if err != nil {
 		s.t.Fatal(err)
@@ -98,9 +98,9 @@ func commitPayment(s shell, id, value string, offset int64) (producer int64, epo
 // given offset.
 func awaitCommittedPayments(s shell, values string, offset int64) {
 	s.t.Helper()
-	got := s.awaits(expect{line: "consume paid -e --read-committed", out: values})
+	got := s.awaitOutput(expect{line: "consume paid -e --read-committed", out: values})
 	if !contains(values, got.out) {
 		s.t.Errorf("committed values: got %q, want %q", got.out, values)
 	}
-	s.awaits(expect{line: "group describe g", out: fmt.Sprint("paid 0 ", offset, " ")})
+	s.awaitOutput(expect{line: "group describe g", out: fmt.Sprint("paid 0 ", offset, " ")})
 }

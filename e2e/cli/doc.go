@@ -1,4 +1,4 @@
-// Package cli tests what the command line does as a client of a cluster, against a real one:
-// what each verb prints as text and as JSON, and how it ends. `task e2e:commands` types the same
-// at Apache Kafka, which needs Java.
+// Package cli tests the text output, JSON output and exit codes of the client commands against a
+// running cluster. `task e2e:commands` runs the same commands against Apache Kafka and requires
+// Java.
 package cli

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// quorum: of three nodes that keep the metadata one leads, and has all that is committed.
-func quorum(s shell) {
-	s.awaits(expect{line: "broker quorum", out: "NODE ROLE END BEHIND 1", err: "committed up to"})
-	got := s.types("", "broker", "describe-quorum", "--format", "json")
+// testQuorum checks that the three metadata voters include one leader without lag.
+func testQuorum(s shell) {
+	s.awaitOutput(expect{line: "broker quorum", out: "NODE ROLE END LAG 1", err: "high watermark"})
+	got := s.run("", "broker", "describe-quorum", "--format", "json")
 	var rows []struct {
 		Role        string
 		End, Behind int64
@@ -19,10 +19,10 @@ func quorum(s shell) {
 	roles := map[string]int{}
 	for _, r := range rows {
 		if roles[r.Role]++; r.Role == "leader" && (r.End <= 0 || r.Behind != 0) {
-			s.t.Errorf("the leader is %+v", r)
+			s.t.Errorf("got leader %+v, want a positive end offset and no lag", r)
 		}
 	}
 	if fmt.Sprint(roles) != "map[leader:1 voter:2]" {
-		s.t.Errorf("the quorum is\n%s", got.out)
+		s.t.Errorf("got quorum\n%s\nwant one leader and two voters", got.out)
 	}
 }

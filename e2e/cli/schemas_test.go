@@ -21,7 +21,7 @@ func testSchemas(s shell) {
 		}
 	}
 	registryFlag := " --registry " + registry.URL()
-	s.expects(
+	s.checkCommands(
 		expect{line: "topic create payslips -p 1", out: "payslips created"},
 		expect{line: "produce payslips -k 7 --key-schema payslips-key --schema payslips-value" + registryFlag, in: `{"total": 9}` + "\n" + `{"total": 10, "of": "May"}`, err: "2 records"},
 		expect{line: "produce payslips --schema payslips-value" + registryFlag, in: `{"sum": 9}`, err: "record 1 of the input: data does not match schema payslips-value", code: 1},
@@ -41,6 +41,6 @@ func testSchemas(s shell) {
 	)
 	s.t.Run("registry unavailable", func(t *testing.T) {
 		registry.Close()
-		s.of(t).expects(expect{line: "consume payslips -e -n 2 -f '%v{hex};'" + registryFlag, out: "00000000", err: "Failed to decode record: schema"})
+		s.withTest(t).checkCommands(expect{line: "consume payslips -e -n 2 -f '%v{hex};'" + registryFlag, out: "00000000", err: "Failed to decode record: schema"})
 	})
 }

@@ -10,7 +10,7 @@ import (
 // testKafkaScripts checks that the equivalents of Kafka's scripts print the output that existing
 // runbooks expect.
 func testKafkaScripts(s shell) {
-	s.expects(
+	s.checkCommands(
 		expect{line: "kafka-topics --create --topic book-1 --partitions 2 --replication-factor 3 --config retention.ms=1000", out: "Created topic book-1."},
 		expect{line: "kafka-topics.sh --create --topic book-1", err: "TOPIC_ALREADY_EXISTS", code: 1},
 		expect{line: "kafka-topics --create --topic book-1 --if-not-exists"},
@@ -33,7 +33,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-configs --alter --entity-type groups --entity-name readers --add-config consumer.session.timeout.ms=50000", out: "Completed updating config for group readers."},
 		expect{line: "kafka-configs --describe --entity-type groups", out: "Dynamic configs for group readers are: consumer.session.timeout.ms=50000 sensitive=false synonyms={DYNAMIC_GROUP_CONFIG:"},
 		expect{line: "kafka-configs --alter --group readers --delete-config consumer.session.timeout.ms", out: "Completed"},
-		expect{line: "kafka-configs --describe --entity-type broker-loggers --entity-name 1", out: either(s, "Dynamic configs for broker-logger 1 are: root=", " root=WARN")},
+		expect{line: "kafka-configs --describe --entity-type broker-loggers --entity-name 1", out: troupeOrKafka(s, "Dynamic configs for broker-logger 1 are: root=", " root=WARN")},
 		expect{line: "kafka-configs --describe --entity-type broker-loggers", err: "--entity-name is needed", code: 2},
 		expect{line: "kafka-configs --describe --entity-type users --entity-type topics", err: "only users and clients", code: 2},
 		expect{line: "kafka-configs --alter --entity-type users --add-config producer_byte_rate=1", err: "once for each --entity-type", code: 2},
@@ -84,14 +84,14 @@ func testKafkaScripts(s shell) {
 	)
 	testOffsetExportAndImport(s)
 	testResetWithoutCommittedOffsets(s)
-	s.expects(
+	s.checkCommands(
 		expect{line: "kafka-console-consumer --topic book-1 --max-messages 1 --consumer-property group.id=older --consumer-property auto.offset.reset=earliest", err: "a total of 1 messages"},
 		expect{line: "kafka-consumer-groups --describe --group older --timeout 20000", out: "older book-1"},
 		expect{line: "kafka-consumer-groups --delete-offsets --group older --topic book-1", out: "TOPIC PARTITION STATUS book-1"},
 		expect{line: "kafka-consumer-groups --delete --group readers", out: "Deletion of requested consumer groups ('readers') was successful."},
 		expect{line: "kafka-consumer-groups --describe --group readers", err: "no such group", code: 1},
 
-		expect{line: "kafka-acls --list", err: either(s, "SECURITY_DISABLED", ""), code: either(s, 1, 0)},
+		expect{line: "kafka-acls --list", err: troupeOrKafka(s, "SECURITY_DISABLED", ""), code: troupeOrKafka(s, 1, 0)},
 		expect{line: "kafka-acls --add --topic book-1", err: "say who", code: 2},
 		expect{line: "kafka-topics --delete --topic book-1"},
 	)
@@ -100,7 +100,7 @@ func testKafkaScripts(s shell) {
 // testOffsetExportAndImport exports a group's offsets and resets the group from a file.
 func testOffsetExportAndImport(s shell) {
 	s.t.Helper()
-	exported := s.types("", "kafka-consumer-groups", "--reset-offsets", "--group", "readers", "--topic", "book-1:1,2", "--to-current", "--export")
+	exported := s.run("", "kafka-consumer-groups", "--reset-offsets", "--group", "readers", "--topic", "book-1:1,2", "--to-current", "--export")
 	if exported.out != "book-1,1,0\nbook-1,2,0\n" || exported.code != 0 {
 		s.t.Errorf("%+v", exported)
 	}
@@ -108,7 +108,7 @@ func testOffsetExportAndImport(s shell) {
 	if err := os.WriteFile(file, []byte("book-1,1,0\nbook-1,2,1000\n"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-latest --execute", out: "readers book-1"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --from-file " + file + " --execute", out: "NEW-OFFSET readers book-1 1 0 readers book-1 2"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1 --to-current", out: "readers book-1 1 0"},
@@ -123,16 +123,16 @@ func testOffsetExportAndImport(s shell) {
 func testResetWithoutCommittedOffsets(s shell) {
 	s.t.Helper()
 	const reset = "kafka-consumer-groups --reset-offsets --group newer "
-	s.expects(
+	s.checkCommands(
 		expect{line: "produce book-1 --partition 0 --key k first second", err: "2 records"},
 		expect{line: reset + "--topic book-1:0 --to-earliest --execute", out: "newer book-1 0 0"},
 	)
 	for _, line := range []string{reset + "--all-topics --to-latest --dry-run --export", reset + "--all-topics --shift-by 1 --dry-run --export", "group reset newer --shift 1 --topic book-1 --dry-run --format awk"} {
-		if got := s.types("", fields(line)...); got.code != 0 || strings.Count(got.out, "\n") != 1 || !strings.HasPrefix(got.out, "book-1") {
+		if got := s.run("", splitArgs(line)...); got.code != 0 || strings.Count(got.out, "\n") != 1 || !strings.HasPrefix(got.out, "book-1") {
 			s.t.Errorf("%s: got %+v, want only the partition with a committed offset", line, got)
 		}
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: reset + "--topic book-1 --shift-by 1 --execute", err: "cannot shift book-1-1: the group has committed nothing there", code: 1},
 		expect{line: reset + "--topic book-1:1 --shift-by 1 --execute", err: "cannot shift book-1-1", code: 1},
 		expect{line: reset + "--topic book-1:9 --to-latest --execute", err: "no partition is meant", code: 1},

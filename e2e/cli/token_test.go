@@ -19,9 +19,9 @@ func TestTokens(t *testing.T) {
 	}
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
 		troupetest.Setting("sasl.plain.users.file", users), troupetest.Setting(configdef.TokenSecret, "secret"))}
-	s.expects(expect{line: "token create", err: "authenticate with SASL", code: 1})
+	s.checkCommands(expect{line: "token create", err: "authenticate with SASL", code: 1})
 	s.login = []string{"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=alice", "-X", "sasl.password=secret"}
-	s.expects(
+	s.checkCommands(
 		expect{line: "token create --renewer scheduler --max-lifetime 1h", out: "ID SECRET OWNER EXPIRES MAX-EXPIRY"},
 		expect{line: "token list", out: "User:alice User:alice User:scheduler"},
 		expect{line: "token list --owner bob --format json", out: "[]"},
@@ -29,10 +29,10 @@ func TestTokens(t *testing.T) {
 		expect{line: "token renew nothing", err: "token not found", code: 1},
 	)
 	var all []struct{ ID string }
-	if err := json.Unmarshal([]byte(s.types("", "token", "list", "--format", "json").out), &all); err != nil || len(all) != 1 {
+	if err := json.Unmarshal([]byte(s.run("", "token", "list", "--format", "json").out), &all); err != nil || len(all) != 1 {
 		t.Fatal(all, err)
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: "token renew " + all[0].ID + " --for 10m", out: "expires 2"},
 		expect{line: "token expire " + all[0].ID, out: "would be expired", err: "this is the plan", code: 1},
 		expect{line: "token expire --yes " + all[0].ID, out: "expired"},
@@ -46,7 +46,7 @@ func TestTokens(t *testing.T) {
 // the tokens of non-SCRAM principals.
 func testTokensOfOtherUsers(s shell) {
 	s.t.Helper()
-	s.expects(
+	s.checkCommands(
 		expect{line: "user create frank", in: "secret\n"},
 		expect{line: "token create --owner frank"},
 		expect{line: "token create --owner robot --renewer frank"},
@@ -60,7 +60,7 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token list --format json", out: "[]"},
 	)
 	anonymous := shell{t: s.t, cluster: s.cluster}
-	anonymous.expects(
+	anonymous.checkCommands(
 		expect{line: "user create frank", in: "secret\n"},
 		expect{line: "user delete frank --yes", out: "frank deleted", err: "troupe token expire --owner"},
 	)
@@ -70,17 +70,17 @@ func testTokensOfOtherUsers(s shell) {
 func testTokenAuthentication(s shell) {
 	s.t.Helper()
 	var created []struct{ ID, Secret string }
-	if err := json.Unmarshal([]byte(s.types("", "token", "create", "--format", "json").out), &created); err != nil || len(created) != 1 {
+	if err := json.Unmarshal([]byte(s.run("", "token", "create", "--format", "json").out), &created); err != nil || len(created) != 1 {
 		s.t.Fatal(created, err)
 	}
 	tokenShell := shell{t: s.t, cluster: s.cluster, login: []string{"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.username=" + created[0].ID, "-X", "sasl.password=" + created[0].Secret}}
-	tokenShell.expects(expect{line: "topic create by-nobody", err: "SASL_AUTHENTICATION_FAILED", code: 1})
+	tokenShell.checkCommands(expect{line: "topic create by-nobody", err: "SASL_AUTHENTICATION_FAILED", code: 1})
 	tokenShell.login = append(tokenShell.login, "-X", "sasl.tokenauth=true")
-	tokenShell.expects(
+	tokenShell.checkCommands(
 		expect{line: "topic create by-token", out: "by-token"},
 		expect{line: "token create", err: "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", code: 1},
 	)
 	java := `sasl.jaas.config=ScramLoginModule required username="` + created[0].ID + `" password="` + created[0].Secret + `" tokenauth="true";`
 	tokenShell.login = []string{"--command-property", "security.protocol=SASL_PLAINTEXT", "--command-property", "sasl.mechanism=SCRAM-SHA-512", "--command-property", java}
-	tokenShell.expects(expect{line: "kafka-topics --list", out: "by-token"})
+	tokenShell.checkCommands(expect{line: "kafka-topics --list", out: "by-token"})
 }

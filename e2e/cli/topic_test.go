@@ -1,7 +1,7 @@
 package cli
 
 func testTopics(s shell) {
-	s.expects(
+	s.checkCommands(
 		expect{line: "topic create orders prices --partitions 2 --set retention.ms=3600000", out: "orders created, partitions: 2, replicas: 3 prices created"},
 		expect{line: "topic create orders", err: "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists. (use --if-not-exists", code: 1},
 		expect{line: "topic create orders more --partitions 1 --format json", out: `"name": "more", "result": "created, partitions: 1, replicas: 3"`, err: "orders:", code: 1},
@@ -15,7 +15,7 @@ func testTopics(s shell) {
 		expect{line: "topic ls --format yaml", err: "--format must be text, json or awk", code: 2},
 		expect{line: "topic list nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION: This server does not host this topic-partition. (run `troupe topic list`", code: 1},
 		expect{line: "topic describe orders", out: "SUMMARY TOPIC ID"},
-		expect{line: "topic describe orders nowhere --section configs", out: "NAME VALUE SOURCE " + inherited(s) + "retention.ms 3600000 dynamic_topic", err: "nowhere:", code: 1},
+		expect{line: "topic describe orders nowhere --section configs", out: "NAME VALUE SOURCE " + inheritedConfig(s) + "retention.ms 3600000 dynamic_topic", err: "nowhere:", code: 1},
 		expect{line: "topic describe orders --section partitions", out: "PARTITION LEADER EPOCH REPLICAS IN-SYNC OFFLINE START END 0"},
 		expect{line: "topic describe orders --format json", out: `"offline": [], "start": 0, "end": 0`},
 		expect{line: "topic alter orders --set retention.ms=1000 --dry-run", out: "orders would be altered"},

@@ -6,7 +6,7 @@ import (
 
 // testTransactions lists, diagnoses and aborts a transaction that its producer leaves open.
 func testTransactions(s shell) {
-	s.expects(expect{line: "topic create paid -p 1", out: "paid created"})
+	s.checkCommands(expect{line: "topic create paid -p 1", out: "paid created"})
 	begin := func(p *kgo.Client) {
 		s.t.Helper()
 		err := p.BeginTransaction()
@@ -18,7 +18,7 @@ func testTransactions(s shell) {
 		}
 	}
 	begin(s.client(kgo.TransactionalID("till-1"), kgo.DefaultProduceTopic("paid")))
-	s.expects(
+	s.checkCommands(
 		expect{line: "txn list", out: "TRANSACTIONAL-ID STATE PRODUCER-ID COORDINATOR till-1 Ongoing"},
 		expect{line: "txn list --state Empty", out: "COORDINATOR"},
 		expect{line: "txn describe till-1", out: "paid-0"},
@@ -36,28 +36,28 @@ func testTransactions(s shell) {
 		expect{line: "txn abort till-1 --yes", out: "till-1 aborted"},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
-	s.awaits(expect{line: "explain txn till-1", out: "transaction till-1 is not open"})
+	s.awaitOutput(expect{line: "explain txn till-1", out: "transaction till-1 is not open"})
 	healthy := s.client(kgo.TransactionalID("till-2"), kgo.DefaultProduceTopic("refunds"))
-	s.expects(expect{line: "topic create refunds -p 1", out: "refunds created"})
+	s.checkCommands(expect{line: "topic create refunds -p 1", out: "refunds created"})
 	for range 2 { // Aborting a committed transaction fails and does not fence the producer.
 		begin(healthy)
 		if err := healthy.EndTransaction(s.t.Context(), kgo.TryCommit); err != nil {
 			s.t.Fatal(err)
 		}
-		s.expects(expect{line: "txn abort till-2 --yes", err: "till-2: no open transaction to abort: the state is", code: 1})
+		s.checkCommands(expect{line: "txn abort till-2 --yes", err: "till-2: no open transaction to abort: the state is", code: 1})
 	}
 	if s.kafka != nil {
 		return // The remaining checks require fault injection.
 	}
 	s.cluster.InjectHangingTransaction("paid", 0, 4711)
-	s.expects(
+	s.checkCommands(
 		expect{line: "explain stuck paid/0", out: "troupe txn hanging paid --abort"},
 		expect{line: "txn hanging paid", out: "paid 0 4711"},
 		expect{line: "txn hanging paid --abort", out: "paid 0 4711", err: "this is the plan", code: 1},
 		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
-	s.expects(
+	s.checkCommands(
 		expect{line: "produce paid after", err: "1 record"},
 		expect{line: "consume paid -e --read-committed", out: "after"},
 	)

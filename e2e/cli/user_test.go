@@ -3,7 +3,7 @@ package cli
 // testUsers creates and deletes credentials for both SCRAM mechanisms and checks their iteration
 // counts.
 func testUsers(s shell) {
-	s.expects(
+	s.checkCommands(
 		expect{line: "user create frank", in: "secret\n", out: "frank has this password"},
 		expect{line: "user list", out: "USER MECHANISMS ITERATIONS frank SCRAM-SHA-512 8192"},
 		expect{line: "user create frank --iterations 16384", in: "secret\n", out: "frank has this password"},

@@ -12,24 +12,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// measures: what the scripts say that they have written and read is what the topics have.
-func measures(s shell) {
+// testPerfScripts compares the counts that the performance scripts report with the topic contents.
+func testPerfScripts(s shell) {
 	const write = "kafka-producer-perf-test --throughput -1 --topic "
 	const read = "kafka-consumer-perf-test --timeout 120000 "
 	file := filepath.Join(s.t.TempDir(), "payloads")
 	if err := os.WriteFile(file, []byte("same;same;"), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: "config alter group perf-share-consumer --set share.auto.offset.reset=earliest"},
 		expect{line: "topic create load packed counted chosen paced -p 1"},
 		expect{line: "topic create cramped -p 1 --set max.message.bytes=1000"},
 		expect{line: write + "load --num-records 1024 --record-size 1024 --warmup-records 24 --producer-props acks=1 compression.type=gzip send.buffer.bytes=1",
 			out: "99.9th. 1000 steady state records sent, ", err: "without effect here: send.buffer.bytes"},
 	)
-	// acks=1 does not wait until records can be read.
-	s.awaits(expect{line: "kafka-get-offsets --topic load", out: "load:0:1024"})
-	s.expects(
+	// acks=1 does not guarantee that the records are readable yet.
+	s.awaitOutput(expect{line: "kafka-get-offsets --topic load", out: "load:0:1024"})
+	s.checkCommands(
 		expect{line: "topic batches load --num 1", out: "gzip"},
 		expect{line: write + "packed --num-records 10 --record-size 1024 --command-property compression.type=zstd"},
 		expect{line: "topic batches packed --num 1", out: "zstd"},
@@ -61,26 +61,28 @@ func measures(s shell) {
 		expect{line: "kafka-e2e-latency --topic load --num-records 3 --producer-acks 1 --record-size 0 --command-property linger.ms=9", out: " ms Percentiles: 50th = ", err: "linger.ms (the script sets it to 0)"},
 	)
 	start := time.Now()
-	s.expects(expect{line: "kafka-producer-perf-test --topic paced --num-records 4 --record-size 1 --throughput 10 --transaction-duration-ms 1", out: "4 records sent"})
+	s.checkCommands(expect{line: "kafka-producer-perf-test --topic paced --num-records 4 --record-size 1 --throughput 10 --transaction-duration-ms 1", out: "4 records sent"})
 	if took := time.Since(start); took < 290*time.Millisecond {
-		s.t.Errorf("four records, ten a second, took %v", took)
+		s.t.Errorf("4 records at 10 per second took %v, want at least 290ms", took)
 	}
-	// The first transaction is over before its second record. Later ones may have to catch up.
-	s.awaits(expect{line: "topic batches paced --offset 1 --num 1", out: " commit "})
+	// The first transaction commits before the second record. Later transactions may hold several
+	// records while the producer catches up.
+	s.awaitOutput(expect{line: "topic batches paced --offset 1 --num 1", out: " commit "})
 }
 
-// verifies: what the producer says was acknowledged is what the consumer says it has read.
-func verifies(s shell) {
-	s.expects(expect{line: "topic create numbers unheard -p 2"}, expect{line: "topic create tiny -p 1 --set max.message.bytes=10"})
+// testVerifiableScripts checks that the verifiable consumer reads exactly the records that the
+// verifiable producer reports as acknowledged.
+func testVerifiableScripts(s shell) {
+	s.checkCommands(expect{line: "topic create numbers unheard -p 2"}, expect{line: "topic create tiny -p 1 --set max.message.bytes=10"})
 	// Leaders change on a busy machine.
 	const write = "kafka-verifiable-producer --command-property retries=1000 "
-	written := eventsOf(s, write+"--topic numbers --max-messages 20 --repeating-keys 7 --value-prefix 4")
-	read := eventsOf(s, "kafka-verifiable-consumer --topic numbers --group-id checker --max-messages 20 --verbose")
+	written := collectEvents(s, write+"--topic numbers --max-messages 20 --repeating-keys 7 --value-prefix 4")
+	read := collectEvents(s, "kafka-verifiable-consumer --topic numbers --group-id checker --max-messages 20 --verbose")
 	acknowledged := written["producer_send_success"]
 	if len(acknowledged) != 20 || !slices.Equal(acknowledged, read["record_data"]) || !strings.HasPrefix(acknowledged[2], "4.10 3 ") {
 		s.t.Errorf("written: %q\nread: %q", written, read)
 	}
-	s.expects(
+	s.checkCommands(
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id newer --max-messages 1 --group-protocol consumer", out: `"success":true`},
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id later --max-messages 20 --enable-autocommit", out: `"partitions_revoked"`},
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id none --reset-policy none", out: `"shutdown_complete"`, code: 1},
@@ -91,15 +93,16 @@ func verifies(s shell) {
 	)
 	for _, group := range []string{"checker", "later"} {
 		committed, err := kadm.NewClient(s.client()).FetchOffsets(s.t.Context(), group)
-		if of := committed["numbers"]; err != nil || max(of[0].At, 0)+max(of[1].At, 0) != 20 {
-			s.t.Errorf("%s has committed %v: %v", group, of, err)
+		if offsets := committed["numbers"]; err != nil || max(offsets[0].At, 0)+max(offsets[1].At, 0) != 20 {
+			s.t.Errorf("%s has committed %v: %v", group, offsets, err)
 		}
 	}
 }
 
-// eventsOf are the records that a script's events tell of, sorted, by the names of the events.
-func eventsOf(s shell, line string) map[string][]string {
-	got, all := s.types("", fields(line)...), map[string][]string{}
+// collectEvents runs a script and returns the sorted records from its JSON events, keyed by event
+// name.
+func collectEvents(s shell, line string) map[string][]string {
+	got, all := s.run("", splitArgs(line)...), map[string][]string{}
 	for line := range strings.Lines(got.out) {
 		var e struct {
 			Name, Key, Value  string

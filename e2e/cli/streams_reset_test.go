@@ -16,46 +16,46 @@ import (
 
 const reset = "kafka-streams-application-reset --application-id "
 
-// applicationReset: of two applications, one of whose ids begins with the other, one is reset.
-func applicationReset(s shell) {
-	s.expects(
+// testApplicationReset resets an application whose ID is a prefix of another application's ID.
+func testApplicationReset(s shell) {
+	s.checkCommands(
 		expect{line: "topic create sales shop-out shop-totals-changelog shop-by-user-repartition shop-eu-totals-changelog -p 1"},
 		expect{line: "produce sales a b c"},
 	)
-	// A Kafka that is new has no coordinator of groups yet.
-	s.awaits(expect{line: "group reset shop --topic sales,shop-by-user-repartition --to end --yes"})
-	s.expects(
+	// A new Kafka cluster has no group coordinator yet.
+	s.awaitOutput(expect{line: "group reset shop --topic sales,shop-by-user-repartition --to end --yes"})
+	s.checkCommands(
 		expect{line: reset + "shop --input-topics sales", err: "all would be --internal-topics shop-by-user-repartition,shop-totals-changelog,shop-eu-totals-changelog", code: 1},
 		expect{line: "group reset shop-eu --topic sales --to end --yes"},
 		expect{line: "group list", out: "shop-eu"},
 	)
-	plans(s)
-	stoppedMember(s, "shop")
-	s.expects(
+	testResetDryRunsAndErrors(s)
+	joinWithoutHeartbeats(s, "shop")
+	s.checkCommands(
 		expect{line: reset + "shop --input-topics sales", err: "'shop' is still active and has following members: ", code: 1},
 		expect{line: reset + "shop --input-topics sales --force --dry-run", out: "Force deleting all active members in the group: shop ----Dry run"},
 		expect{line: reset + "shop", err: "still active", code: 1},
 		expect{line: "group describe shop --section lag", out: "sales 0 3"},
 	)
-	s.has("shop-", "shop-by-user-repartition shop-eu-totals-changelog shop-out shop-totals-changelog")
-	s.expects(
+	s.awaitTopics("shop-", "shop-by-user-repartition shop-eu-totals-changelog shop-out shop-totals-changelog")
+	s.checkCommands(
 		expect{line: reset + "shop --input-topics sales --force", err: "shop-eu-totals-changelog is not deleted: it is named as those of shop-eu are",
 			out: "Topic: sales Partition: 0 Offset: 0 Done. Deleting inferred internal topics [shop-by-user-repartition, shop-totals-changelog] Done."},
 		expect{line: "group describe shop --section lag", out: "sales 0 0"},
 		expect{line: "group describe shop-eu --section lag", out: "sales 0 3"},
 	)
-	s.has("shop-", "shop-eu-totals-changelog shop-out")
-	s.expects(
+	s.awaitTopics("shop-", "shop-eu-totals-changelog shop-out")
+	s.checkCommands(
 		expect{line: reset + "shop-eu", err: "it cannot be told whether", code: 1},
 		expect{line: reset + "shop-eu --internal-topics shop-eu-totals-changelog", out: "Skipping seek. Deleting specified internal topics [shop-eu-totals-changelog] Done."},
 	)
-	s.has("shop-", "shop-out")
+	s.awaitTopics("shop-", "shop-out")
 }
 
-// plans are dry runs, and what is refused.
-func plans(s shell) {
+// testResetDryRunsAndErrors covers invocations that must not change the cluster.
+func testResetDryRunsAndErrors(s shell) {
 	const dry = reset + "shop --dry-run --input-topics sales"
-	s.expects(
+	s.checkCommands(
 		expect{line: dry + " --shift-by -1", out: "Reset-offsets for input topics [sales] Following input topics offsets will be reset to (for consumer group shop) Topic: sales Partition: 0 Offset: 2"},
 		expect{line: dry + " --shift-by 9223372036854775807", out: "Offset: 3"},
 		expect{line: dry + " --to-offset 9", out: "New offset (9) is higher than latest offset. Value will be set to 3"},
@@ -82,18 +82,18 @@ func plans(s shell) {
 	)
 }
 
-// stoppedMember joins a group, and is never heard of again.
-func stoppedMember(s shell, group string) {
+// joinWithoutHeartbeats adds a static group member that sends no further requests.
+func joinWithoutHeartbeats(s shell, group string) {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, "consumer", 300_000, 300_000
 	join.InstanceID, join.Protocols = new("gone"), []kmsg.JoinGroupRequestProtocol{{Name: "stream", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)}}
-	if answer, err := join.RequestWith(s.t.Context(), s.client()); err != nil || answer.ErrorCode != 0 {
-		s.t.Fatal(answer, err)
+	if resp, err := join.RequestWith(s.t.Context(), s.client()); err != nil || resp.ErrorCode != 0 {
+		s.t.Fatal(resp, err)
 	}
 }
 
-// has waits until the topics that begin with something are these.
-func (s shell) has(prefix, want string) {
+// awaitTopics waits until the topics with the given prefix equal the space-separated list want.
+func (s shell) awaitTopics(prefix, want string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
@@ -101,17 +101,17 @@ func (s shell) has(prefix, want string) {
 	for got := "?"; got != want; <-time.After(20 * time.Millisecond) {
 		all, err := admin.ListTopics(ctx)
 		if err != nil {
-			s.t.Fatalf("%v: there are %s, want %s", err, got, want)
+			s.t.Fatalf("%v: got topics %s, want %s", err, got, want)
 		}
 		got = strings.Join(slices.DeleteFunc(all.Names(), func(t string) bool { return !strings.HasPrefix(t, prefix) }), " ")
 	}
 }
 
-// The topology of a streams group says which topics are its own, whatever their names.
-func TestResetOfAStreamsGroup(t *testing.T) {
+// The internal topics of a streams group are determined by its topology, regardless of their names.
+func TestApplicationResetUsesStreamsTopology(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1), troupetest.Topic("shop-eu-totals-changelog", 1),
 		troupetest.Setting("group.streams.max.session.timeout.ms", "600000"), troupetest.Setting("group.streams.session.timeout.ms", "600000"))}
-	s.expects(expect{line: "group reset shop-eu --topic shop-users-changelog --to end --yes"})
+	s.checkCommands(expect{line: "group reset shop-eu --topic shop-users-changelog --to end --yes"})
 	k := s.client()
 	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	join.Group, join.MemberID, join.ProcessID, join.RebalanceTimeoutMillis = "shop", "gone", new("gone"), 300_000
@@ -121,19 +121,19 @@ func TestResetOfAStreamsGroup(t *testing.T) {
 	}}
 	// Its coordinator may be loading.
 	for end := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
-		answer, err := join.RequestWith(t.Context(), k.SeedBrokers()[0])
-		if err == nil && answer.ErrorCode == 0 {
+		resp, err := join.RequestWith(t.Context(), k.SeedBrokers()[0])
+		if err == nil && resp.ErrorCode == 0 {
 			break
 		}
 		if time.Now().After(end) {
-			t.Fatal(answer, err)
+			t.Fatal(resp, err)
 		}
 	}
-	s.has("shop-", "shop-eu-sales-changelog shop-eu-totals-changelog shop-users-changelog")
-	s.expects(
+	s.awaitTopics("shop-", "shop-eu-sales-changelog shop-eu-totals-changelog shop-users-changelog")
+	s.checkCommands(
 		expect{line: reset + "shop", err: "still active", code: 1},
 		expect{line: reset + "shop --force", out: "Deleting inferred internal topics [shop-eu-sales-changelog] Done."},
 		expect{line: reset + "shop --input-topics shop-users-changelog", out: "Offset: 0 Done."},
 	)
-	s.has("shop-", "shop-eu-totals-changelog shop-users-changelog")
+	s.awaitTopics("shop-", "shop-eu-totals-changelog shop-users-changelog")
 }
