@@ -21,7 +21,7 @@ var (
 	imageLookups = []string{"Topics", "ByID", "Shards", "Partition", "Shard"}
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
-		"topicNamed", "partitionNamed", "allTopics", "eachTopic", "topicNames", "topicBy", "anyTopic",
+		"topicByName", "partitionByName", "allTopics", "eachTopic", "topicNames", "topicByNameOrID", "uncheckedTopic",
 	}
 )
 

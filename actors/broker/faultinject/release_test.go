@@ -18,7 +18,7 @@ func TestReleases(t *testing.T) {
 		k.ApiKey, k.MinVersion, k.MaxVersion = int16(a.Key), a.Min, a.Max
 		all.ApiKeys = append(all.ApiKeys, k)
 	}
-	for name, wantMax := range map[string]int16{"2.1": 7, "2.1.1": 7, "2.8": 9, "3.9": 11, newest: handler.Versions(kmsg.Produce).Max} {
+	for name, wantMax := range map[string]int16{"2.1": 7, "2.1.1": 7, "2.8": 9, "3.9": 11, newest: handler.LookupAPI(kmsg.Produce).Max} {
 		r, err := ParseRelease(name)
 		if err != nil {
 			t.Error(err)
@@ -39,7 +39,7 @@ func TestReleases(t *testing.T) {
 			t.Errorf("ParseRelease(%q) succeeded, want an error", name)
 		}
 	}
-	if all.ApiKeys[0].MaxVersion != handler.Versions(kmsg.Produce).Max {
+	if all.ApiKeys[0].MaxVersion != handler.LookupAPI(kmsg.Produce).Max {
 		t.Error("shared ApiVersions response was modified")
 	}
 }

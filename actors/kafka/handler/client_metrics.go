@@ -26,15 +26,15 @@ func getTelemetrySubscriptions(c *Call) {
 	c.removeTelemetryClientOnClose()
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis = subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
 	// In order of preference: zstd, lz4, gzip, snappy. Clients use the first codec that they
 	// support.
 	r.AcceptedCompressionTypes = []int8{4, 3, 1, 2}
-	r.TelemetryMaxBytes, r.DeltaTemporality = int32(setting(c.Cluster, "telemetry.max.bytes")), true
-	c.Answer(r)
+	r.TelemetryMaxBytes, r.DeltaTemporality = int32(intSetting(c.Cluster, "telemetry.max.bytes")), true
+	c.Respond(r)
 }
 
 // reservedInstanceIDs are the client instance IDs that Kafka never assigns.
@@ -47,17 +47,17 @@ func pushTelemetry(c *Call) {
 	r := request.ResponseKind().(*kmsg.PushTelemetryResponse)
 	if slices.Contains(reservedInstanceIDs, request.ClientInstanceID) {
 		r.ErrorCode = kerr.InvalidRequest.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	push := clientmetrics.Push{Wanted: request.SubscriptionID, Codec: request.CompressionType, Last: request.Terminating, Metrics: request.Metrics}
 	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(request.ClientInstanceID), push,
-		int(setting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
+		int(intSetting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // telemetryClient returns the client attributes used to match subscriptions and label exported

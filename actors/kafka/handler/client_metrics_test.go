@@ -86,7 +86,7 @@ func TestSubscriptionsAreReplacedAndListed(t *testing.T) {
 // They belong to the cluster, as in Kafka.
 func TestSubscriptionsNeedRightsOnTheCluster(t *testing.T) {
 	c := &bounded{operate(t, 3), 1000}
-	c.rights = allowing(func(r Right) bool { return r.Kind != authz.Cluster })
+	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Cluster })
 	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(ofMetrics, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("described: %v", kerr.ErrorForCode(code))
 	}

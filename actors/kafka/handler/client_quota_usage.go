@@ -139,26 +139,26 @@ type partitionAppend struct {
 
 // appendOrDefer sends records to their replica. If the client is throttled, it queues them for
 // scheduleDeferredAppends instead.
-func (p *producing) appendOrDefer(part partitionAppend) {
+func (p *produceState) appendOrDefer(part partitionAppend) {
 	if u := p.call.usage; u == nil || u.throttledUntil.IsZero() {
 		part.replica.Append(part.records)
 		return
 	}
-	p.portions = append(p.portions, part)
+	p.deferred = append(p.deferred, part)
 }
 
 // scheduleDeferredAppends spreads the queued appends over the throttle time. The connection reads
 // no further request until all are sent, which preserves record order.
-func (p *producing) scheduleDeferredAppends(timeout time.Duration) {
-	if len(p.portions) == 0 {
+func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
+	if len(p.deferred) == 0 {
 		return
 	}
-	sizes := make([]int, len(p.portions))
-	for i, part := range p.portions {
+	sizes := make([]int, len(p.deferred))
+	for i, part := range p.deferred {
 		sizes[i] = len(part.records.Batches)
 	}
 	runAtDelays(p.call.Cluster, quota.Spread(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()), timeout, sizes), func(i int) {
-		p.portions[i].replica.Append(p.portions[i].records)
+		p.deferred[i].replica.Append(p.deferred[i].records)
 	})
 }
 

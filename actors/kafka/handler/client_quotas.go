@@ -21,13 +21,13 @@ const quotaTimeoutMS = 30_000
 func describeClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.DescribeClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
-	err := c.ClusterWide(authz.DescribeConfigs)
+	err := c.AuthorizeCluster(authz.DescribeConfigs)
 	if err == nil {
 		err = checkQuotaFilter(request.Components)
 	}
 	if err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	for _, f := range request.Components {
@@ -50,7 +50,7 @@ func describeClientQuotas(c *Call) {
 		}
 		r.Entries = append(r.Entries, out)
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // checkQuotaFilter validates a DescribeClientQuotas filter using Kafka's rules.
@@ -101,7 +101,7 @@ func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part)
 func alterClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.AlterClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	requestErr := c.ClusterWide(authz.AlterConfigs)
+	requestErr := c.AuthorizeCluster(authz.AlterConfigs)
 	if requestErr == nil {
 		requestErr = c.Cluster.Image().RequireExtended("Client quotas")
 	}
@@ -127,19 +127,19 @@ func alterClientQuotas(c *Call) {
 		r.Entries = append(r.Entries, out)
 	}
 	if len(changes) == 0 || request.ValidateOnly {
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(quotaTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(quotaTimeoutMS)
 		defer cancel()
-		err := submit(ctx, c.Cluster, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes}})
+		err := submitCommand(ctx, c.Cluster, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes}})
 		for i := range r.Entries {
 			if err != nil && r.Entries[i].ErrorCode == 0 {
 				r.Entries[i].ErrorCode, r.Entries[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 			}
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 

@@ -88,7 +88,7 @@ func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
 		var err error
 		call.handleWithQuotas(c.Image().Quotas, func(*Call) {
 			err = call.chargeMutationQuota(15, 6)
-			call.Answer(body.ResponseKind())
+			call.Respond(body.ResponseKind())
 		})
 		return p.Response().(*kmsg.CreateTopicsResponse), err
 	}
@@ -113,7 +113,7 @@ func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
 		t.Fatal(err)
 	}
 	body, counted := kmsg.NewPtrApiVersionsRequest(), false
-	table := &Table{cluster: c, handlers: map[int16]handler{body.Key(): {handle: func(c *Call) { counted = c.usage != nil }}}}
+	table := &Table{cluster: c, handlers: map[int16]boundAPI{body.Key(): {handle: func(c *Call) { counted = c.usage != nil }}}}
 	for _, w := range []struct {
 		session *authn.Session
 		counts  bool

@@ -18,13 +18,13 @@ func describeCluster(c *Call) {
 	r.EndpointType = 1
 	if request.Version >= 1 && request.EndpointType != 1 {
 		r.ErrorCode = kerr.MismatchedEndpointType.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	image := c.Cluster.Image()
 	r.ClusterID, r.ControllerID = image.ClusterID, int32(controllerID(c.Cluster))
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		addr, ok := endpoint(image.Nodes[id], c.Listener)
+		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
 		alive := c.Cluster.Alive(id)
 		if !ok || !alive && !request.IncludeFencedBrokers {
 			continue
@@ -33,5 +33,5 @@ func describeCluster(c *Call) {
 		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
 		r.Brokers = append(r.Brokers, b)
 	}
-	c.Answer(r)
+	c.Respond(r)
 }

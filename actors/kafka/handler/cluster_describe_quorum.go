@@ -31,9 +31,9 @@ func describeQuorum(c *Call) {
 	request := c.Body.(*kmsg.DescribeQuorumRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.DescribeQuorumResponse)
-		if err := c.ClusterWide(authz.Describe); err != nil {
+		if err := c.AuthorizeCluster(authz.Describe); err != nil {
 			r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-			c.Answer(r)
+			c.Respond(r)
 			return
 		}
 		for _, t := range distinct(request.Topics, func(t kmsg.DescribeQuorumRequestTopic) string { return t.Topic }) {
@@ -56,7 +56,7 @@ func describeQuorum(c *Call) {
 			}
 			r.Nodes = append(r.Nodes, n)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -70,7 +70,7 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 	if topic != quorumTopic || partition != 0 {
 		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0", quorumTopic))
 	}
-	ctx, cancel := c.timeout(quorumTimeoutMS)
+	ctx, cancel := c.contextWithTimeout(quorumTimeoutMS)
 	defer cancel()
 	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
 	if err != nil {

@@ -30,11 +30,11 @@ func electLeaders(c *Call) {
 	request := c.Body.(*kmsg.ElectLeadersRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.ElectLeadersResponse)
-		if err := c.ClusterWide(authz.Alter); err != nil {
-			c.Answer(rejectElectLeaders(r, request.Topics, err))
+		if err := c.AuthorizeCluster(authz.Alter); err != nil {
+			c.Respond(rejectElectLeaders(r, request.Topics, err))
 			return
 		}
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		requested := allPartitions(c.Cluster.Image())
 		if request.Topics != nil {
@@ -55,7 +55,7 @@ func electLeaders(c *Call) {
 				r.Topics = append(r.Topics, out)
 			}
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -109,7 +109,7 @@ func electionTopicResult(t topicPartitions, outcomes []error, all bool) kmsg.Ele
 // electLeader transfers leadership of partition n to its preferred replica, which must be live,
 // active and in the ISR. An unclean election always returns an error.
 func electLeader(ctx context.Context, c Cluster, topic string, n int32, electionType int8) error {
-	t, topicErr := topicNamed(c.Image(), topic)
+	t, topicErr := topicByName(c.Image(), topic)
 	if topicErr != nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
 	}

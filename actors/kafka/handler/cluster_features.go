@@ -91,7 +91,7 @@ func (c *Call) submitFeatureUpdates(ctx context.Context, command *metadata.Updat
 	if request.ValidateOnly {
 		return nil
 	}
-	return submit(ctx, c.Cluster, metadata.Command{UpdateFeatures: command})
+	return submitCommand(ctx, c.Cluster, metadata.Command{UpdateFeatures: command})
 }
 
 // Version notes
@@ -106,14 +106,14 @@ func updateFeatures(c *Call) {
 		r := request.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 		command := &metadata.UpdateFeatures{}
 		err := error(nil)
-		if denied := c.ClusterWide(authz.Alter); denied != nil {
+		if denied := c.AuthorizeCluster(authz.Alter); denied != nil {
 			r.ErrorCode, r.ErrorMessage = denied.Kafka.Code, protocol.Detail(denied)
-			c.Answer(r)
+			c.Respond(r)
 			return
 		}
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		if syncErr := catchUp(ctx, c.Cluster); syncErr != nil {
+		if syncErr := syncMetadata(ctx, c.Cluster); syncErr != nil {
 			err = syncErr
 		}
 		for _, u := range request.FeatureUpdates {
@@ -142,6 +142,6 @@ func updateFeatures(c *Call) {
 			out.Feature, out.ErrorCode, out.ErrorMessage = u.Feature, r.ErrorCode, r.ErrorMessage
 			r.Results = append(r.Results, out)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }

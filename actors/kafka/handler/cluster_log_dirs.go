@@ -25,19 +25,19 @@ func describeLogDirs(c *Call) {
 	request := c.Body.(*kmsg.DescribeLogDirsRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.DescribeLogDirsResponse)
-		if err := c.ClusterWide(authz.Describe); err != nil {
+		if err := c.AuthorizeCluster(authz.Describe); err != nil {
 			r.ErrorCode = err.Kafka.Code
-			c.Answer(r)
+			c.Respond(r)
 			return
 		}
-		ctx, cancel := c.timeout(logDirsTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
 		defer cancel()
 		disk := c.Cluster.Disk(ctx)
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
 		dir.Topics = localReplicaSizes(c.Cluster, request)
 		r.Dirs = append(r.Dirs, dir)
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -74,7 +74,7 @@ func requestedLogDirPartitions(image *metadata.Image, request *kmsg.DescribeLogD
 	}
 	requested := make(map[*metadata.Topic]map[int32]bool)
 	for _, want := range request.Topics {
-		t, err := topicNamed(image, want.Topic)
+		t, err := topicByName(image, want.Topic)
 		if err != nil {
 			continue
 		}
@@ -94,9 +94,9 @@ func alterReplicaLogDirs(c *Call) {
 	request := c.Body.(*kmsg.AlterReplicaLogDirsRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
-		ctx, cancel := c.timeout(logDirsTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
 		defer cancel()
-		dataDir, denied := "", c.ClusterWide(authz.Alter)
+		dataDir, denied := "", c.AuthorizeCluster(authz.Alter)
 		if denied == nil { // Unauthorized clients must not trigger disk I/O.
 			dataDir = c.Cluster.Disk(ctx).Dir
 		}
@@ -108,7 +108,7 @@ func alterReplicaLogDirs(c *Call) {
 				for _, n := range t.Partitions {
 					p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 					p.Partition = n
-					partition, unknown := partitionNamed(image, t.Topic, n)
+					partition, unknown := partitionByName(image, t.Topic, n)
 					switch {
 					case denied != nil:
 						p.ErrorCode = denied.Kafka.Code
@@ -124,6 +124,6 @@ func alterReplicaLogDirs(c *Call) {
 				r.Topics = append(r.Topics, out)
 			}
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }

@@ -38,11 +38,11 @@ func clusterMetadata(c *Call) {
 	request := c.Body.(*kmsg.MetadataRequest)
 	missing, denied := topicsToAutoCreate(c, request)
 	if len(missing) == 0 {
-		c.Answer(buildMetadataResponse(c, request, denied))
+		c.Respond(buildMetadataResponse(c, request, denied))
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(autoCreateTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 		defer cancel()
 		rejected := denied
 		for _, name := range missing {
@@ -50,7 +50,7 @@ func clusterMetadata(c *Call) {
 				rejected[name] = err
 			}
 		}
-		c.Answer(buildMetadataResponse(c, request, rejected))
+		c.Respond(buildMetadataResponse(c, request, rejected))
 	})
 }
 
@@ -89,7 +89,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 	if !c.Cluster.Setting("auto.create.topics.enable").Bool() || request.Version >= 4 && !request.AllowAutoTopicCreation {
 		return nil, denied
 	}
-	anyTopic := c.mayAll(authz.Create)
+	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil || isInternalTopicName(*t.Topic) {
 			continue
@@ -97,7 +97,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
 			continue
 		}
-		if anyTopic || c.decide(authz.Create, authz.Topic, *t.Topic) {
+		if anyTopic || c.authorize(authz.Create, authz.Topic, *t.Topic) {
 			names = append(names, *t.Topic)
 		} else {
 			denied[*t.Topic] = errTopicDenied
@@ -134,7 +134,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 	r.ControllerID = int32(controllerID(c.Cluster))
 	isolated := isIsolated(c.Cluster, image)
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
-		addr, ok := endpoint(image.Nodes[id], c.Listener)
+		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
 		if !ok || !isolated && !c.Cluster.Alive(id) {
 			continue
 		}
@@ -172,7 +172,7 @@ func (c *Call) requestedMetadataTopics(image *metadata.Image, request *kmsg.Meta
 	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
 		return distinct(request.Topics, newMetadataTopicKey)
 	}
-	names := c.TopicsOf(image, authz.Describe)
+	names := c.AuthorizedTopicNames(image, authz.Describe)
 	all := make([]kmsg.MetadataRequestTopic, len(names))
 	for i := range names {
 		all[i].Topic = &names[i]
@@ -209,7 +209,7 @@ func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTop
 		out.Topic = nil // Reveal the name only after authorization.
 	}
 	name := metadataTopicName(want)
-	t, err := c.TopicOf(image, name, want.TopicID, want.TopicID != [16]byte{}, authz.Describe)
+	t, err := c.TopicInImage(image, name, want.TopicID, want.TopicID != [16]byte{}, authz.Describe)
 	if err != nil {
 		out.ErrorCode = err.Kafka.Code
 		if err == errTopicDenied {
@@ -224,12 +224,12 @@ func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTop
 			out.ErrorCode = protocol.Code(createErr)
 		}
 		if out.Topic != nil {
-			out.AuthorizedOperations = c.operations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: name})
+			out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: name})
 		}
 		return out
 	}
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, t.Internal
-	out.AuthorizedOperations = c.operations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: t.Name})
+	out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, describePartition(c.Cluster, p))

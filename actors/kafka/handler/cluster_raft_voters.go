@@ -21,11 +21,11 @@ func addRaftVoter(c *Call) {
 	request := c.Body.(*kmsg.AddRaftVoterRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AddRaftVoterResponse)
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID), request.VoterDirectoryID, supervisor.AddVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -35,11 +35,11 @@ func removeRaftVoter(c *Call) {
 	request := c.Body.(*kmsg.RemoveRaftVoterRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.RemoveRaftVoterResponse)
-		ctx, cancel := c.timeout(removeVoterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(removeVoterTimeoutMS)
 		defer cancel()
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID), request.VoterDirectoryID, supervisor.RemoveVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -50,7 +50,7 @@ type voterChangeFunc func(image *metadata.Image, usable func(metadata.NodeID) bo
 // authorizeAndChangeVoters checks the Alter permission on the cluster, syncs the metadata and calls
 // changeVoters.
 func (c *Call) authorizeAndChangeVoters(ctx context.Context, clusterID *string, id metadata.NodeID, directory [16]byte, change voterChangeFunc) error {
-	if err := c.readyToAlter(ctx); err != nil {
+	if err := c.authorizeAlterAndSync(ctx); err != nil {
 		return err
 	}
 	return changeVoters(ctx, c.Cluster, clusterID, id, directory, change)
@@ -71,7 +71,7 @@ func changeVoters(ctx context.Context, c Cluster, clusterID *string, id metadata
 	if err != nil {
 		return err
 	}
-	return submit(ctx, c, metadata.Command{AlterReplicas: &alter})
+	return submitCommand(ctx, c, metadata.Command{AlterReplicas: &alter})
 }
 
 // DirectoryID derives a Kafka log directory ID from the node's incarnation.

@@ -21,13 +21,13 @@ import (
 // the change is committed to the metadata. listPartitionReassignments reports the progress.
 func alterPartitionAssignments(c *Call) {
 	request := c.Body.(*kmsg.AlterPartitionAssignmentsRequest)
-	c.Cluster = &frugal{Cluster: c.Cluster}
+	c.Cluster = &noopSkippingCluster{Cluster: c.Cluster}
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 		r.AllowReplicationFactorChange = request.Version < 1 || request.AllowReplicationFactorChange
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		requestErr := c.readyToAlter(ctx)
+		requestErr := c.authorizeAlterAndSync(ctx)
 		if requestErr != nil {
 			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
 		}
@@ -48,7 +48,7 @@ func alterPartitionAssignments(c *Call) {
 			r.Topics = append(r.Topics, topic)
 		}
 		inParts(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -73,7 +73,7 @@ func (c *Call) reassignPartition(ctx context.Context, topic string, want kmsg.Al
 // submitReassignment validates and commits the reassignment of one partition. A nil replica list
 // cancels the reassignment in progress.
 func submitReassignment(ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool) error {
-	t, unknown := topicNamed(c.Image(), topic)
+	t, unknown := topicByName(c.Image(), topic)
 	if unknown != nil {
 		return unknown
 	}
@@ -94,7 +94,7 @@ func submitReassignment(ctx context.Context, c MetadataStore, topic string, want
 			return err
 		}
 	}
-	return submit(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
+	return submitCommand(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
 }
 
 // selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools
@@ -145,9 +145,9 @@ func replicaIDs(p *metadata.Partition) []storage.ReplicaID {
 func listPartitionReassignments(c *Call) {
 	request := c.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	r := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	if err := c.ClusterWide(authz.Describe); err != nil {
+	if err := c.AuthorizeCluster(authz.Describe); err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	image := c.Cluster.Image()
@@ -163,7 +163,7 @@ func listPartitionReassignments(c *Call) {
 		topic := kmsg.NewListPartitionReassignmentsResponseTopic()
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
-			p, unknown := partitionNamed(image, t.topic, n)
+			p, unknown := partitionByName(image, t.topic, n)
 			if unknown != nil {
 				continue
 			}
@@ -179,7 +179,7 @@ func listPartitionReassignments(c *Call) {
 			r.Topics = append(r.Topics, topic)
 		}
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // topicPartitions is a topic name with a list of partition indexes.

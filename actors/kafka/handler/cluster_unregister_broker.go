@@ -18,17 +18,17 @@ func unregisterBroker(c *Call) {
 	request := c.Body.(*kmsg.UnregisterBrokerRequest)
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.UnregisterBrokerResponse)
-		ctx, cancel := c.timeout(unregisterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(unregisterTimeoutMS)
 		defer cancel()
 		err := error(nil)
-		if rejected := c.readyToAlter(ctx); rejected != nil {
+		if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
 			err = rejected
 		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {
 			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", request.BrokerID)
 		} else {
-			err = submit(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)}})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)}})
 		}
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	})
 }

@@ -30,11 +30,11 @@ var (
 
 // alterConfigs handles AlterConfigs, which replaces all settings of each resource.
 func alterConfigs(c *Call) {
-	c.Cluster = &frugal{Cluster: c.Cluster}
+	c.Cluster = &noopSkippingCluster{Cluster: c.Cluster}
 	c.Go(func() {
 		request := c.Body.(*kmsg.AlterConfigsRequest)
 		r := request.ResponseKind().(*kmsg.AlterConfigsResponse)
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 		counts := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
@@ -55,18 +55,18 @@ func alterConfigs(c *Call) {
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
 // incrementalAlterConfigs handles IncrementalAlterConfigs (KIP-339), which changes only the listed
 // settings.
 func incrementalAlterConfigs(c *Call) {
-	c.Cluster = &frugal{Cluster: c.Cluster}
+	c.Cluster = &noopSkippingCluster{Cluster: c.Cluster}
 	c.Go(func() {
 		request := c.Body.(*kmsg.IncrementalAlterConfigsRequest)
 		r := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 		counts := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
@@ -83,7 +83,7 @@ func incrementalAlterConfigs(c *Call) {
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -92,7 +92,7 @@ func incrementalAlterConfigs(c *Call) {
 func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configResourceKey]int) *protocol.Error {
 	for r, n := range counts {
 		if n == 1 && c.needsFreshMetadata(r) {
-			return catchUp(ctx, c.Cluster)
+			return syncMetadata(ctx, c.Cluster)
 		}
 	}
 	return nil
@@ -103,9 +103,9 @@ func (c *Call) syncMetadataIfNeeded(ctx context.Context, counts map[configResour
 func (c *Call) needsFreshMetadata(r configResourceKey) bool {
 	switch r.kind {
 	case kmsg.ConfigResourceTypeTopic:
-		return c.may(authz.AlterConfigs, authz.Topic, r.name)
+		return c.isAllowed(authz.AlterConfigs, authz.Topic, r.name)
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeClientMetrics:
-		return c.mayAll(authz.AlterConfigs)
+		return c.isAllowedOnCluster(authz.AlterConfigs)
 	}
 	return false
 }
@@ -124,7 +124,7 @@ func (c *Call) checkAlterable(r configResourceKey, counts map[configResourceKey]
 
 func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
-		if err := c.ClusterWide(authz.AlterConfigs); err != nil {
+		if err := c.AuthorizeCluster(authz.AlterConfigs); err != nil {
 			return err
 		}
 		return alterLogger(c.Cluster, want, validateOnly)
@@ -203,7 +203,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	} else {
 		command.Node = &target.node
 	}
-	return submit(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
+	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
 }
 
 // checkSetting validates a topic or broker setting, and replaces *value with its canonical text.

@@ -18,7 +18,7 @@ import (
 // describeSubscription returns the settings of a client metrics subscription, or the defaults if it
 // does not exist.
 func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
-	if err := c.ClusterWide(authz.DescribeConfigs); err != nil {
+	if err := c.AuthorizeCluster(authz.DescribeConfigs); err != nil {
 		return nil, err
 	}
 	if want.ResourceName == "" {
@@ -42,7 +42,7 @@ func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want k
 // alterSubscription validates and commits a change to a client metrics subscription. A nil value
 // deletes a setting, and deleting the last setting deletes the subscription.
 func (c *Call) alterSubscription(ctx context.Context, name string, a configChange) error {
-	if err := c.ClusterWide(authz.AlterConfigs); err != nil {
+	if err := c.AuthorizeCluster(authz.AlterConfigs); err != nil {
 		return err
 	}
 	if name == "" {
@@ -68,5 +68,5 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 	if a.validateOnly {
 		return nil
 	}
-	return submit(ctx, c.Cluster, change)
+	return submitCommand(ctx, c.Cluster, change)
 }

@@ -39,13 +39,13 @@ func describeConfigs(c *Call) {
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		r.Resources = append(r.Resources, out)
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // describeResourceConfigs authorizes access to one resource and returns its settings.
 func (c *Call) describeResourceConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
-		if err := c.ClusterWide(authz.DescribeConfigs); err != nil {
+		if err := c.AuthorizeCluster(authz.DescribeConfigs); err != nil {
 			return nil, err
 		}
 		if err := checkLogger(c.Cluster, want.ResourceName); err != nil {

@@ -44,7 +44,7 @@ var errNoGroupName = protocol.Errorf(kerr.InvalidRequest, "Default group resourc
 
 // describeGroupConfigs returns a group's settings. The group does not have to exist.
 func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
-	if !c.decide(authz.DescribeConfigs, authz.Group, want.ResourceName) {
+	if !c.authorize(authz.DescribeConfigs, authz.Group, want.ResourceName) {
 		return nil, errGroupDenied
 	}
 	if want.ResourceName == "" {
@@ -61,7 +61,7 @@ func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want k
 // alterGroupConfigs authorizes, validates and commits a change to a group's settings. A nil value
 // deletes the setting.
 func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]*string, replace, validateOnly bool) error {
-	if !c.decide(authz.AlterConfigs, authz.Group, id) {
+	if !c.authorize(authz.AlterConfigs, authz.Group, id) {
 		return errGroupDenied
 	}
 	if id == "" {
@@ -79,7 +79,7 @@ func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]
 	if validateOnly {
 		return nil
 	}
-	return submit(ctx, c.Cluster, change)
+	return submitCommand(ctx, c.Cluster, change)
 }
 
 // checkGroupConfig validates a group setting against the broker's limits, and replaces *value with
@@ -108,10 +108,10 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	}
 	minValue, maxValue := int64(0), int64(math.MaxInt64)
 	if low != "" {
-		minValue = setting(c, low)
+		minValue = intSetting(c, low)
 	}
 	if high != "" {
-		maxValue = setting(c, high)
+		maxValue = intSetting(c, high)
 	}
 	if n := v.Int(); n < minValue || n > maxValue {
 		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, minValue, maxValue, low, high)

@@ -22,9 +22,9 @@ func listConfigResources(c *Call) {
 	request := c.Body.(*kmsg.ListConfigResourcesRequest)
 	r := request.ResponseKind().(*kmsg.ListConfigResourcesResponse)
 	r.ConfigResources = []kmsg.ListConfigResourcesResponseConfigResource{}
-	if err := c.ClusterWide(authz.DescribeConfigs); err != nil {
+	if err := c.AuthorizeCluster(authz.DescribeConfigs); err != nil {
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	kinds := request.ResourceTypes
@@ -46,7 +46,7 @@ func listConfigResources(c *Call) {
 			r.ConfigResources = append(r.ConfigResources, entry)
 		}
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // listableResourceTypes are the resource types that ListConfigResources supports.

@@ -49,7 +49,7 @@ func TestShareSettingsReadPaddedStoredValues(t *testing.T) {
 		"share.isolation.level": new("read_committed "), "troupe.share.retry.backoff.ms": new("50 "),
 	}
 	command := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: "g", Set: set}}
-	if err := submit(t.Context(), c, command); err != nil {
+	if err := submitCommand(t.Context(), c, command); err != nil {
 		t.Fatal(err)
 	}
 	if got := sharingOf(c, "g"); !got.Committed || got.PauseMS != 50 {

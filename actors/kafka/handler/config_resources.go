@@ -29,7 +29,7 @@ func (c *Call) resolveConfigResource(o authz.Operation, kind kmsg.ConfigResource
 		}
 		return configResource{topic: t}, err
 	case kmsg.ConfigResourceTypeBroker:
-		if err := c.ClusterWide(o); err != nil {
+		if err := c.AuthorizeCluster(o); err != nil {
 			return configResource{}, err
 		}
 		if name == "" {

@@ -12,8 +12,8 @@ import (
 
 // Admit is what a batch of a producer meets between its header's check and its replica.
 func Admit(c Cluster, t *metadata.Topic, b batch.Batch) *protocol.Error {
-	d := newDoor(c, t)
-	_, err := d.admit(b)
+	d := newBatchValidator(c, t)
+	_, err := d.validate(b)
 	if t.Settings().MinInSync > 1 {
 		return protocol.Errorf(kerr.NotEnoughReplicas, "")
 	}

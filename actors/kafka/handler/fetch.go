@@ -139,18 +139,18 @@ func (f *fetchState) resumeSession() (err *protocol.Error) {
 func (f *fetchState) reject(err *protocol.Error) {
 	r := f.newResponse()
 	if f.request.Version < 7 { // These versions have no top-level error code.
-		f.call.Refuse(err)
+		f.call.CloseConnection(err)
 		return
 	}
 	r.ErrorCode = err.Kafka.Code
-	f.call.Answer(r)
+	f.call.Respond(r)
 }
 
 // finish releases the fetch's resources and sends the response.
 func (f *fetchState) finish(r *protocol.FetchResponse) {
 	f.sessions.waiters.unregister(f)
 	f.sessions.counters.Release(inflight.Fetches, 1)
-	f.call.Answer(r)
+	f.call.Respond(r)
 }
 
 // fetchResult accumulates the result of one pass over a fetch's partitions.
@@ -190,7 +190,7 @@ func (f *fetchState) tryComplete(expired bool) *protocol.FetchResponse {
 // readPartitions reserves response memory and reads all partitions. It returns nil if the fetch
 // must wait for memory or more records. The caller must hold f.session.mu.
 func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protocol.FetchResponse {
-	begin := f.call.look()
+	begin := f.call.traceTimestamp()
 	var maxBytes int
 	if f.call.isOverFetchQuota() {
 		expired = true // Return the throttle time immediately, without records.
@@ -275,9 +275,9 @@ func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartitio
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
 	t, err := f.authorizedTopic(image, cached.key)
-	var l led
+	var l localPartition
 	if err == nil {
-		l, err = reading(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
+		l, err = lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
 	}
 	if err != nil {
 		g.respondNow = true
@@ -299,18 +299,18 @@ func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartitio
 		return p // Another replica learned of the commit first (see LogEnd).
 	}
 	p.records = f.readRecords(l.view, cached, out, g)
-	g.trace(l.view, l.partition, cached.request.FetchOffset, p.records)
+	g.addFetchSpans(l.view, l.partition, cached.request.FetchOffset, p.records)
 	return p
 }
 
 // preferredReadReplica returns another node in the consumer's rack from which it should fetch
 // (KIP-392). Only the leader redirects consumers.
-func (f *fetchState) preferredReadReplica(image *metadata.Image, l led) (metadata.NodeID, bool) {
+func (f *fetchState) preferredReadReplica(image *metadata.Image, l localPartition) (metadata.NodeID, bool) {
 	c := f.call.Cluster
 	if f.request.Version < 11 || f.request.Rack == "" || l.view.Role != replica.Leader || !image.Broker().RackAware {
 		return 0, false
 	}
-	return nearest(image, l, f.request.Rack, f.call.ClientID, c.Self(), c.Alive)
+	return selectReplicaInRack(image, l, f.request.Rack, f.call.ClientID, c.Self(), c.Alive)
 }
 
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
@@ -404,7 +404,7 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 	if f.request.Version < 12 {
 		return
 	}
-	h := f.call.hintFor(p)
+	h := f.call.leaderHintFor(p)
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
 	if f.request.Version < 16 || h.node < 0 {
 		return

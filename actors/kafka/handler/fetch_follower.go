@@ -15,11 +15,11 @@ func (f *fetchState) authorizedTopic(image *metadata.Image, key fetchKey) (*meta
 	byID := f.request.Version >= 13
 	switch {
 	case !isFollowerFetch(f.request):
-		return f.call.TopicOf(image, key.topic, key.id, byID, authz.Read)
-	case f.call.ClusterWide(authz.ClusterAction) != nil:
+		return f.call.TopicInImage(image, key.topic, key.id, byID, authz.Read)
+	case f.call.AuthorizeCluster(authz.ClusterAction) != nil:
 		return nil, errTopicDenied
 	}
-	return topicBy(image, key.topic, key.id, byID)
+	return topicByNameOrID(image, key.topic, key.id, byID)
 }
 
 // isFollowerFetch reports whether r has a replica ID, which identifies the sender as a broker.

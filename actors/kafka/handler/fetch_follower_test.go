@@ -17,8 +17,8 @@ func TestFollowersNeedClusterAction(t *testing.T) {
 		15: func(r *kmsg.FetchRequest, id int32) { r.ReplicaState.ID = id },
 	} {
 		for _, broker := range []bool{false, true} {
-			for _, may := range []Right{readOnTopic, clusterActionOnCluster} {
-				c.rights = allowing(func(r Right) bool { return r == may })
+			for _, may := range []Permission{readOnTopic, clusterActionOnCluster} {
+				c.rights = allowing(func(r Permission) bool { return r == may })
 				r := kmsg.NewPtrFetchRequest()
 				if r.Version = version; broker {
 					as(r, 2)

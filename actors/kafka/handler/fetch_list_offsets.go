@@ -46,7 +46,7 @@ func listOffsets(c *Call) {
 			topic, unknown := c.Topic(t.Topic, [16]byte{}, false, authz.Describe)
 			for _, p := range t.Partitions {
 				if isClosed(c.Connection.Closed) {
-					c.Answer(r)
+					c.Respond(r)
 					return
 				}
 				part := kmsg.NewListOffsetsResponseTopicPartition()
@@ -56,7 +56,7 @@ func listOffsets(c *Call) {
 					err = unknown
 				} else if !seen.first(t.Topic, p.Partition) {
 					err = errDuplicateOffsetLookup
-				} else if l, rejected := leading(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
+				} else if l, rejected := lookupLeaderReplica(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
 					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted, &part)
@@ -66,7 +66,7 @@ func listOffsets(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 

@@ -38,17 +38,17 @@ func TestNearest(t *testing.T) {
 		{name: "the voter, for the reader is behind", rack: "b", near: []storage.ReplicaID{10, 20, 30}, want: 2},
 		{name: "the voter, for the reader is down", rack: "b", near: []storage.ReplicaID{10, 20, 30, 40}, down: []metadata.NodeID{4}, want: 2},
 	} {
-		l := led{partition: p, view: &replica.View{Role: replica.Leader, Readers: test.near}}
-		got, ok := nearest(image, l, test.rack, "client", 1, func(n metadata.NodeID) bool { return !slices.Contains(test.down, n) })
+		l := localPartition{partition: p, view: &replica.View{Role: replica.Leader, Readers: test.near}}
+		got, ok := selectReplicaInRack(image, l, test.rack, "client", 1, func(n metadata.NodeID) bool { return !slices.Contains(test.down, n) })
 		if got != test.want || ok != (test.want != 0) {
 			t.Errorf("%s: node %d (%t), want %d", test.name, got, ok, test.want)
 		}
 	}
 
 	shared := map[metadata.NodeID]int{}
-	l := led{partition: p, view: &replica.View{Role: replica.Leader, Readers: []storage.ReplicaID{50, 60}}}
+	l := localPartition{partition: p, view: &replica.View{Role: replica.Leader, Readers: []storage.ReplicaID{50, 60}}}
 	for i := range 200 {
-		n, _ := nearest(image, l, "d", "client-"+strconv.Itoa(i), 1, func(metadata.NodeID) bool { return true })
+		n, _ := selectReplicaInRack(image, l, "d", "client-"+strconv.Itoa(i), 1, func(metadata.NodeID) bool { return true })
 		shared[n]++
 	}
 	if shared[5] < 40 || shared[6] < 40 {

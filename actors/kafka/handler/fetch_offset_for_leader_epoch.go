@@ -28,7 +28,7 @@ func offsetForLeaderEpoch(c *Call) {
 			part.Partition, part.LeaderEpoch, part.EndOffset = p.Partition, -1, -1
 			if unknown != nil {
 				part.ErrorCode = protocol.Code(unknown)
-			} else if l, err := leading(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); err != nil {
+			} else if l, err := lookupLeaderReplica(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); err != nil {
 				part.ErrorCode = protocol.Code(err)
 			} else {
 				part.LeaderEpoch, part.EndOffset = l.view.EpochEnd(p.LeaderEpoch)
@@ -37,14 +37,14 @@ func offsetForLeaderEpoch(c *Call) {
 		}
 		r.Topics = append(r.Topics, out)
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // topicForEpochLookup returns a topic if the client has ClusterAction on the cluster or Describe on
 // the topic.
 func (c *Call) topicForEpochLookup(name string) (*metadata.Topic, *protocol.Error) {
-	if c.mayAll(authz.ClusterAction) {
-		return c.anyTopic(name, metadata.TopicID{}, false)
+	if c.isAllowedOnCluster(authz.ClusterAction) {
+		return c.uncheckedTopic(name, metadata.TopicID{}, false)
 	}
 	return c.Topic(name, metadata.TopicID{}, false, authz.Describe)
 }

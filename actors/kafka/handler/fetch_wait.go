@@ -25,17 +25,17 @@ func (f *fetchState) wait() {
 	r := f.call.Cluster.Runtime()
 	start := r.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
-	for reason := somethingCame; ; {
-		if response := f.tryComplete(reason != somethingCame); response != nil {
+	for reason := wakeReady; ; {
+		if response := f.tryComplete(reason != wakeReady); response != nil {
 			f.finish(response)
 			return
 		}
-		reason = f.call.await(max(end.Sub(r.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
+		reason = f.call.awaitRecords(max(end.Sub(r.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
 		switch {
 		case f.evicted.Load():
 			f.delayEvictedResponse(start, end)
-			reason = timeIsUp
-		case reason == nobodyWaits:
+			reason = wakeTimeout
+		case reason == wakeCanceled:
 			f.finish(f.supersededResponse())
 			return
 		}
@@ -99,7 +99,7 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 		if err != nil {
 			return false
 		}
-		l, err := reading(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
+		l, err := lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
 		if err != nil || cached.request.FetchOffset < l.view.LogStart {
 			return false
 		}

@@ -18,22 +18,22 @@ func offsetDelete(c *Call) {
 	request := c.Body.(*kmsg.OffsetDeleteRequest)
 	hadTopics := len(request.Topics) > 0
 	denied := c.filterOffsetDeleteTopics(request)
-	if hadTopics && len(request.Topics) == 0 && c.may(authz.Delete, authz.Group, request.Group) {
+	if hadTopics && len(request.Topics) == 0 && c.isAllowed(authz.Delete, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		r.Topics = denied
-		c.Answer(r) // All topics were denied.
+		c.Respond(r) // All topics were denied.
 		return
 	}
 	c.Group(request.Group, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
 		coord.DeleteOffsets(request, func(r kmsg.Response) {
 			out := r.(*kmsg.OffsetDeleteResponse)
 			out.Topics = append(out.Topics, denied...)
-			c.Answer(out)
+			c.Respond(out)
 		})
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -41,7 +41,7 @@ func offsetDelete(c *Call) {
 // returns error entries for them.
 func (c *Call) filterOffsetDeleteTopics(request *kmsg.OffsetDeleteRequest) (denied []kmsg.OffsetDeleteResponseTopic) {
 	request.Topics = slices.DeleteFunc(request.Topics, func(t kmsg.OffsetDeleteRequestTopic) bool {
-		if c.decide(authz.Read, authz.Topic, t.Topic) {
+		if c.authorize(authz.Read, authz.Topic, t.Topic) {
 			return false
 		}
 		out := kmsg.NewOffsetDeleteResponseTopic()
@@ -63,7 +63,7 @@ func describeGroups(c *Call) {
 		describe: func(coord *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
 			out := coord.Classic.Describe(id, request.Version)
 			if out.ErrorCode == 0 {
-				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -73,7 +73,7 @@ func describeGroups(c *Call) {
 			return out
 		},
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) { r.Groups = all; c.Respond(r) })
 }
 
 // listGroups lists the groups that this node coordinates (KIP-518, KIP-848). A client without
@@ -81,16 +81,16 @@ func describeGroups(c *Call) {
 func listGroups(c *Call) {
 	request := c.Body.(*kmsg.ListGroupsRequest)
 	r := request.ResponseKind().(*kmsg.ListGroupsResponse)
-	all := &resultCollector{remaining: 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: 1, done: func() { c.Respond(r) }}
 	// Results may arrive before the number of coordinators is known. Start with a count that cannot
 	// reach zero, and correct it below.
 	all.remaining = math.MaxInt32
-	describeAll := c.mayAll(authz.Describe)
+	describeAll := c.isAllowedOnCluster(authz.Describe)
 	states, types := offsets.NewNameFilter(request.StatesFilter), offsets.NewNameFilter(request.TypesFilter)
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
-		return !describeAll && !c.may(authz.Describe, authz.Group, g.Group)
+		return !describeAll && !c.isAllowed(authz.Describe, authz.Group, g.Group)
 	}
-	requested := c.Coordinators(func(_ int64, coord *group.Coordinator) {
+	requested := c.ForEachGroupCoordinator(func(_ int64, coord *group.Coordinator) {
 		groups := slices.DeleteFunc(coord.List(states, types), hidden)
 		coord.AfterCommitAll(func(err *kerr.Error) {
 			all.collect(func() {
@@ -114,7 +114,7 @@ func deleteGroups(c *Call) {
 	request := c.Body.(*kmsg.DeleteGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	r.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(request.Groups))
-	all := &resultCollector{remaining: len(request.Groups) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(request.Groups) + 1, done: func() { c.Respond(r) }}
 	for i, id := range request.Groups {
 		out := &r.Groups[i]
 		*out = kmsg.NewDeleteGroupsResponseGroup()

@@ -13,14 +13,14 @@ import (
 func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.JoinAny(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Answer) {
+		if coord.Consumer.JoinAny(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Respond) {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 		none := ""
 		r.ErrorCode, r.Generation, r.MemberID, r.Protocol = err.Kafka.Code, -1, request.MemberID, &none
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -29,13 +29,13 @@ func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 func syncGroup(c *Call) {
 	request := c.Body.(*kmsg.SyncGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.SyncAny(now, request, c.Answer) {
+		if coord.Consumer.SyncAny(now, request, c.Respond) {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.SyncGroupResponse)
 		r.ErrorCode, r.MemberAssignment = err.Kafka.Code, []byte{}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -48,11 +48,11 @@ func (c *Call) releaseRequestMemory() { c.pending.ShrinkRequest(len(c.ClientID))
 func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.HeartbeatRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.HeartbeatAny(now, request, lazyGroupEnv(c, tracker, request.Group), c.Answer)
+		coord.Consumer.HeartbeatAny(now, request, lazyGroupEnv(c, tracker, request.Group), c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.HeartbeatResponse)
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -60,10 +60,10 @@ func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 func leaveGroup(c *Call) {
 	request := c.Body.(*kmsg.LeaveGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.LeaveAny(now, request, c.Answer)
+		coord.Consumer.LeaveAny(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.LeaveGroupResponse)
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 	})
 }

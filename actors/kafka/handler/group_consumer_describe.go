@@ -19,13 +19,13 @@ func consumerGroupDescribe(c *Call) {
 	image := c.Cluster.Image()
 	describer := groupDescriber[kmsg.ConsumerGroupDescribeResponseGroup]{
 		describe: func(coord *group.Coordinator, id string) (kmsg.ConsumerGroupDescribeResponseGroup, *protocol.Error) {
-			out := coord.Consumer.Describe(id, topicsByID(image))
+			out := coord.Consumer.Describe(id, topicNameLookup(image))
 			switch {
 			case out.ErrorCode != 0:
 			case !c.canDescribeGroupTopics(out):
 				return out, errTopicDenied
 			default:
-				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -37,10 +37,10 @@ func consumerGroupDescribe(c *Call) {
 	}
 	if !image.AtLevelExtended() {
 		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
 }
 
 // canDescribeGroupTopics reports whether the client may describe every topic in the members'
@@ -58,7 +58,7 @@ func (c *Call) canDescribeGroupTopics(g kmsg.ConsumerGroupDescribeResponseGroup)
 		}
 	}
 	for name := range names {
-		if !c.decide(authz.Describe, authz.Topic, name) {
+		if !c.authorize(authz.Describe, authz.Topic, name) {
 			return false
 		}
 	}

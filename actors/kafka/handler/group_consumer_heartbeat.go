@@ -33,15 +33,15 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	image := c.Cluster.Image()
 	switch {
 	case !image.AtLevelExtended():
 		reject(errClassicOnly)
 		return
-	case c.may(authz.Read, authz.Group, request.Group) && slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
-		return !c.decide(authz.Describe, authz.Topic, name)
+	case c.isAllowed(authz.Read, authz.Group, request.Group) && slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
+		return !c.authorize(authz.Describe, authz.Topic, name)
 	}):
 		reject(errTopicDenied)
 		return
@@ -54,7 +54,7 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 // pendingHeartbeat is a ConsumerGroupHeartbeat request that the coordinator has not yet applied.
 type pendingHeartbeat struct {
 	*Call
-	group   Coordinated
+	group   GroupHandle
 	tracker *coordinator.TopicTracker
 	queue   *heartbeatQueue
 	reject  func(*protocol.Error)
@@ -84,7 +84,7 @@ func (b *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 		b.image, b.found = image, &member.Found{Regex: regex, Version: env.Version, Rights: env.Rights}
 		return false
 	}
-	coord.Consumer.Heartbeat(now, b.groupClient(), request, env, b.Answer)
+	coord.Consumer.Heartbeat(now, b.groupClient(), request, env, b.Respond)
 	return true
 }
 
@@ -122,7 +122,7 @@ func (b *pendingHeartbeat) resolveRegex() {
 	}
 	query := coordinator.TopicQuery{Image: b.image, Regex: b.found.Regex, Client: b.From}
 	b.found.Topics = b.tracker.Search(b.Cluster.Runtime(), query, b.Connection.Closed, func(name string) bool {
-		return b.may(authz.Describe, authz.Topic, name)
+		return b.isAllowed(authz.Describe, authz.Topic, name)
 	})
 }
 
@@ -179,7 +179,7 @@ func (l *heartbeatQueue) next() *pendingHeartbeat {
 
 // connectedMember identifies the group member that last sent a heartbeat on a connection.
 type connectedMember struct {
-	group      Coordinated
+	group      GroupHandle
 	member     string
 	intervalMS int64 // heartbeat interval
 }
@@ -230,8 +230,8 @@ func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTrack
 	env := member.Surroundings{
 		Version: tracker.Version(image),
 		// Unfiltered, because other members may have more permissions than this client.
-		Topics:              anyTopics(image),
-		Visible:             func() []string { return c.TopicsOf(image, authz.Describe) },
+		Topics:              uncheckedTopicLookup(image),
+		Visible:             func() []string { return c.AuthorizedTopicNames(image, authz.Describe) },
 		SessionTimeoutMS:    GroupSetting(c.Cluster, id, "consumer.session.timeout.ms"),
 		HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "consumer.heartbeat.interval.ms"),
 	}

@@ -45,7 +45,7 @@ func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
 		})
 		coord.Committed(1, len(coord.TakeWrites()))
 	}
-	at := Coordinated{id: "g", groups: coordinator}
+	at := GroupHandle{id: "g", groups: coordinator}
 	for _, id := range []string{"stays", "dies", "dies"} {
 		c.trackMemberConnection(connectedMember{at, id, 2000})
 	}
@@ -65,7 +65,7 @@ func TestNoConnectionKeepsNamesThatNobodyCanHave(t *testing.T) {
 	defer close(closed)
 	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
 	long := strings.Repeat("x", 1<<20)
-	for _, who := range []connectedMember{{Coordinated{id: long, groups: elsewhere}, "m", 2000}, {Coordinated{id: "g", groups: elsewhere}, long, 2000}} {
+	for _, who := range []connectedMember{{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000}} {
 		if c.trackMemberConnection(who); len(c.Connection.Values) != 0 {
 			t.Errorf("a group of %d bytes and a member of %d are remembered", len(who.group.id), len(who.member))
 		}

@@ -44,24 +44,24 @@ func findCoordinator(c *Call) {
 	request := c.Body.(*kmsg.FindCoordinatorRequest)
 	kind := coordinatorTypes[request.CoordinatorType]
 	if kind == nil || !c.canDescribeAnyKey(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
-		c.Answer(buildFindCoordinatorResponse(c, request))
+		c.Respond(buildFindCoordinatorResponse(c, request))
 		return
 	}
-	c.withCoordinatorTopic(*kind, func(*metadata.Topic) { c.Answer(buildFindCoordinatorResponse(c, request)) })
+	c.withCoordinatorTopic(*kind, func(*metadata.Topic) { c.Respond(buildFindCoordinatorResponse(c, request)) })
 }
 
 // withCoordinatorTopic calls then with the coordinator's internal topic, creating it if necessary.
 // If creation fails, the topic is nil and the client should retry.
 func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.Topic)) {
-	if t, missing := topicNamed(c.Cluster.Image(), kind.topic); missing == nil {
+	if t, missing := topicByName(c.Cluster.Image(), kind.topic); missing == nil {
 		then(t)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(internalTopicTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(internalTopicTimeoutMS)
 		defer cancel()
 		_ = internalTopic(ctx, c.Cluster, kind.topic, kind.partitionsSetting, kind.replicasSetting)
-		t, _ := topicNamed(c.Cluster.Image(), kind.topic)
+		t, _ := topicByName(c.Cluster.Image(), kind.topic)
 		then(t)
 	})
 }
@@ -73,7 +73,7 @@ func (c *Call) canDescribeAnyKey(kind *coordinatorType, request *kmsg.FindCoordi
 	if request.Version < 4 {
 		keys = []string{request.CoordinatorKey}
 	}
-	return slices.ContainsFunc(keys, func(key string) bool { return c.may(authz.Describe, kind.kind, key) })
+	return slices.ContainsFunc(keys, func(key string) bool { return c.isAllowed(authz.Describe, kind.kind, key) })
 }
 
 func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
@@ -106,9 +106,9 @@ func coordinatorEntry(c *Call, kind int8, key string) kmsg.FindCoordinatorRespon
 func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, metadata.NodeID, *protocol.Error) {
 	kind, image := coordinatorTypes[keyType], c.Cluster.Image()
 	switch {
-	case keyType == 0 && !c.decide(authz.Describe, authz.Group, key):
+	case keyType == 0 && !c.authorize(authz.Describe, authz.Group, key):
 		return metadata.Listener{}, -1, errGroupDenied
-	case keyType == 1 && c.TransactionalID(key, authz.Describe) != nil:
+	case keyType == 1 && c.AuthorizeTransactionalID(key, authz.Describe) != nil:
 		return metadata.Listener{}, -1, errTransactionalDenied
 	case keyType == 1 && !image.AtLevelExtended():
 		return metadata.Listener{}, -1, errNoTransactions
@@ -117,7 +117,7 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	case key == "" && keyType == 0:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidGroupID, "the group id is empty")
 	}
-	t, missing := topicNamed(image, kind.topic)
+	t, missing := topicByName(image, kind.topic)
 	if missing != nil {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "%s is being created", kind.topic)
 	}
@@ -126,6 +126,6 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	if !l.Known || node == nil {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}
-	addr, _ := endpoint(node, c.Listener)
+	addr, _ := clientEndpoint(node, c.Listener)
 	return addr, l.Node, nil
 }

@@ -17,30 +17,30 @@ import (
 // offsetCommit commits a group's offsets.
 func offsetCommit(c *Call) {
 	request := c.Body.(*kmsg.OffsetCommitRequest)
-	topics := c.topics(authz.Read)
+	topics := c.authorizedTopicLookup(authz.Read)
 	if request.Version >= 10 {
 		resolveCommitTopicNames(c, request)
 	}
 	all := request.Topics
 	denied := c.filterOffsetCommitTopics(request)
-	if len(all) > 0 && len(request.Topics) == 0 && c.may(authz.Read, authz.Group, request.Group) {
+	if len(all) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		r.Topics = denied
-		c.Answer(r) // All topics were denied.
+		c.Respond(r) // All topics were denied.
 		return
 	}
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		coord.Commit(now, request, topics, func(r kmsg.Response) {
 			out := markUnknownTopicIDs(request, r)
 			out.Topics = append(out.Topics, denied...)
-			c.Answer(out)
+			c.Respond(out)
 		})
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		for _, t := range all {
 			r.Topics = append(r.Topics, offsetCommitTopicError(t, err))
 		}
-		c.Answer(markUnknownTopicIDs(request, r))
+		c.Respond(markUnknownTopicIDs(request, r))
 	})
 }
 
@@ -48,7 +48,7 @@ func offsetCommit(c *Call) {
 // unknown.
 func resolveCommitTopicNames(c *Call, request *kmsg.OffsetCommitRequest) {
 	for i := range request.Topics {
-		if t, err := c.anyTopic("", request.Topics[i].TopicID, true); err == nil {
+		if t, err := c.uncheckedTopic("", request.Topics[i].TopicID, true); err == nil {
 			request.Topics[i].Topic = t.Name
 		}
 	}
@@ -60,7 +60,7 @@ func resolveCommitTopicNames(c *Call, request *kmsg.OffsetCommitRequest) {
 func (c *Call) filterOffsetCommitTopics(request *kmsg.OffsetCommitRequest) (denied []kmsg.OffsetCommitResponseTopic) {
 	var allowed []kmsg.OffsetCommitRequestTopic
 	for _, t := range request.Topics {
-		if unknown := request.Version >= 10 && t.Topic == ""; unknown || c.decide(authz.Read, authz.Topic, t.Topic) {
+		if unknown := request.Version >= 10 && t.Topic == ""; unknown || c.authorize(authz.Read, authz.Topic, t.Topic) {
 			allowed = append(allowed, t)
 		} else {
 			denied = append(denied, offsetCommitTopicError(t, errTopicDenied))

@@ -14,36 +14,37 @@ import (
 
 // Version notes
 //
-//	 2  null topics means all; one error for the answer
+//	 2  null topics means all; top-level error code
 //	 5  leader epochs
-//	 7  require stable (KIP-447): an offset that a transaction is about to replace is refused
+//	 7  require stable (KIP-447): fails while a transactional offset commit is pending
 //	 8  several groups (KIP-709)
 //	 9  member id and epoch (KIP-848)
 //	10  topic ids
 
-// offsetFetch tells groups' committed offsets.
+// offsetFetch handles OffsetFetch. It returns each group's committed offsets using a linearizable
+// read.
 func offsetFetch(c *Call) {
 	request := c.Body.(*kmsg.OffsetFetchRequest)
-	wanted := request.Groups
+	requested := request.Groups
 	if request.Version < 8 {
-		wanted = []kmsg.OffsetFetchRequestGroup{oneGroup(request)}
+		requested = []kmsg.OffsetFetchRequestGroup{legacyOffsetFetchGroup(request)}
 	}
-	wanted = distinct(wanted, wholeGroups())
-	nameOnce(wanted)
+	requested = distinct(requested, newGroupDedupKeyFunc())
+	dedupOffsetFetchPartitions(requested)
 	r := request.ResponseKind().(*kmsg.OffsetFetchResponse)
-	r.Groups = make([]kmsg.OffsetFetchResponseGroup, len(wanted))
-	all := &resultCollector{remaining: len(wanted) + 1, done: func() {
+	r.Groups = make([]kmsg.OffsetFetchResponseGroup, len(requested))
+	all := &resultCollector{remaining: len(requested) + 1, done: func() {
 		if request.Version < 8 {
-			flatten(r, wanted[0])
+			toLegacyOffsetFetchResponse(r, requested[0])
 		}
-		c.Answer(r)
+		c.Respond(r)
 	}}
-	for i, want := range wanted {
+	for i, want := range requested {
 		out := &r.Groups[i]
 		*out = kmsg.NewOffsetFetchResponseGroup()
 		out.Group = want.Group
-		c.Group(want.Group, authz.Describe).Sure(func(_ int64, coord *group.Coordinator) {
-			fetchGroup(c, coord, request.Version, want, out)
+		c.Group(want.Group, authz.Describe).DoLinearizable(func(_ int64, coord *group.Coordinator) {
+			fetchGroupOffsets(c, coord, request.Version, want, out)
 			coord.AfterCommit(want.Group, func(err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
@@ -59,9 +60,9 @@ func offsetFetch(c *Call) {
 	all.collect(func() {})
 }
 
-// wholeGroups returns a key by which a group whose offsets are all asked for is asked for once;
-// what names partitions is left alone.
-func wholeGroups() func(kmsg.OffsetFetchRequestGroup) string {
+// newGroupDedupKeyFunc returns a key function for distinct that merges repeated requests for all
+// offsets of a group. Entries that list topics get unique keys.
+func newGroupDedupKeyFunc() func(kmsg.OffsetFetchRequestGroup) string {
 	n := 0
 	return func(g kmsg.OffsetFetchRequestGroup) string {
 		if g.Topics == nil {
@@ -72,22 +73,22 @@ func wholeGroups() func(kmsg.OffsetFetchRequestGroup) string {
 	}
 }
 
-// nameOnce leaves each partition of a group where it is named first: its offset is told with
-// kilobytes of metadata.
-func nameOnce(wanted []kmsg.OffsetFetchRequestGroup) {
-	named := make(map[string]mentions)
-	for _, g := range wanted {
+// dedupOffsetFetchPartitions removes repeated partitions within each group, because each response
+// entry can carry kilobytes of metadata.
+func dedupOffsetFetchPartitions(requested []kmsg.OffsetFetchRequestGroup) {
+	seen := make(map[string]mentions)
+	for _, g := range requested {
 		for i, t := range g.Topics {
-			if named[g.Group] == nil {
-				named[g.Group] = make(mentions)
+			if seen[g.Group] == nil {
+				seen[g.Group] = make(mentions)
 			}
-			g.Topics[i].Partitions = named[g.Group].once(t.Topic+string(t.TopicID[:]), t.Partitions)
+			g.Topics[i].Partitions = seen[g.Group].once(t.Topic+string(t.TopicID[:]), t.Partitions)
 		}
 	}
 }
 
-// oneGroup makes a request of the old form one of the new.
-func oneGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
+// legacyOffsetFetchGroup converts a single-group request (before version 8) to a group entry.
+func legacyOffsetFetchGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	want := kmsg.NewOffsetFetchRequestGroup()
 	want.Group = request.Group
 	if request.Topics != nil {
@@ -101,18 +102,18 @@ func oneGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	return want
 }
 
-// flatten makes an answer of the new form one of the old. Before version 2 it has no place for the
-// group's error but with each partition: without any, a consumer takes it that nothing is
-// committed, and passes over records.
-func flatten(r *kmsg.OffsetFetchResponse, wanted kmsg.OffsetFetchRequestGroup) {
+// toLegacyOffsetFetchResponse converts r to the single-group format used before version 8. Before
+// version 2 there is no top-level error, so a group error is set on every partition. Otherwise the
+// consumer would assume that no offset is committed and could skip records.
+func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.OffsetFetchRequestGroup) {
 	g := r.Groups[0]
 	r.Groups = nil
 	r.ErrorCode = g.ErrorCode
 	if r.Version < 2 && g.ErrorCode != 0 {
 		g.Topics = nil
-		for _, t := range wanted.Topics {
+		for _, t := range requested.Topics {
 			topic := kmsg.NewOffsetFetchResponseGroupTopic()
-			topic.Topic, topic.Partitions = t.Topic, unfetched(t.Partitions, g.ErrorCode)
+			topic.Topic, topic.Partitions = t.Topic, offsetFetchErrors(t.Partitions, g.ErrorCode)
 			g.Topics = append(g.Topics, topic)
 		}
 	}
@@ -129,17 +130,17 @@ func flatten(r *kmsg.OffsetFetchResponse, wanted kmsg.OffsetFetchRequestGroup) {
 	}
 }
 
-// fetchGroup answers for one group.
-func fetchGroup(c *Call, coord *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
+// fetchGroupOffsets stores one group's committed offsets in out. It runs on the coordinator.
+func fetchGroupOffsets(c *Call, coord *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
 	if version >= 9 {
 		if err := coord.CheckFetch(want.Group, want.MemberID, want.MemberEpoch); err != nil {
 			out.ErrorCode = err.Code
 			return
 		}
 	}
-	topics, stable := c.topics(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
+	topics, requireStable := c.authorizedTopicLookup(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {
-		fetchAll(coord, topics, want.Group, stable, out)
+		fetchAllOffsets(coord, topics, want.Group, requireStable, out)
 		return
 	}
 	for _, t := range want.Topics {
@@ -147,18 +148,18 @@ func fetchGroup(c *Call, coord *group.Coordinator, version int16, want kmsg.Offs
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		name := t.Topic
 		if version >= 10 {
-			if known, err := c.anyTopic("", t.TopicID, true); err == nil {
+			if known, err := c.uncheckedTopic("", t.TopicID, true); err == nil {
 				name = known.Name
 			}
 		}
-		if (version < 10 || name != "") && !c.decide(authz.Describe, authz.Topic, name) {
-			topic.Partitions = unfetched(t.Partitions, errTopicDenied.Kafka.Code)
+		if (version < 10 || name != "") && !c.authorize(authz.Describe, authz.Topic, name) {
+			topic.Partitions = offsetFetchErrors(t.Partitions, errTopicDenied.Kafka.Code)
 			out.Topics = append(out.Topics, topic)
 			continue
 		}
 		id, partitions := topics(name)
 		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
-			part := fetchedPartition(f, stable)
+			part := offsetFetchEntry(f, requireStable)
 			if version >= 10 && partitions == 0 {
 				part.ErrorCode = kerr.UnknownTopicID.Code
 			}
@@ -168,8 +169,8 @@ func fetchGroup(c *Call, coord *group.Coordinator, version int16, want kmsg.Offs
 	}
 }
 
-// unfetched answers for partitions whose offsets are not told.
-func unfetched(partitions []int32, code int16) (all []kmsg.OffsetFetchResponseGroupTopicPartition) {
+// offsetFetchErrors returns a response entry with the error code for each partition.
+func offsetFetchErrors(partitions []int32, code int16) (all []kmsg.OffsetFetchResponseGroupTopicPartition) {
 	for _, n := range partitions {
 		part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		none := ""
@@ -179,11 +180,11 @@ func unfetched(partitions []int32, code int16) (all []kmsg.OffsetFetchResponseGr
 	return all
 }
 
-// fetchAll answers for all topics that the client is told of.
-func fetchAll(coord *group.Coordinator, topics offsets.TopicLookup, id string, stable bool, out *kmsg.OffsetFetchResponseGroup) {
+// fetchAllOffsets adds the group's offsets for all topics that the client may describe to out.
+func fetchAllOffsets(coord *group.Coordinator, topics offsets.TopicLookup, id string, requireStable bool, out *kmsg.OffsetFetchResponseGroup) {
 	for _, f := range coord.FetchAll(id, topics) {
-		if f.Offset < 0 && !f.Corrupt && !stable {
-			continue // nothing is committed yet
+		if f.Offset < 0 && !f.Corrupt && !requireStable {
+			continue // The only offset belongs to an open transaction.
 		}
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != f.Topic {
 			topic := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -192,15 +193,16 @@ func fetchAll(coord *group.Coordinator, topics offsets.TopicLookup, id string, s
 			out.Topics = append(out.Topics, topic)
 		}
 		last := &out.Topics[len(out.Topics)-1]
-		last.Partitions = append(last.Partitions, fetchedPartition(f, stable))
+		last.Partitions = append(last.Partitions, offsetFetchEntry(f, requireStable))
 	}
 }
 
-// fetchedPartition answers for a partition, of whose offsets only stable ones may be wanted.
-func fetchedPartition(f offsets.FetchedOffset, stable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
-	if stable && f.Unstable {
-		// the client asks again until the transaction that is open has ended
-		return unfetched([]int32{f.Partition}, kerr.UnstableOffsetCommit.Code)[0]
+// offsetFetchEntry builds the response entry for one partition. With requireStable, a pending
+// transactional offset results in UNSTABLE_OFFSET_COMMIT.
+func offsetFetchEntry(f offsets.FetchedOffset, requireStable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+	if requireStable && f.Unstable {
+		// The client retries until the transaction ends.
+		return offsetFetchErrors([]int32{f.Partition}, kerr.UnstableOffsetCommit.Code)[0]
 	}
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	part.Partition, part.Offset, part.LeaderEpoch, part.Metadata = f.Partition, f.Offset, f.Epoch, &f.Metadata

@@ -15,10 +15,10 @@ import (
 //
 //	1  the assignor (KIP-1357); a description of the topology (KIP-1331)
 
-// Kafka's statuses of the description of a topology.
+// Values of TopologyDescriptionStatus.
 const (
-	notStored = 1
-	available = 3
+	descriptionNotStored = 1
+	descriptionAvailable = 3
 )
 
 // streamsGroupDescribe describes groups of Kafka Streams applications.
@@ -31,72 +31,73 @@ func streamsGroupDescribe(c *Call) {
 			switch {
 			case out.ErrorCode != 0:
 				return out, nil
-			case !c.seesTopology(out.Topology):
+			case !c.canDescribeTopology(out.Topology):
 				return out, errTopicDenied
 			case request.IncludeTopologyDescription:
-				if err := c.addDescription(&out, coord.Streams.Description(id)); err != nil {
+				if err := c.addTopologyDescription(&out, coord.Streams.Description(id)); err != nil {
 					return out, err
 				}
 			}
-			out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+			out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			return out, nil
 		},
-		errorEntry: func(id string, why *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
+		errorEntry: func(id string, err *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
 			out := kmsg.NewStreamsGroupDescribeResponseGroup()
-			out.Group, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
+			out.Group, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
 			return out
 		},
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
 		r.Groups = groupErrorEntries(request.Groups, describer, errClassicOnly)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
 }
 
-// seesTopology reports whether the client may know of all topics of an application.
-func (c *Call) seesTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopology) bool {
+// canDescribeTopology reports whether the client may describe every topic in a Streams topology.
+func (c *Call) canDescribeTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopology) bool {
 	for _, s := range t.Subtopologies {
 		names := slices.Concat(s.SourceTopics, s.RepartitionSinkTopics)
 		for _, internal := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			names = append(names, internal.Topic)
 		}
-		if slices.ContainsFunc(names, func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) }) {
+		if slices.ContainsFunc(names, func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
 			return false
 		}
 	}
 	return true
 }
 
-// addDescription tells of a group's description, if the client may know of all topics in it.
-func (c *Call) addDescription(out *kmsg.StreamsGroupDescribeResponseGroup, d *topology.Description) *protocol.Error {
+// addTopologyDescription adds d, which may be nil, to out. It fails unless the client may describe
+// every topic in d.
+func (c *Call) addTopologyDescription(out *kmsg.StreamsGroupDescribeResponseGroup, d *topology.Description) *protocol.Error {
 	if d == nil {
-		out.TopologyDescriptionStatus = notStored
+		out.TopologyDescriptionStatus = descriptionNotStored
 		return nil
 	}
-	if slices.ContainsFunc(topology.Named(d), func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) }) {
+	if slices.ContainsFunc(topology.Named(d), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
 		return errTopicDenied
 	}
-	out.TopologyDescriptionStatus = available
+	out.TopologyDescriptionStatus = descriptionAvailable
 	out.TopologyDescription = &kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{Subtopologies: d.Subtopologies, GlobalStores: d.GlobalStores}
 	return nil
 }
 
-// streamsGroupTopologyDescriptionUpdate keeps the description that a member was asked for by the
-// answer to a heartbeat. As for a commit of offsets, who may read in the group may send it.
+// streamsGroupTopologyDescriptionUpdate stores the topology description that a heartbeat response
+// requested from a member. Like OffsetCommit, it requires Read on the group.
 func streamsGroupTopologyDescriptionUpdate(c *Call) {
 	request := c.Body.(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
 		reject(errClassicOnly)
 		return
 	}
 	c.Group(request.Group, authz.Read).Do(func(_ int64, coord *group.Coordinator) {
-		coord.Streams.UpdateDescription(request, c.Answer)
+		coord.Streams.UpdateDescription(request, c.Respond)
 	}, reject)
 }

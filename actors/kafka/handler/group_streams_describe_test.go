@@ -15,9 +15,9 @@ func TestADescriptionIsForWhoMayKnowOfItsTopics(t *testing.T) {
 	d := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}}}
 	for _, may := range []bool{true, false} {
 		c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-		c.rights = allowing(func(r Right) bool { return may || r.Kind != authz.Topic })
+		c.rights = allowing(func(r Permission) bool { return may || r.Kind != authz.Topic })
 		var out kmsg.StreamsGroupDescribeResponseGroup
-		err := (&Call{Request: &server.Request{}, Cluster: c}).addDescription(&out, d)
+		err := (&Call{Request: &server.Request{}, Cluster: c}).addTopologyDescription(&out, d)
 		if (err == nil) != may || (out.TopologyDescription != nil) != may {
 			t.Errorf("who may: %t, is told %v and %+v", may, err, out.TopologyDescription)
 		}

@@ -21,74 +21,75 @@ import (
 
 // Version notes
 //
-//	1  whether a description of the topology is wanted (KIP-1331)
+//	1  the response can request a topology description (KIP-1331)
 
-// streamsGroupHeartbeat keeps a member of a Kafka Streams application in its group and tells it its
-// tasks (KIP-1071). Topics of the application that are missing are made before it is answered,
-// if its client has sent the topology that names them.
-func streamsGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
+// streamsGroupHeartbeat handles StreamsGroupHeartbeat (KIP-1071). It renews the member's session
+// and returns its tasks. If this client sent the topology, missing internal topics are created
+// before the response is sent.
+func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
 		reject(errClassicOnly)
 		return
 	}
-	if request.Topology != nil && c.may(authz.Read, authz.Group, request.Group) {
-		if err := c.mayWorkWith(topology.Topics(request.Topology)); err != nil {
+	if request.Topology != nil && c.isAllowed(authz.Read, authz.Group, request.Group) {
+		if err := c.checkTopologyTopics(topology.Topics(request.Topology)); err != nil {
 			reject(err)
 			return
 		}
 	}
-	around := streamsSurroundings(c, seen, request.Group)
+	env := newStreamsGroupEnv(c, tracker, request.Group)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Streams.Heartbeat(now, c.groupClient(), request, around, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+		coord.Streams.Heartbeat(now, c.groupClient(), request, env, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
 			if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
-				c.Answer(r)
+				c.Respond(r)
 				return
 			}
 			c.Go(func() {
-				streams.HideEndpoints(request, r, around.Hidden)
-				if why := c.createMissing(missing); why != "" {
-					r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(topology.MissingInternalTopics), StatusDetail: why})
+				streams.HideEndpoints(request, r, env.Hidden)
+				if detail := c.createStreamsInternalTopics(missing); detail != "" {
+					r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(topology.MissingInternalTopics), StatusDetail: detail})
 				}
-				c.Answer(r)
+				c.Respond(r)
 			})
 		})
 	}, reject)
 }
 
-// mayWorkWith tells why a client's application may not have these topics.
-func (c *Call) mayWorkWith(topics []string) *protocol.Error {
+// checkTopologyTopics returns an error if a topic name is invalid or reserved, or the client may
+// not describe the topic.
+func (c *Call) checkTopologyTopics(topics []string) *protocol.Error {
 	for _, name := range topics {
 		if err := metadata.ValidateTopicName(name); err != nil || isInternalTopicName(name) {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic name %s is not valid.", name)
 		}
-		if !c.decide(authz.Describe, authz.Topic, name) {
+		if !c.authorize(authz.Describe, authz.Topic, name) {
 			return errTopicDenied
 		}
 	}
 	return nil
 }
 
-func streamsSurroundings(c *Call, seen *coordinator.TopicTracker, id string) streams.Surroundings {
+func newStreamsGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) streams.Surroundings {
 	image := c.Cluster.Image()
 	warmups := int(GroupSetting(c.Cluster, id, "streams.num.warmup.replicas"))
 	if !image.AtLevel4() {
-		// an earlier build may take the group over, and leave undone what is on its way
+		// An older node could become coordinator and would never complete the warm-up tasks.
 		warmups = 0
 	}
 	return streams.Surroundings{
 		Surroundings: member.Surroundings{
-			Version: seen.Version(image), Topics: anyTopics(image),
+			Version: tracker.Version(image), Topics: uncheckedTopicLookup(image),
 			SessionTimeoutMS:    GroupSetting(c.Cluster, id, "streams.session.timeout.ms"),
 			HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "streams.heartbeat.interval.ms"),
 		},
 		Principal:     c.Principal().String(),
-		Hidden:        func(topic string) bool { return !c.may(authz.Describe, authz.Topic, topic) },
+		Hidden:        func(topic string) bool { return !c.isAllowed(authz.Describe, authz.Topic, topic) },
 		Standbys:      int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
 		Tags:          groupValue(c.Cluster, id, configdef.RackTags).List(),
 		TaskOffsetsMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),
@@ -99,24 +100,24 @@ func streamsSurroundings(c *Call, seen *coordinator.TopicTracker, id string) str
 	}
 }
 
-// createMissing creates topics that an application keeps for itself, and tells why some cannot be,
-// in words that Kafka Streams looks for.
-func (c *Call) createMissing(topics []kmsg.TopicInfo) (why string) {
+// createStreamsInternalTopics creates a Streams application's missing internal topics. It returns
+// an empty string on success, or a status detail whose wording Kafka Streams matches.
+func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail string) {
 	if len(topics) == 0 {
 		return ""
 	}
-	ctx, cancel := c.timeout(autoCreateTimeoutMS)
+	ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 	defer cancel()
-	anyTopic := c.ClusterWide(authz.Create) == nil
+	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
-	beside := new(siblings)
+	pending := new(siblings)
 	inParts(c.Cluster.Runtime(), len(topics), func(i int) {
 		t := &topics[i]
-		if !anyTopic && !c.may(authz.Create, authz.Topic, t.Topic) {
+		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
 			return
 		}
-		n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string), beside: beside}
+		n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string), beside: pending}
 		for _, config := range t.Configs {
 			n.configs[config.Key] = config.Value
 		}
@@ -125,7 +126,7 @@ func (c *Call) createMissing(topics []kmsg.TopicInfo) (why string) {
 		}
 	})
 	for i := range topics {
-		if name := topics[i].Topic; !anyTopic && !c.may(authz.Create, authz.Topic, name) {
+		if name := topics[i].Topic; !anyTopic && !c.isAllowed(authz.Create, authz.Topic, name) {
 			denied = append(denied, name)
 		}
 	}

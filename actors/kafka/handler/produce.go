@@ -25,46 +25,48 @@ import (
 //	10  current leader and its endpoint (KIP-951)
 //	13  topic ids
 //
-// acks=1 is answered like acks=all: the leader's own word is worth nothing to Raft.
+// acks=1 waits for the commit like acks=all, because Raft may discard entries that only the leader has.
 
-// producing is a produce request on its way: answered when the last of its partitions is, or when
-// its time is up.
-type producing struct {
-	call     *Call
-	response *kmsg.ProduceResponse
-	acks     int16
-	named    int               // faulty records in the answer; the request's goroutine's
-	firsts   int               // see firstBatches
-	portions []partitionAppend // that wait for their turn
+// produceState tracks an in-flight Produce request. The response is sent when all partitions have a
+// result or the request times out.
+type produceState struct {
+	call             *Call
+	response         *kmsg.ProduceResponse
+	acks             int16
+	recordErrorCount int               // record errors in the response; used only by the reader goroutine
+	firstTxnBatches  int               // see countFirstTxnBatches
+	deferred         []partitionAppend // appends delayed by throttling
 
-	mu   sync.Mutex
-	left int // partitions without an outcome
-	// gives back what the request holds: after the last outcome, though the client may have its answer
-	// since long
-	drop     func()
-	answered bool
-	timer    actors.Timer
-	books    *inflight.Counters
+	mu        sync.Mutex
+	remaining int // partitions without a result, plus one until all appends have started
+	// release frees the request's memory after the last append completes, which may be long after a
+	// timeout response.
+	release   func()
+	responded bool
+	timer     actors.Timer
+	counters  *inflight.Counters
 }
 
+// produce handles a Produce request. It validates each batch and sends it to the partition's leader
+// replica without waiting for the commit.
 func produce(c *Call) {
 	request := c.Body.(*kmsg.ProduceRequest)
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
-	p := &producing{call: c, response: r, acks: request.Acks, firsts: firstBatches(request), left: 1, drop: c.pending.Hold(), books: c.Cluster.InFlight()}
-	image, whole := p.call.Cluster.Image(), c.checkProduce(request)
+	p := &produceState{call: c, response: r, acks: request.Acks, firstTxnBatches: countFirstTxnBatches(request), remaining: 1, release: c.pending.Hold(), counters: c.Cluster.InFlight()}
+	image, requestErr := p.call.Cluster.Image(), c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
-		p.topic(image, &request.Topics[i], &r.Topics[i], whole)
+		p.appendTopic(image, &request.Topics[i], &r.Topics[i], requestErr)
 	}
 	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
-		p.until(timeout)
+		p.startTimeout(timeout)
 	}
-	p.outcome(func() {})
+	p.recordResult(func() {})
 }
 
-// checkProduce tells why no part of a request can be carried out.
+// checkProduce returns an error that applies to every partition of the request, or nil.
 func (c *Call) checkProduce(r *kmsg.ProduceRequest) *protocol.Error {
 	if r.Acks < -1 || r.Acks > 1 {
 		return protocol.Errorf(kerr.InvalidRequiredAcks, "acks must be -1 (all), 0 or 1, not %d", r.Acks)
@@ -72,184 +74,187 @@ func (c *Call) checkProduce(r *kmsg.ProduceRequest) *protocol.Error {
 	return c.checkTransaction(r)
 }
 
-// until bounds the wait for the partitions.
-func (p *producing) until(timeout time.Duration) {
+// startTimeout starts the request timer if any append is still pending.
+func (p *produceState) startTimeout(timeout time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.left > 1 {
+	if p.remaining > 1 {
 		p.timer = p.call.Cluster.Runtime().After(timeout, p.expire)
-		p.books.Acquire(inflight.Waits, 1)
+		p.counters.Acquire(inflight.Waits, 1)
 	}
 }
 
-// expire answers with what is known when the time is up.
-func (p *producing) expire() {
+// expire fails the pending partitions with REQUEST_TIMED_OUT and sends the response.
+func (p *produceState) expire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.answered {
+	if p.responded {
 		return
 	}
 	for i := range p.response.Topics {
 		for k := range p.response.Topics[i].Partitions {
-			if part := &p.response.Topics[i].Partitions[k]; part.ErrorCode == unsettled {
-				fail(part, protocol.Errorf(kerr.RequestTimedOut, "not committed in time: a majority of the replicas must be up"))
+			if part := &p.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {
+				setProduceError(part, protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for commit: a majority of the replicas must be available"))
 			}
 		}
 	}
-	p.answer()
+	p.respondLocked()
 }
 
-// unsettled marks a partition without an outcome.
-const unsettled = -2
+// pendingErrorCode is a placeholder that marks partitions whose append is in flight.
+const pendingErrorCode = -2
 
-// outcome takes what became of a partition.
-func (p *producing) outcome(set func()) {
+// recordResult completes one partition. Unless the request has timed out, it calls set with p.mu
+// held and responds after the last result.
+func (p *produceState) recordResult(set func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.left--; p.left == 0 {
-		defer p.drop()
+	if p.remaining--; p.remaining == 0 {
+		defer p.release()
 	}
-	if p.answered {
+	if p.responded {
 		return
 	}
 	set()
-	if p.left == 0 {
+	if p.remaining == 0 {
 		if p.timer != nil {
 			p.timer.Stop()
 		}
-		p.answer()
+		p.respondLocked()
 	}
 }
 
-func (p *producing) answer() {
-	p.answered = true
+func (p *produceState) respondLocked() {
+	p.responded = true
 	if p.timer != nil {
-		p.books.Release(inflight.Waits, 1)
+		p.counters.Release(inflight.Waits, 1)
 	}
 	if p.acks == 0 {
-		p.keepSilent()
+		p.finishWithoutResponse()
 		return
 	}
-	p.call.Answer(p.response)
+	p.call.Respond(p.response)
 }
 
-// keepSilent ends a request with acks=0. It is under way until its records are in the log all the
-// same, or a client could fill the node's memory faster than its disk. The only way to tell of a
-// failure is, as in Kafka, to close the connection: the client then looks for the leader.
-func (p *producing) keepSilent() {
+// finishWithoutResponse completes a request with acks=0. Such requests also remain in flight until
+// their records are in the log, or a client could fill memory faster than the disk drains it. As in
+// Kafka, a failure closes the connection, which causes the client to refresh its metadata.
+func (p *produceState) finishWithoutResponse() {
 	for _, t := range p.response.Topics {
 		for _, part := range t.Partitions {
 			if part.ErrorCode != 0 {
-				p.call.Refuse(fmt.Errorf("produce with acks=0 to %s-%d: %w", t.Topic, part.Partition, kerr.ErrorForCode(part.ErrorCode)))
+				p.call.CloseConnection(fmt.Errorf("produce with acks=0 to %s-%d: %w", t.Topic, part.Partition, kerr.ErrorForCode(part.ErrorCode)))
 				return
 			}
 		}
 	}
-	p.call.Answer(nil)
+	p.call.Respond(nil)
 }
 
-// topic starts the appends of one topic.
-func (p *producing) topic(image *metadata.Image, request *kmsg.ProduceRequestTopic, out *kmsg.ProduceResponseTopic, whole *protocol.Error) {
+// appendTopic authorizes one topic and starts its appends. A non-nil requestErr fails all
+// partitions.
+func (p *produceState) appendTopic(image *metadata.Image, request *kmsg.ProduceRequestTopic, out *kmsg.ProduceResponseTopic, requestErr *protocol.Error) {
 	out.Topic, out.TopicID = request.Topic, request.TopicID
 	out.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(request.Partitions))
-	t, unknown := p.call.TopicOf(image, request.Topic, request.TopicID, p.response.Version >= 13, authz.Write)
+	t, unknown := p.call.TopicInImage(image, request.Topic, request.TopicID, p.response.Version >= 13, authz.Write)
 	for k := range request.Partitions {
 		part := &out.Partitions[k]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition = request.Partitions[k].Partition
 		part.LogAppendTime, part.LogStartOffset, part.BaseOffset = -1, -1, -1
-		err := whole
+		err := requestErr
 		if err == nil {
 			err = unknown
 		}
 		if err == nil {
-			err = p.partition(t, &request.Partitions[k], part)
+			err = p.appendPartition(t, &request.Partitions[k], part)
 		}
 		if err != nil {
-			fail(part, err)
+			setProduceError(part, err)
 		}
 	}
 }
 
-func fail(part *kmsg.ProduceResponseTopicPartition, err *protocol.Error) {
+func setProduceError(part *kmsg.ProduceResponseTopicPartition, err *protocol.Error) {
 	part.ErrorCode = err.Kafka.Code
 	part.ErrorMessage = protocol.Detail(err)
 }
 
-// partition checks one partition's batch and sends it to the replica.
-func (p *producing) partition(t *metadata.Topic, request *kmsg.ProduceRequestTopicPartition, part *kmsg.ProduceResponseTopicPartition) *protocol.Error {
-	l, err := leading(p.call.Cluster, t, request.Partition, -1)
+// appendPartition validates one partition's batch and sends it to the leader replica.
+func (p *produceState) appendPartition(t *metadata.Topic, request *kmsg.ProduceRequestTopicPartition, part *kmsg.ProduceResponseTopicPartition) *protocol.Error {
+	l, err := lookupLeaderReplica(p.call.Cluster, t, request.Partition, -1)
 	if err != nil {
 		if l.ref != nil {
-			l.ref.NotifyRejected(request.Records) // it may soon lead
+			l.ref.NotifyRejected(request.Records) // This replica may become leader soon.
 		}
-		p.mu.Lock() // another partition's outcome may hint at the same time
+		p.mu.Lock() // Another partition's callback may add a leader hint concurrently.
 		defer p.mu.Unlock()
-		p.hint(l.partition, part)
+		p.addLeaderHint(l.partition, part)
 		return err
 	}
-	b, err := check(request.Records, p.response.Version)
+	b, err := parseProduceBatch(request.Records, p.response.Version)
 	if err != nil {
-		p.call.complain(t.Name, request.Partition, err)
+		p.call.logMalformedBatch(t.Name, request.Partition, err)
 		return err
 	}
-	door := newDoor(p.call.Cluster, t)
-	door.names = mostNamed - p.named
-	b, err = door.admit(b)
-	p.named += len(door.faulty)
+	validator := newBatchValidator(p.call.Cluster, t)
+	validator.recordErrorBudget = maxRecordErrors - p.recordErrorCount
+	b, err = validator.validate(b)
+	p.recordErrorCount += len(validator.recordErrors)
 	if err != nil {
-		if part.ErrorRecords = door.faulty; door.unreadable {
-			p.call.complain(t.Name, request.Partition, err)
+		if part.ErrorRecords = validator.recordErrors; validator.malformed {
+			p.call.logMalformedBatch(t.Name, request.Partition, err)
 		}
 		return err
 	}
-	if least := t.Settings().MinInSync; p.acks == -1 && len(l.view.InSync) < least {
+	if minISR := t.Settings().MinInSync; p.acks == -1 && len(l.view.InSync) < minISR {
 		l.ref.NotifyRejected(b)
-		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), least)
+		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), minISR)
 	}
-	part.ErrorCode = unsettled
+	part.ErrorCode = pendingErrorCode
 	p.mu.Lock()
-	p.left++
+	p.remaining++
 	p.mu.Unlock()
-	p.books.Acquire(inflight.Records, 1)
-	of := p.transactionOf(b, t, request.Partition)
-	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Transaction: of, From: p.call.From, Trace: p.call.trace(l.partition, b), Done: func(a replica.AppendResult) {
-		p.books.Release(inflight.Records, 1)
-		p.outcome(func() { p.settle(l.partition, part, a) })
+	p.counters.Acquire(inflight.Records, 1)
+	join := p.newTxnJoinRequest(b, t, request.Partition)
+	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: validator.settings.AppendTime, Transaction: join, From: p.call.From, Trace: p.call.startProduceTrace(l.partition, b), Done: func(a replica.AppendResult) {
+		p.counters.Release(inflight.Records, 1)
+		p.recordResult(func() { p.setAppendResult(l.partition, part, a) })
 	}}})
 	return nil
 }
 
-// check tells why the records of a partition are no batch that this version of the request may
-// bring.
-func check(records []byte, version int16) (batch.Batch, *protocol.Error) {
+// parseProduceBatch checks that records is a well-formed batch whose codec is allowed in this
+// request version.
+func parseProduceBatch(records []byte, version int16) (batch.Batch, *protocol.Error) {
 	if records == nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "no records were sent")
 	}
 	b, err := batch.Check(records)
-	if err == nil && version < 7 && b.Codec() == zstd {
-		err = protocol.Errorf(kerr.UnsupportedCompressionType, "zstd needs version 7 of Produce, this is version %d", version)
+	if err == nil && version < 7 && b.Codec() == codecZstd {
+		err = protocol.Errorf(kerr.UnsupportedCompressionType, "zstd requires Produce version 7 or later, got version %d", version)
 	}
 	return b, err
 }
 
-func (p *producing) settle(at *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult) {
+func (p *produceState) setAppendResult(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult) {
 	part.ErrorCode = 0
 	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = a.BaseOffset, a.LogAppendTime, a.LogStart
 	if a.Err != nil {
-		fail(part, producerError(a.Err, p.response.Version))
+		setProduceError(part, producerError(a.Err, p.response.Version))
 		if a.Err.Kafka == kerr.NotLeaderForPartition {
-			p.hint(at, part)
+			p.addLeaderHint(partition, part)
 		}
 	}
 }
 
-// hint tells the client where to go instead.
-func (p *producing) hint(at *metadata.Partition, part *kmsg.ProduceResponseTopicPartition) {
+// addLeaderHint adds the current leader and its endpoint to the response (KIP-951). The caller must
+// hold p.mu.
+func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition) {
 	if p.response.Version < 10 {
 		return
 	}
-	h := p.call.hintFor(at)
+	h := p.call.leaderHintFor(partition)
 	part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
 	if h.node < 0 {
 		return

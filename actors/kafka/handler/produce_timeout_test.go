@@ -14,8 +14,8 @@ func TestAProduceThatIsGivenUpIsHeldUntilItsRecordsAreOut(t *testing.T) {
 	dropped := 0
 	pending := server.NewPending()
 	r := kmsg.NewPtrProduceResponse()
-	r.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: unsettled}, {ErrorCode: unsettled}}}}
-	p := &producing{call: &Call{pending: pending}, response: r, acks: -1, left: 2, drop: func() { dropped++ }}
+	r.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: pendingErrorCode}, {ErrorCode: pendingErrorCode}}}}
+	p := &produceState{call: &Call{pending: pending}, response: r, acks: -1, remaining: 2, release: func() { dropped++ }}
 	p.expire()
 	select {
 	case <-pending.Ready():
@@ -26,7 +26,7 @@ func TestAProduceThatIsGivenUpIsHeldUntilItsRecordsAreOut(t *testing.T) {
 		if dropped != 0 {
 			t.Fatalf("it is given back while %d partitions have no outcome", left)
 		}
-		p.outcome(func() { t.Error("an answer that is given is changed") })
+		p.recordResult(func() { t.Error("an answer that is given is changed") })
 	}
 	if dropped != 1 {
 		t.Errorf("it is given back %d times", dropped)

@@ -13,52 +13,52 @@ import (
 // Context, OpenTelemetry's conventions for messaging).
 const traceparent = tracing.Header
 
-// looks decides into which compressed batches of a connection to look for a context, because
-// looking means to decompress their beginnings: a producer that traces puts a context into every
-// record, so one without in its first batches is looked at rarely.
-type looks struct{ batches, found int }
+// traceHeaderSampler selects which compressed batches on a connection are inspected for a trace
+// context, since that requires decompressing the first record. A tracing producer adds a context to
+// every record, so connections with none in their first batches are inspected only occasionally.
+type traceHeaderSampler struct{ batches, found int }
 
 const (
-	looksFirst = 8
-	looksEvery = 64
+	initialTraceProbes = 8
+	traceProbeInterval = 64
 )
 
-func (l *looks) wanted() bool {
+func (l *traceHeaderSampler) shouldInspect() bool {
 	l.batches++
-	return l.found > 0 || l.batches <= looksFirst || l.batches%looksEvery == 0
+	return l.found > 0 || l.batches <= initialTraceProbes || l.batches%traceProbeInterval == 0
 }
 
-// trace begins the span of a batch that was checked and is about to be appended; nil if it is not
+// startProduceTrace starts the span for a validated batch. It returns nil if the batch is not
 // sampled.
-func (c *Call) trace(p *metadata.Partition, b batch.Batch) *tracing.RequestTrace {
-	context, parent, ok := c.sample(c.pending.Tracer(), b)
+func (c *Call) startProduceTrace(p *metadata.Partition, b batch.Batch) *tracing.RequestTrace {
+	context, parent, ok := c.sampleBatch(c.pending.Tracer(), b)
 	if !ok {
 		return nil
 	}
-	return c.pending.Trace("produce", context, parent, place(p, -1))
+	return c.pending.Trace("produce", context, parent, traceLocation(p, -1))
 }
 
-// sample decides on a batch; there is no tracer while tracing is off.
-func (c *Call) sample(t *tracing.Tracer, b batch.Batch) (context tracing.Context, parent tracing.SpanID, ok bool) {
+// sampleBatch decides whether to trace b. t is nil when tracing is disabled.
+func (c *Call) sampleBatch(t *tracing.Tracer, b batch.Batch) (context tracing.Context, parent tracing.SpanID, ok bool) {
 	if t == nil {
 		return context, parent, false
 	}
-	return t.Sample(c.parentOf(b))
+	return t.Sample(c.traceParent(b))
 }
 
-// parentOf returns the trace context of a batch's first record, nil if it has none or was not
-// looked at.
-func (c *Call) parentOf(b batch.Batch) []byte {
+// traceParent returns the traceparent header of the batch's first record, or nil if it is absent or
+// the batch was not inspected.
+func (c *Call) traceParent(b batch.Batch) []byte {
 	if b.Codec() == 0 {
 		value, _ := b.FirstHeader(traceparent)
 		return value
 	}
-	l, ok := c.Connection.Values[traceparent].(*looks)
+	l, ok := c.Connection.Values[traceparent].(*traceHeaderSampler)
 	if !ok {
-		l = &looks{}
+		l = &traceHeaderSampler{}
 		c.Connection.Values[traceparent] = l
 	}
-	if !l.wanted() {
+	if !l.shouldInspect() {
 		return nil
 	}
 	value, found := b.FirstHeader(traceparent)
@@ -68,20 +68,20 @@ func (c *Call) parentOf(b batch.Batch) []byte {
 	return value
 }
 
-func place(p *metadata.Partition, offset int64) tracing.Location {
+func traceLocation(p *metadata.Partition, offset int64) tracing.Location {
 	return tracing.Location{Topic: p.Topic, Partition: p.Index, RaftGroup: uint64(p.RaftGroup), Offset: offset}
 }
 
-// look is the present moment if tracing is on.
-func (c *Call) look() latency.Timestamp {
+// traceTimestamp returns the current time, or 0 if tracing is disabled.
+func (c *Call) traceTimestamp() latency.Timestamp {
 	if c.pending.Tracer() == nil {
 		return 0
 	}
 	return latency.Now()
 }
 
-// trace notes which traced records are among those that were read.
-func (g *fetchResult) trace(v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks) {
+// addFetchSpans adds a fetch span for each traced batch in records.
+func (g *fetchResult) addFetchSpans(v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks) {
 	if len(records) == 0 || !v.HasTraces() {
 		return
 	}
@@ -93,7 +93,7 @@ func (g *fetchResult) trace(v *replica.View, p *metadata.Partition, offset int64
 		}
 		next, rest = b.NextOffset(), after
 	}
-	for _, of := range v.TracedRanges(offset, next) {
-		g.spans = append(g.spans, tracing.Span{Context: of.NewChild(), Parent: of.Span, Name: "fetch", Location: place(p, offset)})
+	for _, traced := range v.TracedRanges(offset, next) {
+		g.spans = append(g.spans, tracing.Span{Context: traced.NewChild(), Parent: traced.Span, Name: "fetch", Location: traceLocation(p, offset)})
 	}
 }

@@ -55,7 +55,7 @@ func BenchmarkUnsampled(b *testing.B) {
 			call, of := calling(), of12KB(b, c.codec, c.context)
 			b.ReportAllocs()
 			for b.Loop() {
-				call.sample(c.tracer, of)
+				call.sampleBatch(c.tracer, of)
 			}
 		})
 	}
@@ -69,21 +69,21 @@ func TestUnsampledIsCheap(t *testing.T) {
 			continue
 		}
 		call, of := calling(), of12KB(t, c.codec, c.context)
-		if n := testing.AllocsPerRun(100, func() { call.sample(c.tracer, of) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { call.sampleBatch(c.tracer, of) }); n != 0 {
 			t.Errorf("%s: %g allocations a batch", c.name, n)
 		}
 	}
-	var none, some looks
+	var none, some traceHeaderSampler
 	some.found = 1
 	looked := [2]int{}
 	for range 1000 {
-		for i, l := range []*looks{&none, &some} {
-			if l.wanted() {
+		for i, l := range []*traceHeaderSampler{&none, &some} {
+			if l.shouldInspect() {
 				looked[i]++
 			}
 		}
 	}
-	if want := [2]int{looksFirst + 1000/looksEvery, 1000}; looked != want {
+	if want := [2]int{initialTraceProbes + 1000/traceProbeInterval, 1000}; looked != want {
 		t.Errorf("of 1,000 compressed batches %v are looked into if none has a context and if one had, want %v", looked, want)
 	}
 }

@@ -11,27 +11,27 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Versions of Produce from which on a producer knows TRANSACTION_ABORTABLE, and leaves it to the
-// broker to add partitions to its transaction (KIP-890).
+// The first Produce versions in which the producer understands TRANSACTION_ABORTABLE, and in which
+// the broker adds partitions to the transaction (KIP-890).
 const (
-	abortableFrom = 11
-	addsFrom      = 12
+	minAbortableVersion   = 11
+	minImplicitAddVersion = 12
 )
 
-// checkTransaction tells why no part of a request can be carried out that brings batches of a
-// transaction. One that brings none may name a transactional id all the same.
+// checkTransaction authorizes the transactional ID of a request that contains transactional
+// batches. Other requests may carry a transactional ID, which is ignored.
 func (c *Call) checkTransaction(r *kmsg.ProduceRequest) *protocol.Error {
 	switch {
-	case !transactional(r):
+	case !hasTransactionalBatch(r):
 		return nil
 	case r.TransactionID == nil:
-		return protocol.Errorf(kerr.TransactionalIDAuthorizationFailed, "a transactional batch needs the transactional id of its producer in the request")
+		return protocol.Errorf(kerr.TransactionalIDAuthorizationFailed, "a request with a transactional batch must include a transactional id")
 	}
 	return c.Transaction(*r.TransactionID, authz.Write).err
 }
 
-// transactional reports whether a batch of the request says that it is part of a transaction.
-func transactional(r *kmsg.ProduceRequest) bool {
+// hasTransactionalBatch reports whether any batch in r has the transactional flag.
+func hasTransactionalBatch(r *kmsg.ProduceRequest) bool {
 	for i := range r.Topics {
 		for k := range r.Topics[i].Partitions {
 			b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records)
@@ -43,11 +43,11 @@ func transactional(r *kmsg.ProduceRequest) bool {
 	return false
 }
 
-// firstBatches counts the batches of a request that are the first of their transaction in their
-// partitions. By version 2 those have sequence number 0, as each transaction has its own epoch.
-// Those count, too, that will be refused or were taken before: they cost a wait of some ms.
-func firstBatches(r *kmsg.ProduceRequest) (n int) {
-	if r.TransactionID == nil || r.Version < addsFrom {
+// countFirstTxnBatches counts the batches that are their transaction's first write to a partition.
+// With transaction version 2 they have sequence 0, because each transaction has a new epoch. The
+// count includes invalid and duplicate batches, which only adds a few milliseconds of waiting.
+func countFirstTxnBatches(r *kmsg.ProduceRequest) (n int) {
+	if r.TransactionID == nil || r.Version < minImplicitAddVersion {
 		return 0
 	}
 	for i := range r.Topics {
@@ -60,20 +60,21 @@ func firstBatches(r *kmsg.ProduceRequest) (n int) {
 	return n
 }
 
-// transactionOf is what the coordinator of a batch's transaction is asked; nil for a batch that is
-// part of none.
-func (p *producing) transactionOf(b batch.Batch, topic *metadata.Topic, partition int32) *txn.JoinRequest {
+// newTxnJoinRequest returns the coordinator request that adds or verifies the batch's partition, or
+// nil if the batch is not transactional.
+func (p *produceState) newTxnJoinRequest(b batch.Batch, topic *metadata.Topic, partition int32) *txn.JoinRequest {
 	if !b.Transactional() {
 		return nil
 	}
 	r := p.call.Body.(*kmsg.ProduceRequest)
 	return &txn.JoinRequest{
 		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < addsFrom, RaftGroup: firstRaftGroup(topic), BatchSizeHint: p.firsts,
+		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < minImplicitAddVersion, RaftGroup: firstRaftGroup(topic), BatchSizeHint: p.firstTxnBatches,
 	}
 }
 
-// firstShard tells a topic from those that had its name before: theirs is lower. t may be nil.
+// firstRaftGroup returns the Raft group ID of partition 0, or 0 if t is nil. It distinguishes t
+// from deleted topics of the same name, which have lower IDs.
 func firstRaftGroup(t *metadata.Topic) uint64 {
 	if t == nil || len(t.Partitions) == 0 {
 		return 0
@@ -81,9 +82,10 @@ func firstRaftGroup(t *metadata.Topic) uint64 {
 	return uint64(t.Partitions[0].RaftGroup)
 }
 
-// producerError is an error as the request's version knows it.
+// producerError converts TRANSACTION_ABORTABLE to INVALID_TXN_STATE for request versions that
+// predate it.
 func producerError(err *protocol.Error, version int16) *protocol.Error {
-	if err.Kafka == kerr.TransactionAbortable && version < abortableFrom {
+	if err.Kafka == kerr.TransactionAbortable && version < minAbortableVersion {
 		return protocol.Errorf(kerr.InvalidTxnState, "%v", err)
 	}
 	return err

@@ -15,44 +15,44 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// zstd is the number of a codec that came later than the others.
-const zstd = 4
+// codecZstd is the zstd codec ID, which older request versions do not support.
+const codecZstd = 4
 
-// leastInflated is what the records of any batch may inflate to. A topic that takes larger batches
-// than usual takes four times what a batch may have.
-const leastInflated = 32 << 20
+// minDecompressionLimit is the decompressed size, in bytes, that is allowed for any batch. The
+// limit is four times the topic's max.message.bytes if that is larger.
+const minDecompressionLimit = 32 << 20
 
-// opening bounds how many batches are inflated at a time, on all connections: each may take the
-// window of its decoder, and what a client compressed well costs time. There is nothing to wait for
-// but the processor.
-var opening = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
+// compressionSlots is a process-wide semaphore for batch decompression and recompression. Each
+// operation may allocate a decoder window, and highly compressed input is slow to decode. The work
+// is CPU-bound, so more concurrency would not help.
+var compressionSlots = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 
-// door decides by a topic's settings whether a batch from a producer is let in.
-type door struct {
-	topic    *metadata.Topic
-	settings *metadata.TopicSettings
-	now      int64 // ms since the epoch
-	names    int   // how many records may be named one by one
+// batchValidator validates a produced batch against its topic's settings.
+type batchValidator struct {
+	topic             *metadata.Topic
+	settings          *metadata.TopicSettings
+	now               int64 // ms since the epoch
+	recordErrorBudget int   // maximum number of per-record errors to report
 
-	faulty []kmsg.ProduceResponseTopicPartitionErrorRecord // of the batch that was refused
-	// the batch was refused because nobody could read it
-	unreadable bool
+	recordErrors []kmsg.ProduceResponseTopicPartitionErrorRecord // invalid records of the rejected batch
+	// malformed is set if the batch was rejected because its records could not be decoded.
+	malformed bool
 }
 
-func newDoor(c LocalNode, t *metadata.Topic) *door {
-	return &door{topic: t, now: c.Runtime().Now().UnixMilli(), settings: t.Settings()}
+func newBatchValidator(c LocalNode, t *metadata.Topic) *batchValidator {
+	return &batchValidator{topic: t, now: c.Runtime().Now().UnixMilli(), settings: t.Settings()}
 }
 
-// admit opens a batch whose header is good, and returns it as it shall be stored, or why it is
-// refused.
-func (d *door) admit(b batch.Batch) (batch.Batch, *protocol.Error) {
+// validate verifies the records of a batch whose header is already checked. It returns the batch to
+// store, with a corrected maximum timestamp and in the topic's codec.
+func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) {
 	switch {
 	case d.topic.Internal:
 		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic %q is internal", d.topic.Name)
 	case b.AppendTime():
 		return nil, protocol.Errorf(kerr.InvalidTimestamp, "producers may not set the timestamp type to LogAppendTime")
 	}
-	if err := d.fits(b); err != nil {
+	if err := d.checkSize(b); err != nil {
 		return nil, err
 	}
 	target := d.settings.Codec
@@ -60,14 +60,14 @@ func (d *door) admit(b batch.Batch) (batch.Batch, *protocol.Error) {
 		target = b.Codec()
 	}
 	if b.Codec() != 0 || target != 0 {
-		opening <- struct{}{}
-		defer func() { <-opening }()
+		compressionSlots <- struct{}{}
+		defer func() { <-compressionSlots }()
 	}
-	v, err := b.Verify(d.demands())
+	v, err := b.Verify(d.recordConstraints())
 	if err == nil {
-		err = d.refused(v.Faulty)
+		err = d.rejectInvalidRecords(v.Faulty)
 	} else {
-		d.unreadable = err.Kafka == kerr.InvalidRecord
+		d.malformed = err.Kafka == kerr.InvalidRecord
 	}
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (d *door) admit(b batch.Batch) (batch.Batch, *protocol.Error) {
 	return d.recompress(b, target)
 }
 
-func (d *door) fits(b batch.Batch) *protocol.Error {
+func (d *batchValidator) checkSize(b batch.Batch) *protocol.Error {
 	if limit := d.settings.MaxMessageBytes; len(b) > limit {
 		return protocol.Errorf(kerr.MessageTooLarge, "the batch is %d bytes, max.message.bytes is %d", len(b), limit)
 	}
@@ -86,86 +86,87 @@ func (d *door) fits(b batch.Batch) *protocol.Error {
 }
 
 // recompress returns the batch in the topic's codec.
-func (d *door) recompress(b batch.Batch, codec int8) (batch.Batch, *protocol.Error) {
+func (d *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *protocol.Error) {
 	if codec == b.Codec() {
 		return b, nil
 	}
-	again, err := b.Recompress(codec)
+	recompressed, err := b.Recompress(codec)
 	if err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "%v", err)
 	}
-	return again, d.fits(again)
+	return recompressed, d.checkSize(recompressed)
 }
 
-// demands are what the topic's settings ask of records.
-func (d *door) demands() batch.Demands {
-	demands := batch.Demands{
+// recordConstraints returns the key, timestamp and decompressed size constraints from the topic's
+// settings.
+func (d *batchValidator) recordConstraints() batch.Demands {
+	constraints := batch.Demands{
 		Keyed:    d.settings.Policy.Compact,
 		Earliest: math.MinInt64, Latest: math.MaxInt64,
-		Inflated: max(leastInflated, 4*d.settings.MaxMessageBytes),
+		Inflated: max(minDecompressionLimit, 4*d.settings.MaxMessageBytes),
 	}
 	if s := d.settings; !s.AppendTime {
-		demands.Earliest = d.now - s.BeforeMS
-		demands.Latest = d.now + min(s.AfterMS, math.MaxInt64-d.now)
+		constraints.Earliest = d.now - s.BeforeMS
+		constraints.Latest = d.now + min(s.AfterMS, math.MaxInt64-d.now)
 	}
-	return demands
+	return constraints
 }
 
-// mostNamed is how many faulty records one answer names, over all partitions of its request: some
-// bytes can be inflated to ten thousand of them, and a request has room for many batches.
-const mostNamed = 10_000
+// maxRecordErrors limits the per-record errors in one Produce response. A few compressed bytes can
+// expand to thousands of invalid records, and a request can contain many batches.
+const maxRecordErrors = 10_000
 
-// refused returns the error for a batch some of whose records are faulty, which are then named one
-// by one (KIP-467): a producer sends the others again. Code and words are Kafka's. Beyond what may
-// be named only the batch is refused, as by brokers before KIP-467.
-func (d *door) refused(faulty []batch.Faulty) *protocol.Error {
-	if len(faulty) == 0 {
+// rejectInvalidRecords returns Kafka's error for a batch with invalid records, or nil if invalid is
+// empty. It lists them in recordErrors so that the producer can resend the valid records (KIP-467).
+// If they exceed recordErrorBudget, only the batch error is reported, as before KIP-467.
+func (d *batchValidator) rejectInvalidRecords(invalid []batch.Faulty) *protocol.Error {
+	if len(invalid) == 0 {
 		return nil
 	}
-	err := protocol.Errorf(kerr.InvalidRecord, "One or more records have been rejected due to %d record errors in total", len(faulty))
-	if slices.ContainsFunc(faulty, func(f batch.Faulty) bool { return f.Fault == batch.BadTime }) {
+	err := protocol.Errorf(kerr.InvalidRecord, "One or more records have been rejected due to %d record errors in total", len(invalid))
+	if slices.ContainsFunc(invalid, func(f batch.Faulty) bool { return f.Fault == batch.BadTime }) {
 		err = protocol.Errorf(kerr.InvalidTimestamp, "One or more records have been rejected due to invalid timestamp")
 	}
-	if len(faulty) > d.names {
+	if len(invalid) > d.recordErrorBudget {
 		return err
 	}
-	for _, f := range faulty {
+	for _, f := range invalid {
 		r := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 		r.RelativeOffset = f.Index
-		r.ErrorMessage = d.says(f)
-		d.faulty = append(d.faulty, r)
+		r.ErrorMessage = d.recordErrorMessage(f)
+		d.recordErrors = append(d.recordErrors, r)
 	}
 	return err
 }
 
-// noKey is shared by all records that it is said of.
-var noKey = "Compacted topic cannot accept message without key"
+// missingKeyMessage is a variable so that record errors can share one pointer.
+var missingKeyMessage = "Compacted topic cannot accept message without key"
 
-func (d *door) says(f batch.Faulty) *string {
+func (d *batchValidator) recordErrorMessage(f batch.Faulty) *string {
 	if f.Fault == batch.NoKey {
-		return &noKey
+		return &missingKeyMessage
 	}
-	demands := d.demands()
-	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", f.Timestamp, f.Index, demands.Earliest, demands.Latest)
+	constraints := d.recordConstraints()
+	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", f.Timestamp, f.Index, constraints.Earliest, constraints.Latest)
 	return &s
 }
 
-// Append writes a batch of the node's own to a partition that it must lead, by the rules that hold
-// for producers. done is called once, on any goroutine; it must not block.
+// Append writes a broker-generated batch to a partition that this node leads, with the same
+// validation as Produce. done is called exactly once, on any goroutine, and must not block.
 func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done func(*protocol.Error)) {
-	l, err := leading(c, t, partition, -1)
+	l, err := lookupLeaderReplica(c, t, partition, -1)
 	if err != nil {
 		done(err)
 		return
 	}
-	door := newDoor(c, t)
-	if b, err = door.admit(b); err != nil {
+	validator := newBatchValidator(c, t)
+	if b, err = validator.validate(b); err != nil {
 		done(err)
 		return
 	}
-	if least := t.Settings().MinInSync; len(l.view.InSync) < least {
-		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), least))
+	if minISR := t.Settings().MinInSync; len(l.view.InSync) < minISR {
+		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), minISR))
 		return
 	}
-	l.ref.Append(&replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: door.settings.AppendTime, Done: func(a replica.AppendResult) { done(a.Err) }})
+	l.ref.Append(&replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: validator.settings.AppendTime, Done: func(a replica.AppendResult) { done(a.Err) }})
 }

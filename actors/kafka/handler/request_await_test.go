@@ -22,10 +22,10 @@ func TestNewsPutOffNoEnd(t *testing.T) {
 	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{}}, pending: server.NewPending()}
 	news := make(chan struct{})
 	close(news) // there always are some
-	if why := c.await(0, news, nil, nil); why != timeIsUp {
+	if why := c.awaitRecords(0, news, nil, nil); why != wakeTimeout {
 		t.Errorf("no time is left, and the wait ends with %d", why)
 	}
-	if why := c.await(actors.Forever, news, nil, nil); why != somethingCame {
+	if why := c.awaitRecords(actors.Forever, news, nil, nil); why != wakeReady {
 		t.Errorf("there is time, and the wait for what is there ends with %d", why)
 	}
 }
@@ -33,7 +33,7 @@ func TestNewsPutOffNoEnd(t *testing.T) {
 // polls answers every request when its wait ends, and tells why.
 type polls struct {
 	server.Handler
-	ended chan woken
+	ended chan wakeReason
 }
 
 func (*polls) Supports(int16, int16) bool { return true }
@@ -41,7 +41,7 @@ func (*polls) IsLongPoll(int16) bool      { return true }
 
 func (s *polls) Handle(r *server.Request, p *server.Pending) {
 	go func() {
-		s.ended <- (&Call{Request: r, Cluster: waitingRoom{}, pending: p}).await(actors.Forever, nil, nil, nil)
+		s.ended <- (&Call{Request: r, Cluster: waitingRoom{}, pending: p}).awaitRecords(actors.Forever, nil, nil, nil)
 		p.Resolve(r.Body.ResponseKind())
 	}()
 }
@@ -49,7 +49,7 @@ func (s *polls) Handle(r *server.Request, p *server.Pending) {
 // TestAnAnswerIsMadeWhenItIsDue: the client has given it all the time there is, and too much waits
 // behind it.
 func TestAnAnswerIsMadeWhenItIsDue(t *testing.T) {
-	h := &polls{ended: make(chan woken, 1)}
+	h := &polls{ended: make(chan wakeReason, 1)}
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: h, MaxPending: 1, StallTimeout: 100 * time.Millisecond,
 	})
@@ -70,7 +70,7 @@ func TestAnAnswerIsMadeWhenItIsDue(t *testing.T) {
 	}
 	select {
 	case why := <-h.ended:
-		if why != timeIsUp {
+		if why != wakeTimeout {
 			t.Errorf("the wait ends with %d", why)
 		}
 	case <-time.After(20 * time.Second):

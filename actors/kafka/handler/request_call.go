@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Call is one request on its way through a handler.
+// Call holds an in-flight request and the services that its handler needs.
 type Call struct {
 	*server.Request
 	Cluster Cluster
@@ -25,32 +25,34 @@ type Call struct {
 	shares       Shares
 	log          *slog.Logger
 	pending      *server.Pending
-	usage        *quotaUsage // nil while there are no quotas
+	usage        *quotaUsage // nil if no quotas apply
 }
 
-// Answer resolves the call; nil means that no answer is sent. Exactly once, from any goroutine.
-func (c *Call) Answer(r kmsg.Response) {
+// Respond completes the call with r, or without a response if r is nil. It must be called exactly
+// once, and may be called from any goroutine.
+func (c *Call) Respond(r kmsg.Response) {
 	if c.usage != nil {
 		c.applyThrottle(r)
 	}
 	c.pending.Resolve(r)
 }
 
-// Refuse closes the connection in place of an answer; cause is logged. It ends the call like
-// Answer.
-func (c *Call) Refuse(cause error) { c.pending.Reject(cause) }
+// CloseConnection completes the call by logging cause and closing the connection. It is used
+// instead of Respond.
+func (c *Call) CloseConnection(cause error) { c.pending.Reject(cause) }
 
-// complain tells the operator who sent records that are not what they say: a broken client, network
-// or memory, of which the client's owner may see nothing. The node's log holds storms back.
-func (c *Call) complain(topic string, partition int32, err error) {
-	c.log.Warn("a client sent a record batch that is not one", "client", c.Client, "client_id", protocol.SanitizeLabel(c.ClientID), "topic", topic, "partition", partition, "error", err)
+// logMalformedBatch logs the sender of a corrupt batch. This indicates a faulty client, network or
+// memory, which the client's owner may not notice. The node's logger rate-limits repeated messages.
+func (c *Call) logMalformedBatch(topic string, partition int32, err error) {
+	c.log.Warn("rejected malformed record batch", "client", c.Client, "client_id", protocol.SanitizeLabel(c.ClientID), "topic", topic, "partition", partition, "error", err)
 }
 
-// Go carries on with the call besides the connection's reader goroutine, where it may wait.
+// Go runs f on a new goroutine, where it can block without stalling the connection's reader.
 func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 
-// timeout returns a context that ends after some ms, or with the connection.
-func (c *Call) timeout(ms int32) (context.Context, context.CancelFunc) {
+// contextWithTimeout returns a context that is canceled after ms milliseconds or when the
+// connection closes. The caller must call the cancel function.
+func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
 	c.Cluster.InFlight().Acquire(inflight.Waits, 1)
 	c.Go(func() {
@@ -61,44 +63,47 @@ func (c *Call) timeout(ms int32) (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// woken is why a wait for records ended.
-type woken int
+// wakeReason is the reason that awaitRecords returned.
+type wakeReason int
 
 const (
-	somethingCame woken = iota // something is new, or there is room
-	timeIsUp                   // the time is up
-	nobodyWaits                // nobody waits for the answer any more
+	wakeReady    wakeReason = iota // a partition changed or response memory is available
+	wakeTimeout                    // the wait timed out
+	wakeCanceled                   // the connection closed or the request was superseded
 )
 
-// await waits for news, or for room for the answer if that was missing (later, see Pending.Room):
-// what is new does not help then. Behind another answer it has all the time that one takes, as it
-// could not leave earlier. Both end when the client is gone or has asked anew (advanced): the
-// caller answers then whatever it has, as its turn may never come. Without any time left they end
-// whatever comes: where something comes all the while, the end would be put off for ever. The time
-// is up early where too much waits behind the answer (see Pending.Due).
-func (c *Call) await(d time.Duration, news, later, advanced <-chan struct{}) woken {
+// awaitRecords waits up to d for a signal on changed. If memoryAvailable is non-nil, the response
+// could not reserve memory, and it waits for that channel instead. The wait for memory has no
+// timeout while an earlier response is pending, since this response could not be sent before it.
+//
+// Otherwise, a zero d ignores both channels, so that continuous signals cannot postpone the timeout
+// forever. The wait also times out early when too many later responses are queued.
+//
+// It returns wakeCanceled if the connection or superseded is closed. The caller must then respond
+// immediately, because its response may never reach the head of the queue.
+func (c *Call) awaitRecords(d time.Duration, changed, memoryAvailable, superseded <-chan struct{}) wakeReason {
 	switch {
-	case later != nil && !c.pending.IsNextResponse():
-		news, d = later, actors.Forever
+	case memoryAvailable != nil && !c.pending.IsNextResponse():
+		changed, d = memoryAvailable, actors.Forever
 	case d == 0:
-		news = nil
-	case later != nil:
-		news = later
+		changed = nil
+	case memoryAvailable != nil:
+		changed = memoryAvailable
 	}
-	switch c.Cluster.Runtime().Wait(d, news, c.Connection.Closed, advanced, c.pending.Due()) {
+	switch c.Cluster.Runtime().Wait(d, changed, c.Connection.Closed, superseded, c.pending.Due()) {
 	case 0:
-		return somethingCame
+		return wakeReady
 	case 1, 2:
-		return nobodyWaits
+		return wakeCanceled
 	default:
-		return timeIsUp
+		return wakeTimeout
 	}
 }
 
-// setting returns an integer broker setting.
-func setting(c BrokerConfig, name string) int64 { return c.Setting(name).Int() }
+// intSetting returns an integer broker setting.
+func intSetting(c BrokerConfig, name string) int64 { return c.Setting(name).Int() }
 
-// partitionOf finds a partition of a topic.
+// partitionOf returns partition n of t, or UNKNOWN_TOPIC_OR_PARTITION.
 func partitionOf(t *metadata.Topic, n int32) (*metadata.Partition, *protocol.Error) {
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", t.Name, n)
@@ -106,8 +111,9 @@ func partitionOf(t *metadata.Topic, n int32) (*metadata.Partition, *protocol.Err
 	return t.Partitions[n], nil
 }
 
-// endpoint returns where a client that came in by a listener reaches a node.
-func endpoint(n *metadata.Node, listener string) (metadata.Listener, bool) {
+// clientEndpoint returns the node's listener with the given name, falling back to its first
+// listener. It returns false if the node has no listeners.
+func clientEndpoint(n *metadata.Node, listener string) (metadata.Listener, bool) {
 	for _, l := range n.Listeners {
 		if l.Name == listener {
 			return l, true

@@ -12,125 +12,127 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// led is a partition that this node leads.
-type led struct {
+// localPartition is a partition with its local replica and that replica's view.
+type localPartition struct {
 	partition *metadata.Partition
 	topic     *metadata.Topic
 	ref       *replica.Ref
 	view      *replica.View
 }
 
-// errNotLeader sends a client to look for the leader anew.
+// errNotLeader returns NOT_LEADER_OR_FOLLOWER, which causes the client to refresh its metadata.
 func errNotLeader(p *metadata.Partition) *protocol.Error {
-	return protocol.Errorf(kerr.NotLeaderForPartition, "this node does not lead %s-%d", p.Topic, p.Index)
+	return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the leader of %s-%d", p.Topic, p.Index)
 }
 
-// leading finds a partition that this node must lead, at the epoch that the client knows (-1: any),
-// by the rules of KIP-320.
-func leading(c LocalStorage, t *metadata.Topic, n, epoch int32) (led, *protocol.Error) {
+// lookupLeaderReplica returns the local replica of partition n if it is the leader. It validates
+// the client's leader epoch (KIP-320) unless epoch is -1. On error, the result contains the fields
+// that could be resolved.
+func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localPartition, *protocol.Error) {
 	p, err := partitionOf(t, n)
 	if err != nil {
-		return led{}, err
+		return localPartition{}, err
 	}
 	ref := c.Replica(p.RaftGroup)
 	if ref == nil {
-		return led{partition: p}, errNotLeader(p)
+		return localPartition{partition: p}, errNotLeader(p)
 	}
-	l := led{p, t, ref, ref.View()}
+	l := localPartition{p, t, ref, ref.View()}
 	switch {
 	case epoch >= 0 && epoch < l.view.Epoch && l.view.Role == replica.Leader:
-		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the leader epoch is %d", l.view.Epoch)
+		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the request's leader epoch is older than the current epoch %d", l.view.Epoch)
 	case epoch >= 0 && epoch > l.view.Epoch:
-		return l, protocol.Errorf(kerr.UnknownLeaderEpoch, "the leader epoch is %d here", l.view.Epoch)
+		return l, protocol.Errorf(kerr.UnknownLeaderEpoch, "the request's leader epoch is newer than this node's epoch %d", l.view.Epoch)
 	case l.view.Role != replica.Leader:
 		return l, errNotLeader(p)
 	}
 	return l, nil
 }
 
-// reading finds a partition that a consumer may read here: one that this node leads, or from
-// version 11 on (KIP-392) one that it follows a leader in.
-func reading(c LocalStorage, t *metadata.Topic, n, epoch int32, version int16) (led, *protocol.Error) {
-	l, err := leading(c, t, n, epoch)
+// lookupReadableReplica is like lookupLeaderReplica, but from Fetch version 11 it also accepts a
+// follower or learner that has a known leader (KIP-392).
+func lookupReadableReplica(c LocalStorage, t *metadata.Topic, n, epoch int32, version int16) (localPartition, *protocol.Error) {
+	l, err := lookupLeaderReplica(c, t, n, epoch)
 	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil || version < 11 {
 		return l, err
 	}
 	v := l.view
 	switch {
 	case v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner:
-		return l, err // what it has may be old, and nobody tells it what is new
+		return l, err // Without a leader, the replica may be stale and receives no updates.
 	case epoch >= 0 && epoch < v.Epoch:
-		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the leader epoch is %d", v.Epoch)
+		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the request's leader epoch is older than the current epoch %d", v.Epoch)
 	}
 	l.ref.RecordFollowerRead()
 	return l, nil
 }
 
-// hint is what a client is told about the leader it should go to (KIP-951).
-type hint struct {
-	node     metadata.NodeID // -1 if there is none that the client can reach
-	epoch    int32           // the newest that is known, -1 if none is
+// leaderHint redirects a client to a partition's current leader (KIP-951).
+type leaderHint struct {
+	node     metadata.NodeID // -1 if no reachable leader is known
+	epoch    int32           // latest known leader epoch, or -1
 	endpoint metadata.Listener
 	rack     *string
 }
 
-// hintFor returns who leads a partition, as far as this node knows and if it is another one.
-func (c *Call) hintFor(p *metadata.Partition) hint {
-	h := hint{node: -1, epoch: -1}
+// leaderHintFor returns a redirect to the latest known leader of p, which may be nil. It never
+// redirects to this node.
+func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
+	h := leaderHint{node: -1, epoch: -1}
 	if p == nil {
 		return h
 	}
-	var own *replica.View
+	var localView *replica.View
 	if ref := c.Cluster.Replica(p.RaftGroup); ref != nil {
-		own = ref.View()
+		localView = ref.View()
 	}
-	leader, epoch := successor(p, c.Cluster.Leadership(p.RaftGroup), own)
+	leader, epoch := latestKnownLeader(p, c.Cluster.Leadership(p.RaftGroup), localView)
 	node := c.Cluster.Image().Nodes[leader]
 	switch {
 	case leader == c.Cluster.Self():
 		return h
 	case node == nil || !c.Cluster.Alive(leader):
-		return hint{node: -1, epoch: epoch}
+		return leaderHint{node: -1, epoch: epoch}
 	}
-	at, ok := endpoint(node, c.Listener)
+	addr, ok := clientEndpoint(node, c.Listener)
 	if !ok {
-		return hint{node: -1, epoch: epoch}
+		return leaderHint{node: -1, epoch: epoch}
 	}
-	h = hint{node: leader, epoch: epoch, endpoint: at}
+	h = leaderHint{node: leader, epoch: epoch, endpoint: addr}
 	if node.Rack != "" {
 		h.rack = &node.Rack
 	}
 	return h
 }
 
-// successor returns the newest leader of a partition, of the last one that told this node, and the
-// one that this node's replica follows: after a change of leaders it knows sooner. Without a leader
-// the node is -1.
-func successor(p *metadata.Partition, told clusterinfo.LeaderAndISR, own *replica.View) (node metadata.NodeID, epoch int32) {
+// latestKnownLeader returns the newer of the leader reported to this node and the leader that the
+// local replica follows. The replica learns of an election first. node is -1 if the leader is
+// unknown.
+func latestKnownLeader(p *metadata.Partition, reported clusterinfo.LeaderAndISR, localView *replica.View) (node metadata.NodeID, epoch int32) {
 	node, epoch = -1, -1
-	if told.Known {
-		node, epoch = told.Node, told.Epoch
+	if reported.Known {
+		node, epoch = reported.Node, reported.Epoch
 	}
-	if own == nil || own.Role == replica.Leader || own.Epoch <= epoch {
+	if localView == nil || localView.Role == replica.Leader || localView.Epoch <= epoch {
 		return node, epoch
 	}
-	node, epoch = -1, own.Epoch
+	node, epoch = -1, localView.Epoch
 	for _, r := range p.Members() {
-		if r.ID == own.Leader {
+		if r.ID == localView.Leader {
 			node = r.Node
 		}
 	}
 	return node, epoch
 }
 
-// nearest chooses the node in a rack that a client should read a partition from (KIP-392): none if
-// the leader itself is there, else one that is up and near enough, first of all one that is there
-// for reading. Several share the clients among them.
-func nearest(image *metadata.Image, l led, rack, client string, self metadata.NodeID, alive func(metadata.NodeID) bool) (metadata.NodeID, bool) {
+// selectReplicaInRack selects a live, sufficiently caught-up replica in the client's rack
+// (KIP-392). It prefers read-only replicas and distributes clients by a hash of the client ID. It
+// returns false if the leader is in that rack or no replica qualifies.
+func selectReplicaInRack(image *metadata.Image, l localPartition, rack, client string, self metadata.NodeID, alive func(metadata.NodeID) bool) (metadata.NodeID, bool) {
 	if n := image.Nodes[self]; n == nil || n.Rack == rack {
 		return 0, false
 	}
-	in := func(role metadata.Role) (nodes []metadata.NodeID) {
+	nodesWithRole := func(role metadata.Role) (nodes []metadata.NodeID) {
 		for _, r := range l.partition.Replicas {
 			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self && alive(r.Node) && slices.Contains(l.view.Readers, r.ID) {
 				nodes = append(nodes, r.Node)
@@ -138,14 +140,14 @@ func nearest(image *metadata.Image, l led, rack, client string, self metadata.No
 		}
 		return nodes
 	}
-	near := in(metadata.Reader)
-	if len(near) == 0 {
-		near = in(metadata.Voter)
+	candidates := nodesWithRole(metadata.Reader)
+	if len(candidates) == 0 {
+		candidates = nodesWithRole(metadata.Voter)
 	}
-	if len(near) == 0 {
+	if len(candidates) == 0 {
 		return 0, false
 	}
 	h := fnv.New32a()
 	h.Write([]byte(client))
-	return near[h.Sum32()%uint32(len(near))], true
+	return candidates[h.Sum32()%uint32(len(candidates))], true
 }

@@ -41,7 +41,7 @@ func TestSuccessorOfADeposedLeader(t *testing.T) {
 		"the leader is no member that is known":  {two, follows(99, 8), -1, 8},
 		"this replica leads, and told it itself": {clusterinfo.LeaderAndISR{Known: true, Node: 1, Epoch: 8}, &replica.View{Role: replica.Leader, Leader: 11, Epoch: 8}, 1, 8},
 	} {
-		if node, epoch := successor(p, c.told, c.own); node != c.node || epoch != c.epoch {
+		if node, epoch := latestKnownLeader(p, c.told, c.own); node != c.node || epoch != c.epoch {
 			t.Errorf("%s: node %d in epoch %d, want %d in %d", name, node, epoch, c.node, c.epoch)
 		}
 	}
@@ -67,7 +67,7 @@ func TestHintWithoutALeaderToGoTo(t *testing.T) {
 		r, part := kmsg.NewPtrProduceResponse(), kmsg.NewProduceResponseTopicPartition()
 		r.Version = 10
 		call := &Call{Request: &server.Request{Listener: "PLAINTEXT"}, Cluster: deposed{o}}
-		(&producing{call: call, response: r}).hint(p, &part)
+		(&produceState{call: call, response: r}).addLeaderHint(p, &part)
 		if part.CurrentLeader.LeaderID != c.node || part.CurrentLeader.LeaderEpoch != 8 || len(r.Brokers) != c.brokers {
 			t.Errorf("with %v down: %+v, brokers %+v", c.down, part.CurrentLeader, r.Brokers)
 		}
@@ -101,11 +101,11 @@ func TestAReplicaHearsWhatWasRefusedInFrontOfIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	topic := &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{Topic: "t", RaftGroup: 300}}}
-	p := &producing{call: &Call{Cluster: seeking{ref: ref}}, response: kmsg.NewPtrProduceResponse()}
+	p := &produceState{call: &Call{Cluster: seeking{ref: ref}}, response: kmsg.NewPtrProduceResponse()}
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(7, 0, 0)
 	told = nil
-	rejected := p.partition(topic, &kmsg.ProduceRequestTopicPartition{Records: b}, &kmsg.ProduceResponseTopicPartition{})
+	rejected := p.appendPartition(topic, &kmsg.ProduceRequestTopicPartition{Records: b}, &kmsg.ProduceResponseTopicPartition{})
 	if rejected == nil || rejected.Kafka != kerr.NotLeaderForPartition {
 		t.Fatalf("it is answered with %v", rejected)
 	}

@@ -183,11 +183,11 @@ func TestEveryChangeIsThoughtOfAtANodeThatIsBehind(t *testing.T) {
 	for _, s := range sequels() {
 		known = append(known, kmsg.Key(s.request.Key()))
 	}
-	changes := func(r Right) bool {
+	changes := func(r Permission) bool {
 		return slices.Contains([]authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs}, r.Operation)
 	}
 	for _, a := range apis {
-		if slices.ContainsFunc(slices.Concat(a.Needs...), changes) && !slices.Contains(known, a.Key) {
+		if slices.ContainsFunc(slices.Concat(a.Required...), changes) && !slices.Contains(known, a.Key) {
 			t.Errorf("%s needs a row in sequels, or a reason in withoutSequel", a.Key.Name())
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// submit has a command carried out whose result is only whether it was.
-func submit(ctx context.Context, c MetadataStore, command metadata.Command) error {
+// submitCommand commits a metadata command and returns its failure or rejection, if any.
+func submitCommand(ctx context.Context, c MetadataStore, command metadata.Command) error {
 	return commandError(c.Submit(ctx, command))
 }
 
@@ -27,62 +27,66 @@ func commandError(result metadata.Result, err error) error {
 	return nil
 }
 
-// catchUp waits until this node's image has all that was committed before. Clients send some
-// changes to any node, where Kafka hands them on to its controller: what is worked out from an old
-// image would undo a change that another node has acknowledged, or be refused for lack of it.
+// syncMetadata commits a barrier and waits until the local image includes all earlier changes.
+// Clients send some admin requests to any broker, which Kafka forwards to its controller.
+// Evaluating them against a stale image could undo an acknowledged change or reject a valid
+// request.
 //
-// Without any time, with which clients validate, it does nothing: no change is made then either.
-func catchUp(ctx context.Context, c MetadataStore) *protocol.Error {
+// It does nothing if ctx has already expired. Clients use a zero timeout for validation, and no
+// change is committed in that case.
+func syncMetadata(ctx context.Context, c MetadataStore) *protocol.Error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err := submit(ctx, c, metadata.BarrierCommand()); err != nil {
-		// not with the words of err, which may say that "the change" was made
+	if err := submitCommand(ctx, c, metadata.BarrierCommand()); err != nil {
+		// Omit the message of err, which may suggest that the client's change was applied.
 		return protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)),
-			"nothing was changed, as this node could not catch up with the metadata: a majority of the nodes that hold it must be up")
+			"nothing was changed because this node could not catch up with the metadata: a "+
+				"majority of the metadata voters must be available")
 	}
 	return nil
 }
 
-// readyToAlter catches up for a client that may alter the cluster, and else tells why not. The
-// right comes first: to catch up takes an entry of the log, which is not for everybody to make.
-func (c *Call) readyToAlter(ctx context.Context) *protocol.Error {
-	if denied := c.ClusterWide(authz.Alter); denied != nil {
+// authorizeAlterAndSync checks the Alter permission on the cluster, then calls syncMetadata. The
+// order prevents unauthorized clients from appending barriers to the metadata log.
+func (c *Call) authorizeAlterAndSync(ctx context.Context) *protocol.Error {
+	if denied := c.AuthorizeCluster(authz.Alter); denied != nil {
 		return denied
 	}
-	return catchUp(ctx, c.Cluster)
+	return syncMetadata(ctx, c.Cluster)
 }
 
-// catchUpForTopics is catchUp for a request that creates, deletes or grows topics, if the client
-// may do so to any. Programs send those whenever they start, as a rule to the controller, which has
-// all that was acknowledged unless it was just elected: there it takes no commit.
-func (c *Call) catchUpForTopics(ctx context.Context, o authz.Operation) *protocol.Error {
+// syncMetadataForTopics calls syncMetadata if the client may perform o on any topic. It skips the
+// barrier on a metadata leader that has applied all earlier terms, whose image is current. This is
+// the common case, since applications send topic requests to the controller at every startup.
+func (c *Call) syncMetadataForTopics(ctx context.Context, o authz.Operation) *protocol.Error {
 	if c.Cluster.IsMetaLeader() {
 		return nil
 	}
-	if !c.mayAll(o) && !c.Cluster.Authorizer().AllowsAny(c.From, o, authz.Topic) {
+	if !c.isAllowedOnCluster(o) && !c.Cluster.Authorizer().AllowsAny(c.From, o, authz.Topic) {
 		return nil
 	}
-	return catchUp(ctx, c.Cluster)
+	return syncMetadata(ctx, c.Cluster)
 }
 
-// frugal is the cluster for a request with many changes: what is so already is not committed once
-// more. A client whose time was up sends all of them again, and would never come to the end.
+// noopSkippingCluster wraps a Cluster for a request with many changes, and skips commands that
+// would have no effect. Otherwise a client that resends all changes after a timeout might never
+// finish.
 //
-// This node's image may be old: then something seems to be so that somebody has changed since. The
-// first changes are committed whatever it says, as the image has all that was before them then.
-type frugal struct {
+// A command can wrongly appear to be a no-op in a stale image, so skipping starts only after one
+// command has been committed, which brings the image up to date.
+type noopSkippingCluster struct {
 	Cluster
-	current atomic.Bool // the image has all that was committed before the request came
+	synced atomic.Bool // the image includes all changes committed before the request arrived
 }
 
-func (f *frugal) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
-	if f.current.Load() && command.IsNoop(f.Image()) {
+func (f *noopSkippingCluster) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
+	if f.synced.Load() && command.IsNoop(f.Image()) {
 		return metadata.Result{}, nil
 	}
 	r, err := f.Cluster.Submit(ctx, command)
 	if err == nil && r.Err == nil {
-		f.current.Store(true)
+		f.synced.Store(true)
 	}
 	return r, err
 }

@@ -7,57 +7,59 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-// API is one row of the table of Kafka's APIs, from which requests are dispatched, ApiVersions
-// answers, docs/reference/compatibility.md has its table and tests are made. What is not in the table is
-// neither advertised nor answered.
+// API describes one supported Kafka API. The list of APIs drives request dispatch, ApiVersions
+// responses, the compatibility documentation and tests. Unlisted APIs are neither advertised nor
+// served.
 type API struct {
 	Key kmsg.Key
-	// Min and Max are the versions that are spoken: from the smallest that Kafka 4 accepts up to the
-	// newest stable one.
+	// Min and Max are the supported versions, from the oldest that Kafka 4 accepts to the latest
+	// stable version.
 	Min, Max int16
-	// Needs are what a client must be allowed: every one of them, of each resource it names. Without
-	// them it is answered with the error that Kafka has for the kind of resource.
-	Needs []Need
-	// Also is what a client must be allowed for a part: to have topics created that it asks about, to
-	// be told settings or rights.
-	Also []Need
-	// Waits reports that requests wait for something to happen, by design and as long as they say.
-	Waits bool
-	// Receiver has the API advertised only where somebody wants what clients tell of themselves. It is
-	// answered nevertheless, as in Kafka.
-	Receiver bool
+	// Required lists the requirements that a client must meet for each resource in the request.
+	// Otherwise it receives Kafka's authorization error for the resource type.
+	Required []Requirement
+	// Conditional lists the requirements for optional behavior, such as auto-creating topics or
+	// returning settings and authorized operations.
+	Conditional []Requirement
+	// LongPoll is set if requests wait for an event by design, up to a timeout that the client
+	// chooses.
+	LongPoll bool
+	// RequiresMetricsReceiver advertises the API only if a client metrics receiver is configured.
+	// As in Kafka, requests are served regardless.
+	RequiresMetricsReceiver bool
 
-	// bind returns what handles requests in a table. It runs on the connection's reader goroutine and
-	// must return soon (see server.Handler).
+	// bind returns the API's handler for a Table. The handler runs on the connection's reader
+	// goroutine and must not block (see server.Handler).
 	bind func(*Table) func(*Call)
 }
 
-// Need is a right, or one of several that do.
-type Need []Right
+// Requirement is a set of alternative permissions, any one of which is sufficient.
+type Requirement []Permission
 
-// Right is an operation on a kind of resources.
-type Right struct {
+// Permission is an ACL operation on a resource type.
+type Permission struct {
 	Operation authz.Operation
 	Kind      authz.Kind
 }
 
-// String names the right as Kafka's documentation does.
-func (r Right) String() string { return r.Operation.String() + " " + r.Kind.String() }
+// String formats the permission as in Kafka's documentation.
+func (r Permission) String() string { return r.Operation.String() + " " + r.Kind.String() }
 
-// Advertised is the smallest version that ApiVersions tells: below Min only for Produce, because
-// librdkafka switches compression off for brokers that do not claim Produce v0 (KAFKA-18659).
-func (a *API) Advertised() int16 {
+// MinAdvertisedVersion returns the minimum version listed in ApiVersions. It differs from Min only
+// for Produce, because librdkafka disables compression unless the broker advertises Produce v0
+// (KAFKA-18659).
+func (a *API) MinAdvertisedVersion() int16 {
 	if a.Key == kmsg.Produce {
 		return 0
 	}
 	return a.Min
 }
 
-// APIs returns the table, in order of the keys. Not to be changed.
+// APIs returns the supported APIs, sorted by key. The caller must not modify the result.
 func APIs() []API { return apis }
 
-// Versions returns the row of an API, nil if Troupe does not have it.
-func Versions(key kmsg.Key) *API {
+// LookupAPI returns the API with the given key, or nil if it is not supported.
+func LookupAPI(key kmsg.Key) *API {
 	for i := range apis {
 		if apis[i].Key == key {
 			return &apis[i]
@@ -66,20 +68,20 @@ func Versions(key kmsg.Key) *API {
 	return nil
 }
 
-// needs makes Needs of rights each of which a client must have.
-func needs(all ...Right) (list []Need) {
+// requireAll returns a separate Requirement for each permission.
+func requireAll(all ...Permission) (list []Requirement) {
 	for _, r := range all {
-		list = append(list, Need{r})
+		list = append(list, Requirement{r})
 	}
 	return list
 }
 
-// plain binds a handler that needs nothing of the table.
-func plain(h func(*Call)) func(*Table) func(*Call) {
+// bindFunc adapts a handler that uses no Table state to API.bind.
+func bindFunc(h func(*Call)) func(*Table) func(*Call) {
 	return func(*Table) func(*Call) { return h }
 }
 
-// seeing binds a handler that has to know when topics change.
-func seeing(h func(*Call, *coordinator.TopicTracker)) func(*Table) func(*Call) {
+// bindWithTopicTracker adapts a handler that needs the Table's TopicTracker to API.bind.
+func bindWithTopicTracker(h func(*Call, *coordinator.TopicTracker)) func(*Table) func(*Call) {
 	return func(t *Table) func(*Call) { return func(c *Call) { h(c, &t.topics) } }
 }

@@ -20,11 +20,11 @@ func TestWhatIsAdvertisedIsHandled(t *testing.T) {
 	for i, a := range apis {
 		told := table.versions[i]
 		switch {
-		case a.Min > a.Max || a.Key == kmsg.Produce && (a.Advertised() != 0 || a.Min != 3):
-			t.Errorf("%s: %d to %d, advertised from %d (see KAFKA-18659)", a.Key.Name(), a.Min, a.Max, a.Advertised())
+		case a.Min > a.Max || a.Key == kmsg.Produce && (a.MinAdvertisedVersion() != 0 || a.Min != 3):
+			t.Errorf("%s: %d to %d, advertised from %d (see KAFKA-18659)", a.Key.Name(), a.Min, a.Max, a.MinAdvertisedVersion())
 		case i > 0 && apis[i-1].Key >= a.Key:
 			t.Errorf("%s stands after %s", a.Key.Name(), apis[i-1].Key.Name())
-		case told.ApiKey != int16(a.Key) || told.MinVersion != a.Advertised() || told.MaxVersion != a.Max:
+		case told.ApiKey != int16(a.Key) || told.MinVersion != a.MinAdvertisedVersion() || told.MaxVersion != a.Max:
 			t.Errorf("%s: %+v is advertised", a.Key.Name(), told)
 		case a.Max > kmsg.RequestForKey(int16(a.Key)).MaxVersion():
 			t.Errorf("%s: version %d is not known to kmsg", a.Key.Name(), a.Max)
@@ -62,13 +62,13 @@ func TestTheTableIsDocumented(t *testing.T) {
 func documented() string {
 	text := "| key | API | versions | needs | for parts |\n|---|---|---|---|---|\n"
 	for _, a := range apis {
-		text += fmt.Sprintf("| %d | %s | %d-%d | %s | %s |\n", a.Key, a.Key.Name(), a.Min, a.Max, rights(a.Needs), rights(a.Also))
+		text += fmt.Sprintf("| %d | %s | %d-%d | %s | %s |\n", a.Key, a.Key.Name(), a.Min, a.Max, rights(a.Required), rights(a.Conditional))
 	}
 	return text
 }
 
 // rights are needs in words.
-func rights(needs []Need) string {
+func rights(needs []Requirement) string {
 	var all []string
 	for _, n := range needs {
 		var one []string
@@ -109,19 +109,19 @@ func TestVersionsAreKafkas(t *testing.T) {
 			t.Fatal(err)
 		}
 		known[key] = true
-		got := Versions(kmsg.Key(key))
+		got := LookupAPI(kmsg.Key(key))
 		has := got != nil
 		switch why, out := missing[key]; {
 		case has && out:
 			t.Errorf("%s is spoken, and said to be absent: %s", kmsg.NameForKey(key), why)
 		case !has && !out:
 			t.Errorf("%s is not spoken, and not said to be absent", kmsg.NameForKey(key))
-		case has && (got.Advertised() != low || got.Max != high):
-			t.Errorf("%s: %d to %d, want %d to %d", kmsg.NameForKey(key), got.Advertised(), got.Max, low, high)
+		case has && (got.MinAdvertisedVersion() != low || got.Max != high):
+			t.Errorf("%s: %d to %d, want %d to %d", kmsg.NameForKey(key), got.MinAdvertisedVersion(), got.Max, low, high)
 		}
 	}
 	for _, a := range apis {
-		if !known[int16(a.Key)] && !a.Receiver {
+		if !known[int16(a.Key)] && !a.RequiresMetricsReceiver {
 			t.Errorf("%s is spoken, and not by Kafka", a.Key.Name())
 		}
 	}

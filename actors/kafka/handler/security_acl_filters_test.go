@@ -18,11 +18,11 @@ func deletedOfMost(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, by
 	for n := range acls {
 		acls[n] = metadata.ACL{Kind: 2, Pattern: 3, Name: fmt.Sprint("t", n), Principal: fmt.Sprint("User:", n), Host: fmt.Sprintf("10.0.%d.%d", n/256, n%256), Operation: 3, Permission: 3}
 	}
-	if err := submit(t.Context(), c, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}}); err != nil {
+	if err := submitCommand(t.Context(), c, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}}); err != nil {
 		t.Fatal(err)
 	}
 	r := kmsg.NewPtrDeleteACLsRequest()
-	for _, a := range acls[:mostACLsAtOnce] {
+	for _, a := range acls[:maxACLsPerRequest] {
 		f := kmsg.DeleteACLsRequestFilter{
 			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 		}
@@ -49,7 +49,7 @@ func TestFiltersThatNameSomethingStayWithinTheBound(t *testing.T) {
 		"principal": func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.Principal = &by.Principal },
 		"host":      func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.Host = &by.Host },
 	} {
-		if code, gone := deletedOfMost(t, narrow); code != 0 || gone != mostACLsAtOnce {
+		if code, gone := deletedOfMost(t, narrow); code != 0 || gone != maxACLsPerRequest {
 			t.Errorf("by %s: %v; %d ACLs went", what, kerr.ErrorForCode(code), gone)
 		}
 	}

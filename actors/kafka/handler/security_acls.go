@@ -11,26 +11,30 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// errNoAuthorizer is what Kafka answers to everything about ACLs where no authorizer is configured.
+// errNoAuthorizer is Kafka's error for ACL requests when authorization is disabled.
 var errNoAuthorizer = protocol.Errorf(kerr.SecurityDisabled, "No Authorizer is configured.")
 
 const (
-	// aclTimeoutMS bounds how long a change of ACLs waits for the metadata.
+	// aclTimeoutMS is the timeout for committing an ACL change, in milliseconds.
 	aclTimeoutMS = 30_000
-	// mostACLsAtOnce is the most ACLs that one request creates or deletes, as in Kafka.
-	mostACLsAtOnce = 10_000
-	// mostACLsCompared bounds how often one request has an ACL held against a filter.
-	mostACLsCompared = 200 * metadata.MaxACLs
+	// maxACLsPerRequest is the maximum number of ACLs that one request can create or delete, as in
+	// Kafka.
+	maxACLsPerRequest = 10_000
+	// maxACLComparisons is the maximum number of comparisons between an ACL and a filter in one
+	// request.
+	maxACLComparisons = 200 * metadata.MaxACLs
 )
 
 var (
-	errTooManyACLs  = protocol.Errorf(kerr.PolicyViolation, "More than %d ACLs in one request: make it in parts", mostACLsAtOnce)
-	errFiltersVague = protocol.Errorf(kerr.PolicyViolation, "The filters would be compared with ACLs more than %d times: name principals in them, or make the request in parts", mostACLsCompared)
+	errTooManyACLs     = protocol.Errorf(kerr.PolicyViolation, "More than %d ACLs in one request: split it into several requests", maxACLsPerRequest)
+	errFiltersTooBroad = protocol.Errorf(kerr.PolicyViolation, "The filters require more than %d ACL comparisons: specify principals in the filters, "+
+		"or split the request", maxACLComparisons)
 )
 
-// mayACLs tells why the client may not do something to ACLs; nil if it may.
-func (c *Call) mayACLs(o authz.Operation) *protocol.Error {
-	if err := c.ClusterWide(o); err != nil {
+// authorizeACLAccess returns an error if the client lacks operation o on the cluster or
+// authorization is disabled.
+func (c *Call) authorizeACLAccess(o authz.Operation) *protocol.Error {
+	if err := c.AuthorizeCluster(o); err != nil {
 		return err
 	}
 	if _, open := c.Cluster.Authorizer().(authz.Open); open {
@@ -39,7 +43,7 @@ func (c *Call) mayACLs(o authz.Operation) *protocol.Error {
 	return nil
 }
 
-// describeACLs tells the ACLs that a filter matches, by resource.
+// describeACLs returns the ACLs that match a filter, grouped by resource.
 func describeACLs(c *Call) {
 	request := c.Body.(*kmsg.DescribeACLsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeACLsResponse)
@@ -47,47 +51,48 @@ func describeACLs(c *Call) {
 		Kind: int8(request.ResourceType), Pattern: int8(request.ResourcePatternType), Name: request.ResourceName,
 		Principal: request.Principal, Host: request.Host, Operation: int8(request.Operation), Permission: int8(request.PermissionType),
 	}
-	err := c.mayACLs(authz.Describe)
+	err := c.authorizeACLAccess(authz.Describe)
 	if err == nil {
 		err = filter.Check()
 	}
 	if err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	for _, a := range filter.Among(c.Cluster.Image().ACLs.All()) {
-		if n := len(r.Resources); n == 0 || !describes(r.Resources[n-1], a) {
-			of := kmsg.NewDescribeACLsResponseResource()
-			of.ResourceType, of.ResourcePatternType, of.ResourceName = kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
-			r.Resources = append(r.Resources, of)
+		if n := len(r.Resources); n == 0 || !isSameACLResource(r.Resources[n-1], a) {
+			resource := kmsg.NewDescribeACLsResponseResource()
+			resource.ResourceType, resource.ResourcePatternType, resource.ResourceName = kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
+			r.Resources = append(r.Resources, resource)
 		}
-		of := &r.Resources[len(r.Resources)-1]
-		of.ACLs = append(of.ACLs, kmsg.DescribeACLsResponseResourceACL{
+		resource := &r.Resources[len(r.Resources)-1]
+		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
 			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
-// describes reports whether an ACL is about a resource.
-func describes(r kmsg.DescribeACLsResponseResource, a metadata.ACL) bool {
+// isSameACLResource reports whether a has the resource type, pattern type and name of r.
+func isSameACLResource(r kmsg.DescribeACLsResponseResource, a metadata.ACL) bool {
 	return int8(r.ResourceType) == a.Kind && int8(r.ResourcePatternType) == a.Pattern && r.ResourceName == a.Name
 }
 
-// createACLs adds those that are right, all or none, and tells of each other one why it is not.
+// createACLs commits the valid ACLs of a request atomically, and returns an error for each invalid
+// ACL.
 func createACLs(c *Call) {
 	request := c.Body.(*kmsg.CreateACLsRequest)
 	r := request.ResponseKind().(*kmsg.CreateACLsResponse)
 	r.Results = make([]kmsg.CreateACLsResponseResult, len(request.Creations))
 	var acls []metadata.ACL
-	why := c.mayChangeACLs(len(request.Creations))
-	for at, n := range request.Creations {
+	requestErr := c.checkACLChange(len(request.Creations))
+	for i, n := range request.Creations {
 		a := metadata.ACL{
 			Kind: int8(n.ResourceType), Pattern: int8(n.ResourcePatternType), Name: n.ResourceName,
 			Principal: n.Principal, Host: n.Host, Operation: int8(n.Operation), Permission: int8(n.PermissionType),
 		}
-		err := why
+		err := requestErr
 		if err == nil {
 			err = authz.CheckACL(a)
 		}
@@ -95,100 +100,100 @@ func createACLs(c *Call) {
 			acls = append(acls, a)
 			continue
 		}
-		r.Results[at].ErrorCode, r.Results[at].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 	}
 	if len(acls) == 0 {
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(aclTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(aclTimeoutMS)
 		defer cancel()
-		err := submit(ctx, c.Cluster, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
-		for at := range r.Results {
-			if err != nil && r.Results[at].ErrorCode == 0 {
-				r.Results[at].ErrorCode, r.Results[at].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		err := submitCommand(ctx, c.Cluster, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
+		for i := range r.Results {
+			if err != nil && r.Results[i].ErrorCode == 0 {
+				r.Results[i].ErrorCode, r.Results[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 			}
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
-// mayChangeACLs tells why the client may not create ACLs, or delete them by so many filters; nil if
-// it may.
-func (c *Call) mayChangeACLs(n int) *protocol.Error {
-	if err := c.mayACLs(authz.Alter); err != nil {
+// checkACLChange checks the permission, size limit and feature level for a request with n ACL
+// creations or deletion filters.
+func (c *Call) checkACLChange(n int) *protocol.Error {
+	if err := c.authorizeACLAccess(authz.Alter); err != nil {
 		return err
 	}
-	if n > mostACLsAtOnce {
+	if n > maxACLsPerRequest {
 		return errTooManyACLs
 	}
 	return c.Cluster.Image().RequireExtended("ACLs")
 }
 
-// deleteACLs deletes what filters match, and tells what that was.
+// deleteACLs deletes the ACLs that match the filters and lists them in the response.
 func deleteACLs(c *Call) {
 	request := c.Body.(*kmsg.DeleteACLsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteACLsResponse)
 	r.Results = make([]kmsg.DeleteACLsResponseResult, len(request.Filters))
-	if err := c.mayChangeACLs(len(request.Filters)); err != nil {
-		refuseFilters(r, err)
-		c.Answer(r)
+	if err := c.checkACLChange(len(request.Filters)); err != nil {
+		failAllACLFilters(r, err)
+		c.Respond(r)
 		return
 	}
 	c.Go(func() {
-		if err := c.deleteMatching(request, r); err != nil {
-			refuseFilters(r, err)
+		if err := c.deleteMatchingACLs(request, r); err != nil {
+			failAllACLFilters(r, err)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
-// refuseFilters answers each filter with an error.
-func refuseFilters(r *kmsg.DeleteACLsResponse, err error) {
-	for at := range r.Results {
-		r.Results[at] = kmsg.NewDeleteACLsResponseResult()
-		r.Results[at].ErrorCode, r.Results[at].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+// failAllACLFilters replaces the result of every filter with err.
+func failAllACLFilters(r *kmsg.DeleteACLsResponse, err error) {
+	for i := range r.Results {
+		r.Results[i] = kmsg.NewDeleteACLsResponseResult()
+		r.Results[i].ErrorCode, r.Results[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	}
 }
 
-// deleteMatching looks for what to delete once this node has seen every change that was made before
-// the request: an ACL that was just created by way of another node is found.
-func (c *Call) deleteMatching(request *kmsg.DeleteACLsRequest, r *kmsg.DeleteACLsResponse) error {
-	ctx, cancel := c.timeout(aclTimeoutMS)
+// deleteMatchingACLs deletes the matching ACLs and adds them to r. It syncs the metadata first, so
+// that it finds ACLs just created through another node.
+func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.DeleteACLsResponse) error {
+	ctx, cancel := c.contextWithTimeout(aclTimeoutMS)
 	defer cancel()
-	if err := catchUp(ctx, c.Cluster); err != nil {
+	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return err
 	}
-	all, going, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0
+	all, toDelete, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0
 	index, compared := authz.NewIndex(all), 0
-	for at, f := range request.Filters {
+	for i, f := range request.Filters {
 		filter := authz.Filter{
 			Kind: int8(f.ResourceType), Pattern: int8(f.ResourcePatternType), Name: f.ResourceName,
 			Principal: f.Principal, Host: f.Host, Operation: int8(f.Operation), Permission: int8(f.PermissionType),
 		}
 		if err := filter.Check(); err != nil {
-			r.Results[at].ErrorCode, r.Results[at].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+			r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 			continue
 		}
 		candidates := index.Candidates(filter)
-		if compared += len(candidates); compared > mostACLsCompared {
-			return errFiltersVague
+		if compared += len(candidates); compared > maxACLComparisons {
+			return errFiltersTooBroad
 		}
 		for _, a := range filter.Among(candidates) {
-			going[a] = true
+			toDelete[a] = true
 			found++
-			r.Results[at].MatchingACLs = append(r.Results[at].MatchingACLs, deletedACL(a))
+			r.Results[i].MatchingACLs = append(r.Results[i].MatchingACLs, deletedACL(a))
 		}
-		if found > mostACLsAtOnce {
+		if found > maxACLsPerRequest {
 			return errTooManyACLs
 		}
 	}
-	if len(going) == 0 {
+	if len(toDelete) == 0 {
 		return nil
 	}
-	return submit(ctx, c.Cluster, metadata.Command{DeleteACLs: &metadata.DeleteACLs{
-		ACLs: slices.DeleteFunc(all, func(a metadata.ACL) bool { return !going[a] }),
+	return submitCommand(ctx, c.Cluster, metadata.Command{DeleteACLs: &metadata.DeleteACLs{
+		ACLs: slices.DeleteFunc(all, func(a metadata.ACL) bool { return !toDelete[a] }),
 	}})
 }
 

@@ -51,10 +51,10 @@ func auditedOf(t *testing.T, a *API, rights allowing) (answered []int16, lines [
 func TestRefusalsAreAudited(t *testing.T) {
 	for i := range apis {
 		a := &apis[i]
-		if len(a.Needs) == 0 || slices.Contains(hiding, a.Key) {
+		if len(a.Required) == 0 || slices.Contains(hiding, a.Key) {
 			continue
 		}
-		answered, lines := auditedOf(t, a, func(Right) bool { return false })
+		answered, lines := auditedOf(t, a, func(Permission) bool { return false })
 		rejected := slices.ContainsFunc(answered, func(code int16) bool {
 			for _, d := range denials {
 				if d.Code == code {
@@ -67,11 +67,11 @@ func TestRefusalsAreAudited(t *testing.T) {
 			t.Errorf("%s: refused %v, and audited is %+v", a.Key.Name(), rejected, lines)
 		}
 		for alternative := range 2 {
-			_, lines := auditedOf(t, a, func(r Right) bool {
-				return slices.ContainsFunc(a.Needs, func(n Need) bool { return n[min(alternative, len(n)-1)] == r })
+			_, lines := auditedOf(t, a, func(r Permission) bool {
+				return slices.ContainsFunc(a.Required, func(n Requirement) bool { return n[min(alternative, len(n)-1)] == r })
 			})
 			if len(lines) > 0 {
-				t.Errorf("%s is allowed by alternative %d of %v, and audited is %+v", a.Key.Name(), alternative, a.Needs, lines)
+				t.Errorf("%s is allowed by alternative %d of %v, and audited is %+v", a.Key.Name(), alternative, a.Required, lines)
 			}
 		}
 	}

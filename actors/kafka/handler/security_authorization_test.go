@@ -32,7 +32,7 @@ import (
 )
 
 // allowing is an authorizer that allows what a function says, and what that implies as in Kafka.
-type allowing func(Right) bool
+type allowing func(Permission) bool
 
 func (f allowing) Allows(_ authz.Client, o authz.Operation, r authz.Resource) bool {
 	return f.any(o, r.Kind)
@@ -47,7 +47,7 @@ func (f allowing) any(o authz.Operation, k authz.Kind) bool {
 		authz.Describe:        {authz.Read, authz.Write, authz.Delete, authz.Alter},
 		authz.DescribeConfigs: {authz.AlterConfigs},
 	}
-	return f(Right{o, k}) || slices.ContainsFunc(implied[o], func(o authz.Operation) bool { return f(Right{o, k}) })
+	return f(Permission{o, k}) || slices.ContainsFunc(implied[o], func(o authz.Operation) bool { return f(Permission{o, k}) })
 }
 
 // guarded is a cluster of which no replica is here, and which notes what is done to it.
@@ -246,7 +246,7 @@ func answeredAudited(t *testing.T, a *API, rights allowing, log *audit.Log) (kms
 	table := NewTable(c, groups, transactions, unshared{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:
-		if _, err := table.sharing.begin(sharer{"t", "t"}, closed); err != nil {
+		if _, err := table.shareSessions.begin(sharer{"t", "t"}, closed); err != nil {
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
@@ -272,13 +272,13 @@ var hiding = []kmsg.Key{kmsg.ListGroups, kmsg.ListTransactions}
 func TestWhatIsNotAllowedIsRefused(t *testing.T) {
 	for i := range apis {
 		a := &apis[i]
-		for _, need := range a.Needs {
+		for _, need := range a.Required {
 			if slices.Contains(hiding, a.Key) {
 				continue
 			}
 			t.Run(fmt.Sprint(a.Key.Name(), need), func(t *testing.T) {
-				r, c, groups := answeredTo(t, a, func(r Right) bool {
-					return !slices.ContainsFunc(need, func(n Right) bool { return n.Kind == r.Kind })
+				r, c, groups := answeredTo(t, a, func(r Permission) bool {
+					return !slices.ContainsFunc(need, func(n Permission) bool { return n.Kind == r.Kind })
 				})
 				want := denials[need[len(need)-1].Kind]
 				if a.Key == kmsg.InitProducerID {
@@ -290,7 +290,7 @@ func TestWhatIsNotAllowedIsRefused(t *testing.T) {
 				if need[0].Kind == authz.Group && groups.asked > 0 {
 					t.Error("the group's coordinator was asked")
 				}
-				whole := len(a.Needs) == 1
+				whole := len(a.Required) == 1
 				if fresh := operate(t, 4).Image(); whole && c.Image().Index != fresh.Index || c.asked != nil || whole && c.leveled {
 					t.Error("something has changed")
 				}
@@ -304,12 +304,12 @@ func TestWhatIsAllowedIsDone(t *testing.T) {
 	for i := range apis {
 		a := &apis[i]
 		for alternative := range 2 {
-			r, _, _ := answeredTo(t, a, func(r Right) bool {
-				return slices.ContainsFunc(a.Needs, func(n Need) bool { return n[min(alternative, len(n)-1)] == r })
+			r, _, _ := answeredTo(t, a, func(r Permission) bool {
+				return slices.ContainsFunc(a.Required, func(n Requirement) bool { return n[min(alternative, len(n)-1)] == r })
 			})
 			for _, denied := range denials {
 				if slices.Contains(codes(reflect.ValueOf(r)), denied.Code) {
-					t.Errorf("%s by alternative %d of %v: %s in %+v", a.Key.Name(), alternative, a.Needs, denied.Message, r)
+					t.Errorf("%s by alternative %d of %v: %s in %+v", a.Key.Name(), alternative, a.Required, denied.Message, r)
 				}
 			}
 		}
@@ -319,7 +319,7 @@ func TestWhatIsAllowedIsDone(t *testing.T) {
 // Who may not read a share group is told that and no more, whatever else is wrong, as in Kafka.
 func TestStrangersToAShareGroupAreToldNoMore(t *testing.T) {
 	c, name := &guarded{bounded: &bounded{operate(t, 3), 1000}}, "g"
-	c.rights = allowing(func(Right) bool { return false })
+	c.rights = allowing(func(Permission) bool { return false })
 	r := reporting{call: &Call{Request: &server.Request{}, Cluster: c}}
 	if err := r.check(&name, nil, false); err != errGroupDenied {
 		t.Errorf("who names no member is told %v", err)
@@ -330,7 +330,7 @@ func TestStrangersToAShareGroupAreToldNoMore(t *testing.T) {
 // when asking for all.
 func TestTopicsAreHidden(t *testing.T) {
 	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Right) bool { return r.Kind != authz.Topic })
+	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Topic })
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	for _, name := range []string{"t", "nope"} {
@@ -366,7 +366,7 @@ func TestTopicsAreHidden(t *testing.T) {
 // A topic that is asked for is not made for who may not create it.
 func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
 	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Right) bool { return r.Operation != authz.Create })
+	c.rights = allowing(func(r Permission) bool { return r.Operation != authz.Create })
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("new")}}
@@ -376,7 +376,7 @@ func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
-	c.rights = allowing(func(r Right) bool { return r.Kind != authz.Group })
+	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Group })
 	if got := answer[*kmsg.FindCoordinatorResponse](t, c, findCoordinator, find); got.ErrorCode != kerr.GroupAuthorizationFailed.Code || c.Image().Topics[metadata.ConsumerOffsets] != nil {
 		t.Errorf("%+v", got)
 	}
@@ -385,7 +385,9 @@ func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
 // The settings of a topic that was created are for who may describe them.
 func TestSettingsOfANewTopicAreHidden(t *testing.T) {
 	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Right) bool { return r.Operation != authz.DescribeConfigs && r.Operation != authz.AlterConfigs })
+	c.rights = allowing(func(r Permission) bool {
+		return r.Operation != authz.DescribeConfigs && r.Operation != authz.AlterConfigs
+	})
 	got := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation([]string{"new"}, 1, 1)).Topics[0]
 	if got.ErrorCode != 0 || got.ConfigErrorCode != kerr.TopicAuthorizationFailed.Code || got.NumPartitions != -1 || got.Configs != nil {
 		t.Errorf("%+v", got)
@@ -414,7 +416,7 @@ func TestTheWayToATopicMakesNoGarbage(t *testing.T) {
 	c.Cluster.Image().Topics["t"] = &metadata.Topic{Name: "t"}
 	if n := testing.AllocsPerRun(100, func() {
 		_, _ = c.Topic("t", metadata.TopicID{}, false, authz.Write)
-		_ = c.ClusterWide(authz.Alter)
+		_ = c.AuthorizeCluster(authz.Alter)
 		_ = c.Group("g", authz.Read)
 	}); n != 0 {
 		t.Errorf("%g allocations", n)

@@ -17,10 +17,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// This file is the only way from a request to a topic or a group: what a client may not do is
-// refused on it, with the error that Kafka has for it. e2e/archtest sees that there is no other.
+// Handlers must access topics and groups through this file, which checks ACLs and returns Kafka's
+// authorization errors. e2e/archtest enforces this.
 
-// What clients are told who may not do what they ask for.
+// Authorization errors, with Kafka's messages.
 var (
 	errTopicDenied         = protocol.Errorf(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
 	errGroupDenied         = protocol.Errorf(kerr.GroupAuthorizationFailed, "Group authorization failed.")
@@ -28,13 +28,13 @@ var (
 	errTransactionalDenied = protocol.Errorf(kerr.TransactionalIDAuthorizationFailed, "Transactional Id authorization failed.")
 )
 
-// Principal is who the call is from.
+// Principal returns the principal that sent the request.
 func (c *Call) Principal() authz.Principal { return c.From.Principal }
 
-// decide reports whether the client may do something to a resource that its request stands or falls
-// by. The audit log has it.
-func (c *Call) decide(o authz.Operation, k authz.Kind, name string) bool {
-	ok := c.may(o, k, name)
+// authorize reports whether the client may perform o on a resource, and records the decision in the
+// audit log. Use it when a denial fails the operation.
+func (c *Call) authorize(o authz.Operation, k authz.Kind, name string) bool {
+	ok := c.isAllowed(o, k, name)
 	if log := c.Cluster.Audit(); log.Wants(o, ok) {
 		log.Note(audit.Decision{
 			Client: c.From, ClientID: c.ClientID, Service: "Kafka", API: kmsg.NameForKey(c.Body.Key()),
@@ -44,122 +44,125 @@ func (c *Call) decide(o authz.Operation, k authz.Kind, name string) bool {
 	return ok
 }
 
-// may reports whether the client may do something to a resource: to choose what it is told, or
-// whether something else is needed. What a request is refused for is for decide.
-func (c *Call) may(o authz.Operation, k authz.Kind, name string) bool {
+// isAllowed is like authorize, but is not audited. Use it to filter results or to select another
+// check.
+func (c *Call) isAllowed(o authz.Operation, k authz.Kind, name string) bool {
 	return c.Cluster.Authorizer().Allows(c.From, o, authz.Resource{Kind: k, Name: name})
 }
 
-// operations are what the client may do to a resource, if it asked to be told.
-func (c *Call) operations(requested bool, r authz.Resource) int32 {
+// authorizedOperations returns the bit set of operations that the client may perform on r, or
+// operationsOmitted if it was not requested.
+func (c *Call) authorizedOperations(requested bool, r authz.Resource) int32 {
 	if !requested {
 		return operationsOmitted
 	}
 	return authz.Operations(c.Cluster.Authorizer(), c.From, r)
 }
 
-// clusterOperations are what the client may do to the cluster, if it asked to be told; nothing if
-// it may not describe it.
+// clusterOperations is authorizedOperations for the cluster resource. The set is empty if the
+// client may not describe the cluster.
 func (c *Call) clusterOperations(requested bool) int32 {
-	if requested && !c.mayAll(authz.Describe) {
+	if requested && !c.isAllowedOnCluster(authz.Describe) {
 		return 0
 	}
-	return c.operations(requested, authz.TheCluster)
+	return c.authorizedOperations(requested, authz.TheCluster)
 }
 
-// Topic finds a topic by id or by name to do something to it. Whoever may not is not told whether
-// there is a topic of that name; ids are no secret.
+// Topic looks up a topic by ID or name and authorizes operation o on it. An unauthorized client
+// cannot learn whether a name exists. The existence of an ID is not confidential.
 func (c *Call) Topic(name string, id metadata.TopicID, byID bool, o authz.Operation) (*metadata.Topic, *protocol.Error) {
-	return c.TopicOf(c.Cluster.Image(), name, id, byID, o)
+	return c.TopicInImage(c.Cluster.Image(), name, id, byID, o)
 }
 
-// TopicOf is Topic in an image, for answers in which what is told of several topics belongs
-// together.
-func (c *Call) TopicOf(i *metadata.Image, name string, id metadata.TopicID, byID bool, o authz.Operation) (*metadata.Topic, *protocol.Error) {
-	t, err := topicBy(i, name, id, byID)
+// TopicInImage is like Topic, but uses the given image so that several lookups are consistent.
+func (c *Call) TopicInImage(i *metadata.Image, name string, id metadata.TopicID, byID bool, o authz.Operation) (*metadata.Topic, *protocol.Error) {
+	t, err := topicByNameOrID(i, name, id, byID)
 	if t == nil && byID {
 		return nil, err
 	}
 	if t != nil {
 		name = t.Name
 	}
-	if !c.decide(o, authz.Topic, name) {
+	if !c.authorize(o, authz.Topic, name) {
 		return nil, errTopicDenied
 	}
 	return t, err
 }
 
-// anyTopic is Topic whatever the client may do; see topicNamed.
-func (c *Call) anyTopic(name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
-	return topicBy(c.Cluster.Image(), name, id, byID)
+// uncheckedTopic is like Topic, but does not check ACLs. See topicByName.
+func (c *Call) uncheckedTopic(name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
+	return topicByNameOrID(c.Cluster.Image(), name, id, byID)
 }
 
-// isThere reports whether there is a topic of an id, which is no secret.
-func (c *Call) isThere(id metadata.TopicID) bool { return c.Cluster.Image().ByID[id] != nil }
+// topicIDExists reports whether a topic has the given ID. This requires no permission.
+func (c *Call) topicIDExists(id metadata.TopicID) bool { return c.Cluster.Image().ByID[id] != nil }
 
-// TopicsOf returns the names of all topics of an image that the client may do something to, in
-// order.
-func (c *Call) TopicsOf(i *metadata.Image, o authz.Operation) []string {
-	return slices.DeleteFunc(topicNames(i), func(name string) bool { return !c.may(o, authz.Topic, name) })
+// AuthorizedTopicNames returns the sorted names of the topics on which the client may perform o.
+func (c *Call) AuthorizedTopicNames(i *metadata.Image, o authz.Operation) []string {
+	return slices.DeleteFunc(topicNames(i), func(name string) bool { return !c.isAllowed(o, authz.Topic, name) })
 }
 
-// topics tells the coordinator of a group of topics' ids and sizes, of those that the client may do
-// something to.
-func (c *Call) topics(o authz.Operation) offsets.TopicLookup {
+// authorizedTopicLookup returns a function that maps a topic name to its ID and partition count.
+// Topics on which the client may not perform o appear not to exist.
+func (c *Call) authorizedTopicLookup(o authz.Operation) offsets.TopicLookup {
 	all := coordinator.TopicLookup(c.Cluster.Image())
 	return func(name string) ([16]byte, int) {
-		if !c.may(o, authz.Topic, name) {
+		if !c.isAllowed(o, authz.Topic, name) {
 			return [16]byte{}, 0
 		}
 		return all(name)
 	}
 }
 
-// mayAll is may for the cluster as a whole.
-func (c *Call) mayAll(o authz.Operation) bool {
-	return c.may(o, authz.TheCluster.Kind, authz.TheCluster.Name)
+// isAllowedOnCluster calls isAllowed for the cluster resource.
+func (c *Call) isAllowedOnCluster(o authz.Operation) bool {
+	return c.isAllowed(o, authz.TheCluster.Kind, authz.TheCluster.Name)
 }
 
-// ClusterWide tells why the client may not do something to the cluster as a whole; nil if it may.
-func (c *Call) ClusterWide(o authz.Operation) *protocol.Error {
-	if !c.decide(o, authz.TheCluster.Kind, authz.TheCluster.Name) {
+// AuthorizeCluster returns CLUSTER_AUTHORIZATION_FAILED unless the client may perform o on the
+// cluster.
+func (c *Call) AuthorizeCluster(o authz.Operation) *protocol.Error {
+	if !c.authorize(o, authz.TheCluster.Kind, authz.TheCluster.Name) {
 		return errClusterDenied
 	}
 	return nil
 }
 
-// TransactionalID tells why the client may not do something to a transactional id; nil if it may.
-func (c *Call) TransactionalID(id string, o authz.Operation) *protocol.Error {
-	if !c.decide(o, authz.TransactionalID, id) {
+// AuthorizeTransactionalID returns TRANSACTIONAL_ID_AUTHORIZATION_FAILED unless the client may
+// perform o on id.
+func (c *Call) AuthorizeTransactionalID(id string, o authz.Operation) *protocol.Error {
+	if !c.authorize(o, authz.TransactionalID, id) {
 		return errTransactionalDenied
 	}
 	return nil
 }
 
-// errNoTransactions is for clusters whose older builds would not understand what is written.
+// errNoTransactions is returned while the feature level permits older nodes, which cannot read
+// transaction records.
 var errNoTransactions = protocol.Errorf(kerr.UnsupportedVersion,
-	"the cluster does not work at level %d of %s yet, from which on it has transactions: upgrade every node, then raise it", metadata.LevelExtended, metadata.ClusterVersion)
+	"transactions require level %d of %s: upgrade every node, then raise the feature level", metadata.LevelExtended, metadata.ClusterVersion)
 
-// Transaction finds the coordinator of a transactional id to do something to the id.
-func (c *Call) Transaction(id string, o authz.Operation) Transactional {
-	if err := c.TransactionalID(id, o); err != nil {
-		return Transactional{err: err}
+// Transaction authorizes operation o on a transactional ID and returns a handle to its coordinator.
+func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
+	if err := c.AuthorizeTransactionalID(id, o); err != nil {
+		return TxnHandle{err: err}
 	}
 	if !c.Cluster.Image().AtLevelExtended() {
-		return Transactional{err: errNoTransactions}
+		return TxnHandle{err: errNoTransactions}
 	}
-	return Transactional{id: id, transactions: c.transactions}
+	return TxnHandle{id: id, transactions: c.transactions}
 }
 
-// Transactional is a transactional id that the client may do something to, or why not.
-type Transactional struct {
+// TxnHandle provides access to the coordinator of one transactional ID. If err is set, it rejects
+// every command.
+type TxnHandle struct {
 	id           string
 	transactions Transactions
 	err          *protocol.Error
 }
 
-// Do is Transactions.Do for the id.
-func (t Transactional) Do(run TransactionCommand, reject func(*protocol.Error)) {
+// Do calls Transactions.Do for the transactional ID, or reject if access was denied.
+func (t TxnHandle) Do(run TransactionCommand, reject func(*protocol.Error)) {
 	if t.err != nil {
 		reject(t.err)
 		return
@@ -167,8 +170,8 @@ func (t Transactional) Do(run TransactionCommand, reject func(*protocol.Error)) 
 	t.transactions.Do(t.id, run, reject)
 }
 
-// Sure is Transactions.Sure for the id.
-func (t Transactional) Sure(run TransactionCommand, reject func(*protocol.Error)) {
+// DoLinearizable is like Do, but calls Transactions.DoLinearizable.
+func (t TxnHandle) DoLinearizable(run TransactionCommand, reject func(*protocol.Error)) {
 	if t.err != nil {
 		reject(t.err)
 		return
@@ -176,29 +179,30 @@ func (t Transactional) Sure(run TransactionCommand, reject func(*protocol.Error)
 	t.transactions.DoLinearizable(t.id, run, reject)
 }
 
-// TransactionCoordinators is Transactions.Each. What it brings is still to be held against what the
-// client may do.
-func (c *Call) TransactionCoordinators(run TransactionCommand, reject func(*protocol.Error)) int {
+// ForEachTxnCoordinator calls Transactions.DoAll. The caller must filter the results by the
+// client's permissions.
+func (c *Call) ForEachTxnCoordinator(run TransactionCommand, reject func(*protocol.Error)) int {
 	return c.transactions.DoAll(run, reject)
 }
 
-// Group finds the coordinator of a group to do something to the group.
-func (c *Call) Group(id string, o authz.Operation) Coordinated {
-	if !c.decide(o, authz.Group, id) {
-		return Coordinated{err: errGroupDenied}
+// Group authorizes operation o on a group and returns a handle to its coordinator.
+func (c *Call) Group(id string, o authz.Operation) GroupHandle {
+	if !c.authorize(o, authz.Group, id) {
+		return GroupHandle{err: errGroupDenied}
 	}
-	return Coordinated{id: id, groups: c.groups}
+	return GroupHandle{id: id, groups: c.groups}
 }
 
-// Coordinated is a group that the client may do something to, or why not.
-type Coordinated struct {
+// GroupHandle provides access to the coordinator of one group. If err is set, it rejects every
+// command.
+type GroupHandle struct {
 	id     string
 	groups Groups
 	err    *protocol.Error
 }
 
-// Do is Groups.Do for the group.
-func (g Coordinated) Do(run Command, reject func(*protocol.Error)) {
+// Do calls Groups.Do for the group, or reject if access was denied.
+func (g GroupHandle) Do(run Command, reject func(*protocol.Error)) {
 	if g.err != nil {
 		reject(g.err)
 		return
@@ -206,8 +210,8 @@ func (g Coordinated) Do(run Command, reject func(*protocol.Error)) {
 	g.groups.Do(g.id, run, reject)
 }
 
-// Sure is Groups.Sure for the group.
-func (g Coordinated) Sure(run Command, reject func(*protocol.Error)) {
+// DoLinearizable is like Do, but calls Groups.DoLinearizable.
+func (g GroupHandle) DoLinearizable(run Command, reject func(*protocol.Error)) {
 	if g.err != nil {
 		reject(g.err)
 		return
@@ -215,41 +219,42 @@ func (g Coordinated) Sure(run Command, reject func(*protocol.Error)) {
 	g.groups.DoLinearizable(g.id, run, reject)
 }
 
-// Coordinators is Groups.Each. What it brings is still to be held against what the client may do.
-func (c *Call) Coordinators(run Command, reject func(*protocol.Error)) int {
+// ForEachGroupCoordinator calls Groups.DoAll. The caller must filter the results by the client's
+// permissions.
+func (c *Call) ForEachGroupCoordinator(run Command, reject func(*protocol.Error)) int {
 	return c.groups.DoAll(run, reject)
 }
 
-// topicNamed finds a topic whatever the client may do: for what the node does for itself, and for
-// what was allowed for the cluster as a whole.
-func topicNamed(image *metadata.Image, name string) (*metadata.Topic, *protocol.Error) {
+// topicByName looks up a topic without checking ACLs. Use it only for internal operations and for
+// requests authorized on the cluster resource.
+func topicByName(image *metadata.Image, name string) (*metadata.Topic, *protocol.Error) {
 	if t := image.Topics[name]; t != nil {
 		return t, nil
 	}
 	return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 }
 
-// topicBy is topicNamed by id or by name.
-func topicBy(image *metadata.Image, name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
+// topicByNameOrID looks up a topic by name or ID without checking ACLs. See topicByName.
+func topicByNameOrID(image *metadata.Image, name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
 	if !byID {
-		return topicNamed(image, name)
+		return topicByName(image, name)
 	}
 	if t := image.ByID[id]; t != nil {
 		return t, nil
 	}
-	return nil, protocol.Errorf(kerr.UnknownTopicID, "there is no topic with this id")
+	return nil, protocol.Errorf(kerr.UnknownTopicID, "unknown topic ID")
 }
 
-// partitionNamed is topicNamed for a partition.
-func partitionNamed(image *metadata.Image, topic string, n int32) (*metadata.Partition, *protocol.Error) {
-	t, err := topicNamed(image, topic)
+// partitionByName looks up a partition without checking ACLs. See topicByName.
+func partitionByName(image *metadata.Image, topic string, n int32) (*metadata.Partition, *protocol.Error) {
+	t, err := topicByName(image, topic)
 	if err != nil {
 		return nil, err
 	}
 	return partitionOf(t, n)
 }
 
-// allTopics are all topics in order of name, whatever the client may do; see topicNamed.
+// allTopics returns all topics sorted by name, without checking ACLs. See topicByName.
 func allTopics(image *metadata.Image) (all []*metadata.Topic) {
 	for _, name := range topicNames(image) {
 		all = append(all, image.Topics[name])
@@ -257,14 +262,17 @@ func allTopics(image *metadata.Image) (all []*metadata.Topic) {
 	return all
 }
 
-// eachTopic are all topics in any order, whatever the client may do; see topicNamed.
+// eachTopic iterates over all topics in unspecified order, without checking ACLs. See topicByName.
 func eachTopic(image *metadata.Image) iter.Seq[*metadata.Topic] { return maps.Values(image.Topics) }
 
-// anyTopics tells of topics whatever the client may do; see topicNamed.
-func anyTopics(image *metadata.Image) offsets.TopicLookup { return coordinator.TopicLookup(image) }
+// uncheckedTopicLookup is like authorizedTopicLookup, but does not check ACLs. See topicByName.
+func uncheckedTopicLookup(image *metadata.Image) offsets.TopicLookup {
+	return coordinator.TopicLookup(image)
+}
 
-// topicsByID returns the names of topics whatever the client may do: who shows them sees to that.
-func topicsByID(image *metadata.Image) member.TopicNamed {
+// topicNameLookup returns a function that maps topic IDs to names. The caller must check ACLs
+// before revealing a name.
+func topicNameLookup(image *metadata.Image) member.TopicNamed {
 	return func(id [16]byte) string {
 		if t := image.ByID[id]; t != nil {
 			return t.Name
@@ -273,7 +281,7 @@ func topicsByID(image *metadata.Image) member.TopicNamed {
 	}
 }
 
-// topicNames are the names of all topics, in order.
+// topicNames returns the sorted names of all topics, without checking ACLs.
 func topicNames(image *metadata.Image) []string {
 	names := slices.AppendSeq(make([]string, 0, len(image.Topics)), maps.Keys(image.Topics))
 	slices.Sort(names)

@@ -59,7 +59,7 @@ func (c *Call) nowMS() int64 { return c.Cluster.Runtime().Now().UnixMilli() }
 // after returns a moment some time from now: as long as the setting says, or as the client asks for
 // if that is shorter.
 func (c *Call) after(now int64, name string, requested int64) int64 {
-	life := setting(c.Cluster, name)
+	life := intSetting(c.Cluster, name)
 	if requested > 0 {
 		life = min(life, requested)
 	}
@@ -87,16 +87,16 @@ func createDelegationToken(c *Call) {
 			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.MaxExpiry
 			r.TokenID, r.HMAC = t.ID, c.secretOf(t.ID)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	}
 	if err != nil {
 		answer(err)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		answer(submit(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
+		answer(submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
 	})
 }
 
@@ -119,7 +119,7 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	switch {
 	case err != nil && err != errNoTokens:
 		return t, err
-	case owner != c.Principal() && !c.decide(authz.CreateTokens, authz.User, t.Owner):
+	case owner != c.Principal() && !c.authorize(authz.CreateTokens, authz.User, t.Owner):
 		return t, protocol.Errorf(kerr.DelegationTokenAuthorizationFailed, "Delegation Token authorization failed.")
 	case slices.ContainsFunc(names, func(kind string) bool { return kind != authz.Anonymous.Type }):
 		return t, protocol.Errorf(kerr.InvalidPrincipalType, "Delegation tokens are for users")
@@ -142,7 +142,7 @@ func newTokenID() string {
 func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, metadata.Token, error)) {
 	rejected := c.tokens() // here: the session belongs to the connection's reader
 	c.Go(func() {
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 		if rejected != nil {
 			f(ctx, metadata.Token{}, rejected)
@@ -160,14 +160,14 @@ func (c *Call) renewable(ctx context.Context, secret []byte, anybodys bool) (t m
 	if err := c.Cluster.Image().RequireExtended("Delegation tokens"); err != nil {
 		return t, err
 	}
-	if err := catchUp(ctx, c.Cluster); err != nil {
+	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return t, err
 	}
 	t, ok := c.tokenBy(secret)
 	if !ok {
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "There is no such token")
 	}
-	if !t.CanBeRenewedBy(c.Principal().String()) && (!anybodys || c.ClusterWide(authz.Alter) != nil) {
+	if !t.CanBeRenewedBy(c.Principal().String()) && (!anybodys || c.AuthorizeCluster(authz.Alter) != nil) {
 		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
 	}
 	return t, nil
@@ -185,12 +185,12 @@ func renewDelegationToken(c *Call) {
 		}
 		until := min(t.MaxExpiry, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
 		if err == nil {
-			err = submit(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}})
 		}
 		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
 			r.ExpiryTimestamp = -1
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -208,12 +208,12 @@ func expireDelegationToken(c *Call) {
 			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}
 		}
 		if err == nil {
-			err = submit(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
 		}
 		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
 			r.ExpiryTimestamp = -1
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -224,19 +224,19 @@ func describeDelegationToken(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeDelegationTokenResponse)
 	if err := c.tokens(); err != nil {
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 		// who ends the tokens of a user would miss one that was just made by way of another node
-		if err := catchUp(ctx, c.Cluster); err != nil {
+		if err := syncMetadata(ctx, c.Cluster); err != nil {
 			r.ErrorCode = err.Kafka.Code
 		} else {
 			r.TokenDetails = c.describeTokens(request)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -248,7 +248,7 @@ func (c *Call) describeTokens(request *kmsg.DescribeDelegationTokenRequest) (det
 	all := c.Cluster.Image().Tokens
 	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b)) }) {
 		t := all[id]
-		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) || c.may(authz.Describe, authz.DelegationToken, id) || c.may(authz.DescribeTokens, authz.User, t.Owner)) {
+		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) || c.isAllowed(authz.Describe, authz.DelegationToken, id) || c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)) {
 			details = append(details, c.describeToken(t))
 		}
 	}

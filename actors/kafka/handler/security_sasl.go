@@ -25,7 +25,7 @@ func saslHandshake(c *Call) {
 			r.ErrorCode = err.Code
 		}
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // saslAuthenticate takes a token of a client that logs in, or renews its login.
@@ -37,12 +37,12 @@ func saslAuthenticate(c *Call) {
 	if session == nil {
 		r.ErrorCode = kerr.IllegalSaslState.Code
 		r.ErrorMessage = kmsg.StringPtr("this listener asks for no authentication: set the client's security.protocol to PLAINTEXT")
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	answer, err := session.Authenticate(request.SASLAuthBytes)
 	if err != nil {
-		c.Refuse(err)
+		c.CloseConnection(err)
 		return
 	}
 	c.Connection.From.Principal = session.Principal()
@@ -54,5 +54,5 @@ func saslAuthenticate(c *Call) {
 	}
 	r.SessionLifetimeMillis = answer.Lifetime.Milliseconds()
 	c.pending.Throttle(answer.Delay, 0)
-	c.Answer(r)
+	c.Respond(r)
 }

@@ -20,9 +20,9 @@ import (
 func describeUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	if err := c.ClusterWide(authz.Describe); err != nil {
+	if err := c.AuthorizeCluster(authz.Describe); err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	image, named := c.Cluster.Image(), make(map[string]int)
@@ -48,7 +48,7 @@ func describeUserSCRAMCredentials(c *Call) {
 			r.Results = append(r.Results, describeUser(image, user))
 		}
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
@@ -72,15 +72,15 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 // made of the password by them: the password itself is never here.
 func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
-	rejected := c.ClusterWide(authz.Alter)
+	rejected := c.AuthorizeCluster(authz.Alter)
 	if rejected == nil {
 		rejected = c.Cluster.Image().RequireExtended("users")
 	}
 	c.Go(func() {
-		ctx, cancel := c.timeout(alterTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
 		if rejected == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
-			rejected = catchUp(ctx, c.Cluster)
+			rejected = syncMetadata(ctx, c.Cluster)
 		}
 		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
 		a.read(request)
@@ -88,11 +88,11 @@ func alterUserSCRAMCredentials(c *Call) {
 			clear(a.refused) // they would tell which users there are
 			a.refuseAll(rejected)
 		} else if command := a.command(); len(command.Set)+len(command.Delete) > 0 {
-			if err := submit(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
+			if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
 				a.refuseAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}
 		}
-		c.Answer(a.answer(request))
+		c.Respond(a.answer(request))
 	})
 }
 

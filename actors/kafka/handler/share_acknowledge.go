@@ -56,7 +56,7 @@ func (r *reporting) check(group, id *string, renews bool) *protocol.Error {
 	switch {
 	case !r.call.Cluster.Image().AtLevelExtended():
 		return errNoShares
-	case group != nil && !r.call.decide(authz.Read, authz.Group, *group):
+	case group != nil && !r.call.authorize(authz.Read, authz.Group, *group):
 		return errGroupDenied // whatever else is wrong
 	case group == nil || id == nil:
 		return protocol.Errorf(kerr.InvalidRequest, "a member of a share group names the group and itself")
@@ -102,7 +102,7 @@ func (r *reporting) hint(at sharedPartition, err *protocol.Error, endpoints *[]k
 		return -1, -1
 	}
 	_, l, _ := r.place(at)
-	h := r.call.hintFor(l.partition)
+	h := r.call.leaderHintFor(l.partition)
 	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool { return e.NodeID == int32(h.node) }) {
 		*endpoints = append(*endpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: int32(h.node), Host: h.endpoint.Host, Port: h.endpoint.Port, Rack: h.rack})
 	}
@@ -131,7 +131,7 @@ func (s *shareSessions) acknowledge(c *Call) {
 	session, err := s.acknowledging(a, request)
 	if err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.Go(func() {
@@ -178,5 +178,5 @@ func (r *reporting) answer(out *kmsg.ShareAcknowledgeResponse) {
 	for _, e := range endpoints {
 		out.NodeEndpoints = append(out.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(e))
 	}
-	r.call.Answer(out)
+	r.call.Respond(out)
 }

@@ -23,7 +23,7 @@ func (s *shareSessions) fetch(c *Call) {
 	if err := f.open(); err != nil {
 		r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.Go(f.run)
@@ -105,11 +105,11 @@ func (f *shareFetching) run() {
 			f.answer(got)
 			return
 		}
-		switch f.call.await(max(end.Sub(runtime.Now()), 0), news, later, f.advanced) {
-		case nobodyWaits:
+		switch f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), news, later, f.advanced) {
+		case wakeCanceled:
 			f.answer(nil)
 			return
-		case timeIsUp:
+		case wakeTimeout:
 			last = true
 		}
 	}
@@ -160,7 +160,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	if room == 0 {
 		return nil, later
 	}
-	begin, bytes := f.call.look(), 0
+	begin, bytes := f.call.traceTimestamp(), 0
 	all = takeOfAll(f.call.Cluster.Runtime(), f.reads, room, int64(r.MaxRecords), f.takeFrom)
 	for _, got := range all {
 		bytes += len(got.Records)
@@ -271,16 +271,16 @@ func (f *shareFetching) answer(got []shared) {
 		}
 		r.Topics[i].Partitions = append(r.Topics[i].Partitions, *says[at])
 	}
-	f.call.Answer(r)
+	f.call.Respond(r)
 }
 
 // place finds a partition that the client may read, and that this node must lead.
-func (r *reporting) place(p sharedPartition) (sharepartition.Place, led, *protocol.Error) {
+func (r *reporting) place(p sharedPartition) (sharepartition.Place, localPartition, *protocol.Error) {
 	t, err := r.call.Topic("", p.topic, true, authz.Read)
 	if err != nil {
-		return sharepartition.Place{}, led{}, err
+		return sharepartition.Place{}, localPartition{}, err
 	}
-	l, err := leading(r.call.Cluster, t, p.partition, -1)
+	l, err := lookupLeaderReplica(r.call.Cluster, t, p.partition, -1)
 	if err != nil {
 		return sharepartition.Place{}, l, err
 	}

@@ -18,13 +18,13 @@ func shareGroupDescribe(c *Call) {
 	image := c.Cluster.Image()
 	describer := groupDescriber[kmsg.ShareGroupDescribeResponseGroup]{
 		describe: func(coord *group.Coordinator, id string) (kmsg.ShareGroupDescribeResponseGroup, *protocol.Error) {
-			out := coord.Share.Describe(id, topicsByID(image))
+			out := coord.Share.Describe(id, topicNameLookup(image))
 			switch {
 			case out.ErrorCode != 0:
 			case !c.seesShared(out):
 				return out, errTopicDenied
 			default:
-				out.AuthorizedOperations = c.operations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -34,7 +34,7 @@ func shareGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Answer(r) })
+	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
 }
 
 // seesShared reports whether the client may know of all topics that a group's members read or have:
@@ -45,6 +45,6 @@ func (c *Call) seesShared(g kmsg.ShareGroupDescribeResponseGroup) bool {
 		for _, t := range m.Assignment.TopicPartitions {
 			names = append(names, t.Topic)
 		}
-		return slices.ContainsFunc(member.Sorted(names), func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) })
+		return slices.ContainsFunc(member.Sorted(names), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) })
 	})
 }

@@ -19,17 +19,17 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	image := c.Cluster.Image()
 	switch {
 	case !image.AtLevelExtended():
 		reject(errNoShares)
 		return
-	case !c.decide(authz.Read, authz.Group, request.GroupID):
+	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
 		return
-	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool { return !c.decide(authz.Describe, authz.Topic, name) }):
+	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }):
 		reject(errTopicDenied)
 		return
 	}
@@ -38,7 +38,7 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		around.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
 		around.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Heartbeat(now, c.groupClient(), request, around, c.Answer)
+			coord.Share.Heartbeat(now, c.groupClient(), request, around, c.Respond)
 		}, reject)
 	})
 }

@@ -27,7 +27,7 @@ func describeShareGroupOffsets(c *Call) {
 	groups := distinct(request.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	r.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(groups))
 	lags := &shareLags{call: c}
-	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.find(func() { c.Answer(r) }) }}
+	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.find(func() { c.Respond(r) }) }}
 	for i, want := range groups {
 		out := &r.Groups[i]
 		*out = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
@@ -53,7 +53,7 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 	topics := want.Topics
 	if topics == nil {
 		for _, t := range begun { // a topic that was deleted may still be among them
-			if c.isThere(t.ID) && c.may(authz.Describe, authz.Topic, t.Name) {
+			if c.topicIDExists(t.ID) && c.isAllowed(authz.Describe, authz.Topic, t.Name) {
 				topics = append(topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name, Partitions: t.Partitions})
 			}
 		}
@@ -140,7 +140,7 @@ func (l *shareLags) find(done func()) {
 		return
 	}
 	l.call.Go(func() {
-		ctx, cancel := l.call.timeout(lagsWithinMS)
+		ctx, cancel := l.call.contextWithTimeout(lagsWithinMS)
 		defer cancel()
 		raftGroups := make([]storage.RaftGroupID, len(l.all))
 		for i, one := range l.all {
@@ -162,13 +162,13 @@ func alterShareGroupOffsets(c *Call) {
 	r := request.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	reject := func(err *protocol.Error) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	switch {
 	case !c.Cluster.Image().AtLevelExtended():
 		reject(errNoShares)
 		return
-	case !c.decide(authz.Read, authz.Group, request.GroupID):
+	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
 		return
 	}
@@ -208,7 +208,7 @@ func alterShareGroupOffsets(c *Call) {
 		r.Topics = append(r.Topics, out)
 	}
 	if len(sets) == 0 {
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	c.withCoordinatorTopic(shareStates, func(*metadata.Topic) {
@@ -218,7 +218,7 @@ func alterShareGroupOffsets(c *Call) {
 					reject(notBegun(coord.Share.NotShared(request.GroupID), err))
 					return
 				}
-				all := &resultCollector{remaining: len(sets) + 1, done: func() { c.Answer(r) }}
+				all := &resultCollector{remaining: len(sets) + 1, done: func() { c.Respond(r) }}
 				for _, set := range sets {
 					set(all)
 				}
@@ -271,7 +271,7 @@ func deleteShareGroupOffsets(c *Call) {
 	r := request.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	reject := func(err *protocol.Error) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
-		c.Answer(r)
+		c.Respond(r)
 	}
 	topics := distinct(request.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
@@ -293,7 +293,7 @@ func deleteShareGroupOffsets(c *Call) {
 			out := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 			out.Topic = t.Topic
 			switch is := of[t.Topic]; {
-			case !c.decide(authz.Read, authz.Topic, t.Topic):
+			case !c.authorize(authz.Read, authz.Topic, t.Topic):
 				out.ErrorCode, out.ErrorMessage = errTopicDenied.Kafka.Code, protocol.Detail(errTopicDenied)
 			case is == nil:
 				err := protocol.Errorf(kerr.UnknownTopicOrPartition, "There is no offset information to delete.")
@@ -306,7 +306,7 @@ func deleteShareGroupOffsets(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
-		c.forsake(request.GroupID, gone, reject, func() { c.Answer(r) })
+		c.forsake(request.GroupID, gone, reject, func() { c.Respond(r) })
 	}, reject)
 }
 

@@ -26,17 +26,17 @@ func createTopics(c *Call) {
 		r := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
 		whole, named := tooManyTopics(c.Cluster, request), times(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		if whole == nil {
-			whole = c.catchUpForTopics(ctx, authz.Create)
+			whole = c.syncMetadataForTopics(ctx, authz.Create)
 		}
 		beside := new(siblings)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
 			r.Topics[i] = createTopic(ctx, c, request, t, beside, named[t.Topic] > 1, whole)
 		})
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -48,7 +48,7 @@ func tooManyTopics(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.
 		case len(t.ReplicaAssignment) > 0:
 			total += len(t.ReplicaAssignment)
 		case t.NumPartitions == -1:
-			total += int(setting(c, "num.partitions"))
+			total += int(intSetting(c, "num.partitions"))
 		default:
 			total += int(max(t.NumPartitions, 0))
 		}
@@ -64,7 +64,7 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
 	n, err := requested(t, twice)
-	if !twice && !c.mayAll(authz.Create) && !c.decide(authz.Create, authz.Topic, t.Topic) {
+	if !twice && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
 		err = errTopicDenied
 	}
 	if whole != nil && err != errTopicDenied {
@@ -78,7 +78,7 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
-	if c.may(authz.DescribeConfigs, authz.Topic, n.name) {
+	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.name) {
 		out.NumPartitions, out.ReplicationFactor = int32(n.partitions), int16(n.replicas)
 		out.Configs = createdConfigs(c.Cluster, n)
 	} else {

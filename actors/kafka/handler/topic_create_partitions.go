@@ -18,11 +18,11 @@ func createPartitions(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.CreatePartitionsRequest)
 		r := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		named := times(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		beside, behind := new(siblings), c.catchUpForTopics(ctx, authz.Alter)
+		beside, behind := new(siblings), c.syncMetadataForTopics(ctx, authz.Alter)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t, err := request.Topics[i], error(errTopicTwice)
 			if behind != nil {
@@ -33,7 +33,7 @@ func createPartitions(c *Call) {
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
 			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage = t.Topic, protocol.Code(err), protocol.Detail(err)
 		})
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -93,7 +93,7 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	}
 	command := &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, TargetVoters: first.TargetVoters}
 	if placement != nil {
-		err = submit(ctx, c, metadata.Command{CreatePartitions: command})
+		err = submitCommand(ctx, c, metadata.Command{CreatePartitions: command})
 	} else {
 		r := supervisor.Request{CreatePartitions: command, Partitions: more, ReplicationFactor: replicas}
 		err = commandError(c.Place(ctx, r))
@@ -109,7 +109,7 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 // partition has.
 func addReaders(ctx context.Context, c Cluster, topic string, from int) error {
 	image := c.Image()
-	t, gone := topicNamed(image, topic)
+	t, gone := topicByName(image, topic)
 	if gone != nil {
 		return nil // deleted meanwhile
 	}

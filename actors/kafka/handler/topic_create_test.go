@@ -16,7 +16,7 @@ import (
 // give has a command carried out.
 func (o *operated) give(t *testing.T, c metadata.Command) {
 	t.Helper()
-	if err := submit(context.Background(), o, c); err != nil {
+	if err := submitCommand(context.Background(), o, c); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -23,9 +23,9 @@ func deleteTopics(c *Call) {
 			topics = append(topics, t)
 		}
 		named := times(topics, topicDeletedBy)
-		ctx, cancel := c.timeout(request.TimeoutMillis)
+		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		behind := c.catchUpForTopics(ctx, authz.Delete)
+		behind := c.syncMetadataForTopics(ctx, authz.Delete)
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
 		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
 			rejected := behind
@@ -34,7 +34,7 @@ func deleteTopics(c *Call) {
 			}
 			r.Topics[i] = c.deleteTopic(ctx, topics[i], rejected)
 		})
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -63,7 +63,7 @@ func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTop
 		err = c.chargeMutationQuota(len(t.Partitions), 5)
 	}
 	if err == nil {
-		err = submit(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
+		err = submitCommand(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
 	}
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	return out
@@ -82,8 +82,8 @@ func (c *Call) deletable(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, e
 	byID := want.TopicID != [16]byte{}
 	var t *metadata.Topic
 	var err *protocol.Error
-	if c.mayAll(authz.Delete) {
-		t, err = c.anyTopic(name, want.TopicID, byID)
+	if c.isAllowedOnCluster(authz.Delete) {
+		t, err = c.uncheckedTopic(name, want.TopicID, byID)
 	} else if t, err = c.Topic(name, want.TopicID, byID, authz.Describe); err == nil {
 		t, err = c.Topic(t.Name, t.ID, false, authz.Delete)
 	}

@@ -79,7 +79,7 @@ func deletesOf(request *kmsg.DeleteRecordsRequest) (topics []kmsg.DeleteRecordsR
 				byKey[key{t.Topic, p.Partition}] = k
 				out.Partitions = append(out.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
 			}
-			out.Partitions[k].LowWatermark, out.Partitions[k].ErrorCode = p.Offset, unsettled
+			out.Partitions[k].LowWatermark, out.Partitions[k].ErrorCode = p.Offset, pendingErrorCode
 		}
 	}
 	return topics
@@ -105,9 +105,9 @@ func (c *Call) trimmable(name string) (*metadata.Topic, *protocol.Error) {
 func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopicPartition, err *protocol.Error) {
 	offset := part.LowWatermark
 	part.LowWatermark = -1
-	var l led
+	var l localPartition
 	if err == nil {
-		l, err = leading(d.call.Cluster, t, part.Partition, -1)
+		l, err = lookupLeaderReplica(d.call.Cluster, t, part.Partition, -1)
 	}
 	if err != nil {
 		part.ErrorCode = protocol.Code(err)
@@ -151,7 +151,7 @@ func (d *deleting) outcome(set func()) (answered bool) {
 func (d *deleting) answer() {
 	d.answered = true
 	close(d.done)
-	d.call.Answer(d.response)
+	d.call.Respond(d.response)
 }
 
 // wait answers with what is known when the time is up or nobody waits any more.
@@ -166,7 +166,7 @@ func (d *deleting) wait(longest time.Duration) {
 	}
 	for i := range d.response.Topics {
 		for k := range d.response.Topics[i].Partitions {
-			if part := &d.response.Topics[i].Partitions[k]; part.ErrorCode == unsettled {
+			if part := &d.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {
 				part.ErrorCode = kerr.RequestTimedOut.Code
 			}
 		}

@@ -29,7 +29,7 @@ func describeTopicPartitions(c *Call) {
 			out.ErrorCode = kerr.InvalidRequest.Code
 			r.Topics = append(r.Topics, out)
 		}
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	image, room := c.Cluster.Image(), min(max(int(request.ResponsePartitionLimit), 1), mostDescribed)
@@ -38,7 +38,7 @@ func describeTopicPartitions(c *Call) {
 		if name == first.Topic {
 			from = first.Partition
 		}
-		t, err := c.TopicOf(image, name, metadata.TopicID{}, false, authz.Describe)
+		t, err := c.TopicInImage(image, name, metadata.TopicID{}, false, authz.Describe)
 		if err != nil {
 			r.Topics = append(r.Topics, c.missingTopic(name, err))
 			continue
@@ -56,7 +56,7 @@ func describeTopicPartitions(c *Call) {
 			break
 		}
 	}
-	c.Answer(r)
+	c.Respond(r)
 }
 
 // pagedTopics are the topics asked for, all of them for none, from one name on and in order.
@@ -66,7 +66,7 @@ func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPar
 		names = append(names, t.Topic)
 	}
 	if len(names) == 0 {
-		names = c.TopicsOf(image, authz.Describe)
+		names = c.AuthorizedTopicNames(image, authz.Describe)
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name < first })
@@ -86,7 +86,7 @@ func (c *Call) missingTopic(name string, err *protocol.Error) kmsg.DescribeTopic
 	if err == errTopicDenied {
 		return out
 	}
-	out.AuthorizedOperations = c.operations(true, authz.Resource{Kind: authz.Topic, Name: name})
+	out.AuthorizedOperations = c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: name})
 	if err := metadata.ValidateTopicName(name); err != nil {
 		out.ErrorCode = err.Kafka.Code
 	}
@@ -95,7 +95,7 @@ func (c *Call) missingTopic(name string, err *protocol.Error) kmsg.DescribeTopic
 
 func (c *Call) topicPage(t *metadata.Topic, partitions []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &t.Name, t.ID, t.Internal, c.operations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
+	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &t.Name, t.ID, t.Internal, c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	for _, p := range partitions {
 		known := describePartition(c.Cluster, p)

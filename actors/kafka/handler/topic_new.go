@@ -77,7 +77,7 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 		return nil
 	}
 	if n.partitions == -1 {
-		n.partitions = int(setting(c, "num.partitions"))
+		n.partitions = int(intSetting(c, "num.partitions"))
 	}
 	if n.replicas == -1 {
 		n.wants(c, "default.replication.factor")
@@ -97,7 +97,7 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 // wants takes the number of replicas from a setting: as many of them as there are nodes, and the
 // others when more nodes come.
 func (n *newTopic) wants(c Cluster, name string) {
-	n.wanted = int(setting(c, name))
+	n.wanted = int(intSetting(c, name))
 	n.replicas = min(n.wanted, max(1, c.Image().NumEligibleNodes()))
 }
 
@@ -138,7 +138,7 @@ func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 	ctx, cancel := c.Runtime().Timeout(ctx, leadersWithin)
 	defer cancel()
 	_ = c.AwaitLeaderships(ctx, func() bool {
-		t, gone := topicNamed(c.Image(), topic)
+		t, gone := topicByName(c.Image(), topic)
 		if gone != nil {
 			return true
 		}
@@ -158,7 +158,7 @@ func internalTopic(ctx context.Context, c Cluster, name string, partitions, repl
 		return err
 	}
 	n := newTopic{
-		name: name, partitions: int(setting(c, partitions)), configs: map[string]string{"cleanup.policy": "compact"}, internal: true,
+		name: name, partitions: int(intSetting(c, partitions)), configs: map[string]string{"cleanup.policy": "compact"}, internal: true,
 	}
 	n.wants(c, replicas)
 	err := n.plan(c)

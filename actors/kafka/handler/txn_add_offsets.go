@@ -24,13 +24,13 @@ func addOffsetsToTxn(c *Call) {
 		if err != nil {
 			r.ErrorCode = fencedBefore(err, request.Version, 2)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	}
-	if err := c.TransactionalID(request.TransactionalID, authz.Write); err != nil {
+	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
 		answer(err.Kafka)
 		return
 	}
-	if !c.decide(authz.Read, authz.Group, request.Group) {
+	if !c.authorize(authz.Read, authz.Group, request.Group) {
 		answer(errGroupDenied.Kafka)
 		return
 	}

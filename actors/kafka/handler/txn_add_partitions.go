@@ -43,19 +43,19 @@ func addPartitionsToTxn(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
 // addForBrokers is for brokers that are no nodes of this cluster's build: nodes ask each other.
 func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.AddPartitionsToTxnResponse) {
-	if err := c.ClusterWide(authz.ClusterAction); err != nil {
+	if err := c.AuthorizeCluster(authz.ClusterAction); err != nil {
 		r.ErrorCode = err.Kafka.Code
-		c.Answer(r)
+		c.Respond(r)
 		return
 	}
 	r.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(request.Transactions))
-	all := &resultCollector{remaining: len(request.Transactions) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(request.Transactions) + 1, done: func() { c.Respond(r) }}
 	for i, t := range request.Transactions {
 		out := &r.Transactions[i]
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
@@ -90,7 +90,7 @@ func (c *Call) addKnown(a txn.AddPartitionsRequest, verify bool, done func(outco
 	image := c.Cluster.Image()
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
-			if _, err := partitionNamed(image, t.Name, p); err != nil {
+			if _, err := partitionByName(image, t.Name, p); err != nil {
 				done(allRefused(err))
 				return
 			}
@@ -108,7 +108,7 @@ func allRefused(err *protocol.Error) outcomes {
 
 // add adds partitions for a client, all or none.
 func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
-	if err := c.TransactionalID(a.TransactionalID, authz.Write); err != nil {
+	if err := c.AuthorizeTransactionalID(a.TransactionalID, authz.Write); err != nil {
 		done(allRefused(err))
 		return
 	}
@@ -145,13 +145,13 @@ func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes))
 
 // addAllowed adds partitions to a transaction, or only looks whether they are in it.
 func (c *Call) addAllowed(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
-	to := Transactional{id: a.TransactionalID, transactions: c.transactions}
+	to := TxnHandle{id: a.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
 	if !image.AtLevelExtended() {
-		to = Transactional{err: errNoTransactions}
+		to = TxnHandle{err: errNoTransactions}
 	}
 	for _, t := range a.Topics { // or the first batch for each would have to wait for another write
-		topic, _ := topicNamed(image, t.Name)
+		topic, _ := topicByName(image, t.Name)
 		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
 	}
 	to.Do(func(now int64, coord *txn.Coordinator) {

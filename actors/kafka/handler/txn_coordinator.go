@@ -27,11 +27,11 @@ type Transactions interface {
 func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-		coord.InitProducerID(now, request, c.Answer)
+		coord.InitProducerID(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -44,11 +44,11 @@ func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 func endTxn(c *Call) {
 	request := c.Body.(*kmsg.EndTxnRequest)
 	c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-		coord.EndTxn(now, request, c.Answer)
+		coord.EndTxn(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.EndTxnResponse)
 		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 

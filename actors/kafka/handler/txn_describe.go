@@ -18,17 +18,17 @@ func describeTransactions(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	ids := distinct(request.TransactionalIDs, func(id string) string { return id })
 	r.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(ids))
-	all := &resultCollector{remaining: len(ids) + 1, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: len(ids) + 1, done: func() { c.Respond(r) }}
 	for i, id := range ids {
 		reject := func(err *kerr.Error) {
 			out := kmsg.NewDescribeTransactionsResponseTransactionState()
 			out.TransactionalID, out.ErrorCode = id, err.Code
 			all.collect(func() { r.TransactionStates[i] = out })
 		}
-		c.Transaction(id, authz.Describe).Sure(func(_ int64, coord *txn.Coordinator) {
+		c.Transaction(id, authz.Describe).DoLinearizable(func(_ int64, coord *txn.Coordinator) {
 			out := coord.Describe(id)
 			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-				return !c.may(authz.Describe, authz.Topic, t.Topic)
+				return !c.isAllowed(authz.Describe, authz.Topic, t.Topic)
 			})
 			coord.AfterCommit(id, func(err *kerr.Error) {
 				if err != nil {

@@ -23,7 +23,7 @@ func describeProducers(c *Call) {
 		t.Partitions = named.once(t.Topic, t.Partitions)
 		requested += len(t.Partitions)
 	}
-	all := &resultCollector{remaining: requested, done: func() { c.Answer(r) }}
+	all := &resultCollector{remaining: requested, done: func() { c.Respond(r) }}
 	for i, t := range request.Topics {
 		out := &r.Topics[i]
 		*out = kmsg.NewDescribeProducersResponseTopic()

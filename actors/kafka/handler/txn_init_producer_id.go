@@ -40,7 +40,7 @@ func (ids *producerIDs) initProducerID(c *Call) {
 		}
 		if err := c.mayProduce(); err != nil {
 			r.ErrorCode = err.Kafka.Code
-			c.Answer(r)
+			c.Respond(r)
 			return
 		}
 		id, err := ids.take(c)
@@ -49,7 +49,7 @@ func (ids *producerIDs) initProducerID(c *Call) {
 		} else {
 			r.ProducerID, r.ProducerEpoch = id, 0
 		}
-		c.Answer(r)
+		c.Respond(r)
 	})
 }
 
@@ -57,7 +57,7 @@ func (ids *producerIDs) initProducerID(c *Call) {
 // large, nor to any topic.
 func (c *Call) mayProduce() *protocol.Error {
 	if !c.Cluster.Authorizer().AllowsAny(c.From, authz.Write, authz.Topic) {
-		return c.ClusterWide(authz.IdempotentWrite)
+		return c.AuthorizeCluster(authz.IdempotentWrite)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (ids *producerIDs) take(c *Call) (int64, error) {
 	ids.free.AcquireBlocking(c.Cluster.Runtime())
 	defer ids.free.Release()
 	if ids.next == ids.end {
-		ctx, cancel := c.timeout(blockTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(blockTimeoutMS)
 		defer cancel()
 		result, err := ids.cluster.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlock}})
 		if err != nil {

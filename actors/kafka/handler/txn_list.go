@@ -42,20 +42,20 @@ func listTransactions(c *Call) {
 			filter.States = append(filter.States, state)
 		}
 	}
-	filter.MatchID = func(id string) bool { return c.may(authz.Describe, authz.TransactionalID, id) }
+	filter.MatchID = func(id string) bool { return c.isAllowed(authz.Describe, authz.TransactionalID, id) }
 	l := &listing{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
 		if l.pattern, err = consumer.WholeNames(*p); err != nil {
 			r.ErrorCode, r.UnknownStateFilters = kerr.InvalidRegularExpression.Code, nil
-			c.Answer(r)
+			c.Respond(r)
 			return
 		}
 	}
 	// Answers may come before it is known how many there will be, so the count starts at what cannot
 	// be reached.
 	l.all = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.answer) }}
-	requested := c.TransactionCoordinators(l.gather, l.refused)
+	requested := c.ForEachTxnCoordinator(l.gather, l.refused)
 	l.all.collect(func() { l.all.remaining -= math.MaxInt32 - requested - 1 })
 }
 
@@ -154,5 +154,5 @@ func (l *listing) answer() {
 		l.response.TransactionStates = all
 	}
 	l.pieces = nil
-	l.call.Answer(l.response)
+	l.call.Respond(l.response)
 }

@@ -23,16 +23,16 @@ import (
 // txnOffsetCommit commits a group's offsets in a producer's transaction.
 func txnOffsetCommit(c *Call) {
 	request := c.Body.(*kmsg.TxnOffsetCommitRequest)
-	t := &txnCommit{Call: c, request: request, all: request.Topics, topics: c.topics(authz.Read)}
+	t := &txnCommit{Call: c, request: request, all: request.Topics, topics: c.authorizedTopicLookup(authz.Read)}
 	if request.Version >= 6 {
 		t.name()
 	}
 	t.denied = t.keepReadable()
-	if err := c.TransactionalID(request.TransactionalID, authz.Write); err != nil {
+	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
 		t.refuse(err)
 		return
 	}
-	if len(t.all) > 0 && len(request.Topics) == 0 && c.may(authz.Read, authz.Group, request.Group) {
+	if len(t.all) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		t.answer(&kmsg.TxnOffsetCommitResponse{Version: request.Version, Topics: t.denied})
 		return // nothing is left to be committed
 	}
@@ -50,7 +50,7 @@ type txnCommit struct {
 	topics  offsets.TopicLookup
 	// at is decided on once, as the way back has to be open: the group's coordinator keeps what it
 	// admitted until then.
-	at Coordinated
+	at GroupHandle
 }
 
 // admit goes on if the group's partition is part of the transaction, or else has it asked for.
@@ -88,7 +88,7 @@ func (t *txnCommit) admit(now int64, coord *group.Coordinator) {
 // join is what the transaction's coordinator is asked. Clients of older versions have told it of
 // the partition themselves (AddOffsetsToTxn).
 func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
-	offsets, err := topicNamed(t.Cluster.Image(), metadata.ConsumerOffsets)
+	offsets, err := topicByName(t.Cluster.Image(), metadata.ConsumerOffsets)
 	if err != nil {
 		return txn.JoinRequest{}, err
 	}
@@ -134,13 +134,13 @@ func (t *txnCommit) answer(r *kmsg.TxnOffsetCommitResponse) {
 			}
 		}
 	}
-	t.Answer(r)
+	t.Respond(r)
 }
 
 // name gives topics that are known by id their names.
 func (t *txnCommit) name() {
 	for i := range t.request.Topics {
-		if known, err := t.anyTopic("", t.request.Topics[i].TopicID, true); err == nil {
+		if known, err := t.uncheckedTopic("", t.request.Topics[i].TopicID, true); err == nil {
 			t.request.Topics[i].Topic = known.Name
 		}
 	}
@@ -151,7 +151,7 @@ func (t *txnCommit) name() {
 func (t *txnCommit) keepReadable() (denied []kmsg.TxnOffsetCommitResponseTopic) {
 	var kept []kmsg.TxnOffsetCommitRequestTopic
 	for _, topic := range t.request.Topics {
-		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown || t.decide(authz.Read, authz.Topic, topic.Topic) {
+		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown || t.authorize(authz.Read, authz.Topic, topic.Topic) {
 			kept = append(kept, topic)
 		} else {
 			denied = append(denied, notPending(topic, errTopicDenied))

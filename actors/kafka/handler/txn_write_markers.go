@@ -20,7 +20,7 @@ import (
 func writeTxnMarkers(c *Call) {
 	request := c.Body.(*kmsg.WriteTxnMarkersRequest)
 	if err := c.mayEndTransactions(); err != nil {
-		c.Answer(written(request, func(int, string, int32) int16 { return err.Kafka.Code }))
+		c.Respond(written(request, func(int, string, int32) int16 { return err.Kafka.Code }))
 		return
 	}
 	all := make([]txnmarker.Request, len(request.Markers))
@@ -38,7 +38,7 @@ func writeTxnMarkers(c *Call) {
 		for _, f := range failed {
 			codes[txnmarker.Failure{RequestIndex: f.RequestIndex, Topic: f.Topic, Partition: f.Partition}] = f.Code
 		}
-		c.Answer(written(request, func(i int, topic string, partition int32) int16 {
+		c.Respond(written(request, func(i int, topic string, partition int32) int16 {
 			return codes[txnmarker.Failure{RequestIndex: i, Topic: topic, Partition: partition}]
 		}))
 	})
@@ -46,8 +46,8 @@ func writeTxnMarkers(c *Call) {
 
 // mayEndTransactions tells why the client may write no markers; nil if it may.
 func (c *Call) mayEndTransactions() *protocol.Error {
-	if !c.mayAll(authz.Alter) {
-		if err := c.ClusterWide(authz.ClusterAction); err != nil {
+	if !c.isAllowedOnCluster(authz.Alter) {
+		if err := c.AuthorizeCluster(authz.ClusterAction); err != nil {
 			return err
 		}
 	}
