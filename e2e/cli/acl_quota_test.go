@@ -31,7 +31,7 @@ func testACLsAndQuotas(s shell) {
 		expect{line: "acl list --topic orders", out: "PERMISSION User:alice * topic orders literal"},
 		expect{line: "acl ls --format json", out: `"principal": "User:bob", "host": "10.0.0.1"`},
 		expect{line: "acl delete --topic orders2, --yes", err: "is empty", code: 2},
-		expect{line: "acl delete --allow alice", out: "User:alice * group billing literal", err: "this is the plan", code: 1},
+		expect{line: "acl delete --allow alice", out: "User:alice * group billing literal", err: "rerun with --yes", code: 1},
 	)
 	for _, line := range []string{"acl delete --allow alice --yes", "kafka-acls --remove --force --allow-principal User:alice --operation Read --topic orders"} {
 		if s.kafka != nil {
@@ -105,7 +105,7 @@ func testQuotaImport(s shell) {
 	}
 	s.awaitOutput(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
 	s.checkCommands(
-		expect{line: "quota import -", in: rpkQuotas, out: head + both + " producer_byte_rate - 1000", err: "this is the plan", code: 1},
+		expect{line: "quota import -", in: rpkQuotas, out: head + both + " producer_byte_rate - 1000", err: "rerun with --yes", code: 1},
 		expect{line: "quota import - --dry-run --format json", in: rpkQuotas, out: `"quota": "request_percentage", "old": null, "new": 12.5`},
 		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1]}, {entity: user=b, quotas: [speed=1]}]", err: "user=b: INVALID_REQUEST", code: 1},
 		expect{line: "quota import - --yes", in: "[{entity: user=a, quotas: [producer_byte_rate=1, speed=high]}]", err: "standard input: entry 1", code: 2},
@@ -132,14 +132,14 @@ func TestSetPasswordUpdatesAllMechanisms(t *testing.T) {
 	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.checkCommands(
 		expect{line: "kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4096,password=old]", out: "Completed"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=4096"},
-		expect{line: "user set-password bob", in: "new", out: "bob has this password"},
+		expect{line: "user set-password bob", in: "new", out: "bob password set"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=8192"},
 		// This is the documented step that migrates clients to the other mechanism.
-		expect{line: "user set-password bob --mechanism SCRAM-SHA-256 --iterations 9000", in: "next", out: "bob has this password", err: "still counts for SCRAM-SHA-512"},
+		expect{line: "user set-password bob --mechanism SCRAM-SHA-256 --iterations 9000", in: "next", out: "bob password set", err: "still valid for SCRAM-SHA-512"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=9000, SCRAM-SHA-512=iterations=8192"},
-		expect{line: "user set-password bob", in: "last", out: "bob has this password"},
+		expect{line: "user set-password bob", in: "last", out: "bob password set"},
 		expect{line: "kafka-configs --describe --user bob", out: "SCRAM-SHA-256=iterations=9000, SCRAM-SHA-512=iterations=8192"},
-		expect{line: "user create carol", in: "first", out: "carol has this password"},
+		expect{line: "user create carol", in: "first", out: "carol password set"},
 		expect{line: "kafka-configs --describe --user carol", out: "are SCRAM-SHA-512=iterations=8192"},
 	)
 }

@@ -195,7 +195,7 @@ func TestCommands(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		test func(shell)
-	}{{"readme", testReadme}, {"topic", testTopics}, {"places", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests}, {"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}} {
+	}{{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests}, {"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}} {
 		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, cluster: s.cluster}) })
 	}
 }

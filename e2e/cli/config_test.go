@@ -35,7 +35,7 @@ func testConfigs(s shell) {
 		expect{line: "config list topic", err: "at least 2", code: 2},
 		expect{line: "config alter client-metrics shop --set match=color=red", err: "Illegal client matching pattern: color=red", code: 1},
 		expect{line: "config alter client-metrics shop --unset metrics --unset interval.ms", out: "shop altered"},
-		expect{line: "config describe broker 9", err: "there is no such broker", code: 1},
+		expect{line: "config describe broker 9", err: "broker not found", code: 1},
 		expect{line: "config describe broker one", err: `invalid broker ID "one"`, code: 2},
 		expect{line: "config describe planet earth", err: "must be topic, broker, group or client-metrics", code: 2},
 	)

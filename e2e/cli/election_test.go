@@ -47,7 +47,7 @@ func TestRedriveWaitsForCoordinators(t *testing.T) {
 				return respondCoordinatorUnavailable(r)
 			})
 			s.checkCommands(
-				expect{line: "group redrive workers --letters dlq.tasks --yes", out: "GONE tasks tasks 1 0"},
+				expect{line: "group redrive workers --dead-letter-topic dlq.tasks --yes", out: "UNRECOVERABLE tasks tasks 1 0"},
 				expect{line: "consume tasks --exit", out: "again"},
 			)
 			if !rejected.Load() {

@@ -13,7 +13,7 @@ func testGroups(s shell) {
 		expect{line: "group describe billing", out: "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS MEMBER bills 0 3 4 1"},
 		expect{line: "group describe billing --format json --no-time-lag", out: `"lag": 1, "lag_seconds": null`},
 		expect{line: "group describe nobody billing --section summary", out: "billing Empty", err: "nobody: ", code: 1},
-		expect{line: "group reset billing --to start", out: "TOPIC PARTITION COMMITTED NEW bills 0 3 0", err: "this is the plan", code: 1},
+		expect{line: "group reset billing --to start", out: "TOPIC PARTITION COMMITTED NEW bills 0 3 0", err: "rerun with --yes", code: 1},
 		expect{line: "group reset billing --to @0s --dry-run", out: "bills 0 3 4"},
 		expect{line: "group reset billing --shift 0 --dry-run", out: "bills 0 3 3"},
 		expect{line: "group reset billing --shift 0 --to end", err: "specify exactly one target", code: 2},
@@ -35,7 +35,7 @@ func testGroups(s shell) {
 		expect{line: "group seek other --to-group billing --topics bills --dry-run", out: "bills 0 - 1"},
 		expect{line: "group reset billing", err: "specify exactly one target", code: 2},
 		expect{line: "group reset new --to 2 -t bills --yes", out: "bills 0 - 2"},
-		expect{line: "group reset new2 --to 2", err: "there is no such group", code: 1},
+		expect{line: "group reset new2 --to 2", err: "group not found", code: 1},
 		expect{line: "consume bills -g billing -n 1", out: "b"},
 	)
 	member := s.client(kgo.ConsumeTopics("bills"), kgo.ConsumerGroup("billing"), kgo.ClientID("cashier"))
@@ -54,7 +54,7 @@ func testGroups(s shell) {
 	)
 	s.checkCommands(
 		expect{line: "group reset new3 --to 2 -t bills --yes", out: "bills 0 - 2"},
-		expect{line: "group offset-delete new3 -t bills", out: "bills-0 would be deleted", err: "this is the plan", code: 1},
+		expect{line: "group offset-delete new3 -t bills", out: "bills-0 would be deleted", err: "rerun with --yes", code: 1},
 		expect{line: "group offset-delete new3 -t bills,nothing --yes", out: "bills-0 deleted", err: "nothing: the group has no committed offsets", code: 1},
 		expect{line: "top --iterations 1 --interval 200ms", out: "TOPICS TOPIC PRODUCED-PER-SECOND PARTITIONS LEADERLESS"},
 		expect{line: "top --iterations 2 --interval 200ms --format json", out: `"topics": [`},

@@ -25,7 +25,7 @@ func TestCommandsOnKafka(t *testing.T) {
 		name string
 		test func(shell)
 	}{
-		{"readme", testReadme}, {"topic", testTopics}, {"places", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests},
+		{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests},
 		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions},
 		{"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}, {"rights", testACLsAndQuotas}, {"users", testUsers},
 	} {

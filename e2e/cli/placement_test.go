@@ -44,7 +44,7 @@ func testBrokers(s shell) {
 		expect{line: "broker features --set " + feature + "=99", err: feature + ": ", code: 1},
 		expect{line: "broker features --set troupe.version", err: "not name=level", code: 2},
 		expect{line: "explain error 16", out: "error 16 is NOT_COORDINATOR: This is not the correct coordinator. Clients retry"},
-		expect{line: "explain error unknown_topic_or_partition --format json", out: `"about": "error 3"`},
+		expect{line: "explain error unknown_topic_or_partition --format json", out: `"subject": "error 3"`},
 		expect{line: "explain error 999", err: "unknown Kafka error 999", code: 1},
 		expect{line: "explain error", out: "CODE NAME RETRIABLE DESCRIPTION -1 UNKNOWN_SERVER_ERROR no"},
 		expect{line: "explain error --format awk", out: "16 NOT_COORDINATOR yes This is not the correct coordinator. 17 INVALID_TOPIC_EXCEPTION no"},

@@ -27,7 +27,7 @@ func testRedrive(s shell) {
 	deadLetter("workers", 1, nil)
 	deadLetter("workers", 99, nil)
 	s.checkCommands(
-		expect{line: "group redrive workers", out: "TOPIC TO RECORDS GONE tasks tasks 3 1", err: "this is the plan", code: 1},
+		expect{line: "group redrive workers", out: "TOPIC TO RECORDS UNRECOVERABLE tasks tasks 3 1", err: "rerun with --yes", code: 1},
 		expect{line: "group redrive workers --offset 2:3 --dry-run", out: "tasks tasks 1 0"},
 		expect{line: "consume tasks --exit", out: "a b c"},
 		expect{line: "group redrive workers --yes", out: "tasks tasks 3 1"},
@@ -37,8 +37,8 @@ func testRedrive(s shell) {
 		expect{line: "consume tasks --exit -o 5", out: "copied"},
 		expect{line: "group redrive workers --rate 0", err: "--rate", code: 2},
 		// A record that could not be written is retried by the next run.
-		expect{line: "group redrive others --letters dlq.tasks --to nowhere --yes", err: "topic nowhere not found", code: 1},
-		expect{line: "group redrive others --letters dlq.tasks --topic tasks --yes", out: "tasks tasks 1 0"},
+		expect{line: "group redrive others --dead-letter-topic dlq.tasks --to nowhere --yes", err: "topic nowhere not found", code: 1},
+		expect{line: "group redrive others --dead-letter-topic dlq.tasks --topic tasks --yes", out: "tasks tasks 1 0"},
 	)
 	testRedriveRejectedRecords(s)
 	testRedriveLargeRecords(s)
@@ -69,13 +69,13 @@ func testRedriveForgedRecords(s shell) {
 	writeDeadLetter(s, client, "duped", "wages", 0, nil)
 	writeDeadLetter(s, client, "duped", "wages", 0, []byte("more for me"))
 	writeDeadLetter(s, client, "duped", "tasks", 0, []byte("true"))
-	const redrive = "group redrive duped --letters dlq.tasks "
+	const redrive = "group redrive duped --dead-letter-topic dlq.tasks "
 	s.checkCommands(
 		expect{line: redrive + "--dry-run", err: "may be forged", code: 1},
 		expect{line: redrive + "--to tasks --yes", err: "dlq.tasks-0 at offset 9 blocks", code: 1},
 		expect{line: redrive + "--offset 10 --yes", err: "dlq.tasks-0 at offset 10 blocks", code: 1},
 		expect{line: "group reset redrive.duped --offsets - --yes", in: "dlq.tasks,0,11\n"},
-		expect{line: redrive + "--yes", out: "GONE tasks tasks 1 0"},
+		expect{line: redrive + "--yes", out: "UNRECOVERABLE tasks tasks 1 0"},
 		expect{line: "consume wages --exit -o -1 -f %o=%v", out: "0=secret"},
 	)
 }
@@ -100,13 +100,13 @@ func testRedriveRejectedRecords(s shell) {
 	initShareOffsets(s, "hasty", "wide", "narrow")
 	writeDeadLetter(s, client, "hasty", "wide", 0, []byte("fits"))
 	writeDeadLetter(s, client, "hasty", "narrow", 0, randomBytes(2000))
-	rejected := expect{line: "group redrive hasty --letters dlq.tasks --yes", err: "dlq.tasks-0 at offset 5 could not be written to narrow: MESSAGE_TOO_LARGE", code: 1}
+	rejected := expect{line: "group redrive hasty --dead-letter-topic dlq.tasks --yes", err: "dlq.tasks-0 at offset 5 could not be written to narrow: MESSAGE_TOO_LARGE", code: 1}
 	s.checkCommands(
 		rejected, rejected,
 		expect{line: "consume wide --exit -o -1 -f %o=%v", out: "0=fits"}, // once
 		expect{line: "topic alter narrow --set max.message.bytes=100000"},
-		expect{line: "group redrive hasty --letters dlq.tasks --yes", out: "narrow narrow 1 0"},
-		expect{line: "group redrive hasty --letters dlq.tasks --dry-run --format json", out: "[]"},
+		expect{line: "group redrive hasty --dead-letter-topic dlq.tasks --yes", out: "narrow narrow 1 0"},
+		expect{line: "group redrive hasty --dead-letter-topic dlq.tasks --dry-run --format json", out: "[]"},
 	)
 }
 
@@ -119,7 +119,7 @@ func testRedriveLargeRecords(s shell) {
 		writeDeadLetter(s, client, "heavy", "large-ones", i, randomBytes(700_000))
 	}
 	s.checkCommands(
-		expect{line: "group redrive heavy --letters dlq.tasks --rate 10000 --yes", out: "large-ones large-ones 3 0"},
+		expect{line: "group redrive heavy --dead-letter-topic dlq.tasks --rate 10000 --yes", out: "large-ones large-ones 3 0"},
 		expect{line: "consume large-ones --exit -f %o;", out: "0;1;2;"},
 	)
 }

@@ -8,10 +8,10 @@ func testRawRequests(s shell) {
 		listOffsets = `broker request ListOffsets '{"topics": [{"topic": "raw", "partitions": [{"timestamp": -1}]}]}'`
 	)
 	s.checkCommands(
-		expect{line: create, out: `"Topic": "raw"`, err: "this is the plan", code: 1},
+		expect{line: create, out: `"Topic": "raw"`, err: "rerun with --yes", code: 1},
 		expect{line: create + " --dry-run --yes", out: `"NumPartitions": 1`},
-		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}]}' --version 3`, err: "this is the plan", code: 1},
-		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}], "AllowAutoTopicCreation": true}'`, err: "this is the plan", code: 1},
+		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}]}' --version 3`, err: "rerun with --yes", code: 1},
+		expect{line: `broker request Metadata '{"Topics": [{"Topic": "raw"}], "AllowAutoTopicCreation": true}'`, err: "rerun with --yes", code: 1},
 		expect{line: "topic list raw", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
 		expect{line: create + " --yes", out: `"ErrorCode": 0`},
 		expect{line: create + " --yes", out: `"ErrorCode": 36`, err: "CreateTopics.Topics[0].ErrorCode: TOPIC_ALREADY_EXISTS", code: 1},
@@ -22,7 +22,7 @@ func testRawRequests(s shell) {
 		expect{line: "broker raw-req 3 --version 4 --to 2", in: `{"Topics": [{"Topic": "raw"}]}`, out: `{ "Version": 4,`},
 		expect{line: `broker request apiversions '{"Version": 1}'`, out: `{ "Version": 1, "ErrorCode": 0, "ApiKeys": [`},
 		expect{line: "broker request ApiVersions", out: `"ApiKeys": [`},
-		expect{line: "broker request ApiVersions --to 9", err: "there is no such broker", code: 1},
+		expect{line: "broker request ApiVersions --to 9", err: "broker not found", code: 1},
 		expect{line: "broker request LeaderAndIsr --version 1 --yes", err: "does not support version 1 of LeaderAndISR", code: 1},
 		expect{line: "broker request Metadata --version 99", err: "--version for Metadata must be 0 to", code: 2},
 		expect{line: "broker request Fetch", err: "--to must specify a broker ID", code: 2},

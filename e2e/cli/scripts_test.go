@@ -89,7 +89,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --describe --group older --timeout 20000", out: "older book-1"},
 		expect{line: "kafka-consumer-groups --delete-offsets --group older --topic book-1", out: "TOPIC PARTITION STATUS book-1"},
 		expect{line: "kafka-consumer-groups --delete --group readers", out: "Deletion of requested consumer groups ('readers') was successful."},
-		expect{line: "kafka-consumer-groups --describe --group readers", err: "no such group", code: 1},
+		expect{line: "kafka-consumer-groups --describe --group readers", err: "group not found", code: 1},
 
 		expect{line: "kafka-acls --list", err: troupeOrKafka(s, "SECURITY_DISABLED", ""), code: troupeOrKafka(s, 1, 0)},
 		expect{line: "kafka-acls --add --topic book-1", err: "say who", code: 2},

@@ -34,7 +34,7 @@ func TestTokens(t *testing.T) {
 	}
 	s.checkCommands(
 		expect{line: "token renew " + all[0].ID + " --for 10m", out: "expires 2"},
-		expect{line: "token expire " + all[0].ID, out: "would be expired", err: "this is the plan", code: 1},
+		expect{line: "token expire " + all[0].ID, out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token expire --yes " + all[0].ID, out: "expired"},
 		expect{line: "token list --format json", out: "[]"},
 	)
@@ -50,12 +50,12 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "user create frank", in: "secret\n"},
 		expect{line: "token create --owner frank"},
 		expect{line: "token create --owner robot --renewer frank"},
-		expect{line: "user delete frank", out: "would be expired", err: "this is the plan", code: 1},
+		expect{line: "user delete frank", out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token list", out: "User:frank User:alice"},
 		expect{line: "user delete frank --yes", out: "expired"},
 		expect{line: "token expire", err: "--owner", code: 2},
 		expect{line: "token expire --owner frank --yes --format json", out: "[]"},
-		expect{line: "token expire --owner robot", out: "would be expired", err: "this is the plan", code: 1},
+		expect{line: "token expire --owner robot", out: "would be expired", err: "rerun with --yes", code: 1},
 		expect{line: "token expire --owner robot --yes", out: "expired"},
 		expect{line: "token list --format json", out: "[]"},
 	)

@@ -32,7 +32,7 @@ func testTransactions(s shell) {
 		expect{line: "explain txn nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},
 		expect{line: "consume paid -e --read-committed"},
 		expect{line: "consume paid -e", out: "x"},
-		expect{line: "txn abort till-1", out: "Ongoing", err: "this is the plan", code: 1},
+		expect{line: "txn abort till-1", out: "Ongoing", err: "rerun with --yes", code: 1},
 		expect{line: "txn abort till-1 --yes", out: "till-1 aborted"},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
@@ -53,7 +53,7 @@ func testTransactions(s shell) {
 	s.checkCommands(
 		expect{line: "explain stuck paid/0", out: "troupe txn hanging paid --abort"},
 		expect{line: "txn hanging paid", out: "paid 0 4711"},
-		expect{line: "txn hanging paid --abort", out: "paid 0 4711", err: "this is the plan", code: 1},
+		expect{line: "txn hanging paid --abort", out: "paid 0 4711", err: "rerun with --yes", code: 1},
 		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET"},
 	)
