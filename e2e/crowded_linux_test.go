@@ -12,9 +12,9 @@ import (
 // A local cluster needs room on the disk, not a share of it: it takes writes on a large one that
 // others have filled to 97 %, also after it was told for a while that there is none.
 func TestLocalClusterOnACrowdedDisk(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	const size, reserved, free = 100 << 30, 5 << 30, 3 << 30 // ext4 keeps a twentieth for root
-	disk := hosts.Alone(t, "ext4", size)                     // none of it is written
+	disk := hosts.NewStandaloneDisk(t, "ext4", size)         // none of it is written
 	if err := disk.Fill(reserved + free); err != nil {
 		t.Fatal(err)
 	}

@@ -152,7 +152,7 @@ func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	if next := c.Leader("stopped", 0); next == leader {
 		t.Errorf("node %d still leads", leader.ID)
 	}
-	gap, from := rec.History().Gap()
+	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest gap %s, from %s", gap, from.Format("15:04:05.000"))
 	if gap > time.Second && c.Flavor() == "troupe" {
 		t.Errorf("nothing was acknowledged for %s from %s, want at most 1s; the stopped node's last lines:\n%s", gap, from.Format("15:04:05.000"), leader.Tail(20))

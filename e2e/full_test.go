@@ -35,7 +35,7 @@ const (
 // much that is taken by a file of somebody else's.
 func small(t *testing.T, n *cluster.Node, ownMiB, takenMiB int) {
 	t.Helper()
-	hosts.Need(t)
+	hosts.Require(t)
 	if err := os.MkdirAll(n.Data(), 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func TestKillsUnderLoad(t *testing.T) {
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
 	unwatch()
-	gap, _ := rec.History().Gap()
+	gap, _ := rec.History().LongestAckGap()
 	t.Logf("%d kills, longest time without an acknowledgement %s", kills, gap)
 	load.Check(t, c, rec, "idempotent", "plain")
 }

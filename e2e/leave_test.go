@@ -55,7 +55,7 @@ func (w *atWork) finish(t *testing.T) {
 		t.Errorf("a consumer saw %v", err)
 	}
 	w.unwatch()
-	gap, _ := w.rec.History().Gap()
+	gap, _ := w.rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s", gap)
 	load.Check(t, w.c, w.rec, w.topic)
 }

@@ -91,7 +91,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
 	unwatch()
-	gap, _ := rec.History().Gap()
+	gap, _ := rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s", gap)
 	load.Check(t, c, rec, "moved")
 }

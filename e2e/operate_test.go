@@ -103,7 +103,7 @@ func TestRollingRestart(t *testing.T) {
 		t.Errorf("a consumer saw %v", err)
 	}
 	unwatch()
-	gap, from := rec.History().Gap()
+	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest time without an acknowledgement %s, from %s", gap, from.Format("15:04:05.000"))
 	load.Check(t, c, rec, "rolled", "rolled.plain")
 }

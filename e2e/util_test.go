@@ -60,7 +60,7 @@ func numbered(topic string, partition int32, prefix string, n int) (records []*k
 }
 
 // inPartition are the values of one partition in order of offset.
-func inPartition(seen []history.Seen, partition int32) (values []string) {
+func inPartition(seen []history.ConsumedRecord, partition int32) (values []string) {
 	for _, s := range seen {
 		if s.Partition.Index == partition {
 			values = append(values, s.Value)

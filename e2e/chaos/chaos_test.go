@@ -13,7 +13,7 @@ import (
 
 // In short: every fault once, then mixes of them.
 func TestFaults(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: Names()}
 	r := Start(t, Config{})
 	r.Episode(t.Context(), plan.Singles(0))
@@ -26,7 +26,7 @@ func TestFaults(t *testing.T) {
 
 // All nodes lose power at a random moment, twice.
 func TestPowerLoss(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	plan := Plan{Seed: seed(t), Nodes: 3}
 	r := Start(t, Config{})
 	r.Episode(t.Context(), plan.PowerLosses(0, 2))

@@ -24,7 +24,7 @@ import (
 // without help. That nobody did is what the history is checked for (Minority): every node is asked
 // all the time.
 func TestMinoritiesAndMajorities(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	r := Start(t, Config{})
 	r.episodes++
 	r.rec = history.NewRecorder()
@@ -43,7 +43,7 @@ func TestMinoritiesAndMajorities(t *testing.T) {
 		<-time.After(4 * time.Second) // longer than leaders take to step down
 	})
 	r.recovers(l)
-	if cuts := len(r.rec.History().Cuts); cuts < 1+3+1 {
+	if cuts := len(r.rec.History().QuorumLosses); cuts < 1+3+1 {
 		t.Errorf("%d times are noted in which nodes had no majority, want those of %d nodes and one of all", cuts, 4)
 	}
 	r.settle(l)
@@ -75,7 +75,7 @@ var setAside = regexp.MustCompile("quarantined corrupt store")
 
 // The control of TestPowerLoss: on disks that lie, what was acknowledged is lost, and it shows.
 func TestPowerLossOfDisksThatLie(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	const topic, records = "lied", 200
 	r := Start(t, Config{lie: true})
 	r.Cluster.CreateTopic(topic, 1, replicas)

@@ -98,7 +98,7 @@ func (r *Run) fill(f *Fault, w what) {
 		if disk := r.lab.Host(n).Disk; w == begin {
 			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(spared+int64(f.Strength*(leastFree-spared))))
 		} else if r.full[n] == 0 {
-			r.must(fmt.Sprintf("give back space of node %d", n), disk.Empty())
+			r.must(fmt.Sprintf("give back space of node %d", n), disk.RemoveFiller())
 		}
 	}
 }

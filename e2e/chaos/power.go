@@ -50,7 +50,7 @@ func (r *Run) powerLoss(f *Fault, w what) {
 	r.net(f, begin)
 	for _, n := range f.Nodes {
 		if r.dark[n]++; r.dark[n] == 1 {
-			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.Cut())
+			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
 		}
 	}
 	for _, n := range f.Nodes {
@@ -69,7 +69,7 @@ func (r *Run) powerBack(f *Fault) {
 		disk := r.lab.Host(n).Disk
 		r.must(fmt.Sprintf("mount the disk of node %d", n), disk.Restore())
 		if r.full[n] == 0 {
-			r.must(fmt.Sprintf("give back space of node %d", n), disk.Empty())
+			r.must(fmt.Sprintf("give back space of node %d", n), disk.RemoveFiller())
 		}
 		lost, err := readControls(disk.Dir)
 		r.must(fmt.Sprintf("control files of node %d", n), err)

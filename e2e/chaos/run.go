@@ -28,7 +28,7 @@ type Run struct {
 	held  map[int]int                          // by node: faults that hold it down
 	dark  map[int]int                          // by node: faults that hold its power
 	full  map[int]int                          // by node: faults that fill its disk
-	cuts  []history.Cut                        // that are not over
+	cuts  []history.QuorumLoss                 // that are not over
 	power controls
 
 	resting int // the node in maintenance; 0 is none
@@ -55,7 +55,7 @@ func Start(t testing.TB, cfg Config) *Run {
 	r.lab = hosts.New(t, hosts.Options{Hosts: cfg.Nodes, Disk: cfg.Disk, FS: cfg.FS, Dir: cfg.Dir})
 	for _, h := range r.lab.Hosts {
 		if cfg.lie {
-			r.must("make the disk lie", h.Lie())
+			r.must("make the disk lie", h.DisableSync())
 		}
 	}
 	options = append(options, cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
@@ -129,7 +129,7 @@ func (r *Run) round(round Round) {
 func (r *Run) healing() {
 	for _, c := range r.cuts {
 		c.To = time.Now()
-		r.rec.Cut(c)
+		r.rec.RecordQuorumLoss(c)
 	}
 	r.cuts = nil
 }
@@ -139,10 +139,10 @@ func (r *Run) broken() {
 	running := func(n int) bool { return r.held[n] == 0 && r.node(n).Running() }
 	cut := cutOff(r.nodes(), replicas/2+1, running, r.network())
 	if len(cut) == r.nodes() {
-		r.cuts = append(r.cuts, history.Cut{From: time.Now()})
+		r.cuts = append(r.cuts, history.QuorumLoss{From: time.Now()})
 	}
 	for _, n := range cut {
-		r.cuts = append(r.cuts, history.Cut{Node: int32(n), From: time.Now()})
+		r.cuts = append(r.cuts, history.QuorumLoss{Node: int32(n), From: time.Now()})
 	}
 }
 

@@ -183,19 +183,19 @@ func TestASyncThatFails(t *testing.T) {
 }
 
 func testASyncThatFails(t *testing.T, fs string, size, writes int) {
-	d := hosts.NewRefusing(t, fs, 320<<20)
+	d := hosts.NewFailingDisk(t, fs, 320<<20)
 	dir := filepath.Join(d.Dir, "store")
 	for range 2 {
 		w := start(t, dir, size)
 		if !w.write(writes) { // flushing that much takes longer than it takes to lose power
 			t.Fatalf("it ended: %s", &w.said)
 		}
-		if err := errors.Join(d.Trim(), d.Refuse()); err != nil {
+		if err := errors.Join(d.Trim(), d.FailWrites()); err != nil {
 			t.Fatal(err)
 		}
 		w.write(writes) // unless it writes to where it deleted tables, which the disk takes
 		w.kill()
-		if err := d.Accept(); err != nil {
+		if err := d.AllowWrites(); err != nil {
 			t.Fatal(err)
 		}
 		again := start(t, dir, size)
@@ -214,14 +214,14 @@ func testASyncThatFails(t *testing.T, fs string, size, writes int) {
 
 // disk is one that loses power.
 type disk interface {
-	Cut() error
+	CutPower() error
 	Restore() error
 }
 
 // powerLoss takes the power from a process and its disk, and brings it back.
 func powerLoss(t *testing.T, d disk, w *writer) {
 	t.Helper()
-	if err := d.Cut(); err != nil {
+	if err := d.CutPower(); err != nil {
 		t.Fatal(err)
 	}
 	w.kill()
@@ -245,14 +245,14 @@ func lasts(t *testing.T, dir string, size int, counted uint64) {
 // TestAPowerLoss takes the power from a store that is written to, again and again. All that was
 // acknowledged is there.
 func TestAPowerLoss(t *testing.T) {
-	hosts.Need(t)
+	hosts.Require(t)
 	for _, fs := range filesystems {
 		for _, size := range []int{300, 5000, mixed} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) {
 				if _, err := exec.LookPath("mkfs." + fs); err != nil {
 					t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 				}
-				d := hosts.Alone(t, fs, 1<<30)
+				d := hosts.NewStandaloneDisk(t, fs, 1<<30)
 				dir := filepath.Join(d.Dir, "store")
 				for round := range 4 {
 					w := start(t, dir, size)

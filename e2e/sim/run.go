@@ -30,9 +30,9 @@ type Report struct {
 	Hash       uint64        // of everything that happened, in order
 	Simulated  time.Duration // virtual time
 	Events     uint64
-	Acked      int                   // records
-	Commits    int                   // of group offsets
-	Ends       map[history.Ended]int // transactions, by how they ended
+	Acked      int                        // records
+	Commits    int                        // of group offsets
+	Ends       map[history.TxnOutcome]int // transactions, by how they ended
 	Nodes      int
 	Replicas   int // of topics
 	For        time.Duration

@@ -14,7 +14,7 @@ import (
 // Worlds of transactions have some of every sort, or their checks would prove nothing.
 func TestTransactions(t *testing.T) {
 	longtest.Require(t)
-	ends := map[history.Ended]int{}
+	ends := map[history.TxnOutcome]int{}
 	for seed := range seeds(3) {
 		r := Run(world.Options{Seed: seed, World: "transactions", For: time.Minute})
 		for _, v := range r.Violations {
@@ -24,7 +24,7 @@ func TestTransactions(t *testing.T) {
 			ends[end] += n
 		}
 	}
-	if ends[history.EndCommitted] < 100 || ends[history.EndAborted] < 20 {
+	if ends[history.TxnCommitted] < 100 || ends[history.TxnAborted] < 20 {
 		t.Errorf("transactions by their ends: %v", ends)
 	}
 	t.Log(ends)
@@ -40,7 +40,7 @@ func TestTransactionsWhereOffsetsExpire(t *testing.T) {
 			for _, v := range r.Violations {
 				t.Errorf("%s, seed %d: %v", kind, seed, v)
 			}
-			committed += r.Ends[history.EndCommitted]
+			committed += r.Ends[history.TxnCommitted]
 		}
 		if committed < 20 {
 			t.Errorf("%s: %d transactions were committed", kind, committed)
@@ -74,7 +74,7 @@ func TestAPartitionIsAwayForAnHour(t *testing.T) {
 	for _, v := range r.Violations {
 		t.Error(v)
 	}
-	if r.Ends[history.EndCommitted] < 20 {
+	if r.Ends[history.TxnCommitted] < 20 {
 		t.Errorf("transactions by their ends: %v", r.Ends)
 	}
 	t.Log(r.Ends, r.Simulated)

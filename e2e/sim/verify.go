@@ -14,7 +14,7 @@ import (
 
 // verify reads everything there is and holds the history against it.
 func (w *scene) verify() {
-	var final []history.Seen
+	var final []history.ConsumedRecord
 	image := w.Image()
 	starts := make(map[history.Partition]int64)
 	for _, plan := range w.Topics() {
@@ -54,7 +54,7 @@ func keptSends(all []history.Send, starts map[history.Partition]int64) []history
 
 // compare reads a partition on all its replicas, which must hold the same, and returns where its
 // log starts.
-func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.Seen) int64 {
+func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord) int64 {
 	var first []byte
 	start, from := int64(-1), metadata.NodeID(-1)
 	for _, r := range part.Replicas {
@@ -77,7 +77,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 	}
 	for offset, value := range w.At[p] {
 		if offset >= start && !plan.Compacted {
-			*final = append(*final, history.Seen{Partition: p.History(), Offset: offset, Value: value})
+			*final = append(*final, history.ConsumedRecord{Partition: p.History(), Offset: offset, Value: value})
 		}
 	}
 	return start

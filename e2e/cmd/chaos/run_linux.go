@@ -20,7 +20,7 @@ func run(o *options) error {
 		o.print()
 		return nil
 	}
-	if err := hosts.Missing(); err != nil {
+	if err := hosts.CheckPrerequisites(); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// echo answers all that it is sent, until the test ends.
-func echo(t *testing.T) string {
+// startEchoServer runs a TCP echo server for the duration of the test and returns its address.
+func startEchoServer(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,9 +28,9 @@ func echo(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func through(t *testing.T, delay time.Duration) net.Conn {
+func dialThroughRelay(t *testing.T, delay time.Duration) net.Conn {
 	t.Helper()
-	r, err := Listen("127.0.0.1:0", echo(t), delay)
+	r, err := Listen("127.0.0.1:0", startEchoServer(t), delay)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,11 +43,10 @@ func through(t *testing.T, delay time.Duration) net.Conn {
 	return c
 }
 
-// TestItIsPunctual: what a round trip takes longer than its distance is the relay's, and would be
-// taken for the broker's.
-func TestItIsPunctual(t *testing.T) {
-	const delay, late = 5 * time.Millisecond, 300 * time.Microsecond
-	c := through(t, delay)
+// The relay must add little overhead, because benchmarks would attribute it to the broker.
+func TestRelayDelayAccuracy(t *testing.T) {
+	const delay, tolerance = 5 * time.Millisecond, 300 * time.Microsecond
+	c := dialThroughRelay(t, delay)
 	var trips []time.Duration
 	for range 50 {
 		begin := time.Now()
@@ -60,20 +59,20 @@ func TestItIsPunctual(t *testing.T) {
 		trips = append(trips, time.Since(begin))
 	}
 	slices.Sort(trips)
-	t.Logf("there and back: %v, %v, %v", trips[0], trips[len(trips)/2], trips[len(trips)-1])
+	t.Logf("round-trip time: min %v, median %v, max %v", trips[0], trips[len(trips)/2], trips[len(trips)-1])
 	if trips[0] < 2*delay {
-		t.Errorf("there and back in %v, which is sooner than %v", trips[0], 2*delay)
+		t.Errorf("got round-trip time %v, want at least %v", trips[0], 2*delay)
 	}
-	// the quickest: a busy machine makes others late
-	if trips[0] > 2*delay+2*late {
-		t.Errorf("never there and back within %v of %v", 2*late, 2*delay)
+	// Use the minimum, which is least affected by host load.
+	if trips[0] > 2*delay+2*tolerance {
+		t.Errorf("no round-trip time was within %v of %v", 2*tolerance, 2*delay)
 	}
 }
 
-// TestItDoesNotThrottle: much more than a window of anybody's is under way at once, in order.
-func TestItDoesNotThrottle(t *testing.T) {
+// The relay keeps far more than a socket buffer in flight and preserves order.
+func TestRelayDoesNotThrottle(t *testing.T) {
 	const delay, bytes = 100 * time.Millisecond, 64 << 20
-	c := through(t, delay)
+	c := dialThroughRelay(t, delay)
 	begin := time.Now()
 	go func() {
 		b := make([]byte, 1<<20)
@@ -82,7 +81,7 @@ func TestItDoesNotThrottle(t *testing.T) {
 				b[i] = byte(at + i)
 			}
 			if _, err := c.Write(b); err != nil {
-				return // who reads says so
+				return // the reader reports the failure
 			}
 		}
 	}()
@@ -93,21 +92,21 @@ func TestItDoesNotThrottle(t *testing.T) {
 		}
 		for i := range b {
 			if b[i] != byte(at+i) {
-				t.Fatalf("byte %d of MiB %d is another", i, at)
+				t.Fatalf("mismatch at byte %d of MiB %d", i, at)
 			}
 		}
 	}
-	// by turns of a MiB it would take 64 round trips: 12.8 s
-	took := time.Since(begin)
-	t.Logf("%d MiB there and back in %v", bytes>>20, took)
-	if took > 6*time.Second {
-		t.Errorf("%d MiB took %v over a round trip of %v", bytes>>20, took, 2*delay)
+	// A 1 MiB window would need 64 round trips (12.8 s).
+	elapsed := time.Since(begin)
+	t.Logf("echoed %d MiB in %v", bytes>>20, elapsed)
+	if elapsed > 6*time.Second {
+		t.Errorf("%d MiB took %v over a round trip of %v", bytes>>20, elapsed, 2*delay)
 	}
 }
 
-// TestItEndsWithEitherEnd: an end is an end at the other side.
-func TestItEndsWithEitherEnd(t *testing.T) {
-	c := through(t, time.Millisecond)
+// A half-close reaches the other side after the pending data.
+func TestRelayPropagatesEOF(t *testing.T) {
+	c := dialThroughRelay(t, time.Millisecond)
 	if _, err := c.Write([]byte("last")); err != nil {
 		t.Fatal(err)
 	}
@@ -115,6 +114,6 @@ func TestItEndsWithEitherEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(c); err != nil || string(got) != "last" {
-		t.Errorf("%q came back (%v) before the end", got, err)
+		t.Errorf("got %q, %v before EOF, want \"last\"", got, err)
 	}
 }

@@ -7,119 +7,115 @@ import (
 	"strings"
 )
 
-// Anomalies looks for what Adya's isolation levels forbid, as Elle and Jepsen do, by what
-// transactions depend on. One depends on another if it wrote behind it in a partition, or read what
-// it wrote. final is what committed readers are given in the end. Of each anomaly that is a cycle
-// the first is told:
+// Anomalies detects Adya's isolation anomalies from transaction dependencies, as Elle and Jepsen
+// do. A transaction depends on another if it read its record or wrote after it in a partition.
+// final is the final read_committed log. Only the first cycle of each kind is reported.
+//   - G0: a cycle of write dependencies.
+//   - G1a: a read of an aborted record.
+//   - G1b: a read of some, but not the last, of a transaction's writes to a partition.
+//   - G1c: a dependency cycle that includes a read.
 //
-//   - G0: two transactions wrote behind one another, each in some partition.
-//   - G1a: a transaction read what was aborted.
-//   - G1b: a transaction read some of what another one wrote to a partition, not the last of it.
-//   - G1c: each of some transactions read, or wrote behind, what another of them wrote.
+// Kafka's guarantees are weaker: concurrent producers interleave, and the last stable offset can
+// fall inside a committed transaction. Unless strict is set, only anomalies that Kafka forbids are
+// reported: G1a, and G0 or G1c cycles in which every edge implies commit order (a read, or
+// successive transactions of one producer).
 //
-// Kafka promises less: while two producers are at work their records lie in any order, and a reader
-// comes no further than the earliest transaction that is open, be it in the middle of another one.
-// Unless strict, only that counts which Kafka rules out, too: G1a, and those G0 and G1c in which
-// each transaction ended before the next one did, because it was read, or was its producer's one
-// before.
-//
-// What needs the state that a transaction saw as a whole is not found: that it missed what was
-// there (G2, and with it lost updates), or saw two moments at once (G-single). Nor is what a
-// transaction did that wrote nothing.
-func Anomalies(all []Transaction, final []Seen, strict bool) []Violation {
-	g := &dependencies{transactions: all, strict: strict, of: make(map[string]int), there: make(map[string]bool)}
+// Anomalies cannot detect G2 (including lost updates) or G-single, which require a transaction's
+// full snapshot, or anomalies of read-only transactions.
+func Anomalies(all []Transaction, final []ConsumedRecord, strict bool) []Violation {
+	g := &dependencyGraph{transactions: all, strict: strict, txnByValue: make(map[string]int), visible: make(map[string]bool)}
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
-				g.of[v] = i
+				g.txnByValue[v] = i
 			}
 		}
 	}
 	for _, s := range final {
-		g.there[s.Value] = true
+		g.visible[s.Value] = true
 	}
-	g.writes(final)
-	g.reads()
-	g.cycle("G0", writing, writing)
-	g.cycle("G1c", reading, func(dependency) bool { return true })
+	g.addWriteEdges(final)
+	g.addReadEdges()
+	g.reportFirstCycle("G0", isWriteDependency, isWriteDependency)
+	g.reportFirstCycle("G1c", isReadDependency, func(dependency) bool { return true })
 	return g.found
 }
 
-// dependency is that one transaction builds on another, by their places in the history.
+// dependency is an edge between two history indexes: transaction to depends on transaction from.
 type dependency struct {
-	on, by int
-	reads  bool   // what on wrote; else by wrote behind it
-	value  string // that was read, or written behind
+	from, to int
+	isRead   bool   // write-read if true, write-write otherwise
+	value    string // the value that was read or that precedes the write
 }
 
-func reading(d dependency) bool { return d.reads }
-func writing(d dependency) bool { return !d.reads }
+func isReadDependency(d dependency) bool  { return d.isRead }
+func isWriteDependency(d dependency) bool { return !d.isRead }
 
-type dependencies struct {
+type dependencyGraph struct {
 	transactions []Transaction
 	strict       bool
-	of           map[string]int  // the transaction of a value
-	there        map[string]bool // values that are there in the end
-	all          []dependency
+	txnByValue   map[string]int  // index into transactions
+	visible      map[string]bool // values in the final log
+	edges        []dependency
 	found        []Violation
 }
 
-func (g *dependencies) violation(kind, format string, a ...any) {
+func (g *dependencyGraph) addViolation(kind, format string, a ...any) {
 	g.found = append(g.found, Violation{kind, fmt.Sprintf(format, a...)})
 }
 
-// writes finds who wrote behind whom.
-func (g *dependencies) writes(final []Seen) {
+// addWriteEdges adds the write-write dependencies implied by log order.
+func (g *dependencyGraph) addWriteEdges(final []ConsumedRecord) {
 	log := slices.Clone(final)
-	slices.SortFunc(log, func(a, b Seen) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortFunc(log, func(a, b ConsumedRecord) int { return cmp.Compare(a.Offset, b.Offset) })
 	type stream struct {
 		partition Partition
-		producer  string // empty for all
+		producer  string // empty in strict mode
 	}
-	last := make(map[stream]Seen)
+	last := make(map[stream]ConsumedRecord)
 	for _, s := range log {
-		i, ok := g.of[s.Value]
+		i, ok := g.txnByValue[s.Value]
 		if !ok {
-			continue // CheckTransactions tells of it
+			continue // reported by CheckTransactions
 		}
 		k := stream{partition: s.Partition}
 		if !g.strict {
 			k.producer = g.transactions[i].Producer
 		}
-		if before, ok := last[k]; ok && g.of[before.Value] != i {
-			g.all = append(g.all, dependency{on: g.of[before.Value], by: i, value: before.Value})
+		if before, ok := last[k]; ok && g.txnByValue[before.Value] != i {
+			g.edges = append(g.edges, dependency{from: g.txnByValue[before.Value], to: i, value: before.Value})
 		}
 		last[k] = s
 	}
 }
 
-// reads finds who read what of whom.
-func (g *dependencies) reads() {
+// addReadEdges adds write-read dependencies and reports G1a and G1b.
+func (g *dependencyGraph) addReadEdges() {
 	for i, t := range g.transactions {
 		read := make(map[string]bool)
 		for _, v := range t.Reads {
 			read[v] = true
 		}
 		for _, v := range t.Reads {
-			on, ok := g.of[v]
+			on, ok := g.txnByValue[v]
 			switch {
 			case !ok:
 				continue
-			case !g.there[v]:
-				g.violation("G1a", "%v read %q of %v, which is not there in the end", t, v, g.transactions[on])
+			case !g.visible[v]:
+				g.addViolation("G1a", "%v read %q of %v, which is missing from the final log", t, v, g.transactions[on])
 				continue
-			case g.strict && on != i && !read[g.transactions[on].last(v)]:
-				g.violation("G1b", "%v read %q of %v, and not %q behind it", t, v, g.transactions[on], g.transactions[on].last(v))
+			case g.strict && on != i && !read[g.transactions[on].lastValueInPartition(v)]:
+				g.addViolation("G1b", "%v read %q of %v, but not the later value %q", t, v, g.transactions[on], g.transactions[on].lastValueInPartition(v))
 			}
-			if g.counts(t) {
-				g.all = append(g.all, dependency{on: on, by: i, reads: true, value: v})
+			if g.isCommitted(t) {
+				g.edges = append(g.edges, dependency{from: on, to: i, isRead: true, value: v})
 			}
 		}
 	}
 }
 
-// last is the last value that a transaction wrote to the partition of one.
-func (t Transaction) last(value string) string {
+// lastValueInPartition returns the last value that t wrote to the partition containing value.
+func (t Transaction) lastValueInPartition(value string) string {
 	for _, values := range t.Records {
 		if slices.Contains(values, value) {
 			return values[len(values)-1]
@@ -128,89 +124,88 @@ func (t Transaction) last(value string) string {
 	return value
 }
 
-// counts reports whether a transaction was committed, as far as can be told.
-func (g *dependencies) counts(t Transaction) bool {
+// isCommitted reports whether t has a visible record or an acknowledged commit.
+func (g *dependencyGraph) isCommitted(t Transaction) bool {
 	for _, values := range t.Records {
 		for _, v := range values {
-			if g.there[v] {
+			if g.visible[v] {
 				return true
 			}
 		}
 	}
-	return t.Outcome == EndCommitted
+	return t.Outcome == TxnCommitted
 }
 
-// cycle tells of a cycle of dependencies of some sort, with one of another sort in it.
-func (g *dependencies) cycle(kind string, with, of func(dependency) bool) {
+// reportFirstCycle reports a cycle of allowed edges that contains at least one required edge.
+func (g *dependencyGraph) reportFirstCycle(kind string, required, allowed func(dependency) bool) {
 	next := make(map[int][]dependency)
-	for _, d := range g.all {
-		if of(d) {
-			next[d.on] = append(next[d.on], d)
+	for _, d := range g.edges {
+		if allowed(d) {
+			next[d.from] = append(next[d.from], d)
 		}
 	}
-	tangled := tangle(next)
-	for _, d := range g.all {
-		if !with(d) || !tangled[d.on] || !tangled[d.by] {
+	candidates := cycleCandidates(next)
+	for _, d := range g.edges {
+		if !required(d) || !candidates[d.from] || !candidates[d.to] {
 			continue
 		}
-		back := way(next, d.by, d.on)
+		back := shortestPath(next, d.to, d.from)
 		if back == nil {
 			continue
 		}
-		if d.by == d.on { // it is its own way
+		if d.to == d.from { // self-loop
 			back = nil
 		}
-		g.violation(kind, "%s", g.tell(append([]dependency{d}, back...)))
+		g.addViolation(kind, "%s", g.formatCycle(append([]dependency{d}, back...)))
 		return
 	}
 }
 
-// tangle returns the transactions that are in a cycle, or behind one: what is left when those are
-// taken away, one after the other, that depend on nothing.
-func tangle(next map[int][]dependency) map[int]bool {
-	left, needs := make(map[int]bool), make(map[int]int)
+// cycleCandidates returns the transactions in or reachable from a cycle, by repeatedly removing
+// transactions without dependencies (Kahn's algorithm).
+func cycleCandidates(next map[int][]dependency) map[int]bool {
+	remaining, inDegree := make(map[int]bool), make(map[int]int)
 	for on, all := range next {
-		left[on] = true
+		remaining[on] = true
 		for _, d := range all {
-			left[d.by] = true
-			needs[d.by]++
+			remaining[d.to] = true
+			inDegree[d.to]++
 		}
 	}
 	var free []int
-	for i := range left {
-		if needs[i] == 0 {
+	for i := range remaining {
+		if inDegree[i] == 0 {
 			free = append(free, i)
 		}
 	}
 	for len(free) > 0 {
 		i := free[0]
 		free = free[1:]
-		delete(left, i)
+		delete(remaining, i)
 		for _, d := range next[i] {
-			if needs[d.by]--; needs[d.by] == 0 {
-				free = append(free, d.by)
+			if inDegree[d.to]--; inDegree[d.to] == 0 {
+				free = append(free, d.to)
 			}
 		}
 	}
-	return left
+	return remaining
 }
 
-// way is the shortest way from a transaction to another one that depends on it; nil if there is
-// none.
-func way(next map[int][]dependency, from, to int) (all []dependency) {
-	came := map[int]dependency{}
+// shortestPath returns the shortest dependency path between two transactions, or nil.
+func shortestPath(next map[int][]dependency, from, to int) (all []dependency) {
+	parent := map[int]dependency{}
 	for reached := []int{from}; len(reached) > 0; reached = reached[1:] {
 		for _, d := range next[reached[0]] {
-			if _, known := came[d.by]; known {
+			if _, known := parent[d.to]; known {
 				continue
 			}
-			came[d.by] = d
-			if d.by != to {
-				reached = append(reached, d.by)
+			parent[d.to] = d
+			if d.to != to {
+				reached = append(reached, d.to)
 				continue
 			}
-			for at := to; len(all) == 0 || at != from; at = came[at].on {
-				all = append([]dependency{came[at]}, all...)
+			for at := to; len(all) == 0 || at != from; at = parent[at].from {
+				all = append([]dependency{parent[at]}, all...)
 			}
 			return all
 		}
@@ -218,14 +213,14 @@ func way(next map[int][]dependency, from, to int) (all []dependency) {
 	return nil
 }
 
-func (g *dependencies) tell(cycle []dependency) string {
+func (g *dependencyGraph) formatCycle(cycle []dependency) string {
 	var text strings.Builder
 	for _, d := range cycle {
-		does := "wrote behind"
-		if d.reads {
-			does = "read"
+		verb := "wrote after"
+		if d.isRead {
+			verb = "read"
 		}
-		fmt.Fprintf(&text, "%v %s %q of %v; ", g.transactions[d.by], does, d.value, g.transactions[d.on])
+		fmt.Fprintf(&text, "%v %s %q of %v; ", g.transactions[d.to], verb, d.value, g.transactions[d.from])
 	}
 	return strings.TrimSuffix(text.String(), "; ")
 }

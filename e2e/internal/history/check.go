@@ -8,127 +8,125 @@ import (
 	"time"
 )
 
-// Violation is a promise that was not kept.
+// Violation describes a broken consistency guarantee.
 type Violation struct {
 	Kind string // one of the names in the package comment
 	Text string
 }
 
-// Error makes a Violation an error.
+// Error implements error.
 func (v Violation) Error() string { return v.Kind + ": " + v.Text }
 
-// Check compares the history with the final log, which holds every record of every partition that
-// was sent to, read from its first offset to its end after everything was over. It returns every
-// violation, an empty list if there is none.
-func Check(h History, final []Seen) []Violation {
+// Check compares the history with the final log and returns all violations. final must contain
+// every record of every written partition, read after the workload stopped.
+func Check(h History, final []ConsumedRecord) []Violation {
 	c := checker{history: h, final: slices.Clone(final)}
-	slices.SortFunc(c.final, func(a, b Seen) int {
+	slices.SortFunc(c.final, func(a, b ConsumedRecord) int {
 		return cmp.Or(cmp.Compare(a.Partition.String(), b.Partition.String()), cmp.Compare(a.Offset, b.Offset))
 	})
-	c.offsets()
-	c.sends()
-	c.log()
-	c.order()
-	c.minority()
+	c.checkUniqueOffsets()
+	c.checkAckedSends()
+	c.checkFinalLog()
+	c.checkProducerOrder()
+	c.checkMinorityAcks()
 	for _, p := range slices.SortedFunc(maps.Keys(h.Watermarks), func(a, b Partition) int { return cmp.Compare(a.String(), b.String()) }) {
-		c.forward("HighWatermark", p.String(), h.Watermarks[p], h.Watermarks[p])
+		c.checkMonotonic("HighWatermark", p.String(), h.Watermarks[p], h.Watermarks[p])
 	}
 	for key, reads := range h.Reads {
 		name := fmt.Sprintf("group %s, %s", key.Group, key.Partition)
-		c.forward("Committed", name, append(slices.Clone(h.Commits[key]), reads...), reads)
+		c.checkMonotonic("Committed", name, append(slices.Clone(h.Commits[key]), reads...), reads)
 	}
 	return c.found
 }
 
-type place struct {
+type logPosition struct {
 	partition Partition
 	offset    int64
 }
 
 type checker struct {
 	history History
-	final   []Seen // by partition and offset
-	at      map[place]string
+	final   []ConsumedRecord // by partition and offset
+	valueAt map[logPosition]string
 	found   []Violation
 }
 
-func (c *checker) violation(kind, format string, a ...any) {
+func (c *checker) addViolation(kind, format string, a ...any) {
 	c.found = append(c.found, Violation{kind, fmt.Sprintf(format, a...)})
 }
 
-// offsets: every place has one value, in the final log, in what consumers saw and in
-// acknowledgements.
-func (c *checker) offsets() {
-	c.at = make(map[place]string, len(c.final))
+// checkUniqueOffsets verifies that each offset has a single value in the final log and in all
+// consumer reads.
+func (c *checker) checkUniqueOffsets() {
+	c.valueAt = make(map[logPosition]string, len(c.final))
 	for _, s := range c.final {
-		where := place{s.Partition, s.Offset}
-		if before, ok := c.at[where]; ok {
-			c.violation("Reused", "%s offset %d was read twice in the final log: %q and %q", s.Partition, s.Offset, before, s.Value)
+		pos := logPosition{s.Partition, s.Offset}
+		if before, ok := c.valueAt[pos]; ok {
+			c.addViolation("Reused", "%s offset %d was read twice in the final log: %q and %q", s.Partition, s.Offset, before, s.Value)
 		}
-		c.at[where] = s.Value
+		c.valueAt[pos] = s.Value
 	}
-	for _, s := range c.history.Seen {
-		switch now, ok := c.at[place{s.Partition, s.Offset}]; {
+	for _, s := range c.history.Consumed {
+		switch actual, ok := c.valueAt[logPosition{s.Partition, s.Offset}]; {
 		case !ok:
-			c.violation("Lost", "%s offset %d: a consumer saw %q, the final log has nothing there", s.Partition, s.Offset, s.Value)
-		case now != s.Value:
-			c.violation("Reused", "%s offset %d: a consumer saw %q, the final log has %q", s.Partition, s.Offset, s.Value, now)
+			c.addViolation("Lost", "%s offset %d: consumed record %q is missing from the final log", s.Partition, s.Offset, s.Value)
+		case actual != s.Value:
+			c.addViolation("Reused", "%s offset %d: a consumer saw %q, the final log has %q", s.Partition, s.Offset, s.Value, actual)
 		}
 	}
 }
 
-// sends: what was acknowledged is where it was acknowledged.
-func (c *checker) sends() {
-	acked := map[place]string{}
+// checkAckedSends verifies that each acknowledged record is at its acknowledged offset.
+func (c *checker) checkAckedSends() {
+	acked := map[logPosition]string{}
 	for _, s := range c.history.Sends {
 		if s.Outcome != Acked {
 			continue
 		}
-		where := place{s.Partition, s.Offset}
-		if other, ok := acked[where]; ok {
-			c.violation("Reused", "%s offset %d was acknowledged for %q and for %q", s.Partition, s.Offset, other, s.Value)
+		pos := logPosition{s.Partition, s.Offset}
+		if other, ok := acked[pos]; ok {
+			c.addViolation("Reused", "%s offset %d was acknowledged for %q and for %q", s.Partition, s.Offset, other, s.Value)
 		}
-		acked[where] = s.Value
-		switch now, ok := c.at[where]; {
+		acked[pos] = s.Value
+		switch actual, ok := c.valueAt[pos]; {
 		case !ok:
-			c.violation("Lost", "%s offset %d: %q was acknowledged, the final log has nothing there", s.Partition, s.Offset, s.Value)
-		case now != s.Value:
-			c.violation("Lost", "%s offset %d: %q was acknowledged, the final log has %q", s.Partition, s.Offset, s.Value, now)
+			c.addViolation("Lost", "%s offset %d: acknowledged record %q is missing from the final log", s.Partition, s.Offset, s.Value)
+		case actual != s.Value:
+			c.addViolation("Lost", "%s offset %d: %q was acknowledged, the final log has %q", s.Partition, s.Offset, s.Value, actual)
 		}
 	}
 }
 
-// log: everything in it was sent there, was not refused, and is there once if its producer is
-// idempotent.
-func (c *checker) log() {
+// checkFinalLog verifies that each record was sent to its partition, was not rejected and, for
+// idempotent producers, is unique.
+func (c *checker) checkFinalLog() {
 	sent := make(map[string]Send, len(c.history.Sends))
 	for _, s := range c.history.Sends {
 		sent[s.Value] = s
 	}
-	first := map[string]Seen{}
+	first := map[string]ConsumedRecord{}
 	for _, s := range c.final {
 		send, ok := sent[s.Value]
 		switch {
 		case !ok:
-			c.violation("Invented", "%s offset %d holds %q, which nobody sent", s.Partition, s.Offset, s.Value)
+			c.addViolation("Invented", "%s offset %d contains %q, which was never sent", s.Partition, s.Offset, s.Value)
 			continue
 		case send.Partition != s.Partition:
-			c.violation("Invented", "%s offset %d holds %q, which was sent to %s", s.Partition, s.Offset, s.Value, send.Partition)
-		case send.Outcome == Refused:
-			c.violation("Invented", "%s offset %d holds %q, which was refused", s.Partition, s.Offset, s.Value)
+			c.addViolation("Invented", "%s offset %d contains %q, which was sent to %s", s.Partition, s.Offset, s.Value, send.Partition)
+		case send.Outcome == Rejected:
+			c.addViolation("Invented", "%s offset %d contains %q, which was rejected", s.Partition, s.Offset, s.Value)
 		}
 		if before, ok := first[s.Value]; ok && send.Idempotent {
-			c.violation("Duplicated", "%s offsets %d and %d both hold %q of idempotent producer %s", s.Partition, before.Offset, s.Offset, s.Value, send.Producer)
+			c.addViolation("Duplicated", "%s offsets %d and %d both hold %q of idempotent producer %s", s.Partition, before.Offset, s.Offset, s.Value, send.Producer)
 		} else if !ok {
 			first[s.Value] = s
 		}
 	}
 }
 
-// order: of every idempotent producer, what is in a partition is there in the order it was sent in.
-// A plain producer may see its retries overtaken, as with Kafka when more than one of its requests
-// is in flight.
-func (c *checker) order() {
+// checkProducerOrder verifies per-partition send order for idempotent producers. As in Kafka,
+// retries can reorder the records of non-idempotent producers.
+func (c *checker) checkProducerOrder() {
 	type stream struct {
 		producer  string
 		partition Partition
@@ -140,7 +138,7 @@ func (c *checker) order() {
 		count[k]++
 		rank[s.Value], by[s.Value] = count[k], s
 	}
-	last := map[stream]Seen{}
+	last := map[stream]ConsumedRecord{}
 	for _, s := range c.final {
 		send, ok := by[s.Value]
 		if !ok || !send.Idempotent {
@@ -148,63 +146,61 @@ func (c *checker) order() {
 		}
 		k := stream{send.Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
-			c.violation("Reordered", "%s: %q at offset %d comes before %q at offset %d; producer %s sent them the other way round",
+			c.addViolation("Reordered", "%s: %q at offset %d precedes %q at offset %d, but producer %s sent them in the opposite order",
 				s.Partition, before.Value, before.Offset, s.Value, s.Offset, send.Producer)
 		}
 		last[k] = s
 	}
 }
 
-// minority: what was sent to a node after it had lost its majority is not acknowledged before it
-// got it back.
-func (c *checker) minority() {
-	for _, cut := range c.history.Cuts {
+// checkMinorityAcks verifies that no record was both sent and acknowledged during a quorum loss.
+func (c *checker) checkMinorityAcks() {
+	for _, cut := range c.history.QuorumLosses {
 		for _, s := range c.history.Sends {
 			if s.Outcome == Acked && (cut.Node == 0 || cut.Node == s.Node) && !s.Invoked.Before(cut.From) && !s.Returned.After(cut.To) {
-				c.violation("Minority", "%s: %q was sent at %s and acknowledged at %s, when node %d had no majority (0: no node)",
-					s.Partition, s.Value, s.Invoked.Format(clock), s.Returned.Format(clock), cut.Node)
+				c.addViolation("Minority", "%s: %q was sent at %s and acknowledged at %s, while node %d had no quorum (0 means all nodes)",
+					s.Partition, s.Value, s.Invoked.Format(timeFormat), s.Returned.Format(timeFormat), cut.Node)
 			}
 		}
 	}
 }
 
-// forward: no question is answered with less than any answer that had come in before it was asked.
-// A leader that does not know yet that it is deposed knows less than its successor, so answers
-// count up to the epoch of the question's.
-func (c *checker) forward(kind, name string, answers, questions []Answer) {
-	byReturn := slices.SortedFunc(slices.Values(answers), func(a, b Answer) int { return a.Returned.Compare(b.Returned) })
-	asked := slices.SortedFunc(slices.Values(questions), func(a, b Answer) int { return a.Invoked.Compare(b.Invoked) })
-	best, next := map[int32]Answer{}, 0 // by epoch
-	for _, q := range asked {
+// checkMonotonic verifies that no query returns less than an observation that completed before it
+// started. A deposed leader may be stale, so observations from later epochs are ignored.
+func (c *checker) checkMonotonic(kind, name string, observations, queries []OffsetObservation) {
+	byReturn := slices.SortedFunc(slices.Values(observations), func(a, b OffsetObservation) int { return a.Returned.Compare(b.Returned) })
+	byInvocation := slices.SortedFunc(slices.Values(queries), func(a, b OffsetObservation) int { return a.Invoked.Compare(b.Invoked) })
+	best, next := map[int32]OffsetObservation{}, 0 // by epoch
+	for _, q := range byInvocation {
 		for ; next < len(byReturn) && byReturn[next].Returned.Before(q.Invoked); next++ {
 			if a := byReturn[next]; a.Offset > best[a.Epoch].Offset {
 				best[a.Epoch] = a
 			}
 		}
-		if best := highest(best, q.Epoch); q.Offset < best.Offset {
-			c.violation(kind, "%s went back: %d was known at %s, %d was told to a question of %s",
-				name, best.Offset, best.Returned.Format(clock), q.Offset, q.Invoked.Format(clock))
+		if best := maxObservation(best, q.Epoch); q.Offset < best.Offset {
+			c.addViolation(kind, "%s regressed: observed %d at %s, then %d in a request started at %s",
+				name, best.Offset, best.Returned.Format(timeFormat), q.Offset, q.Invoked.Format(timeFormat))
 		}
 	}
 }
 
-// highest is the highest answer of an epoch up to the given one; -1 if there is none, which is also
-// how a group without an offset is told.
-func highest(answers map[int32]Answer, upto int32) Answer {
-	best := Answer{Offset: -1}
-	for epoch, a := range answers {
-		if epoch <= upto && a.Offset > best.Offset {
+// maxObservation returns the highest observation up to maxEpoch. It defaults to offset -1, which
+// also represents a group without a committed offset.
+func maxObservation(observations map[int32]OffsetObservation, maxEpoch int32) OffsetObservation {
+	best := OffsetObservation{Offset: -1}
+	for epoch, a := range observations {
+		if epoch <= maxEpoch && a.Offset > best.Offset {
 			best = a
 		}
 	}
 	return best
 }
 
-const clock = "15:04:05.000000"
+const timeFormat = "15:04:05.000000"
 
-// Gap is the longest time in which nothing was acknowledged although something had been sent, and
-// when it began.
-func (h History) Gap() (longest time.Duration, from time.Time) {
+// LongestAckGap returns the duration and start of the longest period with outstanding sends and no
+// acknowledgement.
+func (h History) LongestAckGap() (longest time.Duration, from time.Time) {
 	type step struct {
 		at    time.Time
 		delta int
@@ -217,7 +213,7 @@ func (h History) Gap() (longest time.Duration, from time.Time) {
 		}
 	}
 	slices.SortFunc(steps, func(a, b step) int { return a.at.Compare(b.at) })
-	// of the last acknowledgement, or of the first record sent after nothing was outstanding
+	// since is the time of the last acknowledgement, or of the first send after an idle period.
 	var since time.Time
 	outstanding := 0
 	for _, s := range steps {

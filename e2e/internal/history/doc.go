@@ -1,25 +1,22 @@
-// Package history records what clients did and saw, and checks afterwards that the cluster kept its
-// promises:
+// Package history records client operations and verifies consistency guarantees. Check reports
+// these violations:
+//   - Lost: an acknowledged record is missing from its acknowledged offset.
+//   - Reordered: a producer's records in a partition are not in send order.
+//   - Duplicated: an idempotent producer's record appears more than once.
+//   - Invented: the log contains a record that was never sent or was permanently rejected.
+//   - Reused: different values were observed at the same offset.
+//   - HighWatermark: the high watermark regressed, except in a response from a leader of an earlier
+//     epoch.
+//   - Minority: a node accepted and acknowledged a record while it had no quorum.
+//   - Committed: a group's committed offset regressed.
 //
-//   - Lost: an acknowledged record is in the log, at the offset it was acknowledged with.
-//   - Reordered: the records of one producer in one partition are in the order they were sent in.
-//   - Duplicated: a record of an idempotent producer is in the log once.
-//   - Invented: nothing is in the log that nobody sent, or that was refused for good.
-//   - Reused: an offset has one value, whoever saw it, whenever.
-//   - HighWatermark: what was once told to be committed stays so; a later question is never
-//     answered with less, but by a leader of an earlier epoch.
-//   - Minority: what is sent to a node without a majority is not acknowledged while it has none.
-//   - Committed: a group's committed offset never goes back.
+// CheckTransactions also reports:
+//   - Torn: only some of a transaction's records and offsets took effect.
+//   - AbortedRead: a read_committed consumer received an aborted record (G1a).
 //
-// CheckTransactions does so for transactions:
+// Anomalies detects G0, G1a, G1b and G1c in the transaction dependency graph. Linearizable checks a
+// stronger property for partitions written one record at a time.
 //
-//   - Torn: all of a transaction counts, its records and its offsets, or nothing does.
-//   - AbortedRead: committed readers are given nothing of what was aborted (G1a).
-//
-// Anomalies looks at what transactions read of one another, and finds G0, G1a, G1b and G1c: see
-// there what it cannot find, and what of it Kafka promises.
-//
-// A Recorder is for many goroutines; Check runs once, at the end, on what was recorded and on the
-// final log that the test read. Linearizable is a stronger promise, of partitions that are probed
-// one record at a time: see there.
+// A Recorder is safe for concurrent use. The checks run once, after the test has read the final
+// log.
 package history

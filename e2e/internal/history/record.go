@@ -15,73 +15,73 @@ type Partition struct {
 // String is topic/index.
 func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) }
 
-// Outcome is what a producer learned about a record.
+// Outcome is the result of a send as observed by the producer.
 type Outcome int
 
 // Outcomes of sending a record.
 const (
-	Unknown Outcome = iota // no answer, or one that leaves it open: it may be in the log
-	Acked                  // acknowledged, with an offset
-	Refused                // refused for good: it must not be in the log
+	Unknown  Outcome = iota // missing or ambiguous response; the record may be in the log
+	Acked                   // acknowledged, with an offset
+	Rejected                // permanent error; the record must not be in the log
 )
 
-// String names the outcome.
-func (o Outcome) String() string { return [...]string{"unknown", "acked", "refused"}[o] }
+// String implements fmt.Stringer.
+func (o Outcome) String() string { return [...]string{"unknown", "acked", "rejected"}[o] }
 
-// Send is one record handed to a producer. Value identifies it in the whole history.
+// Send is a produce attempt for one record. Value is unique within the history.
 type Send struct {
 	Producer   string
 	Idempotent bool
 	Partition  Partition
 	Value      string
-	Node       int32 // the one it was sent to, if the producer chose it; else 0
+	Node       int32 // explicit target node, or 0
 	Outcome    Outcome
 	Offset     int64 // if Acked
 	Invoked    time.Time
-	Returned   time.Time // zero: never
+	Returned   time.Time // zero if the send never completed
 }
 
-// Seen is one record that a consumer was given.
-type Seen struct {
+// ConsumedRecord is a record that a consumer received.
+type ConsumedRecord struct {
 	Partition Partition
 	Offset    int64
 	Value     string
-	Epoch     int32 // of the leader that appended it, where it is known
+	Epoch     int32 // leader epoch of the append, if known
 }
 
-// Answer is a number that a broker told: a high watermark, or a group's committed offset.
-type Answer struct {
+// OffsetObservation is a high watermark or committed offset returned by a broker.
+type OffsetObservation struct {
 	Offset   int64
-	Epoch    int32 // of the leader that told it; 0 where there is none
+	Epoch    int32 // epoch of the responding leader, or 0
 	Invoked  time.Time
 	Returned time.Time
 }
 
-// Committed is the place a group's offsets are kept at.
-type Committed struct {
+// GroupPartition identifies a group's committed offset for a partition.
+type GroupPartition struct {
 	Group     string
 	Partition Partition
 }
 
-// Cut is a time in which a node could not reach a majority of any partition's replicas; Node 0
-// stands for every node.
-type Cut struct {
+// QuorumLoss is an interval in which a node could not reach a quorum for any partition. Node 0
+// means all nodes.
+type QuorumLoss struct {
 	Node     int32
 	From, To time.Time
 }
 
-// History is what clients did and saw.
+// History contains the recorded client operations.
 type History struct {
-	Sends      []Send // those of one producer in the order it sent them
-	Seen       []Seen
-	Watermarks map[Partition][]Answer // answers of partition leaders
-	// acknowledged commits, of a committer that never goes back itself
-	Commits map[Committed][]Answer
-	Reads   map[Committed][]Answer // committed offsets that were read
-	Cuts    []Cut
+	Sends      []Send // in send order for each producer
+	Consumed   []ConsumedRecord
+	Watermarks map[Partition][]OffsetObservation // reported by partition leaders
+	// Commits contains acknowledged offset commits. The client must commit monotonically.
+	Commits      map[GroupPartition][]OffsetObservation
+	Reads        map[GroupPartition][]OffsetObservation // committed offsets that were read
+	QuorumLosses []QuorumLoss
 }
 
-// Recorder gathers a History. Its methods can be called at once from many goroutines.
+// Recorder collects a History. It is safe for concurrent use.
 type Recorder struct {
 	mu struct {
 		sync.Mutex
@@ -92,11 +92,11 @@ type Recorder struct {
 // NewRecorder returns an empty Recorder.
 func NewRecorder() *Recorder {
 	r := &Recorder{}
-	r.mu.h = History{Watermarks: map[Partition][]Answer{}, Commits: map[Committed][]Answer{}, Reads: map[Committed][]Answer{}}
+	r.mu.h = History{Watermarks: map[Partition][]OffsetObservation{}, Commits: map[GroupPartition][]OffsetObservation{}, Reads: map[GroupPartition][]OffsetObservation{}}
 	return r
 }
 
-// Invoke notes that a producer is about to send a record, and returns the number to end it with.
+// Invoke records the start of a send and returns its index for Return.
 func (r *Recorder) Invoke(producer string, idempotent bool, p Partition, value string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,7 +104,7 @@ func (r *Recorder) Invoke(producer string, idempotent bool, p Partition, value s
 	return len(r.mu.h.Sends) - 1
 }
 
-// InvokeAt is Invoke of a record that is sent to one node, whoever leads.
+// InvokeAt is like Invoke for a send to a specific node, which need not be the leader.
 func (r *Recorder) InvokeAt(node int32, producer string, p Partition, value string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,14 +112,14 @@ func (r *Recorder) InvokeAt(node int32, producer string, p Partition, value stri
 	return len(r.mu.h.Sends) - 1
 }
 
-// Cut notes a time in which a node could not reach a majority.
-func (r *Recorder) Cut(c Cut) {
+// RecordQuorumLoss records an interval without quorum.
+func (r *Recorder) RecordQuorumLoss(c QuorumLoss) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Cuts = append(r.mu.h.Cuts, c)
+	r.mu.h.QuorumLosses = append(r.mu.h.QuorumLosses, c)
 }
 
-// Return notes what came of a send.
+// Return records the outcome of a send.
 func (r *Recorder) Return(send int, o Outcome, offset int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,37 +127,35 @@ func (r *Recorder) Return(send int, o Outcome, offset int64) {
 	s.Outcome, s.Offset, s.Returned = o, offset, time.Now()
 }
 
-// See notes a record that a consumer was given.
-func (r *Recorder) See(p Partition, offset int64, value string) {
+// RecordConsumed records that a consumer received a record.
+func (r *Recorder) RecordConsumed(p Partition, offset int64, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Seen = append(r.mu.h.Seen, Seen{Partition: p, Offset: offset, Value: value})
+	r.mu.h.Consumed = append(r.mu.h.Consumed, ConsumedRecord{Partition: p, Offset: offset, Value: value})
 }
 
-// Watermark notes the end of a partition as the leader of an epoch told it to a question asked at
-// invoked.
-func (r *Recorder) Watermark(p Partition, offset int64, epoch int32, invoked time.Time) {
+// RecordWatermark records a leader's high watermark, from a request that started at invoked.
+func (r *Recorder) RecordWatermark(p Partition, offset int64, epoch int32, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Watermarks[p] = append(r.mu.h.Watermarks[p], Answer{offset, epoch, invoked, time.Now()})
+	r.mu.h.Watermarks[p] = append(r.mu.h.Watermarks[p], OffsetObservation{offset, epoch, invoked, time.Now()})
 }
 
-// Commit notes an acknowledged commit of a group's offset.
-func (r *Recorder) Commit(c Committed, offset int64, invoked time.Time) {
+// RecordCommit records an acknowledged offset commit.
+func (r *Recorder) RecordCommit(c GroupPartition, offset int64, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Commits[c] = append(r.mu.h.Commits[c], Answer{offset, 0, invoked, time.Now()})
+	r.mu.h.Commits[c] = append(r.mu.h.Commits[c], OffsetObservation{offset, 0, invoked, time.Now()})
 }
 
-// ReadCommitted notes a group's offset that was read; -1 is none.
-func (r *Recorder) ReadCommitted(c Committed, offset int64, invoked time.Time) {
+// RecordOffsetFetch records a fetched committed offset, or -1 if the group has no offset.
+func (r *Recorder) RecordOffsetFetch(c GroupPartition, offset int64, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Reads[c] = append(r.mu.h.Reads[c], Answer{offset, 0, invoked, time.Now()})
+	r.mu.h.Reads[c] = append(r.mu.h.Reads[c], OffsetObservation{offset, 0, invoked, time.Now()})
 }
 
-// History is what was recorded so far. It shares nothing with the Recorder that Return would
-// change.
+// History returns a snapshot that later calls to Return do not modify.
 func (r *Recorder) History() History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -166,7 +164,7 @@ func (r *Recorder) History() History {
 	return h
 }
 
-// Acked is the number of acknowledged records.
+// Acked returns the number of acknowledged records.
 func (h History) Acked() (n int) {
 	for _, s := range h.Sends {
 		if s.Outcome == Acked {

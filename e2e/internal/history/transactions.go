@@ -6,76 +6,75 @@ import (
 	"slices"
 )
 
-// Transaction is one of a program that consumes, transforms and produces: it sends records and
-// moves its group's offset, or does neither.
+// Transaction is a consume-transform-produce transaction, which atomically writes records and
+// advances a group offset.
 type Transaction struct {
 	Producer string
-	// Records by partition, in the order that they were sent in. A value is in one transaction only,
-	// also when its work was done before by one that was aborted.
+	// Records lists the values per partition in send order. Values are unique across transactions,
+	// including retries of aborted transactions.
 	Records map[Partition][]string
-	// Reads are values that it was given, as a committed reader, before it ended.
+	// Reads lists the values consumed with read_committed before the transaction ended.
 	Reads []string
-	// From and To are the group's offset before it and, if it is committed, after it.
+	// From and To are the group offsets before the transaction and after its commit.
 	From, To int64
-	Outcome  Ended
+	Outcome  TxnOutcome
 }
 
-// Ended is what a producer learned of a transaction's end.
-type Ended int
+// TxnOutcome is the result of a transaction as observed by the producer.
+type TxnOutcome int
 
-// Ends of a transaction.
+// Transaction outcomes.
 const (
-	EndOpen      Ended = iota // no answer, or one that leaves it open: all of it counts, or nothing
-	EndCommitted              // acknowledged
-	EndAborted                // acknowledged, or nobody ever asked for its commit
+	TxnUnknown   TxnOutcome = iota // missing or ambiguous response; must still be atomic
+	TxnCommitted                   // acknowledged
+	TxnAborted                     // acknowledged, or a commit was never requested
 )
 
-// String names the end.
-func (e Ended) String() string { return [...]string{"open", "committed", "aborted"}[e] }
+// String implements fmt.Stringer.
+func (e TxnOutcome) String() string { return [...]string{"open", "committed", "aborted"}[e] }
 
-// CheckTransactions compares transactions, those of one producer in order, with what committed
-// readers are given in the end (all records of the partitions, in order of offset) and with the
-// group's offset that each producer has in the end. seen is what such readers were given before.
+// CheckTransactions verifies transactions, ordered per producer, against the final read_committed
+// log (in offset order) and each producer's final group offset. seen contains earlier
+// read_committed reads.
 //
-// What Kafka does not promise is no violation: a reader may see a transaction's records on one
-// partition before those on another, and transactions of two producers may be in another order on
-// each partition (G0).
-func CheckTransactions(all []Transaction, final, seen []Seen, offsets map[string]int64) []Violation {
-	c := &atomicity{transactions: all, at: make(map[string][]Seen), of: make(map[string]int)}
+// As in Kafka, a transaction may become visible on one partition before another, and transactions
+// of different producers may be ordered differently on each partition (G0).
+func CheckTransactions(all []Transaction, final, seen []ConsumedRecord, offsets map[string]int64) []Violation {
+	c := &txnChecker{transactions: all, finalByValue: make(map[string][]ConsumedRecord), txnByValue: make(map[string]int)}
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
-				c.of[v] = i
+				c.txnByValue[v] = i
 			}
 		}
 	}
 	for _, s := range final {
-		c.at[s.Value] = append(c.at[s.Value], s)
+		c.finalByValue[s.Value] = append(c.finalByValue[s.Value], s)
 	}
-	c.whole()
-	c.stable(seen)
-	c.chained(offsets)
-	c.ordered(final)
+	c.checkAtomicity()
+	c.checkReadsDurable(seen)
+	c.checkOffsetChain(offsets)
+	c.checkProducerOrder(final)
 	return c.found
 }
 
-type atomicity struct {
+type txnChecker struct {
 	transactions []Transaction
-	of           map[string]int    // the transaction of a value
-	at           map[string][]Seen // where a value is in the end
+	txnByValue   map[string]int              // index into transactions
+	finalByValue map[string][]ConsumedRecord // occurrences in the final log
 	found        []Violation
 }
 
-func (c *atomicity) violation(kind, format string, a ...any) {
+func (c *txnChecker) addViolation(kind, format string, a ...any) {
 	c.found = append(c.found, Violation{kind, fmt.Sprintf(format, a...)})
 }
 
-// String tells a transaction apart.
+// String identifies the transaction in messages.
 func (t Transaction) String() string {
 	return fmt.Sprintf("the transaction of %s from %d to %d (%s)", t.Producer, t.From, t.To, t.Outcome)
 }
 
-// partitions are those of a transaction, in order.
+// partitions returns the written partitions, sorted by name.
 func (t Transaction) partitions() []Partition {
 	var all []Partition
 	for p := range t.Records {
@@ -85,71 +84,72 @@ func (t Transaction) partitions() []Partition {
 	return all
 }
 
-// visible reports how many records of a transaction are there in the end, and how many it has.
-func (c *atomicity) visible(t Transaction) (there, of int) {
+// countVisible returns the number of t's records in the final log and its total record count.
+func (c *txnChecker) countVisible(t Transaction) (visible, total int) {
 	for _, values := range t.Records {
 		for _, v := range values {
-			of++
-			there += min(1, len(c.at[v]))
+			total++
+			visible += min(1, len(c.finalByValue[v]))
 		}
 	}
-	return there, of
+	return visible, total
 }
 
-// whole: of a transaction everything counts, once, or nothing.
-func (c *atomicity) whole() {
+// checkAtomicity verifies that a transaction's records are either all visible exactly once or all
+// absent.
+func (c *txnChecker) checkAtomicity() {
 	for _, t := range c.transactions {
-		there, of := c.visible(t)
+		visible, total := c.countVisible(t)
 		switch {
-		case t.Outcome == EndCommitted && there < of:
-			c.violation("Lost", "%v: %d of its %d records are there", t, there, of)
-		case t.Outcome == EndAborted && there > 0:
-			c.violation("AbortedRead", "%v: %d of its %d records are there", t, there, of)
-		case there > 0 && there < of:
-			c.violation("Torn", "%v: %d of its %d records are there", t, there, of)
+		case t.Outcome == TxnCommitted && visible < total:
+			c.addViolation("Lost", "%v: %d of %d records are visible", t, visible, total)
+		case t.Outcome == TxnAborted && visible > 0:
+			c.addViolation("AbortedRead", "%v: %d of %d records are visible", t, visible, total)
+		case visible > 0 && visible < total:
+			c.addViolation("Torn", "%v: %d of %d records are visible", t, visible, total)
 		}
 		for _, p := range t.partitions() {
 			for _, v := range t.Records[p] {
-				if n := len(c.at[v]); n > 1 {
-					c.violation("Duplicated", "%v: %s has %q %d times", t, p, v, n)
+				if n := len(c.finalByValue[v]); n > 1 {
+					c.addViolation("Duplicated", "%v: %s has %q %d times", t, p, v, n)
 				}
 			}
 		}
 	}
 }
 
-// stable: what committed readers were given stays where it is.
-func (c *atomicity) stable(seen []Seen) {
+// checkReadsDurable verifies that every consumed record is at the same offset in the final log.
+func (c *txnChecker) checkReadsDurable(seen []ConsumedRecord) {
 	for _, s := range seen {
-		if !slices.ContainsFunc(c.at[s.Value], func(now Seen) bool { return now.Partition == s.Partition && now.Offset == s.Offset }) {
-			c.violation("AbortedRead", "%s offset %d: a committed reader saw %q, which is not there in the end", s.Partition, s.Offset, s.Value)
+		if !slices.ContainsFunc(c.finalByValue[s.Value], func(now ConsumedRecord) bool { return now.Partition == s.Partition && now.Offset == s.Offset }) {
+			c.addViolation("AbortedRead", "%s offset %d: read_committed consumer received %q, which is missing from the final log", s.Partition, s.Offset, s.Value)
 		}
 	}
 }
 
-// chained: records and offsets count together. Those transactions whose records are there make the
-// group's offset, step by step.
-func (c *atomicity) chained(offsets map[string]int64) {
+// checkOffsetChain verifies that records and offsets commit atomically: the visible transactions
+// must form a contiguous chain up to the group's final offset.
+func (c *txnChecker) checkOffsetChain(offsets map[string]int64) {
 	reached := make(map[string]int64)
 	for _, t := range c.transactions {
-		if there, of := c.visible(t); there == 0 && of > 0 || of == 0 && t.Outcome != EndCommitted {
+		if visible, total := c.countVisible(t); visible == 0 && total > 0 || total == 0 && t.Outcome != TxnCommitted {
 			continue
 		}
 		if at := reached[t.Producer]; at != t.From {
-			c.violation("Torn", "%v: the transactions before it that are there reach %d", t, at)
+			c.addViolation("Torn", "%v: preceding visible transactions end at offset %d", t, at)
 		}
 		reached[t.Producer] = t.To
 	}
 	for producer, at := range offsets {
 		if reached[producer] != at {
-			c.violation("Torn", "the group of %s is at %d, the records that are there reach %d", producer, at, reached[producer])
+			c.addViolation("Torn", "group offset of %s is %d, but its visible transactions end at %d", producer, at, reached[producer])
 		}
 	}
 }
 
-// ordered: a producer's records are in a partition in the order that it sent them in, and nobody
-// else's.
-func (c *atomicity) ordered(final []Seen) {
+// checkProducerOrder verifies per-partition send order and that every record belongs to a known
+// transaction.
+func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 	rank := make(map[string]int)
 	for _, t := range c.transactions {
 		for _, p := range t.partitions() {
@@ -162,16 +162,16 @@ func (c *atomicity) ordered(final []Seen) {
 		producer  string
 		partition Partition
 	}
-	last := make(map[stream]Seen)
+	last := make(map[stream]ConsumedRecord)
 	for _, s := range final {
-		i, ok := c.of[s.Value]
+		i, ok := c.txnByValue[s.Value]
 		if !ok {
-			c.violation("Invented", "%s offset %d holds %q, which nobody sent in a transaction", s.Partition, s.Offset, s.Value)
+			c.addViolation("Invented", "%s offset %d contains %q, which no transaction sent", s.Partition, s.Offset, s.Value)
 			continue
 		}
 		k := stream{c.transactions[i].Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
-			c.violation("Reordered", "%s: %q at offset %d comes before %q at offset %d; %s sent them the other way round",
+			c.addViolation("Reordered", "%s: %q at offset %d precedes %q at offset %d, but %s sent them in the opposite order",
 				s.Partition, before.Value, before.Offset, s.Value, s.Offset, k.producer)
 		}
 		last[k] = s

@@ -16,24 +16,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is a file system of its own, on a loop device over an image file.
+// Disk is a file system on a loop device backed by an image file.
 type Disk struct {
-	Dir string // where it is mounted
+	Dir string // mount point
 
 	image  string
-	copies int // of the image that were made
+	copies int // number of image copies created by Restore
 	fs     string
 	frozen bool
 
-	options string // of the mount, if they are not the usual ones
+	options string // overrides the default mount options
 }
 
-// Requests to a file system, the same for ext4 and XFS.
+// File system ioctls, identical for ext4 and XFS.
 const (
-	shutdown   = 0x8004587d // XFS_IOC_GOINGDOWN, EXT4_IOC_SHUTDOWN
-	noLogFlush = 2          // not even the journal is written
-	freeze     = 0xc0045877 // FIFREEZE
-	thaw       = 0xc0045878 // FITHAW
+	ioctlShutdown = 0x8004587d // XFS_IOC_GOINGDOWN, EXT4_IOC_SHUTDOWN
+	noLogFlush    = 2          // do not flush the file system journal
+	ioctlFreeze   = 0xc0045877 // FIFREEZE
+	ioctlThaw     = 0xc0045878 // FITHAW
 )
 
 func newDisk(base, fs string, size int64) (*Disk, error) {
@@ -43,22 +43,22 @@ func newDisk(base, fs string, size int64) (*Disk, error) {
 	}
 	mkfs := map[string][]string{"ext4": {"mkfs.ext4", "-q", "-F"}, "xfs": {"mkfs.xfs", "-q", "-f"}}[d.fs]
 	if mkfs == nil {
-		return nil, fmt.Errorf("no file system %q, but ext4 and xfs", fs)
+		return nil, fmt.Errorf("unsupported file system %q: must be ext4 or xfs", fs)
 	}
 	f, err := os.Create(d.image)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(f.Truncate(size), f.Close(), os.MkdirAll(d.Dir, 0o755), run(append(mkfs, d.image)...)); err != nil {
+	if err := errors.Join(f.Truncate(size), f.Close(), os.MkdirAll(d.Dir, 0o755), runCommand(append(mkfs, d.image)...)); err != nil {
 		return nil, err
 	}
 	return d, d.mount()
 }
 
-// Alone makes a disk that no host has, which ends with the test.
-func Alone(t testing.TB, fs string, size int64) *Disk {
+// NewStandaloneDisk creates a disk of size bytes without a host. It is removed at test cleanup.
+func NewStandaloneDisk(t testing.TB, fs string, size int64) *Disk {
 	t.Helper()
-	sweep()
+	removeStaleDisks()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err != nil {
 		t.Fatal(err)
@@ -69,40 +69,37 @@ func Alone(t testing.TB, fs string, size int64) *Disk {
 	}
 	t.Cleanup(func() {
 		if err := errors.Join(d.close(), os.RemoveAll(dir)); err != nil {
-			t.Errorf("clearing the disk away: %v", err)
+			t.Errorf("remove disk: %v", err)
 		}
 	})
 	return d
 }
 
-// mount lets the space of deleted files go back to the image's disk.
+// mount mounts the image. By default it uses discard, so that deleted files release space in the
+// image.
 func (d *Disk) mount() error {
 	options := cmp.Or(d.options, "loop,discard,noatime")
 	if d.fs == "xfs" && d.copies > 0 {
-		options += ",nouuid" // that of the image that was copied is in use
+		options += ",nouuid" // the original image's UUID is still in use
 	}
-	return run("mount", "-t", d.fs, "-o", options, d.image, d.Dir)
+	return runCommand("mount", "-t", d.fs, "-o", options, d.image, d.Dir)
 }
 
-// Cut is what a power loss does to a disk: from now on nothing is written, not even what the file
-// system holds in memory, and every access fails. What was synced before is there after Restore,
-// and nothing else need be.
-func (d *Disk) Cut() error {
-	return d.ask(shutdown, func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
+// CutPower simulates a power failure: buffered writes are discarded and all I/O fails. Only synced
+// data is guaranteed to exist after Restore.
+func (d *Disk) CutPower() error {
+	return d.ioctl(ioctlShutdown, func(fd int) error { return unix.IoctlSetPointerInt(fd, ioctlShutdown, noLogFlush) })
 }
 
-// Restore is the next start of the machine: the file system is mounted anew from what reached the
-// disk. Nobody may have files open on it.
+// Restore simulates a reboot by remounting the file system. No files may be open on it.
 //
-// A mount namespace that some other process on this machine made meanwhile has a copy of the mount,
-// and keeps the file system alive that was cut: mounting the same image again only shows that one
-// again, on which every access fails. Then the next one is mounted from a copy of the image, which
-// nobody else knows.
+// Another process's mount namespace can keep the failed file system alive, in which case remounting
+// the image returns the same failed instance. Restore then mounts a copy of the image.
 func (d *Disk) Restore() error {
 	if err := unix.Unmount(d.Dir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", d.Dir, err)
 	}
-	if err := d.mount(); err != nil || d.powered() {
+	if err := d.mount(); err != nil || d.hasPower() {
 		return err
 	}
 	if err := unix.Unmount(d.Dir, 0); err != nil {
@@ -110,59 +107,59 @@ func (d *Disk) Restore() error {
 	}
 	d.copies++
 	image := fmt.Sprintf("%s.image.%d", d.Dir, d.copies)
-	if err := run("cp", "--sparse=always", d.image, image); err != nil {
+	if err := runCommand("cp", "--sparse=always", d.image, image); err != nil {
 		return err
 	}
 	d.image = image
 	return d.mount()
 }
 
-// powered reports whether the file system takes a file: one that was cut does not.
-func (d *Disk) powered() bool {
+// hasPower reports whether a probe write completes without EIO.
+func (d *Disk) hasPower() bool {
 	probe := filepath.Join(d.Dir, "probe")
 	err := os.WriteFile(probe, nil, 0o600)
 	_ = os.Remove(probe)
 	return !errors.Is(err, unix.EIO)
 }
 
-// Freeze makes everybody who writes wait until Thaw: a disk that does not answer. Processes that
-// wait cannot be killed.
+// Freeze blocks all writes until Thaw, to simulate a stalled disk. Blocked processes cannot be
+// killed.
 func (d *Disk) Freeze() error {
 	if d.frozen {
 		return nil
 	}
 	d.frozen = true
-	return d.ask(freeze, func(fd int) error { return unix.IoctlSetInt(fd, freeze, 0) })
+	return d.ioctl(ioctlFreeze, func(fd int) error { return unix.IoctlSetInt(fd, ioctlFreeze, 0) })
 }
 
-// Thaw ends Freeze.
+// Thaw unblocks writes after Freeze.
 func (d *Disk) Thaw() error {
 	if !d.frozen {
 		return nil
 	}
 	d.frozen = false
-	return d.ask(thaw, func(fd int) error { return unix.IoctlSetInt(fd, thaw, 0) })
+	return d.ioctl(ioctlThaw, func(fd int) error { return unix.IoctlSetInt(fd, ioctlThaw, 0) })
 }
 
-func (d *Disk) ask(request uint, ask func(fd int) error) error {
+func (d *Disk) ioctl(request uint, call func(fd int) error) error {
 	f, err := os.Open(d.Dir)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := ask(int(f.Fd())); err != nil {
-		return fmt.Errorf("request %#x to the file system at %s: %w", request, d.Dir, err)
+	if err := call(int(f.Fd())); err != nil {
+		return fmt.Errorf("ioctl %#x on %s: %w", request, d.Dir, err)
 	}
 	return nil
 }
 
-// Fill takes all the space that is left but so many bytes.
+// Fill allocates all free space except leave bytes.
 func (d *Disk) Fill(leave int64) error {
-	free, err := d.Free()
+	free, err := d.FreeBytes()
 	if err != nil || free <= leave {
 		return err
 	}
-	f, err := os.OpenFile(d.filler(), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(d.fillerPath(), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
@@ -171,14 +168,13 @@ func (d *Disk) Fill(leave int64) error {
 	if err != nil {
 		return err
 	}
-	// What the file system needs to describe the file is not known before: go on in smaller steps
-	// until nothing fits.
+	// The file's metadata overhead is unknown, so halve the allocation after each ENOSPC.
 	end := at.Size()
 	for step := free - leave; step >= 4096; {
 		switch err := unix.Fallocate(int(f.Fd()), 0, end, step); {
 		case err == nil:
 			end += step
-			if free, err = d.Free(); err != nil {
+			if free, err = d.FreeBytes(); err != nil {
 				return err
 			}
 			step = min(step, free-leave)
@@ -191,17 +187,17 @@ func (d *Disk) Fill(leave int64) error {
 	return nil
 }
 
-// Empty gives back what Fill took.
-func (d *Disk) Empty() error {
-	err := os.Remove(d.filler())
+// RemoveFiller releases the space allocated by Fill.
+func (d *Disk) RemoveFiller() error {
+	err := os.Remove(d.fillerPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// Free is the space that is left for processes of root, in bytes.
-func (d *Disk) Free() (int64, error) {
+// FreeBytes returns the free space available to root.
+func (d *Disk) FreeBytes() (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(d.Dir, &s); err != nil {
 		return 0, err
@@ -209,7 +205,7 @@ func (d *Disk) Free() (int64, error) {
 	return int64(s.Bfree) * s.Bsize, nil
 }
 
-func (d *Disk) filler() string { return filepath.Join(d.Dir, "filler") }
+func (d *Disk) fillerPath() string { return filepath.Join(d.Dir, "filler") }
 
 func (d *Disk) close() error {
 	_ = d.Thaw()
@@ -219,18 +215,18 @@ func (d *Disk) close() error {
 	return nil
 }
 
-func run(args ...string) error {
+func runCommand(args ...string) error {
 	if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }
 
-// dirPrefix with the process's id behind it names the directory of a Lab.
+// dirPrefix is followed by the process ID in the name of a Lab directory.
 const dirPrefix = "troupe-hosts-"
 
-// sweep clears away the disks of processes that died before they could.
-func sweep() {
+// removeStaleDisks unmounts and deletes disks left by dead test processes.
+func removeStaleDisks() {
 	mounts, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		return

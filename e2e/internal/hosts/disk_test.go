@@ -22,7 +22,7 @@ func (w *writer) has(s string) bool           { return strings.Contains(w.text, 
 
 func disk(t *testing.T, fs string) *Disk {
 	t.Helper()
-	Need(t)
+	Require(t)
 	if _, err := exec.LookPath("mkfs." + fs); err != nil {
 		t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 	}
@@ -39,7 +39,7 @@ func TestCutLosesWhatWasNotSynced(t *testing.T) {
 			synced, unsynced := filepath.Join(d.Dir, "synced"), filepath.Join(d.Dir, "unsynced")
 			write(t, synced, content, true)
 			write(t, unsynced, content, false)
-			if err := d.Cut(); err != nil {
+			if err := d.CutPower(); err != nil {
 				t.Fatal(err)
 			}
 			if err := os.WriteFile(filepath.Join(d.Dir, "after"), content, 0o600); err == nil {
@@ -76,7 +76,7 @@ func TestRestoreWhatAnotherNamespaceHolds(t *testing.T) {
 			for round := range 2 { // the second one is of a disk that nobody else holds
 				path := filepath.Join(d.Dir, "synced")
 				write(t, path, content, true)
-				if err := errors.Join(d.Cut(), d.Restore()); err != nil {
+				if err := errors.Join(d.CutPower(), d.Restore()); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, content) {
@@ -139,7 +139,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("write to a full disk: %v, want %v", err, unix.ENOSPC)
 	}
-	if err := d.Empty(); err != nil {
+	if err := d.RemoveFiller(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); err != nil {

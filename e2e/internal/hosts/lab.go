@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Lab is a set of hosts, the network between them and this process.
+// Lab is a set of hosts and the network that connects them to each other and to the test process.
 type Lab struct {
 	Network *Network
 	Hosts   []*Host // by number, from 1
@@ -26,18 +26,18 @@ type Lab struct {
 // Options of a Lab.
 type Options struct {
 	Hosts int
-	Disk  int64  // bytes of each host's disk; 0 is none of its own
-	FS    string // of the disks: ext4, the default, or xfs
-	Dir   string // where images of disks lie, the directory for temporary files if empty
+	Disk  int64  // disk size per host in bytes; 0 disables disks
+	FS    string // ext4 (default) or xfs
+	Dir   string // directory for disk images; defaults to os.TempDir
 }
 
 // Host is one machine.
 type Host struct {
 	Number int
-	Disk   *Disk // nil if it has none of its own
+	Disk   *Disk // nil if disks are disabled
 
 	addr  netip.Addr
-	space *namespace
+	netns *namespace
 }
 
 // clientsByte is the last byte of this process's address among the hosts.
@@ -50,14 +50,14 @@ func hostOf(last byte) int {
 	return int(last)
 }
 
-// New makes hosts that end with the test.
+// New creates a Lab that is destroyed at test cleanup.
 func New(t testing.TB, o Options) *Lab {
 	t.Helper()
-	sweep()
+	removeStaleDisks()
 	l := &Lab{Network: newNetwork(), options: o}
 	t.Cleanup(func() {
 		if err := l.close(t.Failed()); err != nil {
-			t.Errorf("clearing the hosts away: %v", err)
+			t.Errorf("remove hosts: %v", err)
 		}
 		if t.Failed() && o.Disk > 0 {
 			t.Logf("images of the disks are in %s", l.dir)
@@ -76,41 +76,41 @@ func (l *Lab) build(o Options) (err error) {
 	if l.subnet, err = freeSubnet(); err != nil {
 		return err
 	}
-	tun, err := openTUN(fmt.Sprintf("troupe%d", os.Getpid()), netip.PrefixFrom(l.at(clientsByte), l.subnet.Bits()))
+	tun, err := openTUN(fmt.Sprintf("troupe%d", os.Getpid()), netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
 	if err != nil {
 		return err
 	}
-	l.Network.plug(Clients, tun)
+	l.Network.attachHost(Clients, tun)
 	for i := range o.Hosts {
-		if err := l.add(i+1, o); err != nil {
+		if err := l.addHost(i+1, o); err != nil {
 			return fmt.Errorf("host %d: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-// Add makes one more host, with the next number.
+// Add creates a host with the next number.
 func (l *Lab) Add(t testing.TB) *Host {
 	t.Helper()
 	number := len(l.Hosts) + 1
-	if err := l.add(number, l.options); err != nil {
+	if err := l.addHost(number, l.options); err != nil {
 		t.Fatalf("host %d: %v", number, err)
 	}
 	return l.Host(number)
 }
 
-func (l *Lab) add(number int, o Options) error {
-	h := &Host{Number: number, addr: l.at(byte(number))}
+func (l *Lab) addHost(number int, o Options) error {
+	h := &Host{Number: number, addr: l.addrWithLastByte(byte(number))}
 	l.Hosts = append(l.Hosts, h)
 	space, err := newNamespace()
 	if err != nil {
 		return err
 	}
-	h.space = space
+	h.netns = space
 	err = space.do(func() error {
 		tun, err := openTUN("eth0", netip.PrefixFrom(h.addr, l.subnet.Bits()))
 		if err == nil {
-			l.Network.plug(number, tun)
+			l.Network.attachHost(number, tun)
 		}
 		return err
 	})
@@ -120,21 +120,21 @@ func (l *Lab) add(number int, o Options) error {
 	return err
 }
 
-func (l *Lab) at(last byte) netip.Addr {
+func (l *Lab) addrWithLastByte(last byte) netip.Addr {
 	a := l.subnet.Addr().As4()
 	a[3] = last
 	return netip.AddrFrom4(a)
 }
 
-// Host is the host of that number.
+// Host returns the host with the given 1-based number.
 func (l *Lab) Host(number int) *Host { return l.Hosts[number-1] }
 
-// close ends the hosts. The images of disks of a test that failed stay.
+// close destroys the hosts. Disk images are retained if the test failed.
 func (l *Lab) close(failed bool) error {
 	errs := []error{l.Network.close()}
 	for _, h := range l.Hosts {
-		if h.space != nil {
-			h.space.close()
+		if h.netns != nil {
+			h.netns.close()
 		}
 		if h.Disk != nil {
 			errs = append(errs, h.Disk.close())
@@ -149,19 +149,18 @@ func (l *Lab) close(failed bool) error {
 // IP is the host's address.
 func (h *Host) IP() string { return h.addr.String() }
 
-// Do runs f on a thread of the host: processes it starts and sockets it opens are there.
-func (h *Host) Do(f func() error) error { return h.space.do(f) }
+// Do runs f in the host's network namespace, which its child processes and sockets inherit.
+func (h *Host) Do(f func() error) error { return h.netns.do(f) }
 
-// Data is a directory for data: the host's disk, or other if it has none of its own.
-func (h *Host) Data(other string) string {
+// Data returns a data directory on the host's disk, or fallback if it has no disk.
+func (h *Host) Data(fallback string) string {
 	if h.Disk == nil {
-		return other
+		return fallback
 	}
 	return filepath.Join(h.Disk.Dir, "data")
 }
 
-// freeSubnet picks 254 addresses, of those set aside for tests of networks, that no interface of
-// this machine has.
+// freeSubnet selects an unused /24 in 198.18.0.0/16, which is reserved for network testing.
 func freeSubnet() (netip.Prefix, error) {
 	taken := map[byte]bool{}
 	addrs, err := net.InterfaceAddrs()
@@ -178,5 +177,5 @@ func freeSubnet() (netip.Prefix, error) {
 			return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, third, 0}), 24), nil
 		}
 	}
-	return netip.Prefix{}, errors.New("no free addresses in 198.18.0.0/16; are old hosts still there?")
+	return netip.Prefix{}, errors.New("no free subnet in 198.18.0.0/16; check for leftover hosts")
 }

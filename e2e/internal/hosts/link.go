@@ -2,15 +2,15 @@ package hosts
 
 import "time"
 
-// Clients is this process among the hosts, which count from 1.
+// Clients is the host number of the test process. Other hosts start at 1.
 const Clients = 0
 
 // Path is one direction between two hosts.
 type Path struct{ From, To int }
 
-// Link says what happens to the packets of a path. The zero Link delivers them.
+// Link configures the faults on a path. The zero value delivers all packets.
 type Link struct {
 	Cut   bool
-	Loss  float64       // part of the packets that are lost
-	Delay time.Duration // of each packet; their order stays
+	Loss  float64       // fraction of packets dropped
+	Delay time.Duration // per-packet latency; order is preserved
 }

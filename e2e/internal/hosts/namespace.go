@@ -9,39 +9,38 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// namespace is a network namespace: a thread that lives in it, for as long as the namespace is
-// wanted. What is done on that thread is done there, and processes started on it are born there.
-// They also die with it, if they asked the kernel to die with their parent.
+// namespace is a network namespace kept alive by a dedicated OS thread. Processes started on the
+// thread inherit the namespace and, if they set Pdeathsig, exit with the thread.
 type namespace struct{ work chan func() }
 
-// newNamespace starts the thread. Its network has nothing but a loopback.
+// newNamespace creates a namespace with only a loopback interface.
 func newNamespace() (*namespace, error) {
 	n := &namespace{work: make(chan func())}
 	ready := make(chan error)
-	go n.live(ready)
+	go n.runThread(ready)
 	if err := <-ready; err != nil {
 		return nil, err
 	}
 	return n, nil
 }
 
-// live never unlocks its thread, so that the thread ends with it and no other goroutine ever finds
-// itself in this namespace. The main thread cannot end: a goroutine that finds itself there leaves
-// it to another.
-func (n *namespace) live(ready chan<- error) {
+// runThread creates the namespace and runs submitted functions. It never unlocks its thread, so the
+// thread exits with it and no other goroutine enters the namespace. The main thread cannot exit, so
+// there it delegates to a new goroutine.
+func (n *namespace) runThread(ready chan<- error) {
 	runtime.LockOSThread()
 	if unix.Gettid() == unix.Getpid() {
 		started := make(chan error)
-		go n.live(started) // on another thread: this one is locked
+		go n.runThread(started) // on another thread: this one is locked
 		ready <- <-started
 		runtime.UnlockOSThread()
 		return
 	}
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		ready <- fmt.Errorf("a new network namespace: %w", err)
+		ready <- fmt.Errorf("create network namespace: %w", err)
 		return
 	}
-	ready <- up("lo")
+	ready <- setInterfaceUp("lo")
 	for f := range n.work {
 		f()
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Network forwards packets between hosts, each by what its path's Link says at that moment.
+// Network forwards packets between hosts according to each path's current Link.
 type Network struct {
 	links atomic.Pointer[map[Path]Link]
 	lost  sync.Map // Path to *atomic.Int64
@@ -24,21 +24,20 @@ type Network struct {
 	done sync.WaitGroup
 }
 
-// port is where a host is plugged in.
+// port is a host's attachment to the network.
 type port struct {
 	host   int
 	tun    *os.File
-	delays map[int]chan<- delayed // by receiver; owned by the forwarding goroutine
+	delays map[int]chan<- delayedPacket // by receiver; owned by the forwarding goroutine
 }
 
-type delayed struct {
+type delayedPacket struct {
 	packet []byte
 	due    time.Time
 }
 
-// delaysHeld is how many packets of a path may wait at once; what comes then is lost, as in a
-// switch.
-const delaysHeld = 4096
+// maxDelayedPackets is the queue capacity per path. Excess packets are dropped, as in a switch.
+const maxDelayedPackets = 4096
 
 func newNetwork() *Network {
 	n := &Network{}
@@ -47,14 +46,14 @@ func newNetwork() *Network {
 	return n
 }
 
-// Apply replaces all links at once: no packet that is sent after it returned is treated by the old
-// ones. What is not named is delivered.
+// Apply atomically replaces the fault configuration for all subsequent packets. Unlisted paths have
+// no faults.
 func (n *Network) Apply(links map[Path]Link) {
 	links = maps.Clone(links)
 	n.links.Store(&links)
 }
 
-// Lost is how many packets of a path were not delivered since the network was made.
+// Lost returns the total number of packets dropped on a path.
 func (n *Network) Lost(p Path) int64 {
 	if c, ok := n.lost.Load(p); ok {
 		return c.(*atomic.Int64).Load()
@@ -62,8 +61,8 @@ func (n *Network) Lost(p Path) int64 {
 	return 0
 }
 
-func (n *Network) plug(host int, tun *os.File) {
-	p := &port{host: host, tun: tun, delays: map[int]chan<- delayed{}}
+func (n *Network) attachHost(host int, tun *os.File) {
+	p := &port{host: host, tun: tun, delays: map[int]chan<- delayedPacket{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.ports[host] = p
@@ -88,11 +87,11 @@ func (n *Network) close() error {
 	return errors.Join(errs...)
 }
 
-// forward handles what a host sends, until it is unplugged.
+// forward routes a host's outgoing packets until its TUN device is closed.
 func (n *Network) forward(from *port) {
 	defer func() {
-		for _, line := range from.delays {
-			close(line)
+		for _, queue := range from.delays {
+			close(queue)
 		}
 	}()
 	buffer := make([]byte, 1<<16)
@@ -101,14 +100,14 @@ func (n *Network) forward(from *port) {
 		if err != nil {
 			return
 		}
-		if to := n.receiver(buffer[:size]); to != nil {
-			n.pass(from, to, buffer[:size])
+		if to := n.destinationPort(buffer[:size]); to != nil {
+			n.routePacket(from, to, buffer[:size])
 		}
 	}
 }
 
-// receiver finds the host by the last byte of an IPv4 packet's destination.
-func (n *Network) receiver(packet []byte) *port {
+// destinationPort looks up the port by the last byte of an IPv4 packet's destination.
+func (n *Network) destinationPort(packet []byte) *port {
 	const header, destination = 20, 16
 	if len(packet) < header || packet[0]>>4 != 4 {
 		return nil
@@ -116,41 +115,41 @@ func (n *Network) receiver(packet []byte) *port {
 	return n.port(hostOf(packet[destination+3]))
 }
 
-func (n *Network) pass(from, to *port, packet []byte) {
+func (n *Network) routePacket(from, to *port, packet []byte) {
 	path := Path{from.host, to.host}
 	link := (*n.links.Load())[path]
 	switch {
 	case link.Cut || link.Loss > 0 && rand.Float64() < link.Loss:
-		n.lose(path)
+		n.countDrop(path)
 	case link.Delay > 0 || from.delays[to.host] != nil:
-		// once delayed, a path keeps its line, or packets would overtake
-		n.delay(from, to, append([]byte(nil), packet...), time.Now().Add(link.Delay))
+		// A path continues to use its queue after the delay is removed, to preserve packet order.
+		n.enqueueDelayed(from, to, append([]byte(nil), packet...), time.Now().Add(link.Delay))
 	default:
-		_, _ = to.tun.Write(packet) // what a host does not take is lost, as on any network
+		_, _ = to.tun.Write(packet) // a failed write is ordinary packet loss
 	}
 }
 
-func (n *Network) lose(p Path) {
+func (n *Network) countDrop(p Path) {
 	c, _ := n.lost.LoadOrStore(p, new(atomic.Int64))
 	c.(*atomic.Int64).Add(1)
 }
 
-func (n *Network) delay(from, to *port, packet []byte, due time.Time) {
-	line := from.delays[to.host]
-	if line == nil {
-		waiting := make(chan delayed, delaysHeld)
-		n.done.Go(func() { deliver(waiting, to) })
-		line, from.delays[to.host] = waiting, waiting
+func (n *Network) enqueueDelayed(from, to *port, packet []byte, due time.Time) {
+	queue := from.delays[to.host]
+	if queue == nil {
+		waiting := make(chan delayedPacket, maxDelayedPackets)
+		n.done.Go(func() { deliverDelayed(waiting, to) })
+		queue, from.delays[to.host] = waiting, waiting
 	}
 	select {
-	case line <- delayed{packet, due}:
+	case queue <- delayedPacket{packet, due}:
 	default:
-		n.lose(Path{from.host, to.host})
+		n.countDrop(Path{from.host, to.host})
 	}
 }
 
-// deliver hands over packets when they are due.
-func deliver(waiting <-chan delayed, to *port) {
+// deliverDelayed writes each queued packet at its delivery time.
+func deliverDelayed(waiting <-chan delayedPacket, to *port) {
 	for d := range waiting {
 		if wait := time.Until(d.due); wait > 0 {
 			<-time.After(wait)

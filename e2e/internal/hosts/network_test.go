@@ -22,7 +22,7 @@ func listen(t *testing.T, l *Lab, host int) peer {
 	var conn net.PacketConn
 	var err error
 	if host == Clients {
-		conn, err = net.ListenPacket("udp4", net.JoinHostPort(l.at(clientsByte).String(), "0"))
+		conn, err = net.ListenPacket("udp4", net.JoinHostPort(l.addrWithLastByte(clientsByte).String(), "0"))
 	} else {
 		h := l.Host(host)
 		err = h.Do(func() (err error) { conn, err = net.ListenPacket("udp4", net.JoinHostPort(h.IP(), "0")); return err })
@@ -56,7 +56,7 @@ func (p peer) wants(text string) {
 }
 
 func TestLinks(t *testing.T) {
-	Need(t)
+	Require(t)
 	l := New(t, Options{Hosts: 2})
 	us, one, two := listen(t, l, Clients), listen(t, l, 1), listen(t, l, 2)
 
@@ -92,7 +92,7 @@ func TestLinks(t *testing.T) {
 }
 
 func TestLossIsAPartOfThePackets(t *testing.T) {
-	Need(t)
+	Require(t)
 	l := New(t, Options{Hosts: 2})
 	one, two := listen(t, l, 1), listen(t, l, 2)
 	l.Network.Apply(map[Path]Link{{1, 2}: {Loss: 0.5}})
@@ -113,7 +113,7 @@ func TestLossIsAPartOfThePackets(t *testing.T) {
 
 // A process on a host has the host's address and no other way out.
 func TestProcessesLiveOnTheirHost(t *testing.T) {
-	Need(t)
+	Require(t)
 	l := New(t, Options{Hosts: 1})
 	cmd := exec.Command("cat", "/proc/self/net/dev")
 	var out writer

@@ -11,25 +11,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mtu is large: what is tested are hosts that do not hear each other, not small packets, and every
-// packet costs this machine's time.
+// mtu is large to reduce the CPU cost of forwarding. Packet size is irrelevant to the tests.
 const mtu = 16_000
 
-// openTUN makes an interface whose packets this process reads and writes, in the namespace of the
-// calling thread.
+// openTUN creates a TUN interface in the calling thread's namespace.
 func openTUN(name string, addr netip.Prefix) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("/dev/net/tun: %w", err)
 	}
-	if err := errors.Join(attach(fd, name), configure(name, addr)); err != nil {
+	if err := errors.Join(attachTUN(fd, name), configureInterface(name, addr)); err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("interface %s: %w", name, err)
 	}
-	return os.NewFile(uintptr(fd), name), nil // not blocking: closing it ends a read
+	return os.NewFile(uintptr(fd), name), nil // non-blocking, so Close interrupts Read
 }
 
-func attach(fd int, name string) error {
+func attachTUN(fd int, name string) error {
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return err
@@ -38,22 +36,22 @@ func attach(fd int, name string) error {
 	return unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr)
 }
 
-func configure(name string, addr netip.Prefix) error {
+func configureInterface(name string, addr netip.Prefix) error {
 	mask := netip.PrefixFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), addr.Bits()).Masked().Addr()
 	return errors.Join(
-		set(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(addr.Addr().AsSlice()) }),
-		set(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.AsSlice()) }),
-		set(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
-		up(name),
+		interfaceIoctl(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(addr.Addr().AsSlice()) }),
+		interfaceIoctl(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.AsSlice()) }),
+		interfaceIoctl(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
+		setInterfaceUp(name),
 	)
 }
 
-func up(name string) error {
-	return set(name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil })
+func setInterfaceUp(name string) error {
+	return interfaceIoctl(name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil })
 }
 
-// set performs one request on an interface.
-func set(name string, request uint, fill func(*unix.Ifreq) error) error {
+// interfaceIoctl performs an ioctl on the named interface.
+func interfaceIoctl(name string, request uint, fill func(*unix.Ifreq) error) error {
 	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -67,7 +65,7 @@ func set(name string, request uint, fill func(*unix.Ifreq) error) error {
 		return err
 	}
 	if err := unix.IoctlIfreq(s, request, ifr); err != nil {
-		return fmt.Errorf("request %#x: %w", request, err)
+		return fmt.Errorf("ioctl %#x: %w", request, err)
 	}
 	return nil
 }

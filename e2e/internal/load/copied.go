@@ -22,7 +22,7 @@ func (p *Copiers) Check(limit time.Duration) Tally {
 	offsets := make(map[string]int64)
 	cluster.Eventually(p.t, limit, "the offsets of "+p.cfg.To, func(ctx context.Context) error { return p.offsets(ctx, offsets) })
 	final := ReadAll(p.t, p.c, p.cfg.To, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	broken := append(history.CheckTransactions(all, final, p.seen.History().Seen, offsets), history.Anomalies(all, final, false)...)
+	broken := append(history.CheckTransactions(all, final, p.seen.History().Consumed, offsets), history.Anomalies(all, final, false)...)
 	for i, v := range broken {
 		if i == 20 {
 			p.t.Errorf("and %d more", len(broken)-i)
@@ -31,7 +31,7 @@ func (p *Copiers) Check(limit time.Duration) Tally {
 		p.t.Error(v)
 	}
 	tally := p.tally(all)
-	p.t.Logf("transactions of %s; %d records are there, %d were seen on the way", tally, len(final), len(p.seen.History().Seen))
+	p.t.Logf("transactions of %s; %d records are there, %d were seen on the way", tally, len(final), len(p.seen.History().Consumed))
 	return tally
 }
 

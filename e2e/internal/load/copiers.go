@@ -127,7 +127,7 @@ func (p *copier) transaction(s *kgo.GroupTransactSession) (alive bool, _ error) 
 	began := time.Now()
 	work := history.Transaction{
 		Producer: p.name, Records: make(map[history.Partition][]string),
-		From: records[0].Offset, To: records[len(records)-1].Offset + 1, Outcome: history.EndAborted,
+		From: records[0].Offset, To: records[len(records)-1].Offset + 1, Outcome: history.TxnAborted,
 	}
 	copies := make([]*kgo.Record, len(records))
 	for i, r := range records {
@@ -146,7 +146,7 @@ func (p *copier) transaction(s *kgo.GroupTransactSession) (alive bool, _ error) 
 	}
 	commit := promise.Err() == nil && p.count%7 != 6
 	if commit {
-		p.ends(number, history.EndOpen)
+		p.ends(number, history.TxnUnknown)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), endWithin)
 	defer cancel()
@@ -155,9 +155,9 @@ func (p *copier) transaction(s *kgo.GroupTransactSession) (alive bool, _ error) 
 	case err != nil:
 		return false, err
 	case committed:
-		p.ends(number, history.EndCommitted)
+		p.ends(number, history.TxnCommitted)
 	default:
-		p.ends(number, history.EndAborted)
+		p.ends(number, history.TxnAborted)
 	}
 	return time.Since(began) < late, nil
 }
@@ -169,11 +169,11 @@ func (p *Copiers) begins(t history.Transaction) (number int) {
 	return len(p.mu.all) - 1
 }
 
-func (p *Copiers) ends(number int, how history.Ended) {
+func (p *Copiers) ends(number int, how history.TxnOutcome) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.mu.all[number]
-	if t.Outcome = how; how == history.EndCommitted {
+	if t.Outcome = how; how == history.TxnCommitted {
 		p.mu.committed[t.Producer]++
 	}
 }

@@ -115,7 +115,7 @@ func (g *Group) saw(records []*kgo.Record) {
 	defer g.mu.Unlock()
 	for _, r := range records {
 		s := see(r)
-		g.rec.See(s.Partition, s.Offset, s.Value)
+		g.rec.RecordConsumed(s.Partition, s.Offset, s.Value)
 		g.mu.seen[s.Value] = true
 		g.mu.n++
 	}
@@ -139,12 +139,12 @@ func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
 	}
 	g.mu.commits++
 	for p, end := range ends {
-		g.rec.Commit(g.key(p), end, invoked)
+		g.rec.RecordCommit(g.key(p), end, invoked)
 	}
 }
 
-func (g *Group) key(partition int32) history.Committed {
-	return history.Committed{Group: g.cfg.Group, Partition: history.Partition{Topic: g.cfg.Topic, Index: partition}}
+func (g *Group) key(partition int32) history.GroupPartition {
+	return history.GroupPartition{Group: g.cfg.Group, Partition: history.Partition{Topic: g.cfg.Topic, Index: partition}}
 }
 
 func (g *Group) ask(admin *kadm.Client) {
@@ -165,7 +165,7 @@ func (g *Group) ask(admin *kadm.Client) {
 		}
 		offsets.Each(func(o kadm.OffsetResponse) {
 			if o.Err == nil && o.Topic == g.cfg.Topic {
-				g.rec.ReadCommitted(g.key(o.Partition), o.At, invoked)
+				g.rec.RecordOffsetFetch(g.key(o.Partition), o.At, invoked)
 			}
 		})
 	}

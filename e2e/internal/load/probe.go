@@ -109,7 +109,7 @@ func (p prober) read(ctx context.Context, _ int) {
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode == 0 {
-				p.rec.Watermark(p.where, got.Offset, got.LeaderEpoch, invoked)
+				p.rec.RecordWatermark(p.where, got.Offset, got.LeaderEpoch, invoked)
 				p.fetch(ctx, got.LeaderEpoch, max(0, got.Offset-10))
 			}
 		}
@@ -134,7 +134,7 @@ func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 			if got.ErrorCode != 0 {
 				continue
 			}
-			p.rec.Watermark(p.where, got.HighWatermark, epoch, invoked)
+			p.rec.RecordWatermark(p.where, got.HighWatermark, epoch, invoked)
 			p.see(got.RecordBatches)
 		}
 	}
@@ -145,11 +145,11 @@ func (p prober) see(batches []byte) {
 		records, err := b.Records()
 		if err != nil {
 			// which nobody sent
-			p.rec.See(p.where, b.BaseOffset(), fmt.Sprintf("an unreadable batch: %v", err))
+			p.rec.RecordConsumed(p.where, b.BaseOffset(), fmt.Sprintf("an unreadable batch: %v", err))
 			continue
 		}
 		for i, r := range records {
-			p.rec.See(p.where, b.BaseOffset()+int64(i), string(r.Value))
+			p.rec.RecordConsumed(p.where, b.BaseOffset()+int64(i), string(r.Value))
 		}
 	}
 }

@@ -19,7 +19,7 @@ const readWithin = 2 * time.Minute
 
 // ReadAll reads every record of a topic, each partition from its first offset to the end it has
 // now. Markers of transactions are left out.
-func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt) []history.Seen {
+func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt) []history.ConsumedRecord {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), readWithin)
 	defer cancel()
@@ -55,7 +55,7 @@ func listed(t testing.TB, topic, what string, list func(context.Context) (kadm.L
 }
 
 // readTo polls until every partition of ends was read up to there.
-func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, ends map[int32]int64) (seen []history.Seen) {
+func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, ends map[int32]int64) (seen []history.ConsumedRecord) {
 	t.Helper()
 	for len(ends) > 0 {
 		fetches := cl.PollFetches(ctx)
@@ -74,8 +74,8 @@ func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, end
 	return seen
 }
 
-func see(r *kgo.Record) history.Seen {
-	return history.Seen{
+func see(r *kgo.Record) history.ConsumedRecord {
+	return history.ConsumedRecord{
 		Partition: history.Partition{Topic: r.Topic, Index: r.Partition},
 		Offset:    r.Offset,
 		Value:     strings.TrimRight(string(r.Value), " "), // without padding
@@ -85,7 +85,7 @@ func see(r *kgo.Record) history.Seen {
 
 // Check reads the final logs of the topics, which it returns, and fails the test with every broken
 // promise.
-func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...string) (final []history.Seen) {
+func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...string) (final []history.ConsumedRecord) {
 	t.Helper()
 	for _, topic := range topics {
 		final = append(final, ReadAll(t, c, topic)...)
@@ -99,7 +99,7 @@ func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...st
 		}
 		t.Error(v)
 	}
-	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d seen on the way", len(h.Sends), h.Acked(), len(final), len(h.Seen))
+	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d seen on the way", len(h.Sends), h.Acked(), len(final), len(h.Consumed))
 	if len(h.Sends) > 0 && h.Acked() == 0 {
 		t.Error(fmt.Errorf("of %d records none was acknowledged: nothing was tested", len(h.Sends)))
 	}

@@ -13,7 +13,7 @@ import (
 
 // Tally counts transactions by how they ended, as far as their programs know: first those of
 // version 1, then those of version 2 (KIP-890).
-type Tally [2][history.EndAborted + 1]int
+type Tally [2][history.TxnAborted + 1]int
 
 // Add adds another tally.
 func (t *Tally) Add(other Tally) {
@@ -25,12 +25,12 @@ func (t *Tally) Add(other Tally) {
 }
 
 // Both reports whether something was committed by each version.
-func (t Tally) Both() bool { return t[0][history.EndCommitted] > 0 && t[1][history.EndCommitted] > 0 }
+func (t Tally) Both() bool { return t[0][history.TxnCommitted] > 0 && t[1][history.TxnCommitted] > 0 }
 
 func (t Tally) String() string {
 	of := func(version int) string {
 		n := t[version-1]
-		return fmt.Sprintf("version %d: %d committed, %d aborted, %d in doubt", version, n[history.EndCommitted], n[history.EndAborted], n[history.EndOpen])
+		return fmt.Sprintf("version %d: %d committed, %d aborted, %d in doubt", version, n[history.TxnCommitted], n[history.TxnAborted], n[history.TxnUnknown])
 	}
 	return of(1) + "; " + of(2)
 }

@@ -32,7 +32,7 @@ func consume(ctx context.Context, cl *kgo.Client, rec *history.Recorder) {
 	for ctx.Err() == nil {
 		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			s := see(r)
-			rec.See(s.Partition, s.Offset, s.Value)
+			rec.RecordConsumed(s.Partition, s.Offset, s.Value)
 		})
 	}
 }
@@ -52,7 +52,7 @@ func ask(ctx context.Context, admin *kadm.Client, rec *history.Recorder, topic s
 		cancel()
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Err == nil {
-				rec.Watermark(history.Partition{Topic: topic, Index: o.Partition}, o.Offset, o.LeaderEpoch, invoked)
+				rec.RecordWatermark(history.Partition{Topic: topic, Index: o.Partition}, o.Offset, o.LeaderEpoch, invoked)
 			}
 		})
 	}

@@ -37,7 +37,7 @@ func CommittedReader(c *Client) {
 
 // fetchCommitted returns the records of committed transactions from an offset on, and where to go
 // on.
-func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Seen, next int64, ok bool) {
+func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.ConsumedRecord, next int64, ok bool) {
 	leader, ok := c.leader(p)
 	if !ok {
 		return nil, offset, false
@@ -70,7 +70,7 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Seen,
 }
 
 // filter leaves out of a fetch what was aborted, by the list that came with it.
-func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPartition) (seen []history.Seen, next int64) {
+func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPartition) (seen []history.ConsumedRecord, next int64) {
 	aborted := slices.Clone(got.AbortedTransactions)
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(a.FirstOffset - b.FirstOffset)
@@ -99,7 +99,7 @@ func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPa
 		for _, r := range records {
 			if r.Offset >= offset {
 				c.mayRead(p, r.Offset, string(r.Value))
-				seen = append(seen, history.Seen{Partition: p.History(), Offset: r.Offset, Value: string(r.Value)})
+				seen = append(seen, history.ConsumedRecord{Partition: p.History(), Offset: r.Offset, Value: string(r.Value)})
 			}
 		}
 	}
@@ -150,7 +150,7 @@ func (w *Load) Atomic() {
 	if !w.transacts || !w.Topic {
 		return
 	}
-	var final []history.Seen
+	var final []history.ConsumedRecord
 	var offsets map[string]int64
 	done, open := false, ""
 	judge := func(c *Client) {
@@ -199,7 +199,7 @@ func (c *Client) Unfinished() string {
 }
 
 // allCommitted reads a partition to its end.
-func (c *Client) allCommitted(p Partition) (all []history.Seen) {
+func (c *Client) allCommitted(p Partition) (all []history.ConsumedRecord) {
 	for at := int64(0); ; {
 		end, ok := c.offsetOf(p, -1)
 		for ok && at < end {

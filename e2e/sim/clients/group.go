@@ -133,12 +133,12 @@ func (m *member) resume() bool {
 	return true
 }
 
-func (m *member) noteOffset(of map[history.Committed][]history.Answer, p Partition, offset int64, asked time.Time) {
+func (m *member) noteOffset(of map[history.GroupPartition][]history.OffsetObservation, p Partition, offset int64, asked time.Time) {
 	if m.group != GroupName {
 		return // whoever has many keeps its own books
 	}
-	key := history.Committed{Group: GroupName, Partition: p.History()}
-	of[key] = append(of[key], history.Answer{Offset: offset, Invoked: asked, Returned: m.World.Now.Time()})
+	key := history.GroupPartition{Group: GroupName, Partition: p.History()}
+	of[key] = append(of[key], history.OffsetObservation{Offset: offset, Invoked: asked, Returned: m.World.Now.Time()})
 }
 
 // consume reads and commits until the group rebalances or the member has had enough: it leaves, or

@@ -55,7 +55,7 @@ type Load struct {
 	feeds []*feed // by partition
 
 	transactions []history.Transaction
-	committed    []history.Seen // what committed readers were given
+	committed    []history.ConsumedRecord // what committed readers were given
 	// values of transactions whose commit somebody has asked for
 	asked map[string]bool
 	// by group: when the last transaction began whose commit was acknowledged
@@ -77,7 +77,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transacts bool) *Load 
 		keyed: make(map[Partition]map[string]keyedRecord), ends: make(map[Partition]int64), rows: make(map[Partition]int),
 		sent:  make(map[Partition]map[int64]time.Time),
 		asked: make(map[string]bool), named: make(map[identity]string), moved: make(map[string]world.Instant),
-		History: history.History{Commits: map[history.Committed][]history.Answer{}, Reads: map[history.Committed][]history.Answer{}},
+		History: history.History{Commits: map[history.GroupPartition][]history.OffsetObservation{}, Reads: map[history.GroupPartition][]history.OffsetObservation{}},
 	}
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {
 		l.jobs = &jobs{due: make(map[string]time.Time), all: make(map[place]*job)}
@@ -94,8 +94,8 @@ func (l *Load) Commits() (n int) {
 }
 
 // Ended counts transactions by how they ended.
-func (l *Load) Ended() map[history.Ended]int {
-	n := make(map[history.Ended]int)
+func (l *Load) Ended() map[history.TxnOutcome]int {
+	n := make(map[history.TxnOutcome]int)
 	for _, t := range l.transactions {
 		n[t.Outcome]++
 	}

@@ -169,7 +169,7 @@ func (t *transactor) transaction() bool {
 	w := t.World
 	t.count++
 	t.added, t.asked, t.stale = make(map[Partition]bool), false, false
-	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.Pick(3)), Outcome: history.EndAborted}
+	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.Pick(3)), Outcome: history.TxnAborted}
 	if w.Chance(3) {
 		work.Reads = t.consume()
 	}
@@ -201,7 +201,7 @@ func (t *transactor) transaction() bool {
 	}
 	ended, alive := t.end(commit)
 	w.transactions[number].Outcome = ended
-	if ended == history.EndCommitted {
+	if ended == history.TxnCommitted {
 		t.at, w.moved[work.Producer] = work.To, began
 	}
 	return alive && !t.stale
@@ -385,7 +385,7 @@ func (t *transactor) addGroup() (int16, bool) {
 
 // end ends the transaction, and tells what came of it and whether the program goes on. An answer
 // that is refused leaves it open what came of an attempt before it that had none.
-func (t *transactor) end(commit bool) (ended history.Ended, alive bool) {
+func (t *transactor) end(commit bool) (ended history.TxnOutcome, alive bool) {
 	told := t.persist(func() (int16, bool) {
 		r := kmsg.NewPtrEndTxnRequest()
 		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = t.World.version(0, 4), t.name, t.id, t.epoch, commit
@@ -407,9 +407,9 @@ func (t *transactor) end(commit bool) (ended history.Ended, alive bool) {
 	}, "EndTxn")
 	switch {
 	case told && commit:
-		return history.EndCommitted, true
+		return history.TxnCommitted, true
 	case commit && t.asked:
-		return history.EndOpen, false
+		return history.TxnUnknown, false
 	}
-	return history.EndAborted, told
+	return history.TxnAborted, told
 }

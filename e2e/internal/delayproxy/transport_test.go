@@ -13,16 +13,15 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// TestLinksBringAWindowAtOnce: what the link to a peer may have under way arrives in one trip,
-// however long that takes. If something below the links let less through until it hears that it has
-// arrived, a distance would bound what nodes exchange.
-func TestLinksBringAWindowAtOnce(t *testing.T) {
+// A peer connection must deliver its full send window without waiting for acknowledgements. A
+// smaller flow control window in a lower layer would let latency limit replication throughput.
+func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 	const (
 		delay   = 250 * time.Millisecond
-		entries = 56 // of a MiB; a window is 64
+		entries = 56 // 1 MiB each; the window is 64 MiB
 	)
 	arrived := make(chan int, entries)
-	links := far(t, delay, receiver{arrived: arrived})
+	sender := connectWithDelay(t, delay, receiver{arrived: arrived})
 	m := transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
@@ -30,7 +29,7 @@ func TestLinksBringAWindowAtOnce(t *testing.T) {
 	send := func(n int) time.Duration {
 		begin := time.Now()
 		for range n {
-			links.Send(2, m)
+			sender.Send(2, m)
 		}
 		for got := 0; got < n; {
 			select {
@@ -43,18 +42,18 @@ func TestLinksBringAWindowAtOnce(t *testing.T) {
 		return time.Since(begin)
 	}
 	send(1) // connects
-	took := send(entries)
-	t.Logf("%d MiB in %v", entries, took)
-	if trips := took / (2 * delay); trips >= 4 {
-		t.Errorf("%d MiB took %v, which is %d round trips: less is under way than may be", entries, took, trips)
+	elapsed := send(entries)
+	t.Logf("%d MiB in %v", entries, elapsed)
+	if trips := elapsed / (2 * delay); trips >= 4 {
+		t.Errorf("sending %d MiB took %v (%d round trips), want fewer than 4 round trips", entries, elapsed, trips)
 	}
 }
 
-// far links two nodes, whose messages take so long each way, and returns the first one's links.
-func far(t *testing.T, delay time.Duration, second transport.Receiver) transport.Transport {
+// connectWithDelay connects two transports with the given one-way delay and returns the first.
+func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiver) transport.Transport {
 	t.Helper()
 	var nodes []*transport.GRPCTransport
-	var ways []transport.Address
+	var addrs []transport.Address
 	for id, r := range []transport.Receiver{receiver{}, second} {
 		local := transport.Address{Control: "127.0.0.1:0", Bulk: "127.0.0.1:0"}
 		node, err := transport.New(transport.Options{Self: metadata.NodeID(id + 1), Incarnation: 1, Listen: local, Logger: slog.New(slog.DiscardHandler)})
@@ -66,24 +65,24 @@ func far(t *testing.T, delay time.Duration, second transport.Receiver) transport
 		}
 		t.Cleanup(node.Stop)
 		listens, _ := node.Addresses()
-		nodes, ways = append(nodes, node), append(ways, transport.Address{Control: way(t, listens.Control, delay), Bulk: way(t, listens.Bulk, delay)})
+		nodes, addrs = append(nodes, node), append(addrs, transport.Address{Control: startRelay(t, listens.Control, delay), Bulk: startRelay(t, listens.Bulk, delay)})
 	}
-	nodes[0].SetPeer(2, ways[1])
-	nodes[1].SetPeer(1, ways[0])
+	nodes[0].SetPeer(2, addrs[1])
+	nodes[1].SetPeer(1, addrs[0])
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(30 * time.Second); !nodes[0].Up(2) || !nodes[1].Up(1); {
+	for timeout := time.After(30 * time.Second); !nodes[0].Up(2) || !nodes[1].Up(1); {
 		select {
 		case <-tick.C:
-		case <-late:
-			t.Fatal("the nodes are not linked")
+		case <-timeout:
+			t.Fatal("timed out waiting for the peer connection")
 		}
 	}
 	return nodes[0]
 }
 
-// way is a relay to an address until the test ends.
-func way(t *testing.T, to string, delay time.Duration) string {
+// startRelay runs a relay for the duration of the test and returns its address.
+func startRelay(t *testing.T, to string, delay time.Duration) string {
 	t.Helper()
 	r, err := Listen("127.0.0.1:0", to, delay)
 	if err != nil {

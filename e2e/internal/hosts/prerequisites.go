@@ -10,24 +10,24 @@ import (
 	"testing"
 )
 
-// Need fails the test if this machine cannot create hosts. Tests that call it belong in files with
-// the "root" build tag.
-func Need(t testing.TB) {
+// Require fails the test if this machine cannot create hosts. Tests that call it belong in files
+// with the "root" build tag.
+func Require(t testing.TB) {
 	t.Helper()
-	if err := Missing(); err != nil {
+	if err := CheckPrerequisites(); err != nil {
 		t.Fatalf("cannot create test hosts and disks: %v", err)
 	}
 }
 
-// Missing says what this machine lacks to make hosts, and how to get it.
-func Missing() error {
+// CheckPrerequisites returns an error listing any missing privileges, devices and tools.
+func CheckPrerequisites() error {
 	var errs []error
 	if os.Geteuid() != 0 {
-		errs = append(errs, errors.New("it needs network namespaces and mounts: run as root"))
+		errs = append(errs, errors.New("network namespaces and mounts require root"))
 	}
 	for _, device := range []string{"/dev/net/tun", "/dev/loop-control"} {
 		if _, err := os.Stat(device); err != nil {
-			errs = append(errs, fmt.Errorf("the kernel offers no %s: %w", device, err))
+			errs = append(errs, fmt.Errorf("device %s is unavailable: %w", device, err))
 		}
 	}
 	for tool, pkg := range map[string]string{"mkfs.ext4": "e2fsprogs", "mount": "mount"} {
