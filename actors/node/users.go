@@ -120,7 +120,7 @@ func (n *Node) createUsersFromFile(file string) error {
 	}
 	c := metadata.AlterCredentials{Bootstrap: true, Secret: authn.NewSecret()}
 	for _, u := range all {
-		for _, mechanism := range sasl.Scrams {
+		for _, mechanism := range sasl.ScramMechanisms {
 			credential, err := newCredential(mechanism, u)
 			if err != nil {
 				return err

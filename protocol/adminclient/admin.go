@@ -1,6 +1,5 @@
-// Package adminclient asks a cluster about groups and transactions as a Kafka client does, and waits for
-// a coordinator that is being elected. It is for the command line and for who writes dead letters
-// again.
+// Package adminclient is a Kafka admin client that retries group and transaction requests during
+// coordinator elections. The CLI and dead-letter redrive use it.
 package adminclient
 
 import (
@@ -15,85 +14,86 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Client is kadm's, and waits for a coordinator. franz-go asks once who coordinates if a request
-// may be about several groups or transactions, and nobody does for a moment whenever a leadership
-// is handed over.
+// Client wraps kadm.Client with coordinator retries. franz-go looks up coordinators only once for
+// requests that cover several groups or transactions, so these requests can fail during a
+// leadership transfer.
 type Client struct{ *kadm.Client }
 
-// New returns the Client that asks by k.
+// New returns a Client that sends requests through k.
 func New(k *kgo.Client) Client { return Client{kadm.NewClient(k)} }
 
-// electedWithin is how long a coordinator is waited for: a few elections. One that is gone for
-// longer is told of, and leaves the command time for what else it asks.
-const electedWithin = 5 * time.Second
+// coordinatorTimeout limits retries to a few election timeouts, leaving the command time for its
+// other requests.
+const coordinatorTimeout = 5 * time.Second
 
-// NoCoordinator reports whether an error says that nobody coordinates something now.
-func NoCoordinator(err error) bool { return errors.Is(err, kerr.CoordinatorNotAvailable) }
+// IsCoordinatorUnavailable reports whether err is COORDINATOR_NOT_AVAILABLE.
+func IsCoordinatorUnavailable(err error) bool { return errors.Is(err, kerr.CoordinatorNotAvailable) }
 
-// coordinated asks until somebody coordinates what is asked about.
-func coordinated[K, T any](ctx context.Context, ask func(context.Context, K) (T, error), about K) (T, error) {
-	for end := time.Now().Add(electedWithin); ; {
-		answer, err := ask(ctx, about)
-		if !NoCoordinator(err) || time.Now().After(end) {
-			return answer, err
+// withCoordinatorRetry retries call while the coordinator is unavailable, until coordinatorTimeout
+// elapses or ctx is done.
+func withCoordinatorRetry[K, T any](ctx context.Context, call func(context.Context, K) (T, error), key K) (T, error) {
+	for deadline := time.Now().Add(coordinatorTimeout); ; {
+		resp, err := call(ctx, key)
+		if !IsCoordinatorUnavailable(err) || time.Now().After(deadline) {
+			return resp, err
 		}
 		select {
 		case <-ctx.Done():
-			return answer, err
+			return resp, err
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
-// allCoordinated is coordinated for a question about several names.
-func allCoordinated[T any](ctx context.Context, ask func(context.Context, ...string) (T, error), names []string) (T, error) {
-	return coordinated(ctx, func(ctx context.Context, names []string) (T, error) { return ask(ctx, names...) }, names)
+// withCoordinatorRetryMulti is withCoordinatorRetry for variadic calls.
+func withCoordinatorRetryMulti[T any](ctx context.Context, call func(context.Context, ...string) (T, error), names []string) (T, error) {
+	return withCoordinatorRetry(ctx, func(ctx context.Context, names []string) (T, error) { return call(ctx, names...) }, names)
 }
 
 // DescribeGroups describes classic groups.
 func (a Client) DescribeGroups(ctx context.Context, groups ...string) (kadm.DescribedGroups, error) {
-	return allCoordinated(ctx, a.Client.DescribeGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a.Client.DescribeGroups, groups)
 }
 
 // DescribeConsumerGroups describes groups of the consumer protocol.
 func (a Client) DescribeConsumerGroups(ctx context.Context, groups ...string) (kadm.DescribedConsumerGroups, error) {
-	return allCoordinated(ctx, a.Client.DescribeConsumerGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a.Client.DescribeConsumerGroups, groups)
 }
 
 // DescribeShareGroups describes share groups.
 func (a Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm.DescribedShareGroups, error) {
-	return allCoordinated(ctx, a.Client.DescribeShareGroups, groups)
+	return withCoordinatorRetryMulti(ctx, a.Client.DescribeShareGroups, groups)
 }
 
-// DescribeShareGroupOffsets tells where share groups are.
+// DescribeShareGroupOffsets returns the start offsets of share groups.
 func (a Client) DescribeShareGroupOffsets(ctx context.Context, groups ...string) (kadm.DescribedShareGroupsOffsets, error) {
-	return allCoordinated(ctx, a.Client.DescribeShareGroupOffsets, groups)
+	return withCoordinatorRetryMulti(ctx, a.Client.DescribeShareGroupOffsets, groups)
 }
 
 // DescribeTransactions describes the transactions of transactional ids.
 func (a Client) DescribeTransactions(ctx context.Context, ids ...string) (kadm.DescribedTransactions, error) {
-	return allCoordinated(ctx, a.Client.DescribeTransactions, ids)
+	return withCoordinatorRetryMulti(ctx, a.Client.DescribeTransactions, ids)
 }
 
-// FetchOffsets tells what a group has committed.
+// FetchOffsets returns a group's committed offsets.
 func (a Client) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
-	return coordinated(ctx, a.Client.FetchOffsets, group)
+	return withCoordinatorRetry(ctx, a.Client.FetchOffsets, group)
 }
 
-// Coordinator tells who coordinates a group.
+// Coordinator returns a group's coordinator.
 func (a Client) Coordinator(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
-	return coordinated(ctx, func(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
+	return withCoordinatorRetry(ctx, func(ctx context.Context, group string) (kadm.FindCoordinatorResponse, error) {
 		at := a.FindGroupCoordinators(ctx, group)[group]
 		return at, at.Err
 	}, group)
 }
 
-// DeleteGroups deletes groups. One of which something was said is not asked about again.
+// DeleteGroups deletes groups. Retries exclude groups that already have a result.
 func (a Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
 	all := kadm.DeleteGroupResponses{}
-	return coordinated(ctx, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
-		left := slices.DeleteFunc(slices.Clone(groups), func(name string) bool { _, told := all[name]; return told })
-		some, err := a.Client.DeleteGroups(ctx, left...)
+	return withCoordinatorRetry(ctx, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
+		remaining := slices.DeleteFunc(slices.Clone(groups), func(name string) bool { _, done := all[name]; return done })
+		some, err := a.Client.DeleteGroups(ctx, remaining...)
 		maps.Copy(all, some)
 		return all, err
 	}, groups)

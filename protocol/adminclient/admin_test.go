@@ -7,16 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func TestAWaitForACoordinatorEndsWithItsCommand(t *testing.T) {
+func TestCoordinatorRetryStopsOnCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	asked := 0
-	_, err := coordinated(ctx, func(context.Context, string) (int, error) {
-		if asked++; asked == 2 {
+	calls := 0
+	_, err := withCoordinatorRetry(ctx, func(context.Context, string) (int, error) {
+		if calls++; calls == 2 {
 			cancel()
 		}
 		return 0, kerr.CoordinatorNotAvailable
 	}, "g")
-	if err != kerr.CoordinatorNotAvailable || asked != 2 {
-		t.Errorf("%v after %d questions", err, asked)
+	if err != kerr.CoordinatorNotAvailable || calls != 2 {
+		t.Errorf("got %v after %d calls, want COORDINATOR_NOT_AVAILABLE after 2", err, calls)
 	}
 }

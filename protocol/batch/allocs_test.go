@@ -1,30 +1,30 @@
 //go:build !race
 
-// The race detector has pools forget what they are given now and then.
+// Under the race detector, sync.Pool randomly drops items.
 
 package batch
 
 import "testing"
 
-// A batch as producers send it is checked without an allocation, in every codec.
+// Verifying a typical batch must not allocate with any codec.
 func TestVerifyAllocatesNothing(t *testing.T) {
 	for codec := range int8(5) {
-		b, err := Build(textual(16)).Recompress(codec)
+		b, err := Build(logLineRecords(16)).Recompress(codec)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if n := testing.AllocsPerRun(200, func() {
-			if _, err := b.Verify(anything); err != nil {
+			if _, err := b.Verify(permissiveOptions); err != nil {
 				t.Error(err)
 			}
-		}); n > 2 { // a collection empties the pools
+		}); n > 2 { // GC may empty the pools
 			t.Errorf("%s: %v allocations", codecNames[codec], n)
 		}
 	}
 }
 
-// Headers say nothing of a marker, and a small batch may have millions.
-func TestAMarkerKeepsNoHeaders(t *testing.T) {
+// Marker must skip headers because a small batch can contain millions.
+func TestMarkerDoesNotAllocateHeaders(t *testing.T) {
 	want := Marker{ProducerID: 7, Commit: true}
 	key, value := want.Record()
 	b := Build([]Record{{Key: key, Value: value, Headers: make([]Header, 100_000)}})
@@ -35,6 +35,6 @@ func TestAMarkerKeepsNoHeaders(t *testing.T) {
 			t.Error(got, ok)
 		}
 	}); n > 2 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want at most 2", n)
 	}
 }

@@ -35,7 +35,7 @@ func drawRecords(t *rapid.T) []Record {
 	return records
 }
 
-// fromKmsg encodes records with kmsg's own writers, which Troupe's must agree with.
+// fromKmsg returns the reference encoding of records, produced by kmsg.
 func fromKmsg(records []Record) []byte {
 	b := kmsg.NewRecordBatch()
 	b.Magic, b.PartitionLeaderEpoch = 2, -1
@@ -58,7 +58,7 @@ func fromKmsg(records []Record) []byte {
 	return b.AppendTo(nil)
 }
 
-func TestBuildWritesWhatKmsgWrites(t *testing.T) {
+func TestBuildMatchesKmsg(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		records := drawRecords(t)
 		if got, want := Build(records), fromKmsg(records); !bytes.Equal(got, want) {
@@ -67,7 +67,7 @@ func TestBuildWritesWhatKmsgWrites(t *testing.T) {
 	})
 }
 
-func TestRecordsReturnsWhatWasBuiltInEveryCodec(t *testing.T) {
+func TestRecordsRoundTripAllCodecs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		records := drawRecords(t)
 		plain := Build(records)
@@ -76,8 +76,8 @@ func TestRecordsReturnsWhatWasBuiltInEveryCodec(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, refused := Check(b); refused != nil || b.Codec() != codec {
-			t.Fatalf("codec %d: %v", b.Codec(), refused)
+		if _, checkErr := Check(b); checkErr != nil || b.Codec() != codec {
+			t.Fatalf("codec %d: %v", b.Codec(), checkErr)
 		}
 		got, err := b.Records()
 		if err != nil || !reflect.DeepEqual(got, records) {
@@ -137,33 +137,33 @@ func TestSettersLeaveTheChecksumValid(t *testing.T) {
 	})
 }
 
-func TestNextWalksOverBatchesBackToBack(t *testing.T) {
+func TestNextSplitsConsecutiveBatches(t *testing.T) {
 	one, two := Build([]Record{{Value: []byte("a")}}), Build([]Record{{Value: []byte("b")}, {Value: []byte("c")}})
 	both := append(append([]byte{}, one...), two...)
 	first, rest, ok := Next(both)
 	if !ok || !bytes.Equal(first, one) {
-		t.Fatal("the first batch is not the first")
+		t.Fatal("Next returned an incorrect first batch")
 	}
 	second, rest, ok := Next(rest)
 	if !ok || !bytes.Equal(second, two) || len(rest) != 0 {
-		t.Fatal("the second batch is not the second")
+		t.Fatal("Next returned an incorrect second batch")
 	}
 	for n := range len(one) {
 		if _, _, ok := Next(both[:n]); ok {
-			t.Fatalf("%d of %d bytes are taken for a batch", n, len(one))
+			t.Fatalf("Next accepted a batch truncated to %d of %d bytes", n, len(one))
 		}
 	}
 }
 
-func TestSequencesGoOnAtZero(t *testing.T) {
+func TestLastSequenceWraps(t *testing.T) {
 	b := Build([]Record{{}, {}, {}})
 	binary.BigEndian.PutUint32(b[sequenceAt:], 0x7ffffffe)
 	if got := b.LastSequence(); got != 0 {
-		t.Fatalf("after 2³¹-2 and 2³¹-1 comes %d", got)
+		t.Fatalf("got last sequence %d, want 0", got)
 	}
 }
 
-func TestCheckRefuses(t *testing.T) {
+func TestCheckRejectsInvalidBatches(t *testing.T) {
 	set := func(f func(b Batch)) []byte {
 		b := Build([]Record{{Key: []byte("k"), Value: []byte("v")}, {Value: []byte("w")}})
 		f(b)
@@ -177,36 +177,36 @@ func TestCheckRefuses(t *testing.T) {
 		bytes []byte
 		want  *kerr.Error
 	}{
-		"nothing":          {nil, kerr.CorruptMessage},
-		"a piece":          {good[:HeaderBytes-1], kerr.CorruptMessage},
-		"a missing end":    {good[:len(good)-1], kerr.CorruptMessage},
-		"a flipped bit":    {flipped, kerr.CorruptMessage},
-		"a long length":    {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 1<<30) }), kerr.CorruptMessage},
-		"a negative one":   {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 0xffffff00) }), kerr.CorruptMessage},
-		"magic 1":          {set(func(b Batch) { b[magicAt] = 1 }), kerr.InvalidRecord},
-		"two batches":      {append(append([]byte{}, good...), good...), kerr.InvalidRecord},
-		"no records":       {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 0) }), kerr.InvalidRecord},
-		"a wrong count":    {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 3) }), kerr.InvalidRecord},
-		"a wrong delta":    {set(func(b Batch) { binary.BigEndian.PutUint32(b[deltaAt:], 5) }), kerr.InvalidRecord},
-		"codec 5":          {set(func(b Batch) { b[attributeAt+1] = 5 }), kerr.UnsupportedCompressionType},
-		"control":          {set(func(b Batch) { b[attributeAt+1] = controlBit }), kerr.InvalidRecord},
-		"a delete horizon": {set(func(b Batch) { b[attributeAt+1] = deleteHorizonBit }), kerr.InvalidRecord},
-		"no producer":      {set(func(b Batch) { b[attributeAt+1] = transactionalBit }), kerr.InvalidRecord},
-		"no sequence":      {set(func(b Batch) { binary.BigEndian.PutUint64(b[producerAt:], 7) }), kerr.InvalidRecord},
+		"nothing":           {nil, kerr.CorruptMessage},
+		"truncated header":  {good[:HeaderBytes-1], kerr.CorruptMessage},
+		"truncated payload": {good[:len(good)-1], kerr.CorruptMessage},
+		"a flipped bit":     {flipped, kerr.CorruptMessage},
+		"oversized length":  {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 1<<30) }), kerr.CorruptMessage},
+		"negative length":   {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 0xffffff00) }), kerr.CorruptMessage},
+		"magic 1":           {set(func(b Batch) { b[magicAt] = 1 }), kerr.InvalidRecord},
+		"two batches":       {append(append([]byte{}, good...), good...), kerr.InvalidRecord},
+		"no records":        {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 0) }), kerr.InvalidRecord},
+		"a wrong count":     {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 3) }), kerr.InvalidRecord},
+		"a wrong delta":     {set(func(b Batch) { binary.BigEndian.PutUint32(b[deltaAt:], 5) }), kerr.InvalidRecord},
+		"codec 5":           {set(func(b Batch) { b[attributeAt+1] = 5 }), kerr.UnsupportedCompressionType},
+		"control":           {set(func(b Batch) { b[attributeAt+1] = controlBit }), kerr.InvalidRecord},
+		"a delete horizon":  {set(func(b Batch) { b[attributeAt+1] = deleteHorizonBit }), kerr.InvalidRecord},
+		"no producer":       {set(func(b Batch) { b[attributeAt+1] = transactionalBit }), kerr.InvalidRecord},
+		"no sequence":       {set(func(b Batch) { binary.BigEndian.PutUint64(b[producerAt:], 7) }), kerr.InvalidRecord},
 	} {
 		if _, err := Check(test.bytes); err == nil || err.Kafka != test.want {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}
 	}
 	if _, err := Check(good); err != nil {
-		t.Errorf("a good batch: %v", err)
+		t.Errorf("valid batch rejected: %v", err)
 	}
 }
 
-func TestEachWithFewHeaders(t *testing.T) {
+func TestEachWithMaxHeaders(t *testing.T) {
 	r := Record{Key: []byte("k"), Headers: make([]Header, 1000)}
 	var got []Record
-	if err := Build([]Record{r, r}).EachWith(3, func(r Record) bool { got = append(got, r); return true }); err != nil {
+	if err := Build([]Record{r, r}).EachWithMaxHeaders(3, func(r Record) bool { got = append(got, r); return true }); err != nil {
 		t.Fatal(err)
 	}
 	for i, r := range got {

@@ -8,8 +8,8 @@ import (
 
 var codecNames = [5]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// textual makes records of about 1 KiB that compress as log lines do, some 3 to 1.
-func textual(n int) []Record {
+// logLineRecords returns n JSON log records of about 1 KiB with a compression ratio near 3:1.
+func logLineRecords(n int) []Record {
 	all := make([]Record, n)
 	for i := range all {
 		var v []byte
@@ -21,14 +21,13 @@ func textual(n int) []Record {
 	return all
 }
 
-// BenchmarkCheck is what is done to every batch that a producer sends, on its connection's
-// goroutine: the checksum and the header alone, and with the records opened. Bytes are those that
-// were sent.
+// BenchmarkCheck measures the header and record validation that each produced batch undergoes on
+// its connection goroutine. Throughput counts compressed bytes.
 func BenchmarkCheck(b *testing.B) {
-	all := Demands{Earliest: math.MinInt64, Latest: math.MaxInt64, Inflated: 32 << 20}
+	all := VerifyOptions{MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64, MaxDecompressedBytes: 32 << 20}
 	for codec, name := range codecNames {
 		for _, records := range []int{1, 16, 128, 1024} {
-			sent, err := Build(textual(records)).Recompress(int8(codec))
+			sent, err := Build(logLineRecords(records)).Recompress(int8(codec))
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -38,7 +37,7 @@ func BenchmarkCheck(b *testing.B) {
 					b.ReportAllocs()
 					for b.Loop() {
 						if !f() {
-							b.Fatal("refused")
+							b.Fatal("valid batch rejected")
 						}
 					}
 				})

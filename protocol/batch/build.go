@@ -65,7 +65,7 @@ func appendBytes(b, v []byte) []byte {
 // Recompress returns the batch with its records in another codec (0 none, 1 gzip, 2 snappy, 3 lz4,
 // 4 zstd).
 func (b Batch) Recompress(codec int8) (Batch, error) {
-	records, err := b.decompressed()
+	records, err := b.decompressPayload()
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-func compressed(t *testing.T, codec int8, plain []byte) []byte {
+func compressPayload(t *testing.T, codec int8, plain []byte) []byte {
 	t.Helper()
 	b, err := withPayload(Build([]Record{{}}), 0, plain).Recompress(codec)
 	if err != nil {
@@ -21,7 +21,7 @@ func compressed(t *testing.T, codec int8, plain []byte) []byte {
 func TestDecompressIsBounded(t *testing.T) {
 	const limit = 1 << 20
 	for codec := int8(1); codec <= 4; codec++ {
-		fits, bomb := compressed(t, codec, make([]byte, limit)), compressed(t, codec, make([]byte, limit+1))
+		fits, bomb := compressPayload(t, codec, make([]byte, limit)), compressPayload(t, codec, make([]byte, limit+1))
 		if out, err := Decompress(codec, fits, limit); err != nil || len(out) != limit {
 			t.Errorf("codec %d: %d bytes, %v", codec, len(out), err)
 		}
@@ -31,16 +31,16 @@ func TestDecompressIsBounded(t *testing.T) {
 	}
 }
 
-func TestDecompressRefusesGarbage(t *testing.T) {
+func TestDecompressRejectsGarbage(t *testing.T) {
 	for codec := int8(1); codec <= 5; codec++ {
 		if _, err := Decompress(codec, []byte("this is not compressed at all"), 1<<20); err == nil {
-			t.Errorf("codec %d took garbage", codec)
+			t.Errorf("codec %d accepted invalid input", codec)
 		}
 	}
 }
 
-// xerialOf frames blocks as the Java client does.
-func xerialOf(blocks ...[]byte) []byte {
+// encodeXerial frames blocks as the Java client does.
+func encodeXerial(blocks ...[]byte) []byte {
 	b := append(append([]byte{}, xerialMagic...), 0, 0, 0, 1, 0, 0, 0, 1)
 	for _, block := range blocks {
 		c := s2.EncodeSnappy(nil, block)
@@ -50,41 +50,41 @@ func xerialOf(blocks ...[]byte) []byte {
 }
 
 func TestSnappyInXerialFrames(t *testing.T) {
-	b := xerialOf([]byte("one "), bytes.Repeat([]byte("two "), 1000), []byte("three"))
+	b := encodeXerial([]byte("one "), bytes.Repeat([]byte("two "), 1000), []byte("three"))
 	want := "one " + string(bytes.Repeat([]byte("two "), 1000)) + "three"
 	if got, err := Decompress(2, b, 1<<20); err != nil || string(got) != want {
 		t.Fatalf("%d bytes, %v", len(got), err)
 	}
 	if _, err := Decompress(2, b, 100); !errors.Is(err, ErrTooLarge) {
-		t.Fatalf("beyond the limit over all blocks: %v", err)
+		t.Fatalf("total block size above limit: got %v, want ErrTooLarge", err)
 	}
 	for n := len(xerialMagic); n < len(b)-1; n += 7 {
 		if got, err := Decompress(2, b[:n], 1<<20); err == nil && string(got) == want {
-			t.Fatalf("%d of %d bytes are taken for all", n, len(b))
+			t.Fatalf("input truncated to %d of %d bytes decoded completely", n, len(b))
 		}
 	}
 }
 
-func TestSnappyDoesNotBelieveALength(t *testing.T) {
-	lying := append(binary.AppendUvarint(nil, 200<<20), 0, 'x')
-	if _, err := Decompress(2, lying, MaxDecompressed); err == nil {
-		t.Fatal("200 MiB were taken for three bytes")
+func TestSnappyRejectsImplausibleLength(t *testing.T) {
+	malformed := append(binary.AppendUvarint(nil, 200<<20), 0, 'x')
+	if _, err := Decompress(2, malformed, MaxDecompressed); err == nil {
+		t.Fatal("accepted a tiny block that declares 200 MiB")
 	}
 }
 
-func TestRecordsDoesNotBelieveACount(t *testing.T) {
-	b := withPayload(Build([]Record{{}}), 1, compressed(t, 1, make([]byte, 1<<20)))
+func TestRecordsRejectsImplausibleCount(t *testing.T) {
+	b := withPayload(Build([]Record{{}}), 1, compressPayload(t, 1, make([]byte, 1<<20)))
 	binary.BigEndian.PutUint32(b[countAt:], 1<<20)
 	if n := testing.AllocsPerRun(1, func() {
 		if _, err := b.Records(); err == nil {
-			t.Error("a million records in a million bytes")
+			t.Error("accepted a record count that cannot fit in the payload")
 		}
 	}); n > 1000 {
 		t.Errorf("%v allocations", n)
 	}
 }
 
-func TestEachEndsWhenToldTo(t *testing.T) {
+func TestEachStopsEarly(t *testing.T) {
 	seen := 0
 	err := Build([]Record{{}, {}, {}}).Each(func(r Record) bool { seen++; return r.Offset < 1 })
 	if err != nil || seen != 2 {

@@ -18,7 +18,7 @@ func TestEmptyBatches(t *testing.T) {
 	}{{full.WithoutRecords(), 7, 40}, {Empty(10, 12, 3), -1, -1}} {
 		b, rest, ok := Next(c.b)
 		if !ok || len(rest) > 0 || b.CRC() != b.checksum() {
-			t.Fatalf("% x is no batch", c.b)
+			t.Fatalf("invalid batch: % x", c.b)
 		}
 		if b.BaseOffset() != 10 || b.NextOffset() != 12 || b.LeaderEpoch() != 3 || b.ProducerID() != c.producer || b.BaseSequence() != c.sequence || b.MaxTimestamp() != -1 {
 			t.Errorf("% x", b)
@@ -28,6 +28,6 @@ func TestEmptyBatches(t *testing.T) {
 		}
 	}
 	if b := Empty(0, 1<<40, 0); b.NextOffset() != 1<<31 {
-		t.Errorf("it leads to %d", b.NextOffset())
+		t.Errorf("got next offset %d, want 2³¹", b.NextOffset())
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// A producer builds a batch, the leader gives it its place in the log, and a consumer reads it.
+// A producer builds a batch, the leader assigns its base offset, and a consumer decodes it.
 func Example() {
 	b := batch.Build([]batch.Record{{Key: []byte("42"), Value: []byte("two teas")}, {Key: []byte("43"), Value: []byte("a coffee")}})
 	b.SetBaseOffset(1000)
 
 	first, _, ok := batch.Next(b)
 	if !ok {
-		fmt.Println("that is no whole batch")
+		fmt.Println("incomplete batch")
 		return
 	}
 	records, err := first.Records()

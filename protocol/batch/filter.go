@@ -9,10 +9,10 @@ import (
 // nil if none do. Like Kafka's log cleaner, it preserves the record bytes, codec, offsets, sequence
 // numbers, base timestamp and last offset, even if the last record is removed. It buffers the
 // retained records only if some records are removed.
-func (b Batch) Filter(keep func(Outline) bool) (Batch, error) {
+func (b Batch) Filter(keep func(RecordInfo) bool) (Batch, error) {
 	var retain []bool
 	count, maxTimestamp := int32(0), int64(-1)
-	err := b.Outlines(func(o Outline) bool {
+	err := b.EachRecordInfo(func(o RecordInfo) bool {
 		retain = append(retain, keep(o))
 		if retain[len(retain)-1] {
 			maxTimestamp = max(maxTimestamp, o.Timestamp)
@@ -38,12 +38,12 @@ func (b Batch) Filter(keep func(Outline) bool) (Batch, error) {
 // copyRetainedRecords returns the uncompressed encoding of each record i for which retain[i] is
 // true.
 func (b Batch) copyRetainedRecords(retain []bool) (kept []byte, err error) {
-	s := b.open(MaxDecompressed)
+	s := b.newScanner(MaxDecompressed)
 	defer s.close()
 	for _, retained := range retain {
-		size := s.int()
+		size := s.readInt32()
 		if retained {
-			kept = s.copy(binary.AppendVarint(kept, size), size)
+			kept = s.appendBytes(binary.AppendVarint(kept, size), size)
 		} else {
 			s.skip(size)
 		}
@@ -58,7 +58,7 @@ func (b Batch) parseFirstRecord(rest []byte, headers int) (Record, int, error) {
 	if used <= 0 || n < 0 || n > int64(len(rest)-used) {
 		return Record{}, 0, ErrRecords
 	}
-	r, ok := parse(rest[used:used+int(n)], headers)
+	r, ok := parseRecord(rest[used:used+int(n)], headers)
 	if !ok {
 		return Record{}, 0, ErrRecords
 	}

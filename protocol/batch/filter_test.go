@@ -9,9 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What is filtered holds the wanted records as they were, and still says where the batch ends and
-// what its producer numbered.
-func TestFilterKeepsWhatIsWanted(t *testing.T) {
+// Filtering preserves the selected records, the last offset and the producer sequence numbers.
+func TestFilterRetainsSelectedRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		plain := Build(drawRecords(t))
 		plain.SetBaseOffset(1000)
@@ -35,13 +34,13 @@ func TestFilterKeepsWhatIsWanted(t *testing.T) {
 				want = append(want, r)
 			}
 		}
-		got, err := b.Filter(func(o Outline) bool { return wanted[o.Offset] })
+		got, err := b.Filter(func(o RecordInfo) bool { return wanted[o.Offset] })
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(want) == 0 {
 			if got != nil {
-				t.Fatalf("nothing is wanted, got %d bytes", len(got))
+				t.Fatalf("no records selected: got %d bytes, want nil", len(got))
 			}
 			return
 		}
@@ -50,7 +49,7 @@ func TestFilterKeepsWhatIsWanted(t *testing.T) {
 			t.Fatalf("%v (%v), want %v", kept, err, want)
 		}
 		if len(want) == len(all) && !bytes.Equal(got, b) {
-			t.Fatal("all is wanted, and the bytes are others")
+			t.Fatal("batch changed although all records were selected")
 		}
 		if got.CRC() != got.checksum() || got.Codec() != b.Codec() || got.LastOffset() != b.LastOffset() || got.LastSequence() != b.LastSequence() ||
 			got.ProducerID() != 4711 || got.ProducerEpoch() != 3 || got.LeaderEpoch() != 7 || got.BaseTimestamp() != b.BaseTimestamp() {
@@ -66,14 +65,14 @@ func TestFilterKeepsWhatIsWanted(t *testing.T) {
 	})
 }
 
-func TestFilterRefusesWhatItCannotRead(t *testing.T) {
+func TestFilterRejectsMalformedBatch(t *testing.T) {
 	b := Build([]Record{{Key: []byte("k"), Value: []byte("v")}, {Key: []byte("k")}})
-	binary.BigEndian.PutUint32(b[countAt:], 1) // something follows the last record
-	if _, err := b.Filter(func(Outline) bool { return true }); err == nil {
-		t.Fatal("bytes behind the last record were passed over")
+	binary.BigEndian.PutUint32(b[countAt:], 1) // the second record becomes trailing data
+	if _, err := b.Filter(func(RecordInfo) bool { return true }); err == nil {
+		t.Fatal("Filter accepted trailing data")
 	}
 	binary.BigEndian.PutUint32(b[countAt:], 3)
-	if _, err := b.Filter(func(Outline) bool { return true }); err == nil {
-		t.Fatal("a record that is not there was passed over")
+	if _, err := b.Filter(func(RecordInfo) bool { return true }); err == nil {
+		t.Fatal("Filter accepted a batch with a missing record")
 	}
 }

@@ -9,16 +9,16 @@ const maxHeaderValueBytes = 1 << 10
 // value is the first matching header's value and is valid only during the call. Values over 1 KiB
 // are treated as absent. Records are streamed, so memory use is bounded.
 func (b Batch) Headers(name string, f func(offset int64, value []byte) (more bool)) error {
-	s := b.open(MaxDecompressed)
+	s := b.newScanner(MaxDecompressed)
 	defer s.close()
 	var scratch []byte
 	for range b.Count() {
-		end := s.begin()
-		s.byte() // attributes are unused
+		end := s.beginRecord()
+		s.readByte() // attributes are unused
 		s.varint(binary.MaxVarintLen64)
-		offset := s.int()
+		offset := s.readInt32()
 		for range 2 { // key and value
-			s.skip(max(s.length(end), 0))
+			s.skip(max(s.readLength(end), 0))
 		}
 		value := s.findHeader(end, name, &scratch)
 		if s.read > end {
@@ -37,23 +37,23 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 
 // findHeader returns the value of the first header with the given name, or nil if it is absent or
 // too large.
-func (s *scan) findHeader(end int64, name string, scratch *[]byte) []byte {
-	for left := s.int(); left > 0 && s.err == nil; left-- {
+func (s *recordScanner) findHeader(end int64, name string, scratch *[]byte) []byte {
+	for left := s.readInt32(); left > 0 && s.err == nil; left-- {
 		found := false
-		if n := max(s.length(end), 0); n == int64(len(name)) {
-			*scratch = s.copy((*scratch)[:0], n)
+		if n := max(s.readLength(end), 0); n == int64(len(name)) {
+			*scratch = s.appendBytes((*scratch)[:0], n)
 			found = string(*scratch) == name
 		} else {
 			s.skip(n)
 		}
-		n := max(s.length(end), 0)
+		n := max(s.readLength(end), 0)
 		switch {
 		case !found:
 			s.skip(n)
 		case n > maxHeaderValueBytes:
 			return nil
 		default:
-			*scratch = s.copy((*scratch)[:0], n)
+			*scratch = s.appendBytes((*scratch)[:0], n)
 			return *scratch
 		}
 	}

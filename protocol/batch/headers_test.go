@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Of each record the first header of a name is found, whatever else is there, and in every codec.
+// Headers reports the first matching header of each record with every codec.
 func TestHeadersAreFound(t *testing.T) {
 	records := []Record{
 		{Value: []byte("at")},
@@ -33,7 +33,7 @@ func TestHeadersAreFound(t *testing.T) {
 		if len(b) > HeaderBytes {
 			cut := slices.Clone(b[:len(b)-1])
 			if err := cut.Headers("none", func(int64, []byte) bool { return true }); err == nil {
-				t.Errorf("%s: a batch that is cut off has been read", codecNames[codec])
+				t.Errorf("%s: truncated batch was accepted", codecNames[codec])
 			}
 		}
 	}

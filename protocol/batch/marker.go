@@ -90,7 +90,7 @@ func (b Batch) Marker() (m Marker, ok bool) {
 	if !b.Control() || b.ProducerID() < 0 || b.Count() != 1 {
 		return m, false
 	}
-	err := b.EachWith(0, func(r Record) bool { // skip headers: an untrusted batch may contain millions
+	err := b.EachWithMaxHeaders(0, func(r Record) bool { // skip headers: an untrusted batch may contain millions
 		m, ok = ParseMarker(b.ProducerID(), b.ProducerEpoch(), r.Key, r.Value)
 		return false
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A marker is the record that Kafka's clients know, and reads as it was written.
+// Markers round-trip and match the format that Kafka clients decode.
 func TestMarkers(t *testing.T) {
 	for _, want := range []Marker{
 		{ProducerID: 7, ProducerEpoch: 3, CoordinatorEpoch: 12, Commit: true},
@@ -19,7 +19,7 @@ func TestMarkers(t *testing.T) {
 			t.Errorf("%+v reads as %+v, %v", want, got, ok)
 		}
 		if whole, rest, ok := Next(b); !ok || len(rest) > 0 || whole.CRC() != whole.checksum() {
-			t.Error("a marker is no whole batch")
+			t.Error("marker batch is incomplete or has an invalid CRC")
 		}
 		if !b.Control() || !b.Transactional() || b.BaseSequence() != -1 || b.MaxTimestamp() != 1234 {
 			t.Errorf("the batch of a marker has attributes %x and sequence %d", b.Attributes(), b.BaseSequence())
@@ -39,8 +39,8 @@ func TestMarkers(t *testing.T) {
 	}
 }
 
-// What is no marker ends no transaction.
-func TestNoMarkers(t *testing.T) {
+// Other batch types must not end a transaction.
+func TestMarkerRejectsOtherBatches(t *testing.T) {
 	good := Marker{ProducerID: 7, Commit: true}.Batch(0)
 	data := append(Batch(nil), good...)
 	data.SetTransaction(true, false)
@@ -49,19 +49,19 @@ func TestNoMarkers(t *testing.T) {
 	other.SetProducer(7, 0, NoSequence)
 	other.SetTransaction(false, true)
 	for name, b := range map[string]Batch{
-		"data": data, "a control record of another kind": other, "an emptied batch": good.WithoutRecords(), "nobody's": {},
+		"data": data, "a control record of another kind": other, "an emptied batch": good.WithoutRecords(), "no producer ID": {},
 	} {
 		if len(b) == 0 {
 			b = append(Batch(nil), good...)
 			b.SetProducer(-1, -1, NoSequence)
 		}
 		if m, ok := b.Marker(); ok {
-			t.Errorf("%s is taken for the marker %+v", name, m)
+			t.Errorf("%s: unexpectedly decoded as marker %+v", name, m)
 		}
 	}
 }
 
-// The bytes of a marker as they are in logs.
+// The stored marker encoding must not change.
 func TestGoldenMarker(t *testing.T) {
 	b := Marker{ProducerID: 7, ProducerEpoch: 3, CoordinatorEpoch: 12, Commit: true}.Batch(1234)
 	const want = "000000000000000000000042ffffffff02ede05fd200300000000000000000000004d200000000000004d2" +

@@ -15,14 +15,14 @@ type Header struct {
 // Record is a record of a batch.
 type Record struct {
 	Offset    int64
-	Timestamp int64  // ms since the epoch
+	Timestamp int64  // Unix milliseconds
 	Key       []byte // nil for null
 	Value     []byte // nil for null
 	Headers   []Header
 }
 
-// decompressed returns the records' bytes.
-func (b Batch) decompressed() ([]byte, error) {
+// decompressPayload returns the uncompressed encoding of the records.
+func (b Batch) decompressPayload() ([]byte, error) {
 	out, err := Decompress(b.Codec(), b.Payload(), MaxDecompressed)
 	if err != nil {
 		return nil, fmt.Errorf("%w: decompress: %w", ErrRecords, err)
@@ -30,8 +30,8 @@ func (b Batch) decompressed() ([]byte, error) {
 	return out, nil
 }
 
-// Records decodes all records; their bytes may alias the batch's. It takes some 15 bytes of memory
-// for each byte of small records: Each is for who does not need them all.
+// Records decodes all records, which may alias b. Small records need about 15 times their encoded
+// size in memory; use Each to process records individually.
 func (b Batch) Records() ([]Record, error) {
 	var records []Record
 	err := b.Each(func(r Record) bool {
@@ -48,20 +48,20 @@ func (b Batch) Records() ([]Record, error) {
 }
 
 // Each calls f with the records in order, until f returns false. Their bytes may alias the batch's.
-func (b Batch) Each(f func(Record) (more bool)) error { return b.EachWith(math.MaxInt, f) }
+func (b Batch) Each(f func(Record) (more bool)) error { return b.EachWithMaxHeaders(math.MaxInt, f) }
 
-// EachWith is Each with at most so many headers of each record: a small batch may hold millions,
-// which take a hundred times its size in memory.
-func (b Batch) EachWith(headers int, f func(Record) (more bool)) error {
-	rest, err := b.decompressed()
+// EachWithMaxHeaders is like Each but returns at most maxHeaders headers per record. A small
+// compressed batch can contain millions of headers that need far more memory once decoded.
+func (b Batch) EachWithMaxHeaders(maxHeaders int, f func(Record) (more bool)) error {
+	rest, err := b.decompressPayload()
 	if err != nil {
 		return err
 	}
-	if int64(b.Count())*minRecord > int64(len(rest)) {
+	if int64(b.Count())*minRecordBytes > int64(len(rest)) {
 		return ErrRecords
 	}
 	for range b.Count() {
-		r, size, err := b.parseFirstRecord(rest, headers)
+		r, size, err := b.parseFirstRecord(rest, maxHeaders)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (b Batch) EachWith(headers int, f func(Record) (more bool)) error {
 	return nil
 }
 
-// cursor reads varints and byte strings; bad is set at the first that does not fit.
+// cursor reads varints and byte strings. It sets bad on truncated or invalid input.
 type cursor struct {
 	b   []byte
 	bad bool
@@ -104,9 +104,9 @@ func (c *cursor) bytes() []byte {
 	return v
 }
 
-// parse reads a record without its length, with at most so many headers; offset and timestamp are
-// deltas.
-func parse(b []byte, headers int) (Record, bool) {
+// parseRecord decodes a record after its length prefix, retaining at most maxHeaders headers. The
+// offset and timestamp are deltas.
+func parseRecord(b []byte, maxHeaders int) (Record, bool) {
 	if len(b) == 0 {
 		return Record{}, false
 	}
@@ -118,7 +118,7 @@ func parse(b []byte, headers int) (Record, bool) {
 	}
 	for ; n > 0 && !c.bad; n-- {
 		key, value := c.bytes(), c.bytes()
-		if len(r.Headers) < headers {
+		if len(r.Headers) < maxHeaders {
 			r.Headers = append(r.Headers, Header{string(key), value})
 		}
 	}

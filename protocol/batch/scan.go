@@ -9,84 +9,86 @@ import (
 	"sync"
 )
 
-// ErrRecords is wrapped by the errors about records that are not what the batch says, or that do
-// not decompress: no reader can make sense of them, now or later.
+// ErrRecords is wrapped by errors for records that fail to decompress or do not match the batch
+// header. These errors are permanent.
 var ErrRecords = errors.New("batch: the records cannot be read")
 
-// scanBytes is how much of the decompressed records is in memory at a time.
+// scanBytes is the size of the decompression read buffer.
 const scanBytes = 32 << 10
 
-// scan reads the records of a batch front to back and holds a small part of them at a time. It has
-// one owner, from open to close.
+// recordScanner streams the records of a batch through a small buffer. It is not safe for
+// concurrent use.
 //
-// Invariants: buf[at:] is what was inflated and not read; read counts the bytes before buf[at]. An
-// error stays: after the first one every method fails.
-type scan struct {
+// Invariants: buf[pos:] is unread uncompressed data, and read counts the bytes consumed. err
+// retains the first error.
+type recordScanner struct {
 	buf   []byte
-	at    int
+	pos   int
 	read  int64
 	err   error
-	limit int64 // most bytes that may be inflated; what is not compressed has no limit
+	limit int64 // maximum decompressed bytes; ignored for uncompressed batches
 
-	from  decompressor // nil if the records are not compressed
-	codec int8
-	came  int64  // bytes that from gave
-	room  []byte // memory of buf while from is not nil
-	key   []byte // of the record read last
-	keys  bool   // keys are wanted
+	source            decompressor // nil if the records are not compressed
+	codec             int8
+	decompressedBytes int64  // total bytes read from source
+	scratch           []byte // backing array of buf for compressed batches
+	key               []byte // key of the last record read
+	wantKeys          bool   // return keys instead of skipping them
 }
 
-var scans = sync.Pool{New: func() any { return &scan{room: make([]byte, scanBytes)} }}
+var scannerPool = sync.Pool{New: func() any { return &recordScanner{scratch: make([]byte, scanBytes)} }}
 
-// open begins to read the records of a batch, of which at most limit bytes are inflated.
-func (b Batch) open(limit int) *scan {
-	s := scans.Get().(*scan)
-	*s = scan{room: s.room, key: s.key[:0], codec: b.Codec(), limit: int64(limit)}
+// newScanner returns a pooled scanner that decompresses at most limit bytes. The caller must close
+// it.
+func (b Batch) newScanner(limit int) *recordScanner {
+	s := scannerPool.Get().(*recordScanner)
+	*s = recordScanner{scratch: s.scratch, key: s.key[:0], codec: b.Codec(), limit: int64(limit)}
 	if s.codec == 0 {
 		s.buf = b.Payload()
 		return s
 	}
-	s.buf = s.room[:0]
-	if s.from, s.err = acquireDecompressor(s.codec, b.Payload(), limit); s.err != nil {
+	s.buf = s.scratch[:0]
+	if s.source, s.err = acquireDecompressor(s.codec, b.Payload(), limit); s.err != nil {
 		s.err = fmt.Errorf("%w: %w", ErrRecords, s.err)
 	}
 	return s
 }
 
-func (s *scan) close() {
-	if s.from != nil {
-		releaseDecompressor(s.codec, s.from)
+func (s *recordScanner) close() {
+	if s.source != nil {
+		releaseDecompressor(s.codec, s.source)
 	}
 	key := s.key
 	if cap(key) > scanBytes {
 		key = nil
 	}
-	*s = scan{room: s.room, key: key}
-	scans.Put(s)
+	*s = recordScanner{scratch: s.scratch, key: key}
+	scannerPool.Put(s)
 }
 
-func (s *scan) fail(format string, args ...any) {
+func (s *recordScanner) fail(format string, args ...any) {
 	if s.err == nil {
 		s.err = fmt.Errorf("%w: "+format, append([]any{ErrRecords}, args...)...)
 	}
 }
 
-// more inflates until n bytes are to be had, or fewer at the end. n is at most len(room).
-func (s *scan) more(n int) {
-	if s.from == nil || s.err != nil {
+// fillBuffer decompresses until n bytes are buffered or the input ends. n must not exceed
+// len(scratch).
+func (s *recordScanner) fillBuffer(n int) {
+	if s.source == nil || s.err != nil {
 		return
 	}
-	kept := copy(s.room, s.buf[s.at:])
-	s.buf, s.at = s.room[:kept], 0
+	kept := copy(s.scratch, s.buf[s.pos:])
+	s.buf, s.pos = s.scratch[:kept], 0
 	for len(s.buf) < n && s.err == nil {
-		got, err := s.from.Read(s.room[len(s.buf):])
-		s.buf = s.room[:len(s.buf)+got]
-		s.came += int64(got)
+		got, err := s.source.Read(s.scratch[len(s.buf):])
+		s.buf = s.scratch[:len(s.buf)+got]
+		s.decompressedBytes += int64(got)
 		switch {
-		case s.came > s.limit:
+		case s.decompressedBytes > s.limit:
 			s.err = fmt.Errorf("%w: %w", ErrRecords, ErrTooLarge)
 		case err == io.EOF:
-			s.ended()
+			s.finishDecompression()
 			return
 		case err != nil:
 			s.err = fmt.Errorf("%w: %w", ErrRecords, err)
@@ -94,100 +96,101 @@ func (s *scan) more(n int) {
 	}
 }
 
-// ended is called when nothing more comes.
-func (s *scan) ended() {
-	if n := s.from.unread(); n > 0 {
-		s.fail("%d bytes follow what is compressed", n)
+// finishDecompression rejects trailing input and releases the decompressor.
+func (s *recordScanner) finishDecompression() {
+	if n := s.source.unread(); n > 0 {
+		s.fail("%d trailing bytes after compressed data", n)
 	}
-	releaseDecompressor(s.codec, s.from)
-	s.from = nil
+	releaseDecompressor(s.codec, s.source)
+	s.source = nil
 }
 
 // varint reads a number of at most width bytes.
-func (s *scan) varint(width int) int64 {
-	if len(s.buf)-s.at < binary.MaxVarintLen64 {
-		s.more(binary.MaxVarintLen64)
+func (s *recordScanner) varint(width int) int64 {
+	if len(s.buf)-s.pos < binary.MaxVarintLen64 {
+		s.fillBuffer(binary.MaxVarintLen64)
 	}
-	if s.at < len(s.buf) && s.buf[s.at] < 0x80 { // most are this short
-		v := int64(s.buf[s.at]>>1) ^ -int64(s.buf[s.at]&1)
-		s.at++
+	if s.pos < len(s.buf) && s.buf[s.pos] < 0x80 { // single-byte fast path
+		v := int64(s.buf[s.pos]>>1) ^ -int64(s.buf[s.pos]&1)
+		s.pos++
 		s.read++
 		return v
 	}
-	v, n := binary.Varint(s.buf[s.at:])
+	v, n := binary.Varint(s.buf[s.pos:])
 	if n <= 0 || n > width {
-		s.fail("a number is cut off or too long")
+		s.fail("varint is truncated or too long")
 		return 0
 	}
-	s.at += n
+	s.pos += n
 	s.read += int64(n)
 	return v
 }
 
-// int reads a number that Kafka holds in 32 bits.
-func (s *scan) int() int64 {
+// readInt32 reads a varint that must fit in 32 bits.
+func (s *recordScanner) readInt32() int64 {
 	v := s.varint(binary.MaxVarintLen32)
 	if v < math.MinInt32 || v > math.MaxInt32 {
-		s.fail("%d is not a number of 32 bits", v)
+		s.fail("varint %d overflows int32", v)
 		return 0
 	}
 	return v
 }
 
-// byte reads one byte.
-func (s *scan) byte() (v byte) {
-	if s.at == len(s.buf) {
-		s.more(1)
+// readByte reads one byte.
+func (s *recordScanner) readByte() (v byte) {
+	if s.pos == len(s.buf) {
+		s.fillBuffer(1)
 	}
-	if s.at == len(s.buf) {
-		s.fail("the records are cut off")
+	if s.pos == len(s.buf) {
+		s.fail("record data is truncated")
 		return 0
 	}
-	v = s.buf[s.at]
-	s.at++
+	v = s.buf[s.pos]
+	s.pos++
 	s.read++
 	return v
 }
 
-// skip passes n bytes over.
-func (s *scan) skip(n int64) {
+// skip discards n bytes.
+func (s *recordScanner) skip(n int64) {
 	for {
-		here := min(n, int64(len(s.buf)-s.at))
-		s.at += int(here)
+		here := min(n, int64(len(s.buf)-s.pos))
+		s.pos += int(here)
 		s.read += here
 		if n -= here; n == 0 {
 			return
 		}
-		if s.more(1); s.at == len(s.buf) {
-			s.fail("the records are cut off")
+		if s.fillBuffer(1); s.pos == len(s.buf) {
+			s.fail("record data is truncated")
 			return
 		}
 	}
 }
 
-// copy appends the next n bytes to some. It grows by what came, whatever n says.
-func (s *scan) copy(to []byte, n int64) []byte {
+// appendBytes appends the next n bytes to the slice. It does not preallocate because n is
+// untrusted.
+func (s *recordScanner) appendBytes(to []byte, n int64) []byte {
 	for {
-		here := min(n, int64(len(s.buf)-s.at))
-		to = append(to, s.buf[s.at:s.at+int(here)]...)
-		s.at += int(here)
+		here := min(n, int64(len(s.buf)-s.pos))
+		to = append(to, s.buf[s.pos:s.pos+int(here)]...)
+		s.pos += int(here)
 		s.read += here
 		if n -= here; n == 0 {
 			return to
 		}
-		if s.more(1); s.at == len(s.buf) {
-			s.fail("the records are cut off")
+		if s.fillBuffer(1); s.pos == len(s.buf) {
+			s.fail("record data is truncated")
 			return to
 		}
 	}
 }
 
-// end fails if anything follows.
-func (s *scan) end() {
-	if s.at == len(s.buf) {
-		s.more(1)
+// expectEOF records an error if unread data remains.
+func (s *recordScanner) expectEOF() {
+	if s.pos == len(s.buf) {
+		s.fillBuffer(1)
 	}
-	if s.at < len(s.buf) {
-		s.fail("bytes follow the last record")
+	if s.pos < len(s.buf) {
+		s.fail("trailing bytes after the last record")
 	}
 }

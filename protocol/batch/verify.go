@@ -9,85 +9,84 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Demands are what a topic asks of the records that producers send.
-type Demands struct {
-	Keyed bool // every record has a key
-	// bounds of the timestamps, in ms since the epoch, both allowed; -1, no timestamp, passes
-	Earliest, Latest int64
-	Inflated         int // most bytes that the records may take when they are decompressed
+// VerifyOptions holds a topic's constraints on produced records.
+type VerifyOptions struct {
+	RequireKey bool // reject null keys
+	// Inclusive timestamp bounds in Unix milliseconds. -1 (no timestamp) is always accepted.
+	MinTimestamp, MaxTimestamp int64
+	MaxDecompressedBytes       int // limit on the decompressed size of the records
 }
 
-// Fault is why one record of a batch is refused.
-type Fault int8
+// RejectReason identifies the constraint that a record violates.
+type RejectReason int8
 
-// The faults that a record can have, besides one that makes the whole batch unreadable.
+// Reasons for rejecting an individual record of a well-formed batch.
 const (
-	NoKey Fault = iota + 1 // the topic keeps the last record of every key, and this one has none
-	BadTime
+	MissingKey RejectReason = iota + 1 // null key in a compacted topic
+	InvalidTimestamp
 )
 
-// Faulty is a record that is refused.
-type Faulty struct {
-	Index     int32 // in the batch, from 0
-	Fault     Fault
-	Timestamp int64 // of the record, in ms since the epoch
+// InvalidRecord identifies a rejected record.
+type InvalidRecord struct {
+	Index     int32 // zero-based position in the batch
+	Reason    RejectReason
+	Timestamp int64 // Unix milliseconds
 }
 
-// mostFaulty bounds how many records of a batch are named. A producer's batch has at most as many
-// records in practice (librdkafka's default is 10,000).
-const mostFaulty = 10_000
+// maxInvalidRecords limits the invalid records reported per batch. Batches rarely contain more
+// records (librdkafka's default limit is 10,000).
+const maxInvalidRecords = 10_000
 
-// Verified is what reading a batch brought out.
-type Verified struct {
-	MaxTimestamp int64    // the largest timestamp of the records, -1 if none has one
-	Faulty       []Faulty // in order; the first 10,000 at most
+// VerifyResult is the result of verifying a well-formed batch.
+type VerifyResult struct {
+	MaxTimestamp int64           // maximum record timestamp, or -1 if no record has a timestamp
+	Invalid      []InvalidRecord // in batch order, limited to maxInvalidRecords
 }
 
-// Verify opens a batch that Check let through, whatever its codec, and reads every record: there
-// are as many as the header says, their sizes and lengths fit, their offsets count up from 0, no
-// header has a null key, nothing follows them. What is wrong with one record only is returned in
-// Faulty.
-func (b Batch) Verify(d Demands) (v Verified, _ *protocol.Error) {
-	s := b.open(d.Inflated)
+// Verify decompresses and validates the records of a batch that passed Check. It returns an error
+// if the count or a length is wrong, offset deltas are not consecutive from 0, a header key is
+// null, or trailing data exists. Records that violate d are listed in the result.
+func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
+	s := b.newScanner(d.MaxDecompressedBytes)
 	defer s.close()
 	v.MaxTimestamp = -1
 	for i := range b.Count() {
-		o := s.outline()
+		o := s.readRecordInfo()
 		if s.err == nil && o.Offset != int64(i) {
 			s.fail("record %d has the offset delta %d", i, o.Offset)
 		}
 		if s.err != nil {
-			return v, b.refusal(s.err, i)
+			return v, b.toProtocolError(s.err, i)
 		}
-		v.take(i, o, b.BaseTimestamp(), &d)
+		v.addRecord(i, o, b.BaseTimestamp(), &d)
 	}
-	if s.end(); s.err != nil {
-		return v, b.refusal(s.err, b.Count())
+	if s.expectEOF(); s.err != nil {
+		return v, b.toProtocolError(s.err, b.Count())
 	}
 	return v, nil
 }
 
-// refusal translates why a batch cannot be read. A producer that is told MESSAGE_TOO_LARGE splits
-// the batch and sends its parts.
-func (b Batch) refusal(err error, at int32) *protocol.Error {
+// toProtocolError converts a decoding error at the given record index to a Kafka error.
+// MESSAGE_TOO_LARGE causes the producer to split the batch and retry.
+func (b Batch) toProtocolError(err error, at int32) *protocol.Error {
 	if errors.Is(err, ErrTooLarge) {
 		return protocol.Errorf(kerr.MessageTooLarge, "%v", err)
 	}
 	return protocol.Errorf(kerr.InvalidRecord, "at record %d of %d: %v", at, b.Count(), err)
 }
 
-// take notes one record.
-func (v *Verified) take(i int32, o Outline, base int64, d *Demands) {
-	at := sum(base, o.Timestamp)
-	fault := d.fault(o, at)
-	if fault != 0 && len(v.Faulty) < mostFaulty {
-		v.Faulty = append(v.Faulty, Faulty{i, fault, at})
+// addRecord checks record i against d and updates the result.
+func (v *VerifyResult) addRecord(i int32, o RecordInfo, base int64, d *VerifyOptions) {
+	at := saturatingAdd(base, o.Timestamp)
+	fault := d.checkRecord(o, at)
+	if fault != 0 && len(v.Invalid) < maxInvalidRecords {
+		v.Invalid = append(v.Invalid, InvalidRecord{i, fault, at})
 	}
 	v.MaxTimestamp = max(v.MaxTimestamp, at)
 }
 
-// sum adds a delta to a timestamp; what 64 bits do not hold is as far away as can be.
-func sum(base, delta int64) int64 {
+// saturatingAdd returns base+delta, clamped to the int64 range.
+func saturatingAdd(base, delta int64) int64 {
 	at := base + delta
 	switch {
 	case delta > 0 && at < base:
@@ -98,12 +97,12 @@ func sum(base, delta int64) int64 {
 	return at
 }
 
-func (d *Demands) fault(o Outline, at int64) Fault {
+func (d *VerifyOptions) checkRecord(o RecordInfo, at int64) RejectReason {
 	switch {
-	case d.Keyed && o.Key == nil:
-		return NoKey
-	case at != -1 && (at < d.Earliest || at > d.Latest):
-		return BadTime
+	case d.RequireKey && o.Key == nil:
+		return MissingKey
+	case at != -1 && (at < d.MinTimestamp || at > d.MaxTimestamp):
+		return InvalidTimestamp
 	}
 	return 0
 }

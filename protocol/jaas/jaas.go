@@ -1,11 +1,11 @@
-// Package jaas reads the text of sasl.jaas.config as Kafka does, for a broker and for a client:
+// Package jaas parses broker and client sasl.jaas.config values with Kafka's syntax:
 //
 //	module flag name=value name="value" … ;
 //
-// Names and values are words, or stand in single or double quotes with Java's escapes. Outside of
-// quotes /* begins a comment up to */, and any other slash one up to the end of its line.
+// Names and values are bare words, or single- or double-quoted strings with Java escapes. Outside
+// quotes, /* starts a block comment and any other slash starts a line comment.
 //
-// The text has passwords in it: an error has nothing of the text.
+// Errors never quote the input because it contains passwords.
 package jaas
 
 import (
@@ -14,23 +14,24 @@ import (
 	"strings"
 )
 
-// Module is one entry of a text.
+// Module is a JAAS login module entry.
 type Module struct {
-	Class   string            // of Java, such as org.example.PlainLoginModule
-	Options map[string]string // of a name that is there twice, the last value
+	Class   string            // Java class name, such as org.example.PlainLoginModule
+	Options map[string]string // the last value wins for duplicate names
 }
 
-// flags say in Java whether a module has to succeed.
-var flags = []string{"required", "requisite", "sufficient", "optional"}
+// controlFlags are the JAAS flags that specify whether a module must succeed.
+var controlFlags = []string{"required", "requisite", "sufficient", "optional"}
 
-// Read returns the modules of a text; none if it has nothing but space and comments.
-func Read(text string) (all []Module, err error) {
+// Parse returns the modules in text. The result is empty if text contains only whitespace and
+// comments.
+func Parse(text string) (all []Module, err error) {
 	s := scanner{text}
-	for class := s.next(); class.kind != end; class = s.next() {
-		if flag := s.next(); class.kind != word || !slices.Contains(flags, strings.ToLower(flag.text)) {
-			return nil, errors.New("a module does not begin with its class and one of " + strings.Join(flags, ", "))
+	for class := s.next(); class.kind != tokenEOF; class = s.next() {
+		if flag := s.next(); class.kind != tokenWord || !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
+			return nil, errors.New("login module must start with a class name and one of " + strings.Join(controlFlags, ", "))
 		}
-		options, err := s.options()
+		options, err := s.parseOptions()
 		if err != nil {
 			return nil, err
 		}
@@ -39,40 +40,40 @@ func Read(text string) (all []Module, err error) {
 	return all, nil
 }
 
-// scanner is what is left of a text.
+// scanner tokenizes the remaining input.
 type scanner struct{ rest string }
 
-// options reads those of a module, and its semicolon.
-func (s *scanner) options() (map[string]string, error) {
+// parseOptions reads a module's options and terminating semicolon.
+func (s *scanner) parseOptions() (map[string]string, error) {
 	all := map[string]string{}
 	for name := s.next(); name.kind != ';'; name = s.next() {
-		if name.kind == end {
-			return nil, errors.New("a module does not end with a semicolon, or a comment or a quote has taken that in")
+		if name.kind == tokenEOF {
+			return nil, errors.New("login module does not end with a semicolon; check for an unterminated comment or quote")
 		}
 		is, value := s.next(), s.next()
-		if name.kind != word || is.kind != '=' || value.kind != word {
-			return nil, errors.New(`an option is not name="value"`)
+		if name.kind != tokenWord || is.kind != '=' || value.kind != tokenWord {
+			return nil, errors.New(`login module option must have the form name="value"`)
 		}
 		all[name.text] = value.text
 	}
 	return all, nil
 }
 
-// token is a word, which may have stood in quotes, a sign or the end.
+// token is a bare or quoted word, a punctuation character, or the end of input.
 type token struct {
-	kind byte // word, end, '=' or ';'
+	kind byte // tokenWord, tokenEOF, '=' or ';'
 	text string
 }
 
 const (
-	end  = 0
-	word = 'w'
+	tokenEOF  = 0
+	tokenWord = 'w'
 )
 
 func (s *scanner) next() token {
-	s.skip()
+	s.skipSpaceAndComments()
 	if s.rest == "" {
-		return token{kind: end}
+		return token{kind: tokenEOF}
 	}
 	switch c := s.rest[0]; c {
 	case '=', ';':
@@ -80,30 +81,30 @@ func (s *scanner) next() token {
 		return token{kind: c}
 	case '"', '\'':
 		s.rest = s.rest[1:]
-		return token{word, s.quoted(c)}
+		return token{tokenWord, s.readQuoted(c)}
 	}
-	return token{word, s.until(func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'/`, r) })}
+	return token{tokenWord, s.readUntil(func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'/`, r) })}
 }
 
-// skip passes over space and comments.
-func (s *scanner) skip() {
+// skipSpaceAndComments advances to the next token.
+func (s *scanner) skipSpaceAndComments() {
 	for {
-		s.until(func(r rune) bool { return r > ' ' })
+		s.readUntil(func(r rune) bool { return r > ' ' })
 		switch {
 		case strings.HasPrefix(s.rest, "/*"):
 			_, s.rest, _ = strings.Cut(s.rest[2:], "*/")
 		case strings.HasPrefix(s.rest, "/"):
-			s.until(endsLine)
+			s.readUntil(isLineEnd)
 		default:
 			return
 		}
 	}
 }
 
-func endsLine(r rune) bool { return r == '\n' || r == '\r' }
+func isLineEnd(r rune) bool { return r == '\n' || r == '\r' }
 
-// until takes what comes before a character, or all.
-func (s *scanner) until(stop func(rune) bool) (taken string) {
+// readUntil consumes input up to the first rune that satisfies stop, or to the end.
+func (s *scanner) readUntil(stop func(rune) bool) (taken string) {
 	at := strings.IndexFunc(s.rest, stop)
 	if at < 0 {
 		at = len(s.rest)
@@ -112,17 +113,17 @@ func (s *scanner) until(stop func(rune) bool) (taken string) {
 	return taken
 }
 
-// quoted takes what stands before a quote; as in Java, the end of the line closes it too.
-func (s *scanner) quoted(quote byte) string {
+// readQuoted consumes a string through its closing quote. As in Java, a line break also ends it.
+func (s *scanner) readQuoted(quote byte) string {
 	var b strings.Builder
 	for s.rest != "" {
 		c := s.rest[0]
 		s.rest = s.rest[1:]
 		switch {
-		case c == quote || endsLine(rune(c)):
+		case c == quote || isLineEnd(rune(c)):
 			return b.String()
 		case c == '\\':
-			b.WriteString(s.escaped())
+			b.WriteString(s.readEscape())
 		default:
 			b.WriteByte(c)
 		}
@@ -130,9 +131,9 @@ func (s *scanner) quoted(quote byte) string {
 	return b.String()
 }
 
-// escaped takes what a backslash stands before: a letter for a control character, or an octal
-// number up to 377. Anything else stands for itself.
-func (s *scanner) escaped() string {
+// readEscape decodes the sequence after a backslash: a control character escape or an octal number
+// up to 377. Any other character is literal.
+func (s *scanner) readEscape() string {
 	digits, number := 0, rune(0)
 	for digits < min(3, len(s.rest)) && number < 0o40 && '0' <= s.rest[digits] && s.rest[digits] <= '7' {
 		number = number<<3 | rune(s.rest[digits]-'0')
@@ -144,7 +145,7 @@ func (s *scanner) escaped() string {
 	}
 	one := s.rest[:min(1, len(s.rest))]
 	s.rest = s.rest[len(one):]
-	return controls.Replace(one)
+	return controlEscapes.Replace(one)
 }
 
-var controls = strings.NewReplacer("a", "\a", "b", "\b", "f", "\f", "n", "\n", "r", "\r", "t", "\t", "v", "\v")
+var controlEscapes = strings.NewReplacer("a", "\a", "b", "\b", "f", "\f", "n", "\n", "r", "\r", "t", "\t", "v", "\v")

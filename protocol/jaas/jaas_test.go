@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// texts are some with what Kafka 4.4 makes of them; nothing if it refuses them.
-var texts = map[string]string{
+// parseCases maps inputs to Kafka 4.4's result. An empty result means that Kafka rejects the input.
+var parseCases = map[string]string{
 	`M required;`:                                  `[{M map[]}]`,
 	`a.M REQUIRED a=1 b = "2" 'c d'='3';`:          `[{a.M map[a:1 b:2 c d:3]}]`,
 	`M required a=1; N optional a=2;`:              `[{M map[a:1]} {N map[a:2]}]`,
@@ -30,23 +30,23 @@ var texts = map[string]string{
 	`M required;;`:                                 "",
 }
 
-func TestTextsAreReadAsByKafka(t *testing.T) {
-	for text, want := range texts {
-		got, err := Read(text)
+func TestParseMatchesKafka(t *testing.T) {
+	for text, want := range parseCases {
+		got, err := Parse(text)
 		if (err != nil) != (want == "") || err == nil && fmt.Sprint(got) != want {
 			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
 		}
 	}
 }
 
-// Every text is read to an end.
+// Parsing must terminate for every input.
 func FuzzRead(f *testing.F) {
-	for text := range texts {
+	for text := range parseCases {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if got, err := Read(text); err != nil && got != nil {
-			t.Errorf("%v beside the error %v", got, err)
+		if got, err := Parse(text); err != nil && got != nil {
+			t.Errorf("got modules %v together with error %v", got, err)
 		}
 	})
 }

@@ -5,44 +5,46 @@ import (
 	"strings"
 )
 
-// bearer is the mechanism OAUTHBEARER (RFC 7628).
-type bearer struct {
-	verify func(token string) (Outcome, error)
+// bearerExchange implements OAUTHBEARER (RFC 7628).
+type bearerExchange struct {
+	verify func(token string) (Identity, error)
 	step   int
-	failed error // the client was told, and is to acknowledge it
+	failed error // failure to return after the client acknowledges the error challenge
 }
 
-// NewBearer begins an exchange by OAUTHBEARER. verify says who a token is of.
-func NewBearer(verify func(token string) (Outcome, error)) Exchange { return &bearer{verify: verify} }
+// NewBearer starts an OAUTHBEARER exchange. verify validates a token and returns its identity.
+func NewBearer(verify func(token string) (Identity, error)) Exchange {
+	return &bearerExchange{verify: verify}
+}
 
-// invalidToken is what a client is told whose token does not hold.
+// invalidToken is the error challenge sent when verification fails.
 const invalidToken = `{"status":"invalid_token"}`
 
 // Step implements Exchange.
-func (b *bearer) Step(token []byte) ([]byte, *Outcome, error) {
+func (b *bearerExchange) Step(token []byte) ([]byte, *Identity, error) {
 	b.step++
 	switch {
 	case b.failed != nil && b.step == 2:
 		return nil, nil, b.failed
 	case b.step > 1:
-		return nil, nil, errOver
+		return nil, nil, errExchangeComplete
 	}
 	text, authzID, err := parseBearer(string(token))
 	if err != nil {
 		return nil, nil, err
 	}
-	outcome, err := b.verify(text)
-	if err == nil && authzID != "" && authzID != outcome.User {
-		err = &Refused{outcome.User, errors.New("it asked to act as somebody else")}
+	identity, err := b.verify(text)
+	if err == nil && authzID != "" && authzID != identity.User {
+		err = &AuthError{identity.User, errors.New("authorization ID does not match the user name")}
 	}
 	if err != nil {
 		b.failed = err
 		return []byte(invalidToken), nil, nil
 	}
-	return nil, &outcome, nil
+	return nil, &identity, nil
 }
 
-var errBearer = errors.New("the token of OAUTHBEARER is not n,,\\x01auth=Bearer …\\x01\\x01")
+var errBearer = errors.New("malformed OAUTHBEARER message: expected n,,\\x01auth=Bearer …\\x01\\x01")
 
 // parseBearer reads gs2-header kvsep *(key "=" value kvsep) kvsep.
 func parseBearer(message string) (token, authzID string, err error) {
@@ -57,7 +59,7 @@ func parseBearer(message string) (token, authzID string, err error) {
 	for pair := range strings.SplitSeq(rest, "\x01") {
 		key, value, _ := strings.Cut(pair, "=")
 		if key != "auth" {
-			continue // an extension (KIP-342), which says nothing here
+			continue // ignore extensions (KIP-342)
 		}
 		scheme, t, _ := strings.Cut(value, " ")
 		if !strings.EqualFold(scheme, "bearer") || t == "" || token != "" {

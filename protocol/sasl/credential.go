@@ -10,19 +10,19 @@ import (
 	"hash"
 )
 
-// Scram is a mechanism of SCRAM, by its number in Kafka's protocol.
+// Scram identifies a SCRAM mechanism by its Kafka protocol number.
 type Scram int8
 
-// The mechanisms of SCRAM.
+// Supported SCRAM mechanisms.
 const (
 	ScramSHA256 Scram = 1
 	ScramSHA512 Scram = 2
 )
 
-// Scrams are all of them.
-var Scrams = []Scram{ScramSHA256, ScramSHA512}
+// ScramMechanisms lists the supported SCRAM mechanisms.
+var ScramMechanisms = []Scram{ScramSHA256, ScramSHA512}
 
-// Iterations are how often a password is hashed, at least and at most, as in Kafka.
+// Bounds on the PBKDF2 iteration count, as in Kafka.
 const (
 	MinIterations = 4096
 	MaxIterations = 16384
@@ -43,16 +43,16 @@ func (s Scram) hash() func() hash.Hash {
 	return sha256.New
 }
 
-// Size is how many bytes a salted password has.
+// Size returns the length of a salted password in bytes.
 func (s Scram) Size() int { return s.hash()().Size() }
 
-// Credential is what is kept of a password for SCRAM: enough to recognise it, not to log in with.
+// Credential is a stored SCRAM verifier. It can verify a password but cannot be used to log in.
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int
 }
 
-// NewCredential makes a credential of a salted password.
+// NewCredential derives a credential from a salted password.
 func (s Scram) NewCredential(salted, salt []byte, iterations int) Credential {
 	client := s.mac(salted, "Client Key")
 	h := s.hash()()
@@ -60,9 +60,9 @@ func (s Scram) NewCredential(salted, salt []byte, iterations int) Credential {
 	return Credential{Salt: salt, StoredKey: h.Sum(nil), ServerKey: s.mac(salted, "Server Key"), Iterations: iterations}
 }
 
-func (s Scram) mac(key []byte, of string) []byte {
+func (s Scram) mac(key []byte, message string) []byte {
 	m := hmac.New(s.hash(), key)
-	m.Write([]byte(of))
+	m.Write([]byte(message))
 	return m.Sum(nil)
 }
 
@@ -70,17 +70,17 @@ func (s Scram) mac(key []byte, of string) []byte {
 func (s Scram) SaltPassword(password string, salt []byte, iterations int) ([]byte, error) {
 	salted, err := pbkdf2.Key(s.hash(), password, salt, iterations, s.Size())
 	if err != nil {
-		return nil, fmt.Errorf("sasl: salt a password: %w", err)
+		return nil, fmt.Errorf("sasl: derive salted password: %w", err)
 	}
 	return salted, nil
 }
 
-// Proves reports whether a credential is that of a password.
-func (s Scram) Proves(c Credential, password string) bool {
+// VerifyPassword reports whether password matches c, using a constant-time comparison.
+func (s Scram) VerifyPassword(c Credential, password string) bool {
 	salted, err := s.SaltPassword(password, c.Salt, c.Iterations)
 	if err != nil {
 		return false
 	}
-	made := s.NewCredential(salted, c.Salt, c.Iterations)
-	return subtle.ConstantTimeCompare(made.StoredKey, c.StoredKey) == 1
+	derived := s.NewCredential(salted, c.Salt, c.Iterations)
+	return subtle.ConstantTimeCompare(derived.StoredKey, c.StoredKey) == 1
 }

@@ -12,135 +12,138 @@ import (
 	"slices"
 )
 
-// Decoys are credentials that no password has, for users that there are not: what a client sees of
-// them looks as what it sees of users', so that nobody finds out names. For a name they are the
-// same wherever and whenever it is asked for. Never changed; safe for any goroutine.
+// Decoys generates fake credentials for unknown users to prevent user enumeration. They match no
+// password, resemble real credentials, and are deterministic per user name across nodes. Decoys is
+// immutable and safe for concurrent use.
 type Decoys struct {
-	secret []byte          // known to nobody else
-	scram  [2][]commonLook // of the credentials for each of Scrams
-	plain  []commonLook    // of those that the passwords of PLAIN are held against
+	secret []byte              // key derivation secret
+	scram  [2][]weightedParams // parameter distribution for each of ScramMechanisms
+	plain  []weightedParams    // parameter distribution of the credentials that verify PLAIN passwords
 }
 
-// Look is what a client sees of a credential, or could measure.
-type Look struct {
+// CredentialParams holds the credential properties that a client can observe or measure.
+type CredentialParams struct {
 	Mechanism  Scram
 	Iterations int
-	// SaltBytes is the length of the salt; 0 for the salts of Kafka's own tools, which are a number of
-	// 130 bits in digits and letters.
+	// SaltBytes is the salt length. 0 denotes the format of Kafka's tools: a 130-bit number in base
+	// 36.
 	SaltBytes int
 }
 
-// commonLook is a look with how many credentials have it.
-type commonLook struct {
-	Look
-	have int
+// weightedParams is a parameter set with the number of credentials that use it.
+type weightedParams struct {
+	CredentialParams
+	count int
 }
 
-// mostLooks is how many looks are imitated, the most common ones.
-const mostLooks = 16
+// maxParamSets limits decoys to the most common parameter sets.
+const maxParamSets = 16
 
-// usual is how credentials look that Troupe makes.
-func usual(by Scram) Look { return Look{by, MinIterations, 24} }
+// defaultParams returns the parameters of credentials that Troupe creates.
+func defaultParams(mechanism Scram) CredentialParams {
+	return CredentialParams{mechanism, MinIterations, 24}
+}
 
-// kafkaSaltBits is the size of the number that Kafka's tools take for a salt, and kafkaSaltBase its
-// notation.
+// Bit length and radix of the salts that Kafka's tools generate.
 const (
 	kafkaSaltBits = 130
 	kafkaSaltBase = 36
 )
 
-// LookOf returns what a credential looks like.
-func LookOf(by Scram, c Credential) Look {
-	l := Look{by, c.Iterations, len(c.Salt)}
+// ParamsOf returns the observable parameters of c.
+func ParamsOf(mechanism Scram, c Credential) CredentialParams {
+	l := CredentialParams{mechanism, c.Iterations, len(c.Salt)}
 	if n, ok := new(big.Int).SetString(string(c.Salt), kafkaSaltBase); ok && n.BitLen() > kafkaSaltBits*3/4 && n.BitLen() <= kafkaSaltBits && n.Text(kafkaSaltBase) == string(c.Salt) {
 		l.SaltBytes = 0
 	}
 	return l
 }
 
-// NewDecoys makes decoys that look as users' credentials do, which are given by name; nil: nobody.
-func NewDecoys(secret []byte, users iter.Seq2[string, Look]) *Decoys {
+// NewDecoys returns decoys with the same parameter distribution as users, which yields a user name
+// and parameters for each credential. users may be nil.
+func NewDecoys(secret []byte, users iter.Seq2[string, CredentialParams]) *Decoys {
 	d := &Decoys{secret: secret}
-	counts, plain := map[Look]int{}, map[string]Look{}
+	counts, plain := map[CredentialParams]int{}, map[string]CredentialParams{}
 	if users == nil {
-		users = func(func(string, Look) bool) {}
+		users = func(func(string, CredentialParams) bool) {}
 	}
-	for user, look := range users {
-		counts[look]++
-		if before, ok := plain[user]; !ok || look.Mechanism < before.Mechanism { // as Plain
-			plain[user] = look
+	for user, params := range users {
+		counts[params]++
+		// PLAIN uses the lowest mechanism
+		if before, ok := plain[user]; !ok || params.Mechanism < before.Mechanism {
+			plain[user] = params
 		}
 	}
-	for at, by := range Scrams {
-		d.scram[at] = common(counts, by)
+	for at, mechanism := range ScramMechanisms {
+		d.scram[at] = commonParams(counts, mechanism)
 	}
 	clear(counts)
-	for _, look := range plain {
-		counts[look]++
+	for _, params := range plain {
+		counts[params]++
 	}
-	d.plain = common(counts, 0)
+	d.plain = commonParams(counts, 0)
 	return d
 }
 
-// common returns the most common looks in an order that depends on nothing else; of a mechanism, or
-// for 0 of all.
-func common(counts map[Look]int, by Scram) (all []commonLook) {
-	for look, have := range counts {
-		if by == 0 || look.Mechanism == by {
-			all = append(all, commonLook{look, have})
+// commonParams returns the most frequent parameter sets for a mechanism, or for all mechanisms if
+// it is 0, in deterministic order.
+func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weightedParams) {
+	for params, count := range counts {
+		if mechanism == 0 || params.Mechanism == mechanism {
+			all = append(all, weightedParams{params, count})
 		}
 	}
-	slices.SortFunc(all, func(a, b commonLook) int {
-		return cmp.Or(b.have-a.have, int(a.Mechanism-b.Mechanism), a.Iterations-b.Iterations, a.SaltBytes-b.SaltBytes)
+	slices.SortFunc(all, func(a, b weightedParams) int {
+		return cmp.Or(b.count-a.count, int(a.Mechanism-b.Mechanism), a.Iterations-b.Iterations, a.SaltBytes-b.SaltBytes)
 	})
 	if len(all) == 0 {
-		return []commonLook{{usual(max(by, ScramSHA256)), 1}}
+		return []weightedParams{{defaultParams(max(mechanism, ScramSHA256)), 1}}
 	}
-	return slices.Clone(all[:min(len(all), mostLooks)])
+	return slices.Clone(all[:min(len(all), maxParamSets)])
 }
 
 // Scram returns the decoy of a user for a mechanism.
-func (d *Decoys) Scram(by Scram, user string) Credential {
-	return d.credential(d.pick(d.scram[slices.Index(Scrams, by)], user), user)
+func (d *Decoys) Scram(mechanism Scram, user string) Credential {
+	return d.deriveCredential(d.pickParams(d.scram[slices.Index(ScramMechanisms, mechanism)], user), user)
 }
 
-// Plain returns what the password of a user that there is not is held against.
+// Plain returns the decoy against which an unknown user's PLAIN password is checked.
 func (d *Decoys) Plain(user string) (Scram, Credential) {
-	look := d.pick(d.plain, user)
-	return look.Mechanism, d.credential(look, user)
+	params := d.pickParams(d.plain, user)
+	return params.Mechanism, d.deriveCredential(params, user)
 }
 
-// pick chooses a look for a user, each as often as it is had. When looks come and go, few users get
-// another one (weighted rendezvous hashing).
-func (d *Decoys) pick(from []commonLook, user string) (look Look) {
-	least := math.Inf(1)
+// pickParams selects a user's parameters with probability proportional to their frequency. Weighted
+// rendezvous hashing leaves most selections unchanged when the distribution changes.
+func (d *Decoys) pickParams(from []weightedParams, user string) (params CredentialParams) {
+	minScore := math.Inf(1)
 	for _, l := range from {
 		label := binary.BigEndian.AppendUint64(nil, uint64(l.Mechanism)<<56|uint64(l.Iterations)<<24|uint64(l.SaltBytes))
-		drawn := float64(binary.BigEndian.Uint64(d.derive("look"+string(label), user, 8))>>11|1) / (1 << 53)
-		if at := -math.Log(drawn) / float64(l.have); at < least {
-			least, look = at, l.Look
+		drawn := float64(binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))>>11|1) / (1 << 53)
+		if at := -math.Log(drawn) / float64(l.count); at < minScore {
+			minScore, params = at, l.CredentialParams
 		}
 	}
-	return look
+	return params
 }
 
-func (d *Decoys) credential(look Look, user string) Credential {
-	by := look.Mechanism
-	c := Credential{Iterations: look.Iterations, StoredKey: d.derive("key"+by.String(), user, by.Size()), ServerKey: d.derive("server key"+by.String(), user, by.Size())}
-	if look.SaltBytes > 0 {
-		c.Salt = d.derive("salt"+by.String(), user, look.SaltBytes)
+func (d *Decoys) deriveCredential(params CredentialParams, user string) Credential {
+	mechanism := params.Mechanism
+	c := Credential{Iterations: params.Iterations, StoredKey: d.deriveBytes("key"+mechanism.String(), user, mechanism.Size()), ServerKey: d.deriveBytes("server key"+mechanism.String(), user, mechanism.Size())}
+	if params.SaltBytes > 0 {
+		c.Salt = d.deriveBytes("salt"+mechanism.String(), user, params.SaltBytes)
 		return c
 	}
-	n := new(big.Int).SetBytes(d.derive("salt"+by.String(), user, (kafkaSaltBits+7)/8))
+	n := new(big.Int).SetBytes(d.deriveBytes("salt"+mechanism.String(), user, (kafkaSaltBits+7)/8))
 	c.Salt = n.Rsh(n, uint(-kafkaSaltBits&7)).Append(nil, kafkaSaltBase)
 	return c
 }
 
-// derive returns bytes that look random to who does not know the secret.
-func (d *Decoys) derive(what, user string, size int) []byte {
-	b, err := hkdf.Key(sha256.New, d.secret, nil, what+"\x00"+user, size)
+// deriveBytes derives size pseudorandom bytes from the secret using HKDF.
+func (d *Decoys) deriveBytes(purpose, user string, size int) []byte {
+	b, err := hkdf.Key(sha256.New, d.secret, nil, purpose+"\x00"+user, size)
 	if err != nil {
-		return bytes.Repeat([]byte{1}, size) // of more than any salt has
+		return bytes.Repeat([]byte{1}, size) // size exceeds the HKDF limit; no real salt is that long
 	}
 	return b
 }

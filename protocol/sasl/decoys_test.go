@@ -11,10 +11,10 @@ import (
 // What is seen of a user that there is not is as what is seen of those that there are: salts of the
 // same lengths and letters and iterations as often as theirs. It is the same for the same secret.
 func TestDecoysLookAsUsers(t *testing.T) {
-	users := map[string]Look{}
-	add := func(kind string, n int, salt []byte, by Scram, iterations int) {
+	users := map[string]CredentialParams{}
+	add := func(kind string, n int, salt []byte, mechanism Scram, iterations int) {
 		for i := range n {
-			users[fmt.Sprint(kind, i)] = LookOf(by, Credential{Salt: salt, Iterations: iterations})
+			users[fmt.Sprint(kind, i)] = ParamsOf(mechanism, Credential{Salt: salt, Iterations: iterations})
 		}
 	}
 	kafka := new(big.Int).Lsh(big.NewInt(1), kafkaSaltBits-1).Text(kafkaSaltBase)
@@ -22,14 +22,14 @@ func TestDecoysLookAsUsers(t *testing.T) {
 	add("kadm", 300, bytes.Repeat([]byte{200}, 24), ScramSHA512, 4096)
 	add("old", 50, bytes.Repeat([]byte{200}, 16), ScramSHA256, 4096)
 	d, again := NewDecoys([]byte("secret"), maps.All(users)), NewDecoys([]byte("secret"), maps.All(users))
-	other, seen, plain := NewDecoys([]byte("another secret"), maps.All(users)), map[Look]int{}, map[Scram]int{}
+	other, seen, plain := NewDecoys([]byte("another secret"), maps.All(users)), map[CredentialParams]int{}, map[Scram]int{}
 	const names = 1000
 	for i := range names {
 		name := fmt.Sprint("somebody", i)
 		c := d.Scram(ScramSHA512, name)
-		seen[LookOf(ScramSHA512, c)]++
-		by, _ := d.Plain(name)
-		plain[by]++
+		seen[ParamsOf(ScramSHA512, c)]++
+		mechanism, _ := d.Plain(name)
+		plain[mechanism]++
 		if same := again.Scram(ScramSHA512, name); !bytes.Equal(same.Salt, c.Salt) || same.Iterations != c.Iterations {
 			t.Fatalf("%s has the salt %x and then %x", name, c.Salt, same.Salt)
 		}
@@ -37,7 +37,7 @@ func TestDecoysLookAsUsers(t *testing.T) {
 			t.Fatal("decoys do not depend on the secret")
 		}
 	}
-	asKafka, asKadm := seen[Look{ScramSHA512, 8192, 0}], seen[Look{ScramSHA512, 4096, 24}]
+	asKafka, asKadm := seen[CredentialParams{ScramSHA512, 8192, 0}], seen[CredentialParams{ScramSHA512, 4096, 24}]
 	if len(seen) != 2 || asKafka < names/5 || asKafka > names/3 || asKadm != names-asKafka {
 		t.Errorf("a quarter is to look as Kafka's and the others as kadm's: %v", seen)
 	}

@@ -1,8 +1,7 @@
-// Package sasl has the mechanisms by which clients say who they are, as steps: no socket, no clock,
-// no wait. An Exchange takes what a client sends and gives what it is answered, until there is an
-// Outcome or an error.
+// Package sasl implements the server side of SASL mechanisms as state machines without I/O or
+// clocks. An Exchange processes client messages until it returns an Identity or an error.
 //
-// Whatever a client sends, an error never has its password or its token in it.
+// Errors never contain passwords or tokens.
 package sasl
 
 import (
@@ -10,7 +9,7 @@ import (
 	"time"
 )
 
-// Names of the mechanisms, as clients ask for them.
+// Mechanism names used in SaslHandshake requests.
 const (
 	NamePlain       = "PLAIN"
 	NameScramSHA256 = "SCRAM-SHA-256"
@@ -18,27 +17,28 @@ const (
 	NameOAuthBearer = "OAUTHBEARER"
 )
 
-// Exchange is one client's way through a mechanism. It has one owner.
+// Exchange is one client's authentication exchange. It is not safe for concurrent use.
 type Exchange interface {
-	// Step takes a token of the client's and returns the answer to it; with an outcome the exchange is
-	// over, as it is after an error.
-	Step(token []byte) (answer []byte, outcome *Outcome, err error)
+	// Step processes a client message and returns the response. A non-nil identity or error ends
+	// the exchange.
+	Step(token []byte) (response []byte, identity *Identity, err error)
 }
 
-// Outcome is who a client is.
-type Outcome struct {
+// Identity is the result of successful authentication.
+type Identity struct {
 	User string
-	// Expires is when what it showed ends to hold; zero: never.
+	// Expires is the credential's expiry time, or zero if it never expires.
 	Expires time.Time
-	// ByToken is whether User is the id of a delegation token: the client is its owner then.
-	ByToken bool
-	// Token is the id of that token, once User has been replaced by its owner.
+	// IsDelegationToken is true if User is a delegation token ID. The client then acts as the
+	// token's owner.
+	IsDelegationToken bool
+	// Token is the delegation token ID, set after User is replaced by the token's owner.
 	Token string
 }
 
-// ErrCredentials is the error for a wrong password as for a user that there is not: nobody learns
-// which.
+// ErrCredentials is returned for both a wrong password and an unknown user, to prevent user
+// enumeration.
 var ErrCredentials = errors.New("wrong user or password")
 
-// errOver is for those that go on after the end.
-var errOver = errors.New("the exchange is over")
+// errExchangeComplete is returned by Step after the exchange has ended.
+var errExchangeComplete = errors.New("SASL exchange is already complete")

@@ -6,58 +6,58 @@ import (
 	"unicode/utf8"
 )
 
-// plain is the mechanism PLAIN (RFC 4616).
-type plain struct {
+// plainExchange implements PLAIN (RFC 4616).
+type plainExchange struct {
 	check func(user, password string) bool
-	over  bool
+	done  bool
 }
 
-// NewPlain begins an exchange by PLAIN. check decides in a time that tells neither whether there is
-// such a user nor how much of the password is right.
-func NewPlain(check func(user, password string) bool) Exchange { return &plain{check: check} }
+// NewPlain starts a PLAIN exchange. The timing of check must not reveal whether the user exists or
+// the password partially matches.
+func NewPlain(check func(user, password string) bool) Exchange { return &plainExchange{check: check} }
 
 // Step implements Exchange.
-func (p *plain) Step(token []byte) ([]byte, *Outcome, error) {
-	if p.over {
-		return nil, nil, errOver
+func (p *plainExchange) Step(token []byte) ([]byte, *Identity, error) {
+	if p.done {
+		return nil, nil, errExchangeComplete
 	}
-	p.over = true
+	p.done = true
 	user, password, err := parsePlain(token)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !p.check(user, password) {
-		return nil, nil, &Refused{user, ErrCredentials}
+		return nil, nil, &AuthError{user, ErrCredentials}
 	}
-	return nil, &Outcome{User: user}, nil
+	return nil, &Identity{User: user}, nil
 }
 
-// parsePlain reads authorization identity, user and password with a zero byte between. The first is
-// empty or the user's name: nobody acts as somebody else.
+// parsePlain parses the NUL-separated authorization ID, user name and password. Impersonation is
+// unsupported, so the authorization ID must be empty or equal the user name.
 func parsePlain(token []byte) (user, password string, err error) {
-	parts := bytes.SplitN(token, []byte{0}, 4) // one more than it has, however many there are
+	parts := bytes.SplitN(token, []byte{0}, 4) // detect extra fields with bounded allocation
 	switch {
 	case len(parts) != 3:
-		return "", "", errors.New("the token of PLAIN is not identity, user and password")
+		return "", "", errors.New("malformed PLAIN message: expected authorization ID, user name and password")
 	case len(parts[1]) == 0 || len(parts[2]) == 0:
 		return "", "", errors.New("the user or the password is empty")
-	case len(parts[1]) > LongestName:
-		return "", "", errName
+	case len(parts[1]) > MaxUserNameBytes:
+		return "", "", errInvalidUserName
 	case !utf8.Valid(token):
 		return "", "", errors.New("user and password are not UTF-8")
 	case len(parts[0]) > 0 && !bytes.Equal(parts[0], parts[1]):
-		return "", "", &Refused{string(parts[1]), errors.New("it asked to act as somebody else")}
+		return "", "", &AuthError{string(parts[1]), errors.New("authorization ID does not match the user name")}
 	}
 	return string(parts[1]), string(parts[2]), nil
 }
 
-// Refused is an error over a user who said a name.
-type Refused struct {
-	User string // as it was said, unchecked
+// AuthError is an authentication failure for which the claimed user name is known.
+type AuthError struct {
+	User string // unverified name supplied by the client
 	Err  error
 }
 
-func (r *Refused) Error() string { return r.Err.Error() }
+func (r *AuthError) Error() string { return r.Err.Error() }
 
 // Unwrap returns the cause.
-func (r *Refused) Unwrap() error { return r.Err }
+func (r *AuthError) Unwrap() error { return r.Err }

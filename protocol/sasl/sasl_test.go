@@ -9,13 +9,13 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-func step(t *testing.T, e Exchange, token string) (string, *Outcome, error) {
+func step(t *testing.T, e Exchange, token string) (string, *Identity, error) {
 	t.Helper()
-	answer, outcome, err := e.Step([]byte(token))
-	if err != nil && outcome != nil {
+	response, identity, err := e.Step([]byte(token))
+	if err != nil && identity != nil {
 		t.Fatalf("an outcome beside the error %v", err)
 	}
-	return string(answer), outcome, err
+	return string(response), identity, err
 }
 
 func TestPlain(t *testing.T) {
@@ -25,9 +25,9 @@ func TestPlain(t *testing.T) {
 		"bob\x00alice\x00secret": "", "\x00alice\x00wrong": "", "\x00bob\x00secret": "", "alice\x00secret": "", "": "",
 		"\x00alice\x00": "", "\x00\x00secret": "", "\x00alice\x00secret\x00": "", "\x00alice\x00\xff": "",
 	} {
-		_, outcome, err := step(t, NewPlain(check), token)
-		if user == "" && err == nil || user != "" && (err != nil || outcome.User != user) {
-			t.Errorf("%q: %+v, %v", token, outcome, err)
+		_, identity, err := step(t, NewPlain(check), token)
+		if user == "" && err == nil || user != "" && (err != nil || identity.User != user) {
+			t.Errorf("%q: %+v, %v", token, identity, err)
 		}
 		if err != nil && strings.Contains(err.Error(), "secret") {
 			t.Errorf("an error shows the password: %v", err)
@@ -35,7 +35,7 @@ func TestPlain(t *testing.T) {
 	}
 	e := NewPlain(check)
 	_, _, _ = step(t, e, "\x00alice\x00wrong")
-	if _, outcome, err := step(t, e, "\x00alice\x00secret"); outcome != nil || err == nil {
+	if _, identity, err := step(t, e, "\x00alice\x00secret"); identity != nil || err == nil {
 		t.Error("there was a second try")
 	}
 }
@@ -49,7 +49,7 @@ func TestScram(t *testing.T) {
 			t.Fatal(err)
 		}
 		credential := s.NewCredential(salted, []byte("salt"), MinIterations)
-		if !s.Proves(credential, "secret") || s.Proves(credential, "Secret") {
+		if !s.VerifyPassword(credential, "secret") || s.VerifyPassword(credential, "Secret") {
 			t.Errorf("%s: the credential is not that of its password alone", s)
 		}
 		lookup := func(user string, byToken bool) Credential {
@@ -62,7 +62,7 @@ func TestScram(t *testing.T) {
 			return NewDecoys([]byte("x"), nil).Scram(s, user)
 		}
 		nonces := 0
-		login := func(user, password string) (*Outcome, error) {
+		login := func(user, password string) (*Identity, error) {
 			e, err := NewScram(s, lookup, func() string { nonces++; return strings.Repeat("n", nonces) })
 			if err != nil {
 				t.Fatal(err)
@@ -77,16 +77,16 @@ func TestScram(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				answer, outcome, err := e.Step([]byte(said))
-				if err != nil || outcome != nil {
-					if outcome != nil {
-						if _, err := talk.Step(string(answer)); err != nil || !talk.Valid() {
+				response, identity, err := e.Step([]byte(said))
+				if err != nil || identity != nil {
+					if identity != nil {
+						if _, err := talk.Step(string(response)); err != nil || !talk.Valid() {
 							t.Errorf("the client does not believe the server: %v", err)
 						}
 					}
-					return outcome, err
+					return identity, err
 				}
-				said = string(answer)
+				said = string(response)
 			}
 		}
 		if o, err := login("al,ice", "secret"); err != nil || o.User != "al,ice" {
@@ -98,41 +98,41 @@ func TestScram(t *testing.T) {
 			}
 		}
 	}
-	if !byToken([]byte("n,,n=id,r=x,tokenauth=true")) || byToken([]byte("n,,n=tokenauth,r=true")) {
+	if !hasTokenAuth([]byte("n,,n=id,r=x,tokenauth=true")) || hasTokenAuth([]byte("n,,n=tokenauth,r=true")) {
 		t.Error("delegation tokens are not told from users")
 	}
 }
 
 func TestBearer(t *testing.T) {
 	ends := time.Unix(1, 0)
-	verify := func(token string) (Outcome, error) {
+	verify := func(token string) (Identity, error) {
 		if token != "good" {
-			return Outcome{}, errors.New("bad")
+			return Identity{}, errors.New("bad")
 		}
-		return Outcome{User: "alice", Expires: ends}, nil
+		return Identity{User: "alice", Expires: ends}, nil
 	}
 	for message, ok := range map[string]bool{
 		"n,,\x01auth=Bearer good\x01\x01": true, "n,a=alice,\x01auth=bearer good\x01x=y\x01\x01": true, "n,,\x01x=y\x01auth=Bearer good\x01\x01": true,
 		"n,a=bob,\x01auth=Bearer good\x01\x01": false, "n,,\x01auth=Bearer bad\x01\x01": false,
 	} {
 		e := NewBearer(verify)
-		answer, outcome, err := step(t, e, message)
-		if ok && (err != nil || outcome == nil || outcome.User != "alice" || !outcome.Expires.Equal(ends)) {
-			t.Errorf("%q: %+v, %v", message, outcome, err)
+		response, identity, err := step(t, e, message)
+		if ok && (err != nil || identity == nil || identity.User != "alice" || !identity.Expires.Equal(ends)) {
+			t.Errorf("%q: %+v, %v", message, identity, err)
 		}
 		if ok {
 			continue
 		}
-		if answer != invalidToken || outcome != nil || err != nil {
-			t.Errorf("%q: %q, %+v, %v", message, answer, outcome, err)
+		if response != invalidToken || identity != nil || err != nil {
+			t.Errorf("%q: %q, %+v, %v", message, response, identity, err)
 		}
-		if _, outcome, err = step(t, e, "\x01"); outcome != nil || err == nil {
-			t.Errorf("%q was acknowledged: %+v, %v", message, outcome, err)
+		if _, identity, err = step(t, e, "\x01"); identity != nil || err == nil {
+			t.Errorf("%q was acknowledged: %+v, %v", message, identity, err)
 		}
 	}
 	for _, message := range []string{"", "n,,", "p=tls-unique,,\x01auth=Bearer good\x01\x01", "n,,\x01auth=Basic good\x01\x01", "n,,\x01auth=Bearer good\x01auth=Bearer good\x01\x01", "n,,\x01\x01"} {
-		if _, outcome, err := step(t, NewBearer(verify), message); outcome != nil || err == nil {
-			t.Errorf("%q: %+v, %v", message, outcome, err)
+		if _, identity, err := step(t, NewBearer(verify), message); identity != nil || err == nil {
+			t.Errorf("%q: %+v, %v", message, identity, err)
 		}
 	}
 }
@@ -150,11 +150,11 @@ func FuzzSteps(f *testing.F) {
 		}
 		for _, e := range []Exchange{
 			s, NewPlain(func(string, string) bool { return false }),
-			NewBearer(func(string) (Outcome, error) { return Outcome{}, ErrCredentials }),
+			NewBearer(func(string) (Identity, error) { return Identity{}, ErrCredentials }),
 		} {
 			for _, token := range [][]byte{one, two, two} {
-				if _, outcome, _ := e.Step(token); outcome != nil {
-					t.Fatalf("%T: %q and %q are %+v", e, one, two, outcome)
+				if _, identity, _ := e.Step(token); identity != nil {
+					t.Fatalf("%T: %q and %q are %+v", e, one, two, identity)
 				}
 			}
 		}
@@ -170,7 +170,7 @@ func FuzzClaimed(f *testing.F) {
 	f.Add([]byte("y,a=alice,m=x,n=alice,r=n=x"))
 	f.Fuzz(func(t *testing.T, first []byte) {
 		check := func(mechanism, user string) {
-			if claimed := Claimed(mechanism, first); claimed != user && len(user) <= LongestName {
+			if claimed := ClaimedUser(mechanism, first); claimed != user && len(user) <= MaxUserNameBytes {
 				t.Errorf("%s %q looks up %q, and counts for %q", mechanism, first, user, claimed)
 			}
 		}
@@ -190,7 +190,7 @@ func FuzzClaimed(f *testing.F) {
 // the node much longer than it takes to send.
 func TestLongNamesAreNotLookedUp(t *testing.T) {
 	looked := 0
-	for size, want := range map[int]int{LongestName: 2, LongestName + 1: 0} {
+	for size, want := range map[int]int{MaxUserNameBytes: 2, MaxUserNameBytes + 1: 0} {
 		name := strings.Repeat("x", size)
 		_, _, _ = NewPlain(func(string, string) bool { looked++; return false }).Step([]byte("\x00" + name + "\x00secret"))
 		s, err := NewScram(ScramSHA256, func(string, bool) Credential {
@@ -201,7 +201,7 @@ func TestLongNamesAreNotLookedUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _, err = s.Step([]byte("n,,n=" + name + ",r=abc"))
-		if looked != want || (err == nil) != (want > 0) || err != nil && err != errName {
+		if looked != want || (err == nil) != (want > 0) || err != nil && err != errInvalidUserName {
 			t.Errorf("a name of %d bytes is looked up %d times, want %d: %v", size, looked, want, err)
 		}
 		looked = 0
@@ -212,11 +212,11 @@ func TestLongNamesAreNotLookedUp(t *testing.T) {
 func TestClaimed(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for _, test := range []struct{ mechanism, token, user string }{
-		{NamePlain, "\x00alice\x00secret", "alice"}, {NamePlain, "bob\x00alice\x00secret", "alice"}, {NamePlain, "alice", ""}, {NamePlain, "\x00" + long + "\x00x", long[:LongestName]},
+		{NamePlain, "\x00alice\x00secret", "alice"}, {NamePlain, "bob\x00alice\x00secret", "alice"}, {NamePlain, "alice", ""}, {NamePlain, "\x00" + long + "\x00x", long[:MaxUserNameBytes]},
 		{NameScramSHA256, "n,,n=al=2Cice,r=x", "al,ice"}, {NameScramSHA512, "n,a=n=bob,n=alice,r=n=x", "alice"}, {NameScramSHA256, "c=biws,r=x,p=x", ""},
-		{NameScramSHA256, "n,,n=" + long + ",r=x", long[:LongestName]}, {NameOAuthBearer, "n,,\x01auth=Bearer x\x01\x01", ""},
+		{NameScramSHA256, "n,,n=" + long + ",r=x", long[:MaxUserNameBytes]}, {NameOAuthBearer, "n,,\x01auth=Bearer x\x01\x01", ""},
 	} {
-		if got := Claimed(test.mechanism, []byte(test.token)); got != test.user {
+		if got := ClaimedUser(test.mechanism, []byte(test.token)); got != test.user {
 			t.Errorf("%s %.50q says %.50q, want %.50q", test.mechanism, test.token, got, test.user)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// scramExchange is a mechanism of SCRAM (RFC 5802) without channel binding, as Kafka has it.
+// scramExchange implements SCRAM (RFC 5802) without channel binding, like Kafka.
 type scramExchange struct {
-	talk    *scram.ServerConversation
-	byToken bool // known from the first message on
+	conversation *scram.ServerConversation
+	byToken      bool // the first message requested delegation token authentication
 }
 
-// NewScram begins an exchange by SCRAM. lookup returns the credential of a user or of a delegation
-// token, a decoy if there is none. nonce returns what nobody can guess and was never used.
+// NewScram starts a SCRAM exchange. lookup returns the credential of a user or delegation token, or
+// a decoy if it is not found. nonce must return a unique, unpredictable value.
 func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce func() string) (Exchange, error) {
 	e := new(scramExchange)
 	hash := scram.SHA256
@@ -24,8 +24,8 @@ func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce 
 		hash = scram.SHA512
 	}
 	server, err := hash.NewServer(func(user string) (scram.StoredCredentials, error) {
-		if len(user) > LongestName { // a decoy of it would take the node long
-			return scram.StoredCredentials{}, errName
+		if len(user) > MaxUserNameBytes { // avoid deriving a decoy from a huge name
+			return scram.StoredCredentials{}, errInvalidUserName
 		}
 		c := lookup(user, e.byToken)
 		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations}, StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
@@ -33,74 +33,74 @@ func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce 
 	if err != nil {
 		return nil, fmt.Errorf("sasl: %w", err)
 	}
-	e.talk = server.WithNonceGenerator(nonce).NewConversation()
+	e.conversation = server.WithNonceGenerator(nonce).NewConversation()
 	return e, nil
 }
 
-// LongestName is the longest name of a user, in bytes. Nobody looks whether there is a user of a
-// longer one: to hash it takes longer than to send it.
-const LongestName = 1 << 10
+// MaxUserNameBytes is the maximum user name length. Longer names are rejected before lookup because
+// hashing them costs more than sending them.
+const MaxUserNameBytes = 1 << 10
 
-var errName = errors.New("the user's name is empty or too long")
+var errInvalidUserName = errors.New("the user's name is empty or too long")
 
-// What a stranger has sent is kept until its next message, and counted in no budget meanwhile: so
-// it is little. A message has room for the longest name, twice or escaped, with a nonce and
-// extensions; the nonces of clients have some tens of bytes.
+// An unauthenticated client's first message is retained between steps outside any memory budget, so
+// it must be small. The limit fits a maximum-length name, repeated or escaped, plus a nonce and
+// extensions. Typical nonces are tens of bytes.
 const (
-	longestScram = 4 << 10
-	longestNonce = 512
+	maxScramMessageBytes = 4 << 10
+	maxNonceBytes        = 512
 )
 
-var errLong = fmt.Errorf("a message of SCRAM has at most %d bytes, and the client's nonce %d", longestScram, longestNonce)
+var errMessageTooLong = fmt.Errorf("SCRAM message exceeds %d bytes or client nonce exceeds %d bytes", maxScramMessageBytes, maxNonceBytes)
 
 // Step implements Exchange.
-func (e *scramExchange) Step(token []byte) ([]byte, *Outcome, error) {
-	if e.talk.Done() {
-		return nil, nil, errOver
+func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
+	if e.conversation.Done() {
+		return nil, nil, errExchangeComplete
 	}
-	first := e.talk.Username() == ""
-	if len(token) > longestScram || first && longNonce(token) {
-		return nil, nil, errLong
+	first := e.conversation.Username() == ""
+	if len(token) > maxScramMessageBytes || first && hasOversizedNonce(token) {
+		return nil, nil, errMessageTooLong
 	}
 	if !utf8.Valid(token) {
-		return nil, nil, errors.New("the token is not UTF-8")
+		return nil, nil, errors.New("SCRAM message is not valid UTF-8")
 	}
 	if first {
-		e.byToken = byToken(token)
+		e.byToken = hasTokenAuth(token)
 	}
-	answer, err := e.talk.Step(string(token))
-	user := e.talk.Username()
+	response, err := e.conversation.Step(string(token))
+	user := e.conversation.Username()
 	switch {
-	case errors.Is(err, errName):
-		return nil, nil, errName
-	case first && err != nil: // without the cause, which shows what was sent
-		return nil, nil, errors.New("the first message is not one of SCRAM without channel binding")
+	case errors.Is(err, errInvalidUserName):
+		return nil, nil, errInvalidUserName
+	case first && err != nil: // omit the cause, which quotes client input
+		return nil, nil, errors.New("first SCRAM message is malformed or requests unsupported channel binding")
 	case err != nil:
-		return nil, nil, &Refused{user, ErrCredentials}
+		return nil, nil, &AuthError{user, ErrCredentials}
 	case user == "":
-		return nil, nil, errName
-	case e.talk.AuthzID() != "" && e.talk.AuthzID() != user:
-		return nil, nil, &Refused{user, errors.New("it asked to act as somebody else")}
+		return nil, nil, errInvalidUserName
+	case e.conversation.AuthzID() != "" && e.conversation.AuthzID() != user:
+		return nil, nil, &AuthError{user, errors.New("authorization ID does not match the user name")}
 	case first:
-		return []byte(answer), nil, nil
+		return []byte(response), nil, nil
 	}
-	// the name is a part of the first message, which the connection is not to keep
-	return []byte(answer), &Outcome{User: strings.Clone(user), ByToken: e.byToken}, nil
+	// Clone the name so that the connection does not retain the entire first message.
+	return []byte(response), &Identity{User: strings.Clone(user), IsDelegationToken: e.byToken}, nil
 }
 
-// longNonce reports whether the first message of SCRAM has a nonce that is longer than any.
-func longNonce(first []byte) bool {
+// hasOversizedNonce reports whether the nonce in the first SCRAM message exceeds maxNonceBytes.
+func hasOversizedNonce(first []byte) bool {
 	for field := range strings.SplitSeq(string(first), ",") {
-		if nonce, ok := strings.CutPrefix(field, "r="); ok && len(nonce) > longestNonce {
+		if nonce, ok := strings.CutPrefix(field, "r="); ok && len(nonce) > maxNonceBytes {
 			return true
 		}
 	}
 	return false
 }
 
-// byToken reports whether the first message of SCRAM says that the user is a delegation token
+// hasTokenAuth reports whether the first SCRAM message requests delegation token authentication
 // (KIP-48).
-func byToken(first []byte) bool {
+func hasTokenAuth(first []byte) bool {
 	for field := range strings.SplitSeq(string(first), ",") {
 		if field == "tokenauth=true" {
 			return true

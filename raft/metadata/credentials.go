@@ -98,10 +98,10 @@ func (i *Image) Decoys() *sasl.Decoys {
 	if !i.HadUsers() {
 		return nil
 	}
-	return sasl.NewDecoys(i.UserSecret, func(yield func(string, sasl.Look) bool) {
+	return sasl.NewDecoys(i.UserSecret, func(yield func(string, sasl.CredentialParams) bool) {
 		for key := range i.Credentials {
 			c, _ := i.Credential(key.Mechanism, key.User)
-			if !yield(key.User, sasl.LookOf(key.Mechanism, c)) {
+			if !yield(key.User, sasl.ParamsOf(key.Mechanism, c)) {
 				return
 			}
 		}

@@ -169,7 +169,7 @@ func (s *Compactor) indexDirtyBatch(b batch.Batch) error {
 	if b.Control() || s.wasAborted(b) || !s.isReadable(b) {
 		return nil
 	}
-	return b.Outlines(func(r batch.Outline) bool {
+	return b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {
 			if before, found := s.offsets.put(digestKey(r.Key), r.Offset); found {
 				s.superseded.add(before - s.Dirty)
@@ -182,7 +182,7 @@ func (s *Compactor) indexDirtyBatch(b batch.Batch) error {
 // isReadable reports whether b's records can be decoded. Older versions accepted batches without
 // decoding them. An unreadable batch is retained unchanged and supersedes nothing.
 func (s *Compactor) isReadable(b batch.Batch) bool {
-	if s.offsets.from == 0 && b.Outlines(func(batch.Outline) bool { return true }) != nil {
+	if s.offsets.from == 0 && b.EachRecordInfo(func(batch.RecordInfo) bool { return true }) != nil {
 		s.unreadable[b.BaseOffset()] = true
 	}
 	return !s.unreadable[b.BaseOffset()]
@@ -192,7 +192,7 @@ func (s *Compactor) isReadable(b batch.Batch) bool {
 // offset map. Marks in unreadable batches have no effect.
 func (s *Compactor) markSupersededClean(b batch.Batch) error {
 	n := int64(0)
-	b.Outlines(func(r batch.Outline) bool {
+	b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if _, found := s.offsets.lookup(digestKey(r.Key)); found {
 			s.superseded.add(s.bitPosition(r.Offset, n))
 		}
@@ -245,7 +245,7 @@ func (s *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 		return nil, nil
 	}
 	before, n := s.tombstones, int64(-1)
-	retained, err := b.Filter(func(r batch.Outline) bool { n++; return s.shouldRetain(r, n) })
+	retained, err := b.Filter(func(r batch.RecordInfo) bool { n++; return s.shouldRetain(r, n) })
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
@@ -296,14 +296,14 @@ func (s *Compactor) appendBatch(b batch.Batch) (entry []byte) {
 
 // shouldRetain reports whether to retain the current batch's nth record, and counts retained
 // tombstones.
-func (s *Compactor) shouldRetain(r batch.Outline, n int64) bool {
+func (s *Compactor) shouldRetain(r batch.RecordInfo, n int64) bool {
 	if r.Key == nil || r.Offset < s.Start || s.superseded.has(s.bitPosition(r.Offset, n)) {
 		return false
 	}
 	if last, ok := s.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {
 		return false
 	}
-	if !r.Null {
+	if !r.Tombstone {
 		return true
 	}
 	if r.Offset < s.Tombstones {

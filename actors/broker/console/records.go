@@ -254,7 +254,7 @@ func (r *recordReader) decodeBatch(
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	err := b.EachWith(maxHeadersShown, func(x batch.Record) bool {
+	err := b.EachWithMaxHeaders(maxHeadersShown, func(x batch.Record) bool {
 		if x.Offset >= to {
 			return false
 		}

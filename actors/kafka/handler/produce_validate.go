@@ -65,7 +65,7 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 	}
 	v, err := b.Verify(d.recordConstraints())
 	if err == nil {
-		err = d.rejectInvalidRecords(v.Faulty)
+		err = d.rejectInvalidRecords(v.Invalid)
 	} else {
 		d.malformed = err.Kafka == kerr.InvalidRecord
 	}
@@ -99,15 +99,15 @@ func (d *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *pr
 
 // recordConstraints returns the key, timestamp and decompressed size constraints from the topic's
 // settings.
-func (d *batchValidator) recordConstraints() batch.Demands {
-	constraints := batch.Demands{
-		Keyed:    d.settings.Policy.Compact,
-		Earliest: math.MinInt64, Latest: math.MaxInt64,
-		Inflated: max(minDecompressionLimit, 4*d.settings.MaxMessageBytes),
+func (d *batchValidator) recordConstraints() batch.VerifyOptions {
+	constraints := batch.VerifyOptions{
+		RequireKey:   d.settings.Policy.Compact,
+		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
+		MaxDecompressedBytes: max(minDecompressionLimit, 4*d.settings.MaxMessageBytes),
 	}
 	if s := d.settings; !s.AppendTime {
-		constraints.Earliest = d.now - s.BeforeMS
-		constraints.Latest = d.now + min(s.AfterMS, math.MaxInt64-d.now)
+		constraints.MinTimestamp = d.now - s.BeforeMS
+		constraints.MaxTimestamp = d.now + min(s.AfterMS, math.MaxInt64-d.now)
 	}
 	return constraints
 }
@@ -119,12 +119,12 @@ const maxRecordErrors = 10_000
 // rejectInvalidRecords returns Kafka's error for a batch with invalid records, or nil if invalid is
 // empty. It lists them in recordErrors so that the producer can resend the valid records (KIP-467).
 // If they exceed recordErrorBudget, only the batch error is reported, as before KIP-467.
-func (d *batchValidator) rejectInvalidRecords(invalid []batch.Faulty) *protocol.Error {
+func (d *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *protocol.Error {
 	if len(invalid) == 0 {
 		return nil
 	}
 	err := protocol.Errorf(kerr.InvalidRecord, "One or more records have been rejected due to %d record errors in total", len(invalid))
-	if slices.ContainsFunc(invalid, func(f batch.Faulty) bool { return f.Fault == batch.BadTime }) {
+	if slices.ContainsFunc(invalid, func(f batch.InvalidRecord) bool { return f.Reason == batch.InvalidTimestamp }) {
 		err = protocol.Errorf(kerr.InvalidTimestamp, "One or more records have been rejected due to invalid timestamp")
 	}
 	if len(invalid) > d.recordErrorBudget {
@@ -142,12 +142,12 @@ func (d *batchValidator) rejectInvalidRecords(invalid []batch.Faulty) *protocol.
 // missingKeyMessage is a variable so that record errors can share one pointer.
 var missingKeyMessage = "Compacted topic cannot accept message without key"
 
-func (d *batchValidator) recordErrorMessage(f batch.Faulty) *string {
-	if f.Fault == batch.NoKey {
+func (d *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
+	if f.Reason == batch.MissingKey {
 		return &missingKeyMessage
 	}
 	constraints := d.recordConstraints()
-	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", f.Timestamp, f.Index, constraints.Earliest, constraints.Latest)
+	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", f.Timestamp, f.Index, constraints.MinTimestamp, constraints.MaxTimestamp)
 	return &s
 }
 

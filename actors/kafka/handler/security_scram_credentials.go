@@ -54,7 +54,7 @@ func describeUserSCRAMCredentials(c *Call) {
 func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 	out.User = user
-	for _, s := range sasl.Scrams {
+	for _, s := range sasl.ScramMechanisms {
 		if credential, ok := image.Credential(s, user); ok {
 			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
 			info.Mechanism, info.Iterations = int8(s), int32(credential.Iterations)

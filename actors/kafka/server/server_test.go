@@ -256,9 +256,9 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 		sent []byte
 		said string
 	}{
-		"a negative size":            {[]byte{0xff, 0xff, 0xff, 0xff}, "cannot hold a request header"},
-		"an oversized one":           {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "larger than socket.request.max.bytes"},
-		"an empty frame":             {[]byte{0, 0, 0, 0}, "cannot hold a request header"},
+		"a negative size":            {[]byte{0xff, 0xff, 0xff, 0xff}, "too small for a request header"},
+		"an oversized one":           {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "exceeds socket.request.max.bytes"},
+		"an empty frame":             {[]byte{0, 0, 0, 0}, "too small for a request header"},
 		"garbage":                    {[]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "sends HTTP"},
 		"an unknown key":             {frame(0x70, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not spoken"},
 		"a negative key":             {frame(0xff, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not spoken"},
@@ -266,7 +266,7 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 		"a version to come":          {frame(0, 1, 0x7f, 0, 0, 0, 0, 1, 0xff, 0xff), "Fetch (key 1) in version 32512 is not spoken"},
 		"a negative version":         {frame(0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff), "in version -1 is not spoken"},
 		"a cut body":                 {frame(metadata[4 : len(metadata)-2]...), "malformed request: Metadata v12"},
-		"a long client id":           {frame(0, 3, 0, 12, 0, 0, 0, 1, 0x7f, 0xff, 'x'), "32767 bytes are claimed where 1 are left"},
+		"a long client id":           {frame(0, 3, 0, 12, 0, 0, 0, 1, 0x7f, 0xff, 'x'), "field length 32767 exceeds the remaining 1 bytes"},
 		"a lying array":              {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff), "malformed request: Metadata v8"},
 		"a topic whose name is null": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0), "malformed request: Metadata v8"},
 		"topics that are null":       {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff), "an array is null (Produce v3)"},

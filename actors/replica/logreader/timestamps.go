@@ -78,7 +78,7 @@ func firstRecordAtOrAfter(b batch.Batch, from, ms int64) (at TimestampOffset, fo
 	if b.Control() {
 		return TimestampOffset{}, false, nil
 	}
-	err = b.Outlines(func(r batch.Outline) bool {
+	err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if found = r.Offset >= from && r.Timestamp >= ms; found {
 			at = TimestampOffset{r.Offset, r.Timestamp, b.LeaderEpoch()}
 		}
@@ -90,7 +90,7 @@ func firstRecordAtOrAfter(b batch.Batch, from, ms int64) (at TimestampOffset, fo
 // maxTimestampRecord returns the first record with the maximum timestamp among those in b with
 // offset >= from. found is false for a malformed batch.
 func maxTimestampRecord(b batch.Batch, from int64) (at TimestampOffset, found bool, err error) {
-	err = b.Outlines(func(r batch.Outline) bool {
+	err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Offset >= from && (!found || r.Timestamp > at.Timestamp) {
 			at, found = TimestampOffset{r.Offset, r.Timestamp, b.LeaderEpoch()}, true
 		}
@@ -127,7 +127,7 @@ func (l *Log) TimeAt(offset int64) (ms int64, found bool, err error) {
 		if !ok {
 			return 0, false, nil
 		}
-		err = b.Outlines(func(r batch.Outline) bool {
+		err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 			if r.Offset >= from {
 				ms, found = r.Timestamp, true
 			}

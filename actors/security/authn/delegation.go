@@ -80,16 +80,16 @@ type delegation struct {
 }
 
 // Step implements sasl.Exchange.
-func (d delegation) Step(token []byte) ([]byte, *sasl.Outcome, error) {
+func (d delegation) Step(token []byte) ([]byte, *sasl.Identity, error) {
 	answer, outcome, err := d.Exchange.Step(token)
-	if err != nil || outcome == nil || !outcome.ByToken {
+	if err != nil || outcome == nil || !outcome.IsDelegationToken {
 		return answer, outcome, err
 	}
 	t, ok := d.tokens.live(outcome.User)
 	owner, unreadable := authz.ParsePrincipal(t.Owner)
 	if !ok || unreadable != nil {
-		return nil, nil, &sasl.Refused{User: outcome.User, Err: sasl.ErrCredentials}
+		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	ends := time.UnixMilli(min(t.Expires, t.MaxExpiry))
-	return answer, &sasl.Outcome{User: owner.Name, ByToken: true, Token: outcome.User, Expires: ends}, nil
+	return answer, &sasl.Identity{User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: ends}, nil
 }

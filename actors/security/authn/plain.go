@@ -79,13 +79,13 @@ var errGone = errors.New("it was gone before its password was looked at")
 // is not it is held against a decoy, which takes as long. The caller has a turn of proving.
 func (s *Security) proves(user, password string) bool {
 	by, c := s.decoys().Plain(user)
-	for _, one := range sasl.Scrams {
+	for _, one := range sasl.ScramMechanisms {
 		if own, ok := s.options.Users.Credential(one, user); ok {
 			by, c = one, own
 			break
 		}
 	}
-	return by.Proves(c, password)
+	return by.VerifyPassword(c, password)
 }
 
 // parseUsers makes passwords of lines of user:password.
@@ -136,7 +136,7 @@ func parseJAAS(text string) (all passwords, err error) {
 	if !strings.Contains(text, plainModule) {
 		return nil, nil // whatever it is, nothing here reads it
 	}
-	modules, err := jaas.Read(text)
+	modules, err := jaas.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}

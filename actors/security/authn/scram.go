@@ -36,13 +36,13 @@ type unchanged struct {
 }
 
 // Step implements sasl.Exchange.
-func (u *unchanged) Step(token []byte) ([]byte, *sasl.Outcome, error) {
+func (u *unchanged) Step(token []byte) ([]byte, *sasl.Identity, error) {
 	answer, outcome, err := u.Exchange.Step(token)
-	if err != nil || outcome == nil || outcome.ByToken {
+	if err != nil || outcome == nil || outcome.IsDelegationToken {
 		return answer, outcome, err
 	}
 	if now, ok := u.security.options.Users.Credential(u.by, outcome.User); !ok || !bytes.Equal(now.StoredKey, u.key) {
-		return nil, nil, &sasl.Refused{User: outcome.User, Err: sasl.ErrCredentials}
+		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	return answer, outcome, nil
 }
@@ -59,7 +59,7 @@ func (s *Security) credential(by sasl.Scram, user string) sasl.Credential {
 
 // has reports whether a user has a password in the cluster.
 func (s *Security) has(user string) bool {
-	for _, by := range sasl.Scrams {
+	for _, by := range sasl.ScramMechanisms {
 		if _, ok := s.options.Users.Credential(by, user); ok {
 			return true
 		}

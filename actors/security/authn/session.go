@@ -162,7 +162,7 @@ func (s *Session) Authenticate(token []byte) (Answer, error) {
 func (s *Session) step(token []byte) (Answer, error) {
 	now, attempts := s.of.security.options.Now(), &s.of.security.attempts
 	if s.claimed == "" {
-		s.claimed = sasl.Claimed(s.mechanism, token)
+		s.claimed = sasl.ClaimedUser(s.mechanism, token)
 	}
 	if s.claimed != "" && !attempts.may(s.from, s.claimed, now) {
 		return Answer{}, s.refuse(s.mechanism, errTooMany)
@@ -192,9 +192,9 @@ func (s *Session) step(token []byte) (Answer, error) {
 }
 
 // login notes who the client is, which it may not change.
-func (s *Session) login(o *sasl.Outcome, now time.Time) error {
+func (s *Session) login(o *sasl.Identity, now time.Time) error {
 	if s.known && o.User != s.principal.Name {
-		return &sasl.Refused{User: o.User, Err: fmt.Errorf("it was %s before, and a login is renewed by the same user", s.principal)}
+		return &sasl.AuthError{User: o.User, Err: fmt.Errorf("it was %s before, and a login is renewed by the same user", s.principal)}
 	}
 	s.principal.Name, s.known, s.token = o.User, true, o.Token
 	s.stored = s.of.security.has(o.User)
@@ -208,7 +208,7 @@ func (s *Session) login(o *sasl.Outcome, now time.Time) error {
 // told is an error for the log, with the user that the client claims to be.
 func (s *Session) told(err error) error {
 	user := ""
-	if r := (*sasl.Refused)(nil); errors.As(err, &r) {
+	if r := (*sasl.AuthError)(nil); errors.As(err, &r) {
 		user = fmt.Sprintf(" as %.100q", r.User)
 	}
 	return fmt.Errorf("it could not log in%s by %s: %w", user, s.mechanism, err)
@@ -216,7 +216,7 @@ func (s *Session) told(err error) error {
 
 // public is what the client is told of an error: its own mistakes, and nothing of users or tokens.
 func public(err error) string {
-	if errors.Is(err, sasl.ErrCredentials) || errors.As(err, new(*sasl.Refused)) {
+	if errors.Is(err, sasl.ErrCredentials) || errors.As(err, new(*sasl.AuthError)) {
 		return sasl.ErrCredentials.Error()
 	}
 	return err.Error()

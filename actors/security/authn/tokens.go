@@ -55,26 +55,26 @@ func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), e
 const longestHeader = 16 << 10
 
 // verify returns who a token is of. Errors have nothing of the token.
-func (v *verifier) verify(token string) (sasl.Outcome, error) {
+func (v *verifier) verify(token string) (sasl.Identity, error) {
 	if header, _, _ := strings.Cut(token, "."); len(header) > longestHeader {
-		return sasl.Outcome{}, fmt.Errorf("the header of the token has %d bytes, at most %d", len(header), longestHeader)
+		return sasl.Identity{}, fmt.Errorf("the header of the token has %d bytes, at most %d", len(header), longestHeader)
 	}
 	parsed, err := jwt.ParseSigned(token, signatures)
 	if err != nil || len(parsed.Headers) != 1 {
-		return sasl.Outcome{}, errors.New("the token is not a JWT with a signature by RSA, ECDSA or EdDSA")
+		return sasl.Identity{}, errors.New("the token is not a JWT with a signature by RSA, ECDSA or EdDSA")
 	}
 	claims, all := jwt.Claims{}, map[string]any{}
 	if err := v.claims(parsed, &claims, &all); err != nil {
-		return sasl.Outcome{}, err
+		return sasl.Identity{}, err
 	}
 	user, _ := all[v.user].(string)
 	if user == "" {
-		return sasl.Outcome{}, fmt.Errorf("the token has no claim %s", v.user)
+		return sasl.Identity{}, fmt.Errorf("the token has no claim %s", v.user)
 	}
 	if err := v.holds(claims); err != nil {
-		return sasl.Outcome{}, &sasl.Refused{User: user, Err: err}
+		return sasl.Identity{}, &sasl.AuthError{User: user, Err: err}
 	}
-	return sasl.Outcome{User: user, Expires: claims.Expiry.Time()}, nil
+	return sasl.Identity{User: user, Expires: claims.Expiry.Time()}, nil
 }
 
 var errSignature = errors.New("the token's signature is of no key that its issuer has published")

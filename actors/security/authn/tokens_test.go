@@ -109,7 +109,7 @@ func TestTokens(t *testing.T) {
 		}
 		return all
 	}
-	login := func(token string) (*sasl.Outcome, error) {
+	login := func(token string) (*sasl.Identity, error) {
 		e, err := s.Listener("SASL_PLAINTEXT").find("OAUTHBEARER").begin()
 		if err != nil {
 			t.Fatal(err)

@@ -53,7 +53,7 @@ func (w *Web) Password(ctx context.Context, from netip.Addr, user, password stri
 		w.count("BASIC", "refused")
 		return authz.Anonymous, errTooMany
 	}
-	if user == "" || len(user) > sasl.LongestName || !w.holds(user, password) {
+	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.holds(user, password) {
 		attempts.failed(from, user, now)
 		w.count("BASIC", "refused")
 		return authz.Anonymous, sasl.ErrCredentials

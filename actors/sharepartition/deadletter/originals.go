@@ -26,7 +26,7 @@ func originals(letters []sharedelivery.Letter, read Read, most, largest int) (fo
 		full := int64(-1)
 		// with one header more than there is room for a record is too large,
 		// and a batch that cannot be read has no records here
-		_ = b.EachWith(largest/headerBytes+1, func(r batch.Record) bool {
+		_ = b.EachWithMaxHeaders(largest/headerBytes+1, func(r batch.Record) bool {
 			if n := size(r); r.Offset >= next && n <= largest && following(letters, r.Offset) == r.Offset {
 				if room -= n; room < 0 && len(found) > 0 {
 					full = r.Offset

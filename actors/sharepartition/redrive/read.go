@@ -155,7 +155,7 @@ func (r *run) open(ctx context.Context, b batch.Batch, from Place, upto int64) (
 		}
 	}
 	most, bytes := cmp.Or(r.Headers, math.MaxInt-1), 0
-	unreadable := b.EachWith(most+1, func(x batch.Record) bool {
+	unreadable := b.EachWithMaxHeaders(most+1, func(x batch.Record) bool {
 		if x.Offset < from.Offset {
 			return true
 		}

@@ -184,7 +184,7 @@ func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDesc
 		}
 		return g, nil
 	}
-	if adminclient.NoCoordinator(err) {
+	if adminclient.IsCoordinatorUnavailable(err) {
 		return nil, err
 	}
 	// DescribeGroups covers only classic groups, so try the other types, starting with KIP-848.

@@ -174,7 +174,7 @@ func connectionOf(java map[string]string) (set []string, err error) {
 
 // login finds who logs in in what Java calls a JAAS configuration.
 func login(text string) ([]string, error) {
-	modules, err := jaas.Read(text)
+	modules, err := jaas.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}

@@ -7,7 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// withCodec is a batch of records, the first of which has headers, compressed with a codec.
+// withCodec returns a compressed two-record batch whose first record has the given value and
+// headers.
 func withCodec(t testing.TB, codec int8, value []byte, headers ...Header) Batch {
 	t.Helper()
 	b := Batch(Build([]Record{{Key: []byte("k"), Value: value, Headers: headers}, {Value: []byte("second"), Headers: []Header{{"traceparent", []byte("another's")}}}}))
@@ -24,22 +25,22 @@ func withCodec(t testing.TB, codec int8, value []byte, headers ...Header) Batch 
 func TestFirstHeader(t *testing.T) {
 	headers := []Header{{"a", nil}, {"traceparent", []byte("00-01-02-03")}, {"b", []byte("x")}}
 	for codec := range int8(5) {
-		for range 3 { // readers are used again
+		for range 3 { // exercise decompressor reuse
 			b := withCodec(t, codec, []byte("value"), headers...)
 			if v, ok := b.FirstHeader("traceparent"); !ok || string(v) != "00-01-02-03" {
 				t.Errorf("codec %d: %q %v", codec, v, ok)
 			}
 			if v, ok := b.FirstHeader("none"); ok {
-				t.Errorf("codec %d: a header that is not there is %q", codec, v)
+				t.Errorf("codec %d: got %q for an absent header", codec, v)
 			}
 			if v, ok := withCodec(t, codec, []byte("value")).FirstHeader("traceparent"); ok {
-				t.Errorf("codec %d: the second record's header is taken for the first's: %q", codec, v)
+				t.Errorf("codec %d: got header %q from the second record", codec, v)
 			}
 		}
 	}
 }
 
-func TestFirstHeaderLooksAtTheBeginningOnly(t *testing.T) {
+func TestFirstHeaderReadsOnlyPrefix(t *testing.T) {
 	for _, codec := range []int8{1, 3, 4} {
 		b := withCodec(t, codec, bytes.Repeat([]byte("much "), 100_000), Header{"traceparent", []byte("x")})
 		if _, ok := b.FirstHeader("traceparent"); ok {
@@ -48,7 +49,7 @@ func TestFirstHeaderLooksAtTheBeginningOnly(t *testing.T) {
 	}
 }
 
-func TestFirstHeaderTakesAnyBytes(t *testing.T) {
+func TestFirstHeaderHandlesArbitraryInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := Batch(Build([]Record{{Value: []byte("x")}}))
 		b = append(b[:HeaderBytes], rapid.SliceOf(rapid.Byte()).Draw(t, "payload")...)
