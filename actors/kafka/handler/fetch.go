@@ -218,7 +218,7 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	}
 	for _, h := range g.spans {
 		h.Begin = begin
-		f.call.pending.Hand(h)
+		f.call.pending.TraceDelivery(h)
 	}
 	for _, cached := range g.served {
 		f.session.order.MoveToBack(cached.element)

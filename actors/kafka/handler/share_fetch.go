@@ -166,7 +166,7 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 		bytes += len(got.Records)
 		for _, s := range got.Traced {
 			s.Begin = begin
-			f.call.pending.Hand(s)
+			f.call.pending.TraceDelivery(s)
 		}
 	}
 	f.call.pending.SetResponseSize(bytes)

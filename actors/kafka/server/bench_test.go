@@ -12,28 +12,28 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// BenchmarkRequest is a request of 12 kB that is answered at once, over loopback: what reading,
-// queueing and writing cost, with tracing off and on. None of the requests is sampled.
+// BenchmarkRequest measures reading, queueing and responding to a 12 kB request over loopback, with
+// tracing off and on. No request is sampled.
 func BenchmarkRequest(b *testing.B) {
 	for name, tracer := range map[string]*tracing.Tracer{"tracing off": nil, "tracing on": tracing.NewTracer(0, nil)} {
 		b.Run(name, func(b *testing.B) {
-			_, address, _ := serve(b, Options{Tracer: tracer}, echo)
+			_, address, _ := startServer(b, Options{Tracer: tracer}, echo)
 			c, err := net.Dial("tcp", address)
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer c.Close()
-			request := encode(twelveKB(), 9, 1)
-			answer := make([]byte, 1<<10)
+			request := encode(newProduce12KB(), 9, 1)
+			response := make([]byte, 1<<10)
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := c.Write(request); err != nil {
 					b.Fatal(err)
 				}
-				if _, err := io.ReadFull(c, answer[:4]); err != nil {
+				if _, err := io.ReadFull(c, response[:4]); err != nil {
 					b.Fatal(err)
 				}
-				if _, err := io.ReadFull(c, answer[:binary.BigEndian.Uint32(answer)]); err != nil {
+				if _, err := io.ReadFull(c, response[:binary.BigEndian.Uint32(response)]); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -41,41 +41,41 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-// BenchmarkConnect is a client that connects, asks for the versions and goes. Over TLS nearly all
-// of it is cryptography, the client's among it: "TLS alone" is the same with nothing of ours.
+// BenchmarkConnect measures a connect, an ApiVersions request and a disconnect. Client and server
+// cryptography dominate with TLS. "TLS alone" is the baseline without the server.
 func BenchmarkConnect(b *testing.B) {
-	security, trusts := encrypted(b)
-	_, open, _ := serve(b, Options{}, echo)
-	_, closed, _ := serve(b, Options{Security: security}, echo)
-	alone, err := tls.Listen("tcp", "127.0.0.1:0", security.Listener("PLAINTEXT").TLS)
+	security, clientTLS := newTLSSecurity(b)
+	_, open, _ := startServer(b, Options{}, echo)
+	_, closed, _ := startServer(b, Options{Security: security}, echo)
+	bare, err := tls.Listen("tcp", "127.0.0.1:0", security.Listener("PLAINTEXT").TLS)
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer alone.Close()
-	go answerAlone(alone)
+	defer bare.Close()
+	go serveBareTLS(bare)
 	plain := func(address string) (net.Conn, error) { return net.Dial("tcp", address) }
-	safe := func(address string) (net.Conn, error) { return tls.Dial("tcp", address, trusts) }
-	for _, one := range []struct {
+	dialTLS := func(address string) (net.Conn, error) { return tls.Dial("tcp", address, clientTLS) }
+	for _, tc := range []struct {
 		name, address string
 		dial          func(string) (net.Conn, error)
-	}{{"plain", open, plain}, {"TLS", closed, safe}, {"TLS alone", alone.Addr().String(), safe}} {
-		b.Run(one.name, func(b *testing.B) {
+	}{{"plain", open, plain}, {"TLS", closed, dialTLS}, {"TLS alone", bare.Addr().String(), dialTLS}} {
+		b.Run(tc.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				c, err := one.dial(one.address)
+				c, err := tc.dial(tc.address)
 				if err != nil {
 					b.Fatal(err)
 				}
-				askVersions(b, c)
+				requestVersions(b, c)
 			}
 		})
 	}
 }
 
-// askVersions sends a request, reads how its answer begins, and goes.
-func askVersions(b *testing.B, c net.Conn) {
+// requestVersions sends ApiVersions, reads the response header and closes c.
+func requestVersions(b *testing.B, c net.Conn) {
 	defer c.Close()
-	_, err := c.Write(versions)
+	_, err := c.Write(versionsRequest)
 	if err == nil {
 		_, err = io.ReadFull(c, make([]byte, 8))
 	}
@@ -84,10 +84,10 @@ func askVersions(b *testing.B, c net.Conn) {
 	}
 }
 
-var versions = encode(kmsg.NewPtrApiVersionsRequest(), 3, 1)
+var versionsRequest = encode(kmsg.NewPtrApiVersionsRequest(), 3, 1)
 
-// answerAlone answers a request of every client, whatever it is.
-func answerAlone(l net.Listener) {
+// serveBareTLS sends a fixed response to the first request of each connection.
+func serveBareTLS(l net.Listener) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -95,15 +95,16 @@ func answerAlone(l net.Listener) {
 		}
 		go func() {
 			defer c.Close()
-			if _, err := io.ReadFull(c, make([]byte, len(versions))); err == nil {
+			if _, err := io.ReadFull(c, make([]byte, len(versionsRequest))); err == nil {
 				c.Write(make([]byte, 8))
 			}
 		}()
 	}
 }
 
-// twelveKB is a produce request; the server does not look into the records.
-func twelveKB() *kmsg.ProduceRequest {
+// newProduce12KB returns a Produce request with placeholder records, which the server does not
+// parse.
+func newProduce12KB() *kmsg.ProduceRequest {
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = make([]byte, 12_000)
 	topic := kmsg.NewProduceRequestTopic()

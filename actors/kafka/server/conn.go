@@ -41,7 +41,7 @@ type conn struct {
 	queued             uint64                         // total requests queued; owned by the reader
 	sequence           responseSequence               // guarded by the server's responseBudget
 
-	backlog stowed
+	backlog connBacklog
 	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil
 	// latency.Timestamp by which more request data must arrive; see growGrant
 	receiveDeadline atomic.Int64
@@ -122,7 +122,7 @@ func (c *conn) hasOnlyLongPolls() bool {
 func (c *conn) release(p *Pending) {
 	c.lastUsed.Store(int64(latency.Now()))
 	c.waiting.Add(-1)
-	c.unstow(p)
+	c.removeFromBacklog(p)
 	if p.releaseBuffers != nil {
 		p.releaseBuffers()
 	}

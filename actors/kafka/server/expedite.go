@@ -20,7 +20,7 @@ import (
 // requests such as CreateTopics can also wait indefinitely.
 
 // backlogCheckInterval is the minimum interval between scans while the backlog budget is full.
-const backlogCheckInterval = 2 * stowedRetry
+const backlogCheckInterval = 2 * backlogRetryInterval
 
 // backlogFullResetTime is the gap between scans after which the backlog budget no longer counts as
 // continuously full.
@@ -66,7 +66,7 @@ func (c *conn) setHead(p *Pending) {
 	if !c.expedited.Load() {
 		return
 	}
-	if c.backlog.taken() > 0 {
+	if c.backlog.totalBytes() > 0 {
 		p.due.markDue()
 	} else {
 		c.expedited.Store(false)
@@ -88,14 +88,14 @@ func (c *conn) growGrant(grant *requestGrant, n int) error {
 // reclaimBacklog is called when the backlog budget is full. It expedites the connections with the
 // largest backlogs, and closes slow senders and connections stalled beyond StallTimeout.
 func (s *Server) reclaimBacklog() {
-	now, lastCheck := latency.Now(), s.backlogBudget.looked.Load()
-	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) < backlogCheckInterval || !s.backlogBudget.looked.CompareAndSwap(lastCheck, int64(now)) {
+	now, lastCheck := latency.Now(), s.backlogBudget.lastCheck.Load()
+	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) < backlogCheckInterval || !s.backlogBudget.lastCheck.CompareAndSwap(lastCheck, int64(now)) {
 		return // another waiter has just checked
 	}
 	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) > backlogFullResetTime {
-		s.backlogBudget.since.Store(int64(now))
+		s.backlogBudget.fullSince.Store(int64(now))
 	}
-	full := time.Duration(latency.Timestamp(s.backlogBudget.since.Load()).NanosUntil(now))
+	full := time.Duration(latency.Timestamp(s.backlogBudget.fullSince.Load()).NanosUntil(now))
 	largest, slow := s.largestBacklogs(now)
 	for _, c := range slow {
 		c.closeSlow()
@@ -122,9 +122,9 @@ func (s *Server) largestBacklogs(now latency.Timestamp) (all, slow []*conn) {
 		if deadline := c.receiveDeadline.Load(); deadline != 0 && deadline < int64(now) {
 			slow = append(slow, c)
 		}
-		if n := c.backlog.taken(); n > peak/2 {
+		if n := c.backlog.totalBytes(); n > peak/2 {
 			all, peak = append(all, c), max(peak, n)
 		}
 	}
-	return slices.DeleteFunc(all, func(c *conn) bool { return c.backlog.taken() <= peak/2 }), slow
+	return slices.DeleteFunc(all, func(c *conn) bool { return c.backlog.totalBytes() <= peak/2 }), slow
 }

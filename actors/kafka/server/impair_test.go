@@ -10,19 +10,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// An answer that is made late leaves later by as much, and what it lies in is given back though it
-// never leaves.
+// The delay starts at resolution, and a dropped response still releases its buffers.
 func TestImpair(t *testing.T) {
-	const late = 50 * time.Millisecond
-	resolved, given := make(chan time.Time, 2), make(chan struct{})
-	_, address, _ := serve(t, Options{}, func(r *Request, p *Pending) {
+	const delay = 50 * time.Millisecond
+	resolved, released := make(chan time.Time, 2), make(chan struct{})
+	_, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) {
 		if r.Body.Key() == kmsg.Fetch.Int16() {
 			p.Impair(Impairment{Lost: errors.New("a test")})
-			p.Resolve(&protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse(), Release: func() { close(given) }})
+			p.Resolve(&protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse(), Release: func() { close(released) }})
 			return
 		}
-		p.Impair(Impairment{Delay: late})
-		time.AfterFunc(late, func() {
+		p.Impair(Impairment{Delay: delay})
+		time.AfterFunc(delay, func() {
 			resolved <- time.Now()
 			p.Resolve(r.Body.ResponseKind())
 		})
@@ -30,10 +29,10 @@ func TestImpair(t *testing.T) {
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	c.receive()
-	if took := time.Since(<-resolved); took < late {
-		t.Errorf("the answer left %s after it was there, want %s", took, late)
+	if took := time.Since(<-resolved); took < delay {
+		t.Errorf("got a delay of %s, want at least %s", took, delay)
 	}
 	c.send(encode(kmsg.NewPtrFetchRequest(), 12, 2))
-	c.ends()
-	<-given
+	c.awaitClose()
+	<-released
 }

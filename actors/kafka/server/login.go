@@ -174,7 +174,7 @@ func (c *conn) exchangeRawSASLToken() error {
 	grant.budget.endReceive(grant)
 	response, err := c.state.Session.Authenticate(token)
 	if err != nil || response.Err != nil {
-		c.server.passes(time.Now().Add(response.Delay), c.closed, c.server.stopping)
+		c.server.sleepUntil(time.Now().Add(response.Delay), c.closed, c.server.stopping)
 		return c.checkSession() // v0 reports failure only by closing the connection
 	}
 	c.state.From.Principal = c.state.Session.Principal()

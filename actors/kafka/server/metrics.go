@@ -93,7 +93,7 @@ func (s *Server) recordSent(sent []*Pending) {
 		}
 		s.metrics.recordLatency(p, now)
 		if p.traced != nil {
-			p.trace(now, s.options.Logger)
+			p.endTraces(now, s.options.Logger)
 		}
 		if c := s.options.Stages; c != nil && p.key == kmsg.Produce.Int16() {
 			c.Response.Record(p.resolved.NanosUntil(now))

@@ -48,7 +48,7 @@ func (c *conn) readRequests() error {
 // in-flight limits are reached. After StallTimeout it expedites the head response, because a paused
 // reader cannot detect a disconnect.
 func (c *conn) awaitCapacity() error {
-	for c.blocked.Load() || c.backlog.full() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes || c.waiting.Load() >= int64(c.server.options.MaxPending) {
+	for c.blocked.Load() || c.backlog.isFull() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes || c.waiting.Load() >= int64(c.server.options.MaxPending) {
 		var timeout <-chan time.Time
 		if !c.blocked.Load() { // a blocked write has its own deadline
 			timeout = time.After(c.server.options.StallTimeout)
@@ -185,7 +185,7 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 		grant.small = int16(binary.BigEndian.Uint16(head[4:])) != kmsg.Produce.Int16()
 		buffered = c.in.Buffered() >= 4+int(size)
 	}
-	if err := c.awaitStowable(grant); err != nil {
+	if err := c.reserveBacklog(grant); err != nil {
 		return nil, err
 	}
 	if !buffered { // a fully buffered request cannot be slow
@@ -237,7 +237,7 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 		c.longPolls.Add(1)
 		p.due.ch = make(chan struct{})
 	}
-	c.backlog.expect(p, h.Key.Int16())
+	c.backlog.trackRequest(p, h.Key.Int16())
 	c.queued++
 	c.queue <- p // cannot block after awaitCapacity
 	if body != nil {

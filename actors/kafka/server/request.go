@@ -161,7 +161,7 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 	if p.impairment != nil {
 		p.applyImpairment()
 	}
-	p.stow(p.response)
+	p.addToBacklog(p.response)
 	if p.read != 0 {
 		p.resolved = latency.Now()
 	}

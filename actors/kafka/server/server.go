@@ -150,7 +150,7 @@ type Server struct {
 	preauthConns   *preauth.Lobby[*conn]
 	handshakes     *preauth.Turns // limits concurrent TLS handshake work
 	responseBudget *responseBudget
-	backlogBudget  storeroom
+	backlogBudget  backlogBudget
 	metrics        serverMetrics
 	listeners      []net.Listener
 	lastConnID     atomic.Uint64  // most recently assigned connection ID
@@ -177,7 +177,7 @@ func Listen(o Options) (*Server, error) {
 		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
 		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), responseBudget: &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
 		budget:       &requestBudget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, diskBacklogged: o.DiskBacklogged, counters: o.Counters},
-		preauthConns: preauth.New[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: storeroom{limit: o.ResponseBytes / stowedShare},
+		preauthConns: preauth.New[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
 	}
 	s.handshakes = preauth.NewTurns(preauth.HalfTheProcessors())
 	s.preauthBudget = &requestBudget{limit: preauthBudgetBytes, reserve: preauthBudgetBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, counters: o.Counters}
@@ -241,7 +241,7 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 		s.connsByAddress[c.address]++
 		s.metrics.accepted.Add(1)
 		s.running.Go(c.readLoop)
-		s.running.Go(c.write)
+		s.running.Go(c.writeLoop)
 		s.mu.Unlock()
 		return
 	}

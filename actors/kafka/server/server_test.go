@@ -18,81 +18,81 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
-// fake speaks every API as kmsg knows it, Fetch from version 4 on, and answers as the test says.
-type fake struct{ handle func(*Request, *Pending) }
+// fakeHandler supports all kmsg API versions except Fetch below v4, and delegates to handle.
+type fakeHandler struct{ handle func(*Request, *Pending) }
 
-func (f fake) Handle(r *Request, p *Pending) { f.handle(r, p) }
+func (f fakeHandler) Handle(r *Request, p *Pending) { f.handle(r, p) }
 
-func (f fake) Supports(key, version int16) bool {
+func (f fakeHandler) Supports(key, version int16) bool {
 	r := kmsg.RequestForKey(key)
 	return r != nil && version >= 0 && version <= r.MaxVersion() && (key != kmsg.Fetch.Int16() || version >= 4)
 }
 
-func (f fake) IsLongPoll(key int16) bool {
+func (f fakeHandler) IsLongPoll(key int16) bool {
 	return key == kmsg.Fetch.Int16() || key == kmsg.JoinGroup.Int16() || key == kmsg.SyncGroup.Int16()
 }
 
-func (f fake) Versions() kmsg.Response {
+func (f fakeHandler) Versions() kmsg.Response {
 	r := kmsg.NewPtrApiVersionsResponse()
 	r.ErrorCode = kerr.UnsupportedVersion.Code
 	return r
 }
 
-// echo answers every request at once with an empty answer.
+// echo immediately resolves every request with an empty response.
 func echo(r *Request, p *Pending) { p.Resolve(r.Body.ResponseKind()) }
 
-// logs is what the server logged.
-type logs struct {
+// logBuffer captures log output and is safe for concurrent use.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logs) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *logs) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-// serve starts a server on loopback and returns it with its address and its logs.
-func serve(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, string, *logs) {
+// startServer starts a server on loopback and returns it with its address and log output.
+func startServer(t testing.TB, o Options, handle func(*Request, *Pending)) (*Server, string, *logBuffer) {
 	t.Helper()
-	l := &logs{}
+	l := &logBuffer{}
 	o.Listeners = []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}
 	if o.Counters == nil {
 		o.Counters = &inflight.Counters{}
 	}
-	o.Handler, o.Logger = fake{handle}, slog.New(slog.NewTextHandler(l, nil))
+	o.Handler, o.Logger = fakeHandler{handle}, slog.New(slog.NewTextHandler(l, nil))
 	s, err := Listen(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Start()
 	t.Cleanup(func() { s.Close() })
-	t.Cleanup(func() { s.balanced(t, o.Counters) })
+	t.Cleanup(func() { s.closeAndCheckLeaks(t, o.Counters) })
 	return s, s.Addresses()[0].String(), l
 }
 
-// balanced closes the server and sees that all it has taken is given back, but for requests that
-// the test has not resolved.
-func (s *Server) balanced(t testing.TB, l *inflight.Counters) {
+// closeAndCheckLeaks closes the server and verifies that the in-flight counters reach zero, except
+// for unresolved requests.
+func (s *Server) closeAndCheckLeaks(t testing.TB, l *inflight.Counters) {
 	s.Close()
 	var open inflight.Snapshot
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); <-time.After(time.Millisecond) {
 		if open = l.Read(); open["requests"] > 0 {
-			open["requests"], open["request_bytes"] = 0, 0 // a test may leave them unanswered
+			open["requests"], open["request_bytes"] = 0, 0 // a test may leave requests unresolved
 		}
 		if open.Outstanding() == "" {
 			return
 		}
 	}
 	if !t.Failed() {
-		t.Errorf("the server is closed, and its ledger has %s", open.Outstanding())
+		t.Errorf("resources leaked after Close: %s", open.Outstanding())
 	}
 }
 
@@ -125,7 +125,7 @@ func (c client) send(b []byte) {
 	}
 }
 
-// receive returns the correlation id of the next answer and what follows it.
+// receive returns the correlation ID and remaining bytes of the next response.
 func (c client) receive() (int32, []byte) {
 	c.Helper()
 	var size [4]byte
@@ -139,8 +139,8 @@ func (c client) receive() (int32, []byte) {
 	return int32(binary.BigEndian.Uint32(b)), b[4:]
 }
 
-// ends waits until the server closes the connection, and returns how many bytes came before.
-func (c client) ends() int64 {
+// awaitClose waits until the server closes the connection and returns the number of bytes read.
+func (c client) awaitClose() int64 {
 	c.Helper()
 	n, err := io.Copy(io.Discard, c)
 	if e, ok := err.(net.Error); ok && e.Timeout() {
@@ -149,8 +149,8 @@ func (c client) ends() int64 {
 	return n
 }
 
-// ended reports whether the server has closed a connection on which no answer is due.
-func (c client) ended() bool {
+// isClosed reports whether the server has closed the connection. No response may be pending.
+func (c client) isClosed() bool {
 	c.SetReadDeadline(time.Now().Add(time.Millisecond))
 	defer c.SetReadDeadline(time.Now().Add(20 * time.Second))
 	_, err := c.Read(make([]byte, 1))
@@ -162,7 +162,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !ok(); {
 		if time.Now().After(end) {
-			t.Fatalf("not within 20 s: %s", what)
+			t.Fatalf("condition not met within 20 s: %s", what)
 		}
 		select {
 		case <-time.After(time.Millisecond):
@@ -171,10 +171,10 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func TestAnswersLeaveInTheOrderOfTheRequests(t *testing.T) {
+func TestResponsesSentInRequestOrder(t *testing.T) {
 	const n = 50
 	all := make(chan *Pending, n)
-	_, address, _ := serve(t, Options{}, func(_ *Request, p *Pending) { all <- p })
+	_, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) { all <- p })
 	c := dial(t, address)
 	for i := range int32(n) {
 		c.send(encode(kmsg.NewPtrHeartbeatRequest(), 4, i))
@@ -190,13 +190,13 @@ func TestAnswersLeaveInTheOrderOfTheRequests(t *testing.T) {
 	}
 	for i := range int32(n) {
 		if id, _ := c.receive(); id != i {
-			t.Fatalf("answer %d came where %d was due", id, i)
+			t.Fatalf("got correlation ID %d, want %d", id, i)
 		}
 	}
 }
 
-func TestRequestsWithoutAnswerKeepTheOrder(t *testing.T) {
-	_, address, _ := serve(t, Options{}, func(r *Request, p *Pending) {
+func TestNilResponsePreservesOrder(t *testing.T) {
+	_, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) {
 		if r.Body.Key() == int16(kmsg.Produce) {
 			p.Resolve(nil)
 			return
@@ -207,13 +207,13 @@ func TestRequestsWithoutAnswerKeepTheOrder(t *testing.T) {
 	c.send(encode(kmsg.NewPtrProduceRequest(), 9, 1))
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
 	if id, _ := c.receive(); id != 2 {
-		t.Fatalf("answer %d", id)
+		t.Fatalf("got correlation ID %d, want 2", id)
 	}
 }
 
-func TestRequestTellsWhoAsks(t *testing.T) {
+func TestRequestIdentifiesClient(t *testing.T) {
 	seen := make(chan *Request, 2)
-	_, address, _ := serve(t, Options{}, func(r *Request, p *Pending) { seen <- r; echo(r, p) })
+	_, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) { seen <- r; echo(r, p) })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
@@ -226,8 +226,8 @@ func TestRequestTellsWhoAsks(t *testing.T) {
 	}
 }
 
-func TestUnknownVersionOfApiVersionsIsAnsweredInVersion0(t *testing.T) {
-	_, address, _ := serve(t, Options{}, echo)
+func TestApiVersionsFallsBackToV0(t *testing.T) {
+	_, address, _ := startServer(t, Options{}, echo)
 	c := dial(t, address)
 	frame := encode(kmsg.NewPtrApiVersionsRequest(), 4, 7)
 	binary.BigEndian.PutUint16(frame[6:], 99)
@@ -235,78 +235,77 @@ func TestUnknownVersionOfApiVersionsIsAnsweredInVersion0(t *testing.T) {
 	id, body := c.receive()
 	r := kmsg.NewPtrApiVersionsResponse()
 	if err := r.ReadFrom(body); err != nil || id != 7 || r.ErrorCode != kerr.UnsupportedVersion.Code {
-		t.Fatalf("answer %d: %+v %v", id, r, err)
+		t.Fatalf("got response %d: %+v, %v; want ID 7 with UNSUPPORTED_VERSION", id, r, err)
 	}
 	c.send(encode(kmsg.NewPtrApiVersionsRequest(), 3, 8))
 	if id, _ := c.receive(); id != 8 {
-		t.Fatalf("answer %d on the same connection", id)
+		t.Fatalf("got correlation ID %d, want 8", id)
 	}
 }
 
-// frame is bytes behind a size that is theirs.
+// frame prefixes body with its length.
 func frame(body ...byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// What cannot be understood closes its connection with a line that names the peer and the fault,
-// and harms nobody else.
+// Invalid input closes only its own connection, and the log names the peer and the cause.
 func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 	metadata := encode(kmsg.NewPtrMetadataRequest(), 12, 1)
 	for name, test := range map[string]struct {
-		sent []byte
-		said string
+		sent    []byte
+		wantLog string
 	}{
 		"a negative size":            {[]byte{0xff, 0xff, 0xff, 0xff}, "too small for a request header"},
-		"an oversized one":           {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "exceeds socket.request.max.bytes"},
+		"an oversized frame":         {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "exceeds socket.request.max.bytes"},
 		"an empty frame":             {[]byte{0, 0, 0, 0}, "too small for a request header"},
-		"garbage":                    {[]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "sends HTTP"},
-		"an unknown key":             {frame(0x70, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not spoken"},
-		"a negative key":             {frame(0xff, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not spoken"},
-		"an old version":             {encode(kmsg.NewPtrFetchRequest(), 3, 1), "Fetch (key 1) in version 3 is not spoken"},
-		"a version to come":          {frame(0, 1, 0x7f, 0, 0, 0, 0, 1, 0xff, 0xff), "Fetch (key 1) in version 32512 is not spoken"},
-		"a negative version":         {frame(0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff), "in version -1 is not spoken"},
-		"a cut body":                 {frame(metadata[4 : len(metadata)-2]...), "malformed request: Metadata v12"},
+		"garbage":                    {[]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "received HTTP"},
+		"an unknown key":             {frame(0x70, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
+		"a negative key":             {frame(0xff, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
+		"an old version":             {encode(kmsg.NewPtrFetchRequest(), 3, 1), "Fetch (key 1) version 3 is not supported"},
+		"a future version":           {frame(0, 1, 0x7f, 0, 0, 0, 0, 1, 0xff, 0xff), "Fetch (key 1) version 32512 is not supported"},
+		"a negative version":         {frame(0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff), "version -1 is not supported"},
+		"a truncated body":           {frame(metadata[4 : len(metadata)-2]...), "malformed request: Metadata v12"},
 		"a long client id":           {frame(0, 3, 0, 12, 0, 0, 0, 1, 0x7f, 0xff, 'x'), "field length 32767 exceeds the remaining 1 bytes"},
-		"a lying array":              {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff), "malformed request: Metadata v8"},
+		"an invalid array length":    {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff), "malformed request: Metadata v8"},
 		"a topic whose name is null": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0), "malformed request: Metadata v8"},
 		"topics that are null":       {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff), "an array is null (Produce v3)"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, address, logged := serve(t, Options{MaxRequestBytes: 1 << 20}, echo)
+			s, address, logged := startServer(t, Options{MaxRequestBytes: 1 << 20}, echo)
 			good, bad := dial(t, address), dial(t, address)
 			bad.send(test.sent)
-			if n := bad.ends(); n > 0 {
-				t.Errorf("%d bytes were answered", n)
+			if n := bad.awaitClose(); n > 0 {
+				t.Errorf("got %d response bytes, want 0", n)
 			}
 			peer := "client=" + bad.LocalAddr().String() + " "
-			eventually(t, "a line names the peer and the fault", func() bool {
-				return strings.Contains(logged.String(), peer) && strings.Contains(logged.String(), test.said)
+			eventually(t, "peer and cause logged", func() bool {
+				return strings.Contains(logged.String(), peer) && strings.Contains(logged.String(), test.wantLog)
 			})
 			good.send(metadata)
 			good.receive()
-			eventually(t, "only the other connection is left, and nothing is held", func() bool { return s.Connections() == 1 && s.budget.inUse() == 0 })
+			eventually(t, "invalid connection closed and memory released", func() bool { return s.Connections() == 1 && s.budget.inUse() == 0 })
 		})
 	}
 }
 
-// A client that goes away between requests is no news; one that does in the middle of one is named.
-func TestACutFrameIsTold(t *testing.T) {
-	s, address, logged := serve(t, Options{}, echo)
+// A disconnect is logged only if it interrupts a request.
+func TestTruncatedFrameLogged(t *testing.T) {
+	s, address, logged := startServer(t, Options{}, echo)
 	whole := encode(kmsg.NewPtrMetadataRequest(), 12, 1)
 	for i, n := range []int{0, 1, 4, 9, len(whole) - 1} {
 		c := dial(t, address)
 		c.send(whole[:n])
 		c.Close()
 		peer := "client=" + c.LocalAddr().String() + " "
-		eventually(t, "the connection is forgotten, and told if a request was begun", func() bool {
+		eventually(t, "connection removed, and logged only if mid-request", func() bool {
 			return s.lastConnID.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 && strings.Contains(logged.String(), peer) == (n > 0)
 		})
 	}
 }
 
-func TestClosedTellsThatNobodyWaits(t *testing.T) {
+func TestClosedChannelSignalsDisconnect(t *testing.T) {
 	closed := make(chan struct{})
-	s, address, _ := serve(t, Options{}, func(r *Request, p *Pending) {
+	s, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) {
 		go func() {
 			<-r.Connection.Closed
 			echo(r, p)
@@ -315,17 +314,17 @@ func TestClosedTellsThatNobodyWaits(t *testing.T) {
 	})
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
-	eventually(t, "the connection is there", func() bool { return s.Connections() == 1 })
+	eventually(t, "connection accepted", func() bool { return s.Connections() == 1 })
 	c.Close()
 	<-closed
 }
 
-func TestTooManyConnectionsAreRefused(t *testing.T) {
-	s, address, _ := serve(t, Options{MaxConnections: 1}, echo)
+func TestMaxConnectionsEnforced(t *testing.T) {
+	s, address, _ := startServer(t, Options{MaxConnections: 1}, echo)
 	first := dial(t, address)
 	first.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	first.receive()
-	dial(t, address).ends()
+	dial(t, address).awaitClose()
 	if all := s.Clients("", 9); len(all) != 1 || all[0].Address != first.LocalAddr().String() || all[0].Principal != "User:ANONYMOUS" || all[0].Since.IsZero() {
 		t.Errorf("%+v", all)
 	}
@@ -335,32 +334,32 @@ func TestTooManyConnectionsAreRefused(t *testing.T) {
 
 func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 	waits := make(chan *Pending, 1)
-	_, address, _ := serve(t, Options{IdleTimeout: 50 * time.Millisecond}, func(_ *Request, p *Pending) { waits <- p })
+	_, address, _ := startServer(t, Options{IdleTimeout: 50 * time.Millisecond}, func(_ *Request, p *Pending) { waits <- p })
 	var waiting client
-	eventually(t, "a request comes before its connection is taken for idle", func() bool {
+	eventually(t, "request received before the idle timeout", func() bool {
 		waiting = dial(t, address)
 		_, err := waiting.Write(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
-		eventually(t, "it is read, or the connection ends", func() bool { return err != nil || len(waits) > 0 || waiting.ended() })
+		eventually(t, "request read or connection closed", func() bool { return err != nil || len(waits) > 0 || waiting.isClosed() })
 		return len(waits) > 0
 	})
 	p := <-waits
-	dial(t, address).ends()
+	dial(t, address).awaitClose()
 	r := kmsg.NewPtrMetadataResponse()
 	r.Version = 12
 	p.Resolve(r)
 	waiting.receive()
-	waiting.ends()
+	waiting.awaitClose()
 }
 
-func TestCloseLetsAnswersUnderWayLeave(t *testing.T) {
+func TestCloseDrainsPendingResponses(t *testing.T) {
 	got := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{CloseGrace: 20 * time.Second}, func(_ *Request, p *Pending) { got <- p })
+	s, address, _ := startServer(t, Options{CloseGrace: 20 * time.Second}, func(_ *Request, p *Pending) { got <- p })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 5))
 	p := <-got
 	closed := make(chan struct{})
 	go func() { s.Close(); close(closed) }()
-	eventually(t, "nobody is let in any more", func() bool {
+	eventually(t, "listener closed", func() bool {
 		again, err := net.Dial("tcp", address)
 		if err == nil {
 			again.Close()
@@ -371,37 +370,36 @@ func TestCloseLetsAnswersUnderWayLeave(t *testing.T) {
 	r.Version = 12
 	p.Resolve(r)
 	if id, _ := c.receive(); id != 5 {
-		t.Fatalf("answer %d", id)
+		t.Fatalf("got correlation ID %d, want 5", id)
 	}
 	<-closed
 }
 
-func TestCloseDoesNotWaitForEver(t *testing.T) {
+func TestCloseStopsAfterGracePeriod(t *testing.T) {
 	got := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{CloseGrace: 10 * time.Millisecond}, func(_ *Request, p *Pending) { got <- p })
+	s, address, _ := startServer(t, Options{CloseGrace: 10 * time.Millisecond}, func(_ *Request, p *Pending) { got <- p })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 5))
 	p := <-got
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	c.ends()
-	p.Resolve(nil) // late, and to nobody
+	c.awaitClose()
+	p.Resolve(nil) // resolving after Close is harmless
 }
 
-func TestListenTellsWhichListenerFailed(t *testing.T) {
-	_, address, _ := serve(t, Options{}, echo)
-	_, err := Listen(Options{Handler: fake{echo}, Listeners: []Listener{{Name: "OTHER", Listen: address}}})
+func TestListenErrorNamesListener(t *testing.T) {
+	_, address, _ := startServer(t, Options{}, echo)
+	_, err := Listen(Options{Handler: fakeHandler{echo}, Listeners: []Listener{{Name: "OTHER", Listen: address}}})
 	if err == nil || !strings.Contains(err.Error(), "OTHER") || !strings.Contains(err.Error(), address) {
 		t.Fatalf("%v", err)
 	}
 }
 
-// TestConnectedClientsHoldNothing: a client that has its answers and stays connected has nothing in
-// flight.
-func TestConnectedClientsHoldNothing(t *testing.T) {
+// The in-flight counters return to zero after each response while the client stays connected.
+func TestIdleConnectionHoldsNoResources(t *testing.T) {
 	o := Options{Counters: &inflight.Counters{}}
-	_, address, _ := serve(t, o, echo)
+	_, address, _ := startServer(t, o, echo)
 	c := dial(t, address)
 	for i := range int32(3) {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))

@@ -43,7 +43,7 @@ func trickle(t *testing.T, c client) (closed chan struct{}) {
 
 func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 	const mib = 1 << 20
-	s, address, logged := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond}, echo)
+	s, address, logged := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond}, echo)
 	slow := dial(t, address)
 	half(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
@@ -52,7 +52,7 @@ func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // has the reserve
 	small.receive()
 	large := dial(t, address)
-	large.send(produceOf(3 * mib))
+	large.send(encodeProduce(3 * mib))
 	large.receive()
 	select {
 	case <-closed:
@@ -68,11 +68,11 @@ func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 // kind overtake it: several at once, none of which would fit.
 func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour}, echo)
+	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour}, echo)
 	half(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
 	var all sync.WaitGroup
-	for _, frame := range [][]byte{encode(kmsg.NewPtrMetadataRequest(), 12, 1), produceOf(100), produceOf(mib), produceOf(mib), produceOf(mib)} {
+	for _, frame := range [][]byte{encode(kmsg.NewPtrMetadataRequest(), 12, 1), encodeProduce(100), encodeProduce(mib), encodeProduce(mib), encodeProduce(mib)} {
 		c := dial(t, address)
 		all.Go(func() {
 			for range 20 {
@@ -94,11 +94,11 @@ func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 // same.
 func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
+	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
 	half(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
 	waits, small := dial(t, address), dial(t, address)
-	go waits.Write(produceOf(3 * mib))
+	go waits.Write(encodeProduce(3 * mib))
 	eventually(t, "the slow one is closed", func() bool {
 		small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		small.receive()
@@ -108,8 +108,8 @@ func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
 }
 
 func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
-	s, address, _ := serve(t, Options{InFlightBytes: 4 << 20, SlowCheckInterval: time.Millisecond}, echo)
-	c, frame := dial(t, address), produceOf(1<<20)
+	s, address, _ := startServer(t, Options{InFlightBytes: 4 << 20, SlowCheckInterval: time.Millisecond}, echo)
+	c, frame := dial(t, address), encodeProduce(1<<20)
 	c.send(frame[:1<<19])
 	eventually(t, "the first half is there", func() bool { return s.budget.inUse() > 0 })
 	other := dial(t, address)
@@ -202,19 +202,19 @@ func TestWhoWaitedIsNotSlow(t *testing.T) {
 func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 	const mib = 1 << 20
 	drops := make(chan func(), 100)
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
+	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
 		drops <- p.Hold()
 		echo(r, p) // the client has its answer, the records are still on their way
 	})
 	c := dial(t, address)
 	for range 3 {
-		c.send(produceOf(mib))
+		c.send(encodeProduce(mib))
 		c.receive()
 	}
 	if n := s.budget.inUse(); n < 3*mib {
 		t.Errorf("%d bytes are under way, three requests of 1 MiB are", n)
 	}
-	go c.Write(bytes.Repeat(produceOf(mib), 8)) // ends with the connection
+	go c.Write(bytes.Repeat(encodeProduce(mib), 8)) // ends with the connection
 	go io.Copy(io.Discard, c)
 	var grant []func()
 	for range 4 {
@@ -243,7 +243,7 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 
 func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
 	grant := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { grant <- p })
+	s, address, _ := startServer(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { grant <- p })
 	r := kmsg.NewPtrMetadataRequest()
 	for range 10_000 {
 		r.Topics = append(r.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr("")})
@@ -263,12 +263,12 @@ func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
 	}
 	big := dial(t, address)
 	go big.Write(encode(r, 8, 1))
-	big.ends()
+	big.awaitClose()
 	eventually(t, "nothing is left of a request that was refused", func() bool { return s.budget.inUse() == 0 && s.Connections() == 1 })
 }
 
 func TestStrangersAreCalledByTheirNames(t *testing.T) {
-	s, address, logged := serve(t, Options{}, echo)
+	s, address, logged := startServer(t, Options{}, echo)
 	for first, says := range map[string]string{
 		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03": "TLS handshake",
 		"GET /metrics HTTP/1.1\r\n\r\n":                "sends HTTP",
@@ -276,13 +276,13 @@ func TestStrangersAreCalledByTheirNames(t *testing.T) {
 	} {
 		c := dial(t, address)
 		c.send([]byte(first))
-		c.ends()
+		c.awaitClose()
 		eventually(t, "a line says "+says, func() bool { return strings.Contains(logged.String(), says) })
 	}
 	for range 50 {
 		c := dial(t, address)
 		c.send([]byte("GET / HTTP/1.0\r\n\r\n"))
-		c.ends()
+		c.awaitClose()
 	}
 	eventually(t, "all are forgotten", func() bool { return s.Connections() == 0 })
 	if n := strings.Count(logged.String(), "\n"); n > 2*wrongProtocolLinesPerMinute {

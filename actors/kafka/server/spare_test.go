@@ -13,10 +13,10 @@ func TestABufferIsNotMuchLargerThanItsAnswer(t *testing.T) {
 	reused := 0
 	for round := range 3 {
 		for mib := 1; mib <= 20; mib++ {
-			giveBack(make([]byte, 0, mib<<20+round<<10))
+			putBuffer(make([]byte, 0, mib<<20+round<<10))
 		}
-		for _, bytes := range []int{commonSpare + 1, 3 << 20 / 2, 2 << 20, 5 << 20, 15 << 20, mostSpare - 1, mostSpare, 40 << 20} {
-			b := spare(bytes)
+		for _, bytes := range []int{maxSharedBufferBytes + 1, 3 << 20 / 2, 2 << 20, 5 << 20, 15 << 20, maxPooledBufferBytes - 1, maxPooledBufferBytes, 40 << 20} {
+			b := getBuffer(bytes)
 			if len(b) != 0 || cap(b) > 2*bytes {
 				t.Fatalf("an answer of %d bytes gets a buffer of %d with %d in it", bytes, cap(b), len(b))
 			}
@@ -24,7 +24,7 @@ func TestABufferIsNotMuchLargerThanItsAnswer(t *testing.T) {
 				reused++
 			}
 		}
-		if b := spare(100); cap(b) > commonSpare {
+		if b := getBuffer(100); cap(b) > maxSharedBufferBytes {
 			t.Fatalf("a small answer gets a buffer of %d", cap(b))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func TestStagesOfProduceRequests(t *testing.T) {
 	var clock latency.Recorder
 	later := make(chan *Pending, 1)
-	_, address, _ := serve(t, Options{Stages: &clock}, func(r *Request, p *Pending) {
+	_, address, _ := startServer(t, Options{Stages: &clock}, func(r *Request, p *Pending) {
 		switch r.Body.(type) {
 		case *kmsg.ProduceRequest:
 			if r.Body.(*kmsg.ProduceRequest).Acks == 0 {
@@ -31,9 +31,9 @@ func TestStagesOfProduceRequests(t *testing.T) {
 	all.Acks = -1
 	c.send(encode(all, 9, 3))
 	p := <-later
-	answer := kmsg.NewPtrProduceResponse()
-	answer.Version = 9
-	p.Resolve(answer)
+	response := kmsg.NewPtrProduceResponse()
+	response.Version = 9
+	p.Resolve(response)
 	c.receive()
 	eventually(t, "the answer is measured", func() bool { return clock.Request.Read().Count == 1 })
 	r := clock.Read()

@@ -11,22 +11,22 @@ import (
 // waits for records would use all of it.
 func TestStoppingWaitsForAnswersAndNotForPolls(t *testing.T) {
 	grant := make(chan *Pending, 2)
-	s, address, _ := serve(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { grant <- p })
+	s, address, _ := startServer(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { grant <- p })
 	poll, both := dial(t, address), dial(t, address)
 	poll.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
 	never := <-grant
-	both.send(produceOf(10))
+	both.send(encodeProduce(10))
 	produce := <-grant
 	both.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
 	third := <-grant
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
-	poll.ends()
-	answer := kmsg.NewPtrProduceResponse()
-	answer.Version = 9
-	produce.Resolve(answer)
+	poll.awaitClose()
+	response := kmsg.NewPtrProduceResponse()
+	response.Version = 9
+	produce.Resolve(response)
 	both.receive() // then only the poll is left
-	both.ends()
+	both.awaitClose()
 	select {
 	case err := <-closed:
 		if err != nil {

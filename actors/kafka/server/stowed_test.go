@@ -11,21 +11,21 @@ import (
 
 // behind sends a fetch that is not answered until release, and so many requests after it, and
 // returns how many of those are under way once no more are taken.
-func behind(t *testing.T, n int, frame []byte, answer func(*Request, *Pending)) (handled int64) {
-	return behindEach(t, Options{}, 1, n, 1, frame, answer)
+func behind(t *testing.T, n int, frame []byte, response func(*Request, *Pending)) (handled int64) {
+	return behindEach(t, Options{}, 1, n, 1, frame, response)
 }
 
 // behindEach is behind on several connections at once. It waits for the least that must be taken.
-func behindEach(t *testing.T, o Options, connections, n int, least int64, frame []byte, answer func(*Request, *Pending)) (handled int64) {
+func behindEach(t *testing.T, o Options, connections, n int, least int64, frame []byte, response func(*Request, *Pending)) (handled int64) {
 	var count atomic.Int64
 	grant := make(chan *Pending, connections)
-	s, address, _ := serve(t, o, func(r *Request, p *Pending) {
+	s, address, _ := startServer(t, o, func(r *Request, p *Pending) {
 		if _, ok := r.Body.(*kmsg.FetchRequest); ok {
 			grant <- p
 			return
 		}
 		count.Add(1)
-		answer(r, p)
+		response(r, p)
 	})
 	var clients []client
 	var first []*Pending
@@ -94,7 +94,7 @@ func TestLargeAnswersDoNotPileUpBehindASlowOne(t *testing.T) {
 func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 	const mib = 1 << 20
 	grant := make(chan *Pending, 1)
-	s, address, _ := serve(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
+	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
 		if _, ok := r.Body.(*kmsg.FetchRequest); ok {
 			grant <- p
 			return
@@ -107,9 +107,9 @@ func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 	c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
 	first := <-grant
 	for range 8 {
-		c.send(produceOf(mib))
+		c.send(encodeProduce(mib))
 	}
-	other.send(produceOf(mib))
+	other.send(encodeProduce(mib))
 	other.receive()
 	eventually(t, "the memory is given back", func() bool { return s.budget.inUse() < mib/100 })
 	first.Resolve(kmsg.NewPtrFetchResponse())
@@ -122,12 +122,12 @@ func TestAnsweredRequestsTakeNothingFromOthers(t *testing.T) {
 func TestLargeAnswersOfManyConnectionsAreBounded(t *testing.T) {
 	const mib, connections, each = 1 << 20, 60, 6
 	request := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
-	o := Options{ResponseBytes: 4 * stowedShare * mib}
-	for name, answer := range map[string]func(*Pending){
+	o := Options{ResponseBytes: 4 * backlogDivisor * mib}
+	for name, response := range map[string]func(*Pending){
 		"at once": func(p *Pending) { p.Resolve(large(100_000)) },
 		"later":   func(p *Pending) { time.AfterFunc(20*time.Millisecond, func() { p.Resolve(large(100_000)) }) },
 	} {
-		n := behindEach(t, o, connections, each, 20, request, func(_ *Request, p *Pending) { answer(p) })
+		n := behindEach(t, o, connections, each, 20, request, func(_ *Request, p *Pending) { response(p) })
 		if n > 45 {
 			t.Errorf("%s: %d answers of 100 KB are made that cannot leave, and there are 4 MiB for them", name, n)
 		}
@@ -140,12 +140,12 @@ func TestWhoseAnswersMayBeLarge(t *testing.T) {
 		kmsg.Metadata, kmsg.OffsetFetch, kmsg.CreateTopics, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
 		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DescribeProducers, kmsg.DescribeTransactions, kmsg.DescribeLogDirs, kmsg.DescribeQuorum,
 	} {
-		if !lengthy[key] {
+		if !mayHaveLargeResponse[key] {
 			t.Errorf("%s may have large answers", key.Name())
 		}
 	}
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetCommit, kmsg.Heartbeat, kmsg.JoinGroup} {
-		if lengthy[key] {
+		if mayHaveLargeResponse[key] {
 			t.Errorf("%s has answers in proportion", key.Name())
 		}
 	}

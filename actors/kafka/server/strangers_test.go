@@ -16,7 +16,7 @@ import (
 // byPassword is the security of a listener at which alice logs in.
 func byPassword(t testing.TB) *authn.Security {
 	t.Helper()
-	return guarded(t, "SASL_PLAINTEXT", map[string]string{
+	return newSecurity(t, "SASL_PLAINTEXT", map[string]string{
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
 	})
 }
@@ -44,7 +44,7 @@ func (c client) chats() {
 
 // Who does not log in in time is closed, logged and counted, wherever it has stopped.
 func TestTheTimeToLogInEnds(t *testing.T) {
-	secure, _ := encrypted(t)
+	secure, _ := newTLSSecurity(t)
 	for name, late := range map[string]struct {
 		security *authn.Security
 		sent     []byte
@@ -56,10 +56,10 @@ func TestTheTimeToLogInEnds(t *testing.T) {
 		"half a handshake": {secure, []byte{22, 3, 1, 1, 0, 1}, "the TLS handshake"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, address, logged := serve(t, Options{Security: late.security, LoginTimeout: 20 * time.Millisecond}, echo)
+			s, address, logged := startServer(t, Options{Security: late.security, LoginTimeout: 20 * time.Millisecond}, echo)
 			c := dial(t, address)
 			_, _ = c.Write(late.sent) // on a busy machine the time may be over already
-			c.ends()
+			c.awaitClose()
 			eventually(t, "it is logged", func() bool { return strings.Contains(logged.String(), "had not logged in in time") })
 			if log := logged.String(); s.Stats().ClosedOnError != 1 || !strings.Contains(log, late.awaited) || !strings.Contains(log, c.LocalAddr().String()) {
 				t.Errorf("%d were refused; %s", s.Stats().ClosedOnError, log)
@@ -87,19 +87,19 @@ func TestNothingLargeLogsIn(t *testing.T) {
 		"a request of a renewal": {func(c client) { c.logIn(); begin(c, 1) }, "a request of 524289 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, address, logged := serve(t, Options{Security: byPassword(t), LoginTimeout: time.Hour, StallTimeout: time.Hour}, handshakes)
+			_, address, logged := startServer(t, Options{Security: byPassword(t), LoginTimeout: time.Hour, StallTimeout: time.Hour}, handleSASLHandshake)
 			c := dial(t, address)
 			large.before(c)
 			c.send(binary.BigEndian.AppendUint32(nil, 512<<10+1))
 			eventually(t, "it is refused", func() bool { return strings.Contains(logged.String(), large.says) })
-			c.ends()
+			c.awaitClose()
 		})
 	}
 }
 
 // What may be asked before login does not make the time for it longer.
 func TestChattingIsNoLogin(t *testing.T) {
-	s, address, _ := serve(t, Options{Security: byPassword(t), LoginTimeout: 200 * time.Millisecond}, echo)
+	s, address, _ := startServer(t, Options{Security: byPassword(t), LoginTimeout: 200 * time.Millisecond}, echo)
 	c := dial(t, address)
 	go io.Copy(io.Discard, c)
 	eventually(t, "it is refused", func() bool {
@@ -111,12 +111,12 @@ func TestChattingIsNoLogin(t *testing.T) {
 // Nobody is refused who only looks whether somebody listens, nor who is there when the server
 // stops, nor who is known and idle.
 func TestWhoIsNotLateIsNotLogged(t *testing.T) {
-	secure, _ := encrypted(t)
+	secure, _ := newTLSSecurity(t)
 	for name, security := range map[string]*authn.Security{"SASL": byPassword(t), "TLS": secure} {
-		s, address, logged := serve(t, Options{Security: security, CloseGrace: time.Hour}, echo)
+		s, address, logged := startServer(t, Options{Security: security, CloseGrace: time.Hour}, echo)
 		check := dial(t, address)
 		check.Conn.(*net.TCPConn).CloseWrite()
-		check.ends()
+		check.awaitClose()
 		dial(t, address)
 		eventually(t, "the second is there", func() bool { return s.Stats().Accepted == 2 })
 		s.Close() // waits for what readers report
@@ -124,8 +124,8 @@ func TestWhoIsNotLateIsNotLogged(t *testing.T) {
 			t.Errorf("%s: %d were refused; %s", name, s.Stats().ClosedOnError, logged)
 		}
 	}
-	s, address, logged := serve(t, Options{IdleTimeout: time.Millisecond}, echo)
-	dial(t, address).ends()
+	s, address, logged := startServer(t, Options{IdleTimeout: time.Millisecond}, echo)
+	dial(t, address).awaitClose()
 	s.Close()
 	if s.Stats().ClosedOnError > 0 || logged.String() != "" {
 		t.Errorf("idle: %d were refused; %s", s.Stats().ClosedOnError, logged)
@@ -134,7 +134,7 @@ func TestWhoIsNotLateIsNotLogged(t *testing.T) {
 
 // Where too many have not logged in the first of them makes room, and nobody who has.
 func TestStrangersMakeRoom(t *testing.T) {
-	s, address, logged := serve(t, Options{Security: byPassword(t), MaxUnauthenticated: 2, LoginTimeout: time.Hour}, handshakes)
+	s, address, logged := startServer(t, Options{Security: byPassword(t), MaxUnauthenticated: 2, LoginTimeout: time.Hour}, handleSASLHandshake)
 	alice := dial(t, address)
 	alice.logIn()
 	alice.chats() // by now she has left the lobby
@@ -146,7 +146,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 		t.Fatalf("%d were turned away while there was room", n)
 	}
 	dial(t, address).logIn()
-	first.ends()
+	first.awaitClose()
 	alice.chats()
 	second.chats()
 	if log := logged.String(); s.Stats().Rejected != 1 || !strings.Contains(log, `closed for others that want to" client=`+first.LocalAddr().String()) {

@@ -7,19 +7,18 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
-// longestThrottle bounds how long an answer is held and a connection muted: meanwhile nobody
-// notices that the client has gone.
-const longestThrottle = time.Minute
+// maxThrottleTime limits response delays and connection muting, during which a disconnect goes
+// undetected.
+const maxThrottleTime = time.Minute
 
-// Throttle slows a client down. Its answer, and those after it on the connection, are sent no
-// earlier than hold from now (an answer to a wrong password); and the connection takes no further
-// request before mute has passed (KIP-219: the client is told at once for how long). Both end with
-// the connection. It is called before Resolve.
+// Throttle delays this response and its successors by hold, for example after a wrong password. It
+// also stops reading requests for mute (KIP-219, where the client receives the throttle time
+// immediately). Both end when the connection closes. It must be called before Resolve.
 func (p *Pending) Throttle(hold, mute time.Duration) {
 	now := time.Now()
-	p.heldUntil = now.Add(min(hold, longestThrottle))
+	p.heldUntil = now.Add(min(hold, maxThrottleTime))
 	if p.conn != nil {
-		p.conn.mute(now.Add(min(mute, longestThrottle)))
+		p.conn.mute(now.Add(min(mute, maxThrottleTime)))
 	}
 }
 
@@ -38,7 +37,7 @@ func (c *conn) mute(until time.Time) {
 // request, so that request does not use the shared budget while it waits.
 func (c *conn) awaitUnmuted() error {
 	for until := c.mutedUntil.Load(); until != nil; until = c.mutedUntil.Load() {
-		if !c.server.passes(*until, c.closed, c.server.stopping) {
+		if !c.server.sleepUntil(*until, c.closed, c.server.stopping) {
 			return errStopped
 		}
 		if c.mutedUntil.CompareAndSwap(until, nil) {
@@ -48,29 +47,29 @@ func (c *conn) awaitUnmuted() error {
 	return nil
 }
 
-// hold waits until an answer may be sent, writing what is gathered before it.
-func (w *writer) hold(p *Pending) error {
+// awaitSendTime flushes earlier responses and waits if p's response is delayed.
+func (w *writer) awaitSendTime(p *Pending) error {
 	if time.Until(p.heldUntil) <= 0 {
 		return nil
 	}
 	if err := w.flush(); err != nil {
 		return err
 	}
-	if !w.c.server.passes(p.heldUntil, w.c.closed, nil) {
+	if !w.c.server.sleepUntil(p.heldUntil, w.c.closed, nil) {
 		return net.ErrClosed
 	}
 	return nil
 }
 
-// passes waits for a moment and reports whether it has come: false if something ended before.
-func (s *Server) passes(at time.Time, ended, stopped <-chan struct{}) bool {
-	left := time.Until(at)
-	if left <= 0 {
+// sleepUntil blocks until at. It returns false if ended or stopped is closed first.
+func (s *Server) sleepUntil(at time.Time, ended, stopped <-chan struct{}) bool {
+	remaining := time.Until(at)
+	if remaining <= 0 {
 		return true
 	}
 	s.options.Counters.Acquire(inflight.Waits, 1)
 	defer s.options.Counters.Release(inflight.Waits, 1)
-	t := time.NewTimer(left)
+	t := time.NewTimer(remaining)
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -15,7 +15,7 @@ func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, han
 	t.Helper()
 	books, handled = &inflight.Counters{}, make(chan time.Time, 2)
 	first := true // of the one connection's reader
-	s, address, _ := serve(t, Options{Counters: books}, func(r *Request, p *Pending) {
+	s, address, _ := startServer(t, Options{Counters: books}, func(r *Request, p *Pending) {
 		handled <- time.Now()
 		if first {
 			first = false

@@ -11,44 +11,43 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 )
 
-// Tracer decides what of the request is traced; nil while tracing is off.
+// Tracer returns the request's tracer, or nil if tracing is disabled.
 func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 
-// Trace begins the span of a request, or of one batch of it that was just checked, under the
-// context that was sampled. It ends when the answer is written. It must be called before anything
-// that resolves the Pending can.
-func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, place tracing.Location) *tracing.RequestTrace {
+// Trace starts a span in the sampled context c for the request or one of its validated batches. The
+// span ends when the response is written. Call it before p can be resolved.
+func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, location tracing.Location) *tracing.RequestTrace {
 	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.requestStart}
-	t.SetLocation(place)
+	t.SetLocation(location)
 	t.RecordStage("read", p.read)
 	t.RecordStage("check", latency.Now())
 	p.traced = append(p.traced, t)
 	return t
 }
 
-// Hand begins the span of a request that hands traced records out; it has just found them. The
-// span ends when the answer is written.
-func (p *Pending) Hand(s tracing.Span) {
+// TraceDelivery starts a span for a request that has just found traced records to deliver. The span
+// ends when the response is written.
+func (p *Pending) TraceDelivery(s tracing.Span) {
 	t := &tracing.RequestTrace{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, StartTime: s.Begin, Delivery: s.Delivery}
 	t.SetLocation(s.Location)
 	t.RecordStage("find", latency.Now())
 	p.traced = append(p.traced, t)
 }
 
-// longRequest is from when on a traced request is worth a line in the log.
-const longRequest = time.Second
+// slowRequestThreshold is the latency above which a traced request is logged.
+const slowRequestThreshold = time.Second
 
-// trace records the spans of requests whose answer was written.
-func (p *Pending) trace(now latency.Timestamp, log *slog.Logger) {
+// endTraces ends p's spans after the response is written, and logs failed or slow requests.
+func (p *Pending) endTraces(now latency.Timestamp, log *slog.Logger) {
 	failed := ""
 	if p.code != 0 {
 		failed = kerr.ErrorForCode(p.code).Error()
 	}
 	for _, t := range p.traced {
 		t.End(now, failed)
-		if took := time.Duration(t.StartTime.NanosUntil(now)); failed != "" || took > longRequest {
+		if took := time.Duration(t.StartTime.NanosUntil(now)); failed != "" || took > slowRequestThreshold {
 			at := t.Location()
-			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "a traced request failed or took long",
+			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "traced request failed or was slow",
 				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failed)
 		}
 	}

@@ -11,78 +11,77 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// flushBytes is from how many bytes on answers are written without looking for more, pieceBytes how
-// many are written at a time, and keepBuffer the largest buffer that a connection keeps for the
-// next answers: most are idle at any moment.
+// flushBytes is the buffered size that triggers a flush, and maxWriteBytes limits a single socket
+// write. maxRetainedBufferBytes limits the buffer that a connection retains between responses,
+// since most connections are idle.
 const (
-	flushBytes = 256 << 10
-	pieceBytes = 256 << 10
-	keepBuffer = 4 << 10
+	flushBytes             = 256 << 10
+	maxWriteBytes          = 256 << 10
+	maxRetainedBufferBytes = 4 << 10
 )
 
-// commonSpare is the largest buffer that any answer may get, mostSpare the bound of those that are
-// not left to the garbage collector.
+// maxSharedBufferBytes is the largest buffer in bufferPool. Buffers of maxPooledBufferBytes or more
+// are left to the garbage collector.
 const (
-	commonSpare = 1 << 20
-	mostSpare   = 16 << 20
+	maxSharedBufferBytes = 1 << 20
+	maxPooledBufferBytes = 16 << 20
 )
 
-// spares are larger buffers, for whichever connection answers next; largeSpares those that only a
-// large answer gets, by the power of two of their size in MiB. An answer is counted by its bytes,
-// so a client that takes nothing must not hold a buffer of more than twice as many.
+// bufferPool holds buffers for any response. largeBufferPools holds larger buffers, indexed by log2
+// of their size in MiB. Responses are charged by length, so a stalled client must not hold a large
+// buffer of more than twice that size.
 var (
-	spares      = sync.Pool{New: func() any { return new([]byte) }}
-	largeSpares [4]sync.Pool
+	bufferPool       = sync.Pool{New: func() any { return new([]byte) }}
+	largeBufferPools [4]sync.Pool
 )
 
-// largeClass is which of largeSpares a size belongs to that is more than commonSpare and less than
-// mostSpare.
-func largeClass(bytes int) int { return bits.Len(uint(bytes/commonSpare)) - 1 }
+// largePoolIndex returns the largeBufferPools index for a size strictly between
+// maxSharedBufferBytes and maxPooledBufferBytes.
+func largePoolIndex(bytes int) int { return bits.Len(uint(bytes/maxSharedBufferBytes)) - 1 }
 
-// spare returns an empty buffer for an answer of about so many bytes.
-func spare(bytes int) []byte {
-	if bytes <= commonSpare {
-		return (*spares.Get().(*[]byte))[:0]
+// getBuffer returns an empty, possibly nil buffer for a response of about the given size.
+func getBuffer(bytes int) []byte {
+	if bytes <= maxSharedBufferBytes {
+		return (*bufferPool.Get().(*[]byte))[:0]
 	}
-	if bytes < mostSpare {
-		if b, ok := largeSpares[largeClass(bytes)].Get().(*[]byte); ok {
+	if bytes < maxPooledBufferBytes {
+		if b, ok := largeBufferPools[largePoolIndex(bytes)].Get().(*[]byte); ok {
 			return (*b)[:0]
 		}
 	}
 	return nil
 }
 
-// giveBack leaves a buffer to the next answers, if it is not so large that it had better be
-// collected.
-func giveBack(b []byte) {
+// putBuffer returns b to its pool unless it is too large to retain.
+func putBuffer(b []byte) {
 	bufpool.Poison(b[:cap(b)])
 	switch n := cap(b); {
-	case n <= commonSpare:
-		spares.Put(&b)
-	case n < mostSpare:
-		largeSpares[largeClass(n)].Put(&b)
+	case n <= maxSharedBufferBytes:
+		bufferPool.Put(&b)
+	case n < maxPooledBufferBytes:
+		largeBufferPools[largePoolIndex(n)].Put(&b)
 	}
 }
 
-// write is the connection's writer goroutine.
-func (c *conn) write() {
-	// TLS would make a record of every small piece, and copies all of it in any case
+// writeLoop runs the connection's writer goroutine.
+func (c *conn) writeLoop() {
+	// TLS emits a record per buffer and copies all data anyway.
 	w := &writer{c: c, out: protocol.ResponseBuffer{CopyRecords: c.nc != c.raw}}
-	if w.answerAll() == nil {
+	if w.writeResponses() == nil {
 		w.flush()
 	}
-	w.giveOut()
+	w.releaseBuffer()
 	c.sendCloseNotify()
 	c.close()
 	for _, p := range w.sent {
 		c.release(p)
 	}
-	c.server.orphans.Go(c.abandon)
+	c.server.orphans.Go(c.releaseAbandoned)
 }
 
-// abandon waits for the requests that nobody waits for any more: what they hold is under way until
-// they are resolved, and what others hold does not wait for that.
-func (c *conn) abandon() {
+// releaseAbandoned releases the queued requests of a closed connection. Each holds its memory until
+// it is resolved, independently of the rest.
+func (c *conn) releaseAbandoned() {
 	for p := range c.queue {
 		select {
 		case <-p.ready:
@@ -93,19 +92,19 @@ func (c *conn) abandon() {
 	}
 }
 
-// writer gathers answers that are ready and writes them together.
+// writer batches ready responses into socket writes.
 type writer struct {
-	c    *conn
-	out  protocol.ResponseBuffer
-	lent bool // its buffer is counted as lent
-	// what is being sent, to be used again
-	pieces, now net.Buffers
-	sent        []*Pending     // whose answers are in out
-	alone       *responseGrant // of the last of them, if the next answer is made when that is written
+	c           *conn
+	out         protocol.ResponseBuffer
+	bufferInUse bool // the buffer is counted in inflight.Buffers
+	// buffers and chunk are scratch slices reused by send.
+	buffers, chunk    net.Buffers
+	sent              []*Pending     // requests whose responses are in out
+	advanceAfterFlush *responseGrant // grant of the last buffered response, if the next must wait for the flush
 }
 
-// answerAll gathers and writes answers until there are no more requests, or the connection ends.
-func (w *writer) answerAll() error {
+// writeResponses writes responses in order until the queue ends or the connection closes.
+func (w *writer) writeResponses() error {
 	for {
 		p, err := w.next()
 		if p == nil || err != nil {
@@ -113,27 +112,27 @@ func (w *writer) answerAll() error {
 		}
 		err = w.await(p)
 		if err == nil {
-			err = w.hold(p)
+			err = w.awaitSendTime(p)
 		}
 		if err != nil {
 			w.c.server.orphans.Go(func() { <-p.ready; w.c.release(p) })
 			return err
 		}
 		if p.responseGrant.mustWriteBeforeNext() {
-			w.alone = &p.responseGrant
+			w.advanceAfterFlush = &p.responseGrant
 		} else {
 			p.responseGrant.advanceSequence()
 		}
 		w.sent = append(w.sent, p)
 		if p.rejectErr != nil {
 			w.c.server.metrics.closedOnError.Add(1)
-			w.c.server.log.warn("a client connection was closed over a request without an answer", "client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
+			w.c.server.log.warn("closed client connection: request rejected without a response", "client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
 			return nil
 		}
 		if p.response != nil {
 			w.encode(p)
 		}
-		if w.out.Len() >= flushBytes || w.alone != nil {
+		if w.out.Len() >= flushBytes || w.advanceAfterFlush != nil {
 			if err := w.flush(); err != nil {
 				return err
 			}
@@ -141,18 +140,18 @@ func (w *writer) answerAll() error {
 	}
 }
 
-// encode adds an answer to those to be written, and lets go of what it was made of.
+// encode appends p's response to the output buffer and drops the unencoded form.
 func (w *writer) encode(p *Pending) {
 	if w.out.Buf == nil {
-		w.out.Buf = spare(w.out.EstimateSize(p.response))
+		w.out.Buf = getBuffer(w.out.EstimateSize(p.response))
 	}
-	w.lend(true)
+	w.setBufferInUse(true)
 	w.out.Append(p.correlationID, p.response)
 	p.code, p.encoded, p.response = firstErrorCode(p.response), true, nil
 }
 
-// next takes the next request, writing what is gathered before it waits for one; nil after the
-// last.
+// next dequeues the next request, flushing before it blocks. It returns nil at the end of the
+// queue.
 func (w *writer) next() (*Pending, error) {
 	select {
 	case p := <-w.c.queue:
@@ -170,7 +169,7 @@ func (w *writer) next() (*Pending, error) {
 	}
 }
 
-// await waits for an answer, writing what is gathered before it.
+// await waits until p is resolved, flushing before it blocks.
 func (w *writer) await(p *Pending) error {
 	select {
 	case <-p.ready:
@@ -190,19 +189,19 @@ func (w *writer) await(p *Pending) error {
 	}
 }
 
-// flush writes what is gathered and gives back what its requests held.
+// flush writes the buffered responses and releases their requests.
 func (w *writer) flush() error {
 	n := w.out.Len()
 	w.c.blocked.Store(n > 0)
 	w.c.sequence.pacer.beginWrite(n)
 	err := w.send()
 	w.c.sequence.pacer.endWrite(n)
-	if w.alone != nil { // before the next request is read, which would count as asked ahead
-		w.alone.advanceSequence()
-		w.alone = nil
+	if w.advanceAfterFlush != nil { // before unblocking the reader, or its next request would count as pipelined
+		w.advanceAfterFlush.advanceSequence()
+		w.advanceAfterFlush = nil
 	}
 	w.c.blocked.Store(false)
-	w.letGo()
+	w.resetBuffer()
 	if err == nil {
 		w.c.server.recordSent(w.sent)
 	}
@@ -214,16 +213,16 @@ func (w *writer) flush() error {
 	return err
 }
 
-// send writes what is gathered, some at a time, so that the deadline is one for progress and not
-// for the whole.
+// send writes the buffered responses in chunks, so that the deadline limits stalls rather than
+// total time.
 func (w *writer) send() error {
-	w.pieces = w.out.AppendBuffers(w.pieces[:0])
-	defer func() { clear(w.pieces[:cap(w.pieces)]) }()
-	for rest := w.pieces; len(rest) > 0; {
-		w.now, rest = cut(w.now[:0], rest, pieceBytes)
-		w.c.nc.SetWriteDeadline(time.Now().Add(w.c.patience()))
-		now := w.now // writing takes it apart
-		n, err := now.WriteTo(w.c.nc)
+	w.buffers = w.out.AppendBuffers(w.buffers[:0])
+	defer func() { clear(w.buffers[:cap(w.buffers)]) }()
+	for rest := w.buffers; len(rest) > 0; {
+		w.chunk, rest = splitBuffers(w.chunk[:0], rest, maxWriteBytes)
+		w.c.nc.SetWriteDeadline(time.Now().Add(w.c.writeTimeout()))
+		chunk := w.chunk // WriteTo consumes the slice
+		n, err := chunk.WriteTo(w.c.nc)
 		w.c.server.metrics.out.Add(uint64(n))
 		if err != nil {
 			return err
@@ -232,8 +231,8 @@ func (w *writer) send() error {
 	return nil
 }
 
-// cut moves up to n bytes from the front of what is to be sent to now.
-func cut(now, rest net.Buffers, n int) (front, back net.Buffers) {
+// splitBuffers moves up to n bytes from the front of rest to chunk and returns both.
+func splitBuffers(chunk, rest net.Buffers, n int) (front, back net.Buffers) {
 	for len(rest) > 0 && n > 0 {
 		piece := rest[0]
 		if len(piece) > n {
@@ -241,47 +240,47 @@ func cut(now, rest net.Buffers, n int) (front, back net.Buffers) {
 		} else {
 			rest = rest[1:]
 		}
-		now = append(now, piece)
+		chunk = append(chunk, piece)
 		n -= len(piece)
 	}
-	return now, rest
+	return chunk, rest
 }
 
-// letGo gives a large buffer to others.
-func (w *writer) letGo() {
-	w.lend(false)
-	if w.out.Reset(); cap(w.out.Buf) > keepBuffer {
-		w.giveOut()
+// resetBuffer empties the output buffer and returns it to the pool if it is large.
+func (w *writer) resetBuffer() {
+	w.setBufferInUse(false)
+	if w.out.Reset(); cap(w.out.Buf) > maxRetainedBufferBytes {
+		w.releaseBuffer()
 	}
 }
 
-// giveOut gives the buffer to others, whatever is in it.
-func (w *writer) giveOut() {
+// releaseBuffer discards the output buffer's contents and returns it to the pool.
+func (w *writer) releaseBuffer() {
 	if w.out.Buf == nil {
 		return
 	}
-	w.lend(false)
+	w.setBufferInUse(false)
 	w.out.Reset()
-	giveBack(w.out.Buf)
+	putBuffer(w.out.Buf)
 	w.out.Buf = nil
 }
 
-// lend counts a buffer with answers in it as lent; an empty one that the connection keeps is its
-// own.
-func (w *writer) lend(lent bool) {
-	if lent == w.lent {
+// setBufferInUse updates the in-flight buffer count. An empty retained buffer does not count.
+func (w *writer) setBufferInUse(inUse bool) {
+	if inUse == w.bufferInUse {
 		return
 	}
-	if w.lent = lent; lent {
+	if w.bufferInUse = inUse; inUse {
 		w.c.server.options.Counters.Acquire(inflight.Buffers, 1)
 	} else {
 		w.c.server.options.Counters.Release(inflight.Buffers, 1)
 	}
 }
 
-// patience is how long a client may take no bytes of its answer.
-func (c *conn) patience() time.Duration {
-	if s := c.server; s.responseBudget.isUnderPressure() || s.backlogBudget.scarce() && c.backlog.bytes.Load() > 0 {
+// writeTimeout returns the time allowed for one socket write, which is shorter under memory
+// pressure.
+func (c *conn) writeTimeout() time.Duration {
+	if s := c.server; s.responseBudget.isUnderPressure() || s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0 {
 		return s.options.PressureTimeout
 	}
 	return c.server.options.StallTimeout

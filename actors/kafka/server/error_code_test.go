@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestCodeOf(t *testing.T) {
+func TestFirstErrorCode(t *testing.T) {
 	produce := kmsg.NewPtrProduceResponse()
 	produce.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{}, {ErrorCode: 6}, {ErrorCode: 7}}}}
 	fetch := kmsg.NewPtrFetchResponse()
@@ -30,31 +30,30 @@ func TestCodeOf(t *testing.T) {
 		response kmsg.Response
 		want     int16
 	}{
-		{"produce, the first of several", produce, 6}, {"produce without", kmsg.NewPtrProduceResponse(), 0},
+		{"produce, the first of several", produce, 6}, {"produce without errors", kmsg.NewPtrProduceResponse(), 0},
 		{"a fetched partition", fetch, 1}, {"a fetch session", session, 70},
-		{"a topic in a list", create, 36}, {"a partition of a topic", metadata, 5}, {"the answer's own", heartbeat, 27},
-		{"acknowledgements that are refused", share, 121}, {"a topic that is made, and whose settings are not shown", described, 0},
-		{"none at all", kmsg.NewPtrListGroupsResponse(), 0},
+		{"a topic in a list", create, 36}, {"a partition of a topic", metadata, 5}, {"top-level code", heartbeat, 27},
+		{"rejected acknowledgements", share, 121}, {"created topic with config error", described, 0},
+		{"no error", kmsg.NewPtrListGroupsResponse(), 0},
 	} {
-		for range 2 { // the second time the plan is known
+		for range 2 { // the second run uses the cached layout
 			if got := firstErrorCode(c.response); got != c.want {
-				t.Errorf("%s: %d, want %d", c.name, got, c.want)
+				t.Errorf("%s: got %d, want %d", c.name, got, c.want)
 			}
 		}
 	}
 }
 
-// Whoever adds a code with a name of its own to an answer is asked whether it is one for what the
-// client wanted.
-func TestNoCodeIsOverlooked(t *testing.T) {
-	apart := map[string]bool{"ConfigErrorCode": true}
-	var look func(t reflect.Type, seen func(name string))
-	look = func(t reflect.Type, seen func(string)) {
+// Every error code field in kmsg must be either counted or explicitly ignored.
+func TestErrorCodeFieldsAllClassified(t *testing.T) {
+	ignored := map[string]bool{"ConfigErrorCode": true}
+	var walk func(t reflect.Type, visit func(name string))
+	walk = func(t reflect.Type, visit func(string)) {
 		for i := range t.NumField() {
 			f := t.Field(i)
-			seen(f.Name)
+			visit(f.Name)
 			if f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct {
-				look(f.Type.Elem(), seen)
+				walk(f.Type.Elem(), visit)
 			}
 		}
 	}
@@ -65,16 +64,16 @@ func TestNoCodeIsOverlooked(t *testing.T) {
 			continue
 		}
 		response := request.ResponseKind()
-		look(reflect.TypeOf(response).Elem(), func(name string) {
+		walk(reflect.TypeOf(response).Elem(), func(name string) {
 			if !strings.HasSuffix(name, "ErrorCode") {
 				return
 			}
-			if found++; errorCodeFields[name] == apart[name] {
-				t.Errorf("%T has a %s: is it a code for what was asked (codes), or none (apart)?", response, name)
+			if found++; errorCodeFields[name] == ignored[name] {
+				t.Errorf("%T.%s must be in exactly one of errorCodeFields and ignored", response, name)
 			}
 		})
 	}
 	if found < 100 {
-		t.Errorf("only %d codes are found", found)
+		t.Errorf("got %d error code fields, want at least 100", found)
 	}
 }

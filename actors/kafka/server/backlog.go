@@ -1,0 +1,171 @@
+package server
+
+import (
+	"encoding/binary"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// A small request can have a response of megabytes, such as all topics or all offsets of a group.
+// Responses are sent in request order, so hundreds could accumulate after a long poll. These
+// completed but blocked responses are the backlog. Kafka avoids it by processing one request per
+// connection at a time. Troupe processes requests concurrently, but stops reading at
+// maxConnBacklogBytes of backlog or maxLargeResponses potentially large responses.
+//
+// The backlog of all connections is limited to 1/backlogDivisor of the response memory. At that
+// limit, a request waits until its predecessors finish, as in Kafka, or until memory is freed by
+// expediting the largest backlogs (see expedite.go).
+const (
+	maxConnBacklogBytes = 1 << 20
+	maxLargeResponses   = 4
+	backlogDivisor      = 4
+	// backlogRetryInterval is the interval at which a blocked reader retries its reservation.
+	backlogRetryInterval = 50 * time.Millisecond
+)
+
+// backlogBudget limits the memory of responses queued after unsent responses, across all
+// connections.
+type backlogBudget struct {
+	limit     int64
+	bytes     atomic.Int64
+	lastCheck atomic.Int64 // latency.Timestamp of the last scan for the largest backlogs
+	fullSince atomic.Int64 // latency.Timestamp since which the budget has been continuously full
+}
+
+// isUnderPressure reports whether more than half of the budget is in use.
+func (s *backlogBudget) isUnderPressure() bool { return s.bytes.Load() > s.limit/2 }
+
+// reserve acquires n bytes and reports whether they fit. For n == 0, it reports whether any
+// capacity remains.
+func (s *backlogBudget) reserve(n int64) bool {
+	if n == 0 {
+		return s.bytes.Load() < s.limit
+	}
+	if s.bytes.Add(n) <= s.limit {
+		return true
+	}
+	s.bytes.Add(-n)
+	return false
+}
+
+// connBacklog tracks one connection's use of the backlogBudget.
+type connBacklog struct {
+	bytes atomic.Int64 // size of responses completed before their predecessors were sent
+	// reserved is the number of bytes reserved for responses not yet built.
+	reserved atomic.Int64
+	// largeResponses counts in-flight requests with potentially large asynchronous responses.
+	largeResponses atomic.Int64
+}
+
+// isFull reports whether the reader must pause.
+func (s *connBacklog) isFull() bool {
+	return s.bytes.Load() >= maxConnBacklogBytes || s.largeResponses.Load() >= maxLargeResponses
+}
+
+// totalBytes returns the connection's used and reserved backlog bytes.
+func (s *connBacklog) totalBytes() int64 { return s.bytes.Load() + s.reserved.Load() }
+
+// mayHaveLargeResponse marks the API keys whose responses can be built asynchronously and be much
+// larger than the request. It excludes ListOffsets, whose response is proportional to the request.
+var mayHaveLargeResponse = func() (all [kmsg.MaxKey + 1]bool) {
+	for key := range all {
+		name := kmsg.NameForKey(int16(key))
+		all[key] = strings.Contains(name, "Describe") || strings.HasPrefix(name, "List")
+	}
+	all[kmsg.ListOffsets] = false
+	all[kmsg.Metadata], all[kmsg.OffsetFetch], all[kmsg.CreateTopics] = true, true, true
+	return all
+}()
+
+// reserveBacklog blocks until the backlog budget has capacity for the next request or no earlier
+// request is pending. For a potentially large response, it reserves maxConnBacklogBytes until the
+// response is built or reaches the head of the queue. Otherwise every connection could start such a
+// response concurrently.
+func (c *conn) reserveBacklog(grant *requestGrant) error {
+	if c.waiting.Load() == 0 {
+		return nil
+	}
+	head, err := c.in.Peek(4 + 2)
+	if err != nil {
+		return wrapIncomplete(err)
+	}
+	reservation := int64(0)
+	if key := binary.BigEndian.Uint16(head[4:]); int(key) < len(mayHaveLargeResponse) && mayHaveLargeResponse[key] {
+		reservation = maxConnBacklogBytes
+	}
+	for c.waiting.Load() > 0 {
+		if c.server.backlogBudget.reserve(reservation) {
+			grant.reserved = reservation
+			return nil
+		}
+		select {
+		case <-c.readerWakeup:
+		case <-time.After(backlogRetryInterval):
+			c.server.reclaimBacklog()
+		case <-c.closed:
+			return errStopped
+		case <-c.server.stopping:
+			return errStopped
+		}
+	}
+	return nil
+}
+
+// trackRequest transfers the backlog reservation to p and counts it, before the handler runs.
+func (s *connBacklog) trackRequest(p *Pending, key int16) {
+	if p.mayBeLarge = mayHaveLargeResponse[key]; p.mayBeLarge {
+		s.largeResponses.Add(1)
+	}
+	if n := p.requestGrant.reserved; n != 0 {
+		p.requestGrant.reserved = 0
+		p.reserved.Store(n)
+		s.reserved.Add(n)
+	}
+}
+
+// unreserve clears and returns p's reserved bytes, which the caller must return to the
+// backlogBudget. If the writer and the resolver race, only the first receives them.
+func (p *Pending) unreserve() int64 {
+	n := p.reserved.Swap(0)
+	if n != 0 {
+		p.conn.backlog.reserved.Add(-n)
+	}
+	return n
+}
+
+// addToBacklog charges a resolved response to the backlog if earlier responses are unsent. It then
+// releases the request memory, which would otherwise be held for the entire wait. Such a response
+// contains no records, because fetches are served in order (see responseBudget).
+func (p *Pending) addToBacklog(response kmsg.Response) {
+	if p.conn == nil {
+		return
+	}
+	queued := p.responseGrant.index != p.conn.sequence.written.Load()
+	if queued && response != nil {
+		p.backlogBytes = int64(protocol.ResponseMemoryBytes(response))
+		p.conn.backlog.bytes.Add(p.backlogBytes)
+	}
+	if n := p.backlogBytes - p.unreserve(); n != 0 {
+		p.conn.server.backlogBudget.bytes.Add(n)
+	}
+	if queued {
+		p.responseGrant.release() // memory from GrowResponse is now charged to the backlog
+		p.releaseRequestMemory()
+	}
+}
+
+// removeFromBacklog releases p's backlog usage after its response is sent or discarded.
+func (c *conn) removeFromBacklog(p *Pending) {
+	if p.backlogBytes != 0 {
+		c.backlog.bytes.Add(-p.backlogBytes)
+		c.server.backlogBudget.bytes.Add(-p.backlogBytes)
+	}
+	if p.mayBeLarge {
+		c.backlog.largeResponses.Add(-1)
+	}
+}

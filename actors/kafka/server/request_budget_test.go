@@ -1,0 +1,90 @@
+package server
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// Three partial requests compete for a budget of 10 bytes.
+func TestRequestBudgetAllowsOneRequestOverLimit(t *testing.T) {
+	b := &requestBudget{limit: 10}
+	one, two, three := &requestGrant{budget: b}, &requestGrant{budget: b}, &requestGrant{budget: b}
+	checkAcquire := func(what string, c *requestGrant, n int64, want bool) {
+		t.Helper()
+		if got := c.tryAcquire(n) == nil; got != want {
+			t.Fatalf("%s: unexpected result acquired=%v with %d bytes in use", what, got, b.inUse())
+		}
+	}
+	checkAcquire("first request fits", one, 4, true)
+	checkAcquire("second request fits", two, 4, true)
+	checkAcquire("new request blocks", three, 4, false)
+	checkAcquire("partial request may exceed the limit", one, 5, true)
+	checkAcquire("same request may continue", one, 5, true)
+	checkAcquire("second partial request blocks", two, 1, false)
+	one.release()
+	checkAcquire("second request proceeds after release", two, 8, true)
+	checkAcquire("third request blocks", three, 1, false)
+	two.release()
+	checkAcquire("sole request may exceed the budget", three, 100, true)
+	three.release()
+	if b.inUse() != 0 {
+		t.Fatalf("got %d bytes in use, want 0", b.inUse())
+	}
+}
+
+// Requests of random sizes acquire memory in random order, and some stall. Usage stays bounded, a
+// request is blocked only by a stalled request of the same or a smaller class, and no memory leaks.
+func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b := &requestBudget{limit: rapid.Int64Range(1<<20, 32<<20).Draw(t, "limit")}
+		stopping := rapid.IntRange(mediumClass, largestClass).Draw(t, "smallest stalling class")
+		var all []*requestGrant
+		stopsAt := map[*requestGrant]int64{}
+		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{100, maxSmallRequestBytes, 1 << 20, maxMediumRequestBytes, 8 << 20, 100 << 20}), 1, 40).Draw(t, "sizes") {
+			c := &requestGrant{budget: b, size: size}
+			if b.beginReceive(c); c.sizeClass() >= stopping && rapid.Bool().Draw(t, "stops") {
+				stopsAt[c] = int64(size / 3)
+			}
+			all = append(all, c)
+		}
+		upperBound := b.limit + 100<<20 + 2*b.limit/overtakeDivisor + maxMediumRequestBytes + maxSmallRequestBytes
+		for moved := true; moved; {
+			moved = false
+			for _, c := range rapid.Permutation(all).Draw(t, "order") {
+				if moved = advanceRequest(c, stopsAt) || moved; b.used > upperBound {
+					t.Fatalf("got %d bytes in use, want at most %d", b.used, upperBound)
+				}
+			}
+		}
+		for _, c := range all {
+			if c.receiving && (c.sizeClass() < stopping || len(stopsAt) == 0) {
+				t.Fatalf("request of %d bytes is stuck at %d", c.size, c.bytes)
+			}
+		}
+		for _, c := range all {
+			c.release()
+		}
+		if b.used != 0 || b.overLimit != nil || b.classes != [numSizeClasses]sizeClassState{} {
+			t.Fatalf("leaked %d bytes; class state %+v", b.used, b.classes)
+		}
+	})
+}
+
+// advanceRequest acquires more memory, finishes receiving or shrinks the grant, and reports whether
+// c progressed.
+func advanceRequest(c *requestGrant, stopsAt map[*requestGrant]int64) bool {
+	const kept = 10
+	at, stops := stopsAt[c]
+	switch {
+	case stops && c.bytes >= at, !c.receiving && c.bytes <= kept:
+		return false
+	case !c.receiving:
+		c.shrink(kept)
+	case c.bytes == int64(c.size):
+		c.budget.endReceive(c)
+	default:
+		return c.tryAcquire(min(int64(c.size), max(4<<10, 4*c.bytes))-c.bytes) == nil
+	}
+	return true
+}
