@@ -126,7 +126,7 @@ func deleteGroups(c *Call) {
 		remove = func(_ int64, coord *group.Coordinator) {
 			// Delete share-partition state first, because it can be found only through the group.
 			if initialized, empty := coord.Share.Begun(id); empty && len(initialized) > 0 {
-				c.forsake(id, initialized, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
+				c.deleteShareState(id, initialized, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
 				return
 			}
 			coord.Delete(id, func(err *kerr.Error) {

@@ -68,11 +68,11 @@ func createsMany(t *testing.T, names []string) {
 // acknowledgesMany answers a member of a share group that speaks of as many topics.
 func acknowledgesMany(t *testing.T, names []string) {
 	p := server.NewPending()
-	r := reporting{call: &Call{pending: p}}
+	r := shareAckState{call: &Call{pending: p}}
 	for i := range names {
-		r.reports = append(r.reports, &shareReport{at: sharedPartition{topic: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}})
+		r.acks = append(r.acks, &partitionAcks{key: topicIDPartition{topic: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}})
 	}
-	r.answer(kmsg.NewPtrShareAcknowledgeResponse())
+	r.respond(kmsg.NewPtrShareAcknowledgeResponse())
 	if n := len(p.Response().(*kmsg.ShareAcknowledgeResponse).Topics); n != len(names) {
 		t.Fatalf("%d topics are answered", n)
 	}

@@ -246,7 +246,7 @@ func answeredAudited(t *testing.T, a *API, rights allowing, log *audit.Log) (kms
 	table := NewTable(c, groups, transactions, unshared{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:
-		if _, err := table.shareSessions.begin(sharer{"t", "t"}, closed); err != nil {
+		if _, err := table.shareSessions.create(shareMember{"t", "t"}, closed); err != nil {
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
@@ -320,8 +320,8 @@ func TestWhatIsAllowedIsDone(t *testing.T) {
 func TestStrangersToAShareGroupAreToldNoMore(t *testing.T) {
 	c, name := &guarded{bounded: &bounded{operate(t, 3), 1000}}, "g"
 	c.rights = allowing(func(Permission) bool { return false })
-	r := reporting{call: &Call{Request: &server.Request{}, Cluster: c}}
-	if err := r.check(&name, nil, false); err != errGroupDenied {
+	r := shareAckState{call: &Call{Request: &server.Request{}, Cluster: c}}
+	if err := r.validate(&name, nil, false); err != errGroupDenied {
 		t.Errorf("who names no member is told %v", err)
 	}
 }

@@ -21,33 +21,35 @@ import (
 
 // Version notes
 //
-//	CreateDelegationToken 3  for somebody else (KIP-373)
+//	CreateDelegationToken 3  the owner may differ from the requester (KIP-373)
 
-// Delegation tokens (KIP-48) let a program hand out to others what it may do itself, for a time.
-// What is here are their lives; actors/security/authn logs clients in by them.
+// Delegation tokens (KIP-48) let a principal delegate its permissions for a limited time. This file
+// manages their lifecycle. Token authentication is in actors/security/authn.
 
-var errNoTokens = protocol.Errorf(kerr.DelegationTokenAuthDisabled, "Delegation tokens need %s, the same on every node", configdef.TokenSecret)
+var errTokensDisabled = protocol.Errorf(kerr.DelegationTokenAuthDisabled, "Delegation tokens require %s to be set to the same value on every node", configdef.TokenSecret)
 
-// tokens tells why the client may not ask for delegation tokens; nil if it may.
-func (c *Call) tokens() *protocol.Error {
+// checkTokenRequestsAllowed returns an error if delegation tokens are disabled or this session may
+// not use the token APIs.
+func (c *Call) checkTokenRequestsAllowed() *protocol.Error {
 	if !c.Connection.Session.MayHaveTokens() {
-		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed, "Delegation tokens are for clients that have proved who they are, and not by one")
+		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed, "Delegation token requests require a client that is authenticated by a method other "+
+			"than a delegation token")
 	}
 	if c.Cluster.Setting(configdef.TokenSecret).Text() == "" {
-		return errNoTokens
+		return errTokensDisabled
 	}
 	return nil
 }
 
-// secretOf is the secret of a token.
-func (c *Call) secretOf(id string) []byte {
+// tokenHMAC derives a token's password from its ID and the cluster's token secret.
+func (c *Call) tokenHMAC(id string) []byte {
 	return authn.DelegationSecret(c.Cluster.Setting(configdef.TokenSecret).Text(), id)
 }
 
-// tokenBy finds the token of a secret.
-func (c *Call) tokenBy(secret []byte) (metadata.Token, bool) {
+// findTokenByHMAC returns the token with the given HMAC, or false if none matches.
+func (c *Call) findTokenByHMAC(secret []byte) (metadata.Token, bool) {
 	for id, t := range c.Cluster.Image().Tokens {
-		if hmac.Equal(secret, c.secretOf(id)) {
+		if hmac.Equal(secret, c.tokenHMAC(id)) {
 			return t, true
 		}
 	}
@@ -56,18 +58,18 @@ func (c *Call) tokenBy(secret []byte) (metadata.Token, bool) {
 
 func (c *Call) nowMS() int64 { return c.Cluster.Runtime().Now().UnixMilli() }
 
-// after returns a moment some time from now: as long as the setting says, or as the client asks for
-// if that is shorter.
-func (c *Call) after(now int64, name string, requested int64) int64 {
-	life := intSetting(c.Cluster, name)
+// tokenDeadline returns now plus the lifetime in the named setting, or plus requested if that is
+// positive and shorter. All values are in milliseconds.
+func (c *Call) tokenDeadline(now int64, name string, requested int64) int64 {
+	lifetime := intSetting(c.Cluster, name)
 	if requested > 0 {
-		life = min(life, requested)
+		lifetime = min(lifetime, requested)
 	}
-	return sum(now, life)
+	return saturatingAdd(now, lifetime)
 }
 
-// sum is at most the largest number.
-func sum(now, ms int64) int64 {
+// saturatingAdd returns now+ms, capped at math.MaxInt64. ms must not be negative.
+func saturatingAdd(now, ms int64) int64 {
 	if now > math.MaxInt64-ms {
 		return math.MaxInt64
 	}
@@ -78,29 +80,30 @@ func createDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.CreateDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.CreateDelegationTokenResponse)
 	t, err := c.newToken(request)
-	answer := func(err error) {
+	respond := func(err error) {
 		owner, _ := authz.ParsePrincipal(t.Owner)
 		r.PrincipalType, r.PrincipalName = owner.Type, owner.Name
 		r.TokenRequesterPrincipalType, r.TokenRequesterPrincipalName = c.Principal().Type, c.Principal().Name
 		r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp, r.HMAC = -1, -1, -1, []byte{}
 		if r.ErrorCode = protocol.Code(err); err == nil {
 			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.MaxExpiry
-			r.TokenID, r.HMAC = t.ID, c.secretOf(t.ID)
+			r.TokenID, r.HMAC = t.ID, c.tokenHMAC(t.ID)
 		}
 		c.Respond(r)
 	}
 	if err != nil {
-		answer(err)
+		respond(err)
 		return
 	}
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		answer(submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
+		respond(submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
 	})
 }
 
-// newToken makes the token that a request is for; the owner is known with an error, too.
+// newToken validates a CreateDelegationToken request and builds the token. t.Owner is set even on
+// error.
 func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.Token, err *protocol.Error) {
 	owner := c.Principal()
 	if name := request.OwnerPrincipalName; name != nil && *name != "" {
@@ -115,20 +118,20 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		names = append(names, r.PrincipalType)
 		t.Renewers = append(t.Renewers, authz.Principal{Type: r.PrincipalType, Name: r.PrincipalName}.String())
 	}
-	err = c.tokens()
+	err = c.checkTokenRequestsAllowed()
 	switch {
-	case err != nil && err != errNoTokens:
+	case err != nil && err != errTokensDisabled:
 		return t, err
 	case owner != c.Principal() && !c.authorize(authz.CreateTokens, authz.User, t.Owner):
 		return t, protocol.Errorf(kerr.DelegationTokenAuthorizationFailed, "Delegation Token authorization failed.")
 	case slices.ContainsFunc(names, func(kind string) bool { return kind != authz.Anonymous.Type }):
-		return t, protocol.Errorf(kerr.InvalidPrincipalType, "Delegation tokens are for users")
+		return t, protocol.Errorf(kerr.InvalidPrincipalType, "Delegation token owners and renewers must have principal type User")
 	case err != nil:
 		return t, err
 	}
 	t.ID, t.Issued = newTokenID(), c.nowMS()
-	t.MaxExpiry = c.after(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
-	t.Expires = min(t.MaxExpiry, c.after(t.Issued, "delegation.token.expiry.time.ms", 0))
+	t.MaxExpiry = c.tokenDeadline(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
+	t.Expires = min(t.MaxExpiry, c.tokenDeadline(t.Issued, "delegation.token.expiry.time.ms", 0))
 	return t, t.CheckSize()
 }
 
@@ -137,10 +140,10 @@ func newTokenID() string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// withToken calls f, on another goroutine, with the token of a secret, and with why the client may
-// not prolong and end it; anybodys if it asks to end it whoever owns it.
-func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, metadata.Token, error)) {
-	rejected := c.tokens() // here: the session belongs to the connection's reader
+// withToken calls f on a new goroutine with the token that has the given HMAC, and an error if the
+// client may not renew or expire it. See findRenewableToken for force.
+func (c *Call) withToken(secret []byte, force bool, f func(context.Context, metadata.Token, error)) {
+	rejected := c.checkTokenRequestsAllowed() // Only the reader goroutine may access the session.
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
@@ -148,27 +151,28 @@ func (c *Call) withToken(secret []byte, anybodys bool, f func(context.Context, m
 			f(ctx, metadata.Token{}, rejected)
 			return
 		}
-		t, err := c.renewable(ctx, secret, anybodys)
+		t, err := c.findRenewableToken(ctx, secret, force)
 		f(ctx, t, err)
 	})
 }
 
-// renewable finds a token that the client may prolong and end. It may just have been made or
-// prolonged by way of another node. Unlike in Kafka, who may delete users may also end any token,
-// if they say so: else nobody could lock out who has one.
-func (c *Call) renewable(ctx context.Context, secret []byte, anybodys bool) (t metadata.Token, err error) {
+// findRenewableToken returns a token that the client may renew or expire. It syncs the metadata
+// first, because another node may just have created or renewed the token. With force, Alter on the
+// cluster grants access to any token. Kafka has no such option, but administrators need it to
+// revoke a token holder's access.
+func (c *Call) findRenewableToken(ctx context.Context, secret []byte, force bool) (t metadata.Token, err error) {
 	if err := c.Cluster.Image().RequireExtended("Delegation tokens"); err != nil {
 		return t, err
 	}
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return t, err
 	}
-	t, ok := c.tokenBy(secret)
+	t, ok := c.findTokenByHMAC(secret)
 	if !ok {
-		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "There is no such token")
+		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "Delegation token not found")
 	}
-	if !t.CanBeRenewedBy(c.Principal().String()) && (!anybodys || c.AuthorizeCluster(authz.Alter) != nil) {
-		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "Neither owner nor renewer of the token")
+	if !t.CanBeRenewedBy(c.Principal().String()) && (!force || c.AuthorizeCluster(authz.Alter) != nil) {
+		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "The principal is neither the owner nor a renewer of the token")
 	}
 	return t, nil
 }
@@ -183,46 +187,48 @@ func renewDelegationToken(c *Call) {
 		if t.ID != "" && !t.IsValidAt(now) {
 			err = errTokenExpired
 		}
-		until := min(t.MaxExpiry, c.after(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
+		expiry := min(t.MaxExpiry, c.tokenDeadline(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
 		if err == nil {
-			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}})
 		}
-		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
+		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
 			r.ExpiryTimestamp = -1
 		}
 		c.Respond(r)
 	})
 }
 
-// expireDelegationToken ends a token, at once for a negative time.
+// expireDelegationToken sets a token's expiry time. A negative period deletes the token
+// immediately.
 func expireDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.ExpireDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
 	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.ForceExpireTokenMS, func(ctx context.Context, t metadata.Token, err error) {
-		until, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
+		expiry, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
 		if request.ExpiryPeriodMillis >= 0 {
-			if err == nil && !t.IsValidAt(until) {
+			if err == nil && !t.IsValidAt(expiry) {
 				err = errTokenExpired
 			}
-			until = min(t.MaxExpiry, sum(until, request.ExpiryPeriodMillis))
-			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: until}}
+			expiry = min(t.MaxExpiry, saturatingAdd(expiry, request.ExpiryPeriodMillis))
+			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}
 		}
 		if err == nil {
 			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
 		}
-		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), until; err != nil {
+		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
 			r.ExpiryTimestamp = -1
 		}
 		c.Respond(r)
 	})
 }
 
-// describeDelegationToken tells of tokens, with their secrets, whom they belong to and who may
-// describe them: those of the owners that are asked for, all for null.
+// describeDelegationToken returns the tokens of the requested owners, or of all owners if the list
+// is null, including their HMACs. The client sees only tokens that involve its principal or that it
+// may describe.
 func describeDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.DescribeDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.DescribeDelegationTokenResponse)
-	if err := c.tokens(); err != nil {
+	if err := c.checkTokenRequestsAllowed(); err != nil {
 		r.ErrorCode = err.Kafka.Code
 		c.Respond(r)
 		return
@@ -230,7 +236,8 @@ func describeDelegationToken(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		// who ends the tokens of a user would miss one that was just made by way of another node
+		// Without a sync, revoking a user's tokens could miss one just created through another
+		// node.
 		if err := syncMetadata(ctx, c.Cluster); err != nil {
 			r.ErrorCode = err.Kafka.Code
 		} else {
@@ -257,10 +264,10 @@ func (c *Call) describeTokens(request *kmsg.DescribeDelegationTokenRequest) (det
 
 func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenResponseTokenDetail {
 	out := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
-	owner, _ := authz.ParsePrincipal(t.Owner) // as it was written
+	owner, _ := authz.ParsePrincipal(t.Owner) // Stored principals are well-formed.
 	requester, _ := authz.ParsePrincipal(t.Requester)
 	out.PrincipalType, out.PrincipalName, out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName = owner.Type, owner.Name, requester.Type, requester.Name
-	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC = t.Issued, t.Expires, t.MaxExpiry, t.ID, c.secretOf(t.ID)
+	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC = t.Issued, t.Expires, t.MaxExpiry, t.ID, c.tokenHMAC(t.ID)
 	for _, name := range t.Renewers {
 		p, _ := authz.ParsePrincipal(name)
 		out.Renewers = append(out.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer{PrincipalType: p.Type, PrincipalName: p.Name})

@@ -9,11 +9,11 @@ import (
 
 // Version notes
 //
-//	SaslHandshake 0     tokens follow without a request around them: actors/kafka/server reads them
-//	SaslAuthenticate 1  tells how long the login holds (KIP-368)
+//	SaslHandshake 0     raw SASL tokens follow, which actors/kafka/server reads
+//	SaslAuthenticate 1  session lifetime (KIP-368)
 
-// saslHandshake lets a client choose a mechanism. One that is set up for SASL on a listener without
-// it is answered as by Kafka, so that it can tell its user.
+// saslHandshake selects the SASL mechanism. On a listener without SASL it returns
+// ILLEGAL_SASL_STATE, like Kafka, so that the client can report the misconfiguration.
 func saslHandshake(c *Call) {
 	request := c.Body.(*kmsg.SASLHandshakeRequest)
 	r := request.ResponseKind().(*kmsg.SASLHandshakeResponse)
@@ -28,7 +28,7 @@ func saslHandshake(c *Call) {
 	c.Respond(r)
 }
 
-// saslAuthenticate takes a token of a client that logs in, or renews its login.
+// saslAuthenticate processes one SASL token during authentication or re-authentication.
 func saslAuthenticate(c *Call) {
 	request := c.Body.(*kmsg.SASLAuthenticateRequest)
 	r := request.ResponseKind().(*kmsg.SASLAuthenticateResponse)
@@ -36,23 +36,23 @@ func saslAuthenticate(c *Call) {
 	session := c.Connection.Session
 	if session == nil {
 		r.ErrorCode = kerr.IllegalSaslState.Code
-		r.ErrorMessage = kmsg.StringPtr("this listener asks for no authentication: set the client's security.protocol to PLAINTEXT")
+		r.ErrorMessage = kmsg.StringPtr("this listener does not use SASL authentication: set the client's security.protocol to PLAINTEXT")
 		c.Respond(r)
 		return
 	}
-	answer, err := session.Authenticate(request.SASLAuthBytes)
+	result, err := session.Authenticate(request.SASLAuthBytes)
 	if err != nil {
 		c.CloseConnection(err)
 		return
 	}
 	c.Connection.From.Principal = session.Principal()
-	if answer.Err != nil {
-		r.ErrorCode, r.ErrorMessage = answer.Err.Kafka.Code, protocol.Detail(answer.Err)
+	if result.Err != nil {
+		r.ErrorCode, r.ErrorMessage = result.Err.Kafka.Code, protocol.Detail(result.Err)
 	}
-	if answer.Token != nil {
-		r.SASLAuthBytes = answer.Token
+	if result.Token != nil {
+		r.SASLAuthBytes = result.Token
 	}
-	r.SessionLifetimeMillis = answer.Lifetime.Milliseconds()
-	c.pending.Throttle(answer.Delay, 0)
+	r.SessionLifetimeMillis = result.Lifetime.Milliseconds()
+	c.pending.Throttle(result.Delay, 0)
 	c.Respond(r)
 }

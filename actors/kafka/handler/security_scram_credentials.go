@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// describeUserSCRAMCredentials tells by which mechanisms users can log in, and nothing of their
-// passwords (KIP-554).
+// describeUserSCRAMCredentials returns each user's SCRAM mechanisms and iteration counts, but no
+// secrets (KIP-554).
 func describeUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
@@ -25,14 +25,14 @@ func describeUserSCRAMCredentials(c *Call) {
 		c.Respond(r)
 		return
 	}
-	image, named := c.Cluster.Image(), make(map[string]int)
+	image, counts := c.Cluster.Image(), make(map[string]int)
 	for _, u := range request.Users {
-		named[u.Name]++
+		counts[u.Name]++
 	}
 	for _, u := range distinct(request.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
 		user := u.Name
 		out := describeUser(image, user)
-		if named[user] > 1 {
+		if counts[user] > 1 {
 			out = kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 			out.User, out.ErrorCode = user, kerr.DuplicateResource.Code
 			out.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Cannot describe SCRAM credentials for the same user twice in a single request: %s", user))
@@ -41,8 +41,8 @@ func describeUserSCRAMCredentials(c *Call) {
 	}
 	if len(request.Users) == 0 {
 		all := make(map[string]bool)
-		for of := range image.Credentials {
-			all[of.User] = true
+		for key := range image.Credentials {
+			all[key.User] = true
 		}
 		for _, user := range slices.Sorted(maps.Keys(all)) {
 			r.Results = append(r.Results, describeUser(image, user))
@@ -68,8 +68,8 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 	return out
 }
 
-// alterUserSCRAMCredentials sets and deletes credentials of users (KIP-554). What clients send is
-// made of the password by them: the password itself is never here.
+// alterUserSCRAMCredentials sets and deletes SCRAM credentials (KIP-554). Clients send salted
+// passwords, so the broker never receives the plaintext.
 func alterUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	rejected := c.AuthorizeCluster(authz.Alter)
@@ -79,96 +79,99 @@ func alterUserSCRAMCredentials(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		if rejected == nil && len(request.Deletions) > 0 { // of what may just have been set elsewhere
+		// Another node may just have created the credential.
+		if rejected == nil && len(request.Deletions) > 0 {
 			rejected = syncMetadata(ctx, c.Cluster)
 		}
-		a := alteration{image: c.Cluster.Image(), refused: make(map[string]*protocol.Error), met: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
-		a.read(request)
+		a := credentialChanges{image: c.Cluster.Image(), errors: make(map[string]*protocol.Error), seenUsers: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
+		a.parseRequest(request)
 		if rejected != nil {
-			clear(a.refused) // they would tell which users there are
-			a.refuseAll(rejected)
-		} else if command := a.command(); len(command.Set)+len(command.Delete) > 0 {
+			clear(a.errors) // Per-user errors would reveal which users exist.
+			a.rejectAll(rejected)
+		} else if command := a.buildCommand(); len(command.Set)+len(command.Delete) > 0 {
 			if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
-				a.refuseAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
+				a.rejectAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}
 		}
-		c.Respond(a.answer(request))
+		c.Respond(a.buildResponse(request))
 	})
 }
 
-// alteration is a request to alter credentials: of each user everything is done, or nothing.
-type alteration struct {
-	image   *metadata.Image
-	set     []metadata.Credential
-	remove  []metadata.CredentialKey
-	users   []string        // in the order of the request
-	met     map[string]bool // whether a user is among them
-	seen    map[metadata.CredentialKey]bool
-	refused map[string]*protocol.Error // by user
+// credentialChanges is a parsed AlterUserSCRAMCredentials request. Each user's changes are applied
+// atomically.
+type credentialChanges struct {
+	image     *metadata.Image
+	set       []metadata.Credential
+	remove    []metadata.CredentialKey
+	users     []string        // in the order of the request
+	seenUsers map[string]bool // set of the names in users
+	seen      map[metadata.CredentialKey]bool
+	errors    map[string]*protocol.Error // first error for each user
 }
 
-// read looks at each change alone.
-func (a *alteration) read(request *kmsg.AlterUserSCRAMCredentialsRequest) {
+// parseRequest validates and records each deletion and upsertion.
+func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentialsRequest) {
 	for _, d := range request.Deletions {
-		of := metadata.CredentialKey{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
-		a.meet(of)
-		if _, ok := a.image.Credential(of.Mechanism, of.User); !ok {
-			a.refuse(of.User, protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
+		key := metadata.CredentialKey{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
+		a.trackCredential(key)
+		if _, ok := a.image.Credential(key.Mechanism, key.User); !ok {
+			a.rejectUser(key.User, protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
 		}
-		a.remove = append(a.remove, of)
+		a.remove = append(a.remove, key)
 	}
 	for _, u := range request.Upsertions {
-		by := sasl.Scram(u.Mechanism)
-		a.meet(metadata.CredentialKey{User: u.Name, Mechanism: by})
-		made := by.NewCredential(u.SaltedPassword, u.Salt, int(u.Iterations))
-		one := metadata.Credential{User: u.Name, Mechanism: by, Salt: made.Salt, StoredKey: made.StoredKey, ServerKey: made.ServerKey, Iterations: made.Iterations}
-		if err := one.Check(); err != nil {
-			a.refuse(u.Name, err)
-		} else if len(u.SaltedPassword) != by.Size() {
-			a.refuse(u.Name, protocol.Errorf(kerr.UnacceptableCredential, "The salted password has %d bytes, and %s makes %d", len(u.SaltedPassword), by, by.Size()))
+		mechanism := sasl.Scram(u.Mechanism)
+		a.trackCredential(metadata.CredentialKey{User: u.Name, Mechanism: mechanism})
+		derived := mechanism.NewCredential(u.SaltedPassword, u.Salt, int(u.Iterations))
+		credential := metadata.Credential{User: u.Name, Mechanism: mechanism, Salt: derived.Salt, StoredKey: derived.StoredKey, ServerKey: derived.ServerKey, Iterations: derived.Iterations}
+		if err := credential.Check(); err != nil {
+			a.rejectUser(u.Name, err)
+		} else if len(u.SaltedPassword) != mechanism.Size() {
+			a.rejectUser(u.Name, protocol.Errorf(kerr.UnacceptableCredential, "The salted password has %d bytes, but %s requires %d", len(u.SaltedPassword), mechanism, mechanism.Size()))
 		}
-		a.set = append(a.set, one)
+		a.set = append(a.set, credential)
 	}
 }
 
-// meet notes a user, and refuses one of whom the same credential is altered twice.
-func (a *alteration) meet(of metadata.CredentialKey) {
-	if !a.met[of.User] {
-		a.met[of.User], a.users = true, append(a.users, of.User)
+// trackCredential records the credential's user, and rejects that user if the request alters the
+// credential twice.
+func (a *credentialChanges) trackCredential(key metadata.CredentialKey) {
+	if !a.seenUsers[key.User] {
+		a.seenUsers[key.User], a.users = true, append(a.users, key.User)
 	}
-	if a.seen[of] {
-		a.refuse(of.User, protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
+	if a.seen[key] {
+		a.rejectUser(key.User, protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
 	}
-	a.seen[of] = true
+	a.seen[key] = true
 }
 
-func (a *alteration) refuse(user string, err *protocol.Error) {
-	if a.refused[user] == nil {
-		a.refused[user] = err
+func (a *credentialChanges) rejectUser(user string, err *protocol.Error) {
+	if a.errors[user] == nil {
+		a.errors[user] = err
 	}
 }
 
-func (a *alteration) refuseAll(err *protocol.Error) {
+func (a *credentialChanges) rejectAll(err *protocol.Error) {
 	for _, user := range a.users {
-		a.refuse(user, err)
+		a.rejectUser(user, err)
 	}
 }
 
-// command is what is to be done of the request.
-func (a *alteration) command() *metadata.AlterCredentials {
+// buildCommand returns the metadata command for all users that have no error.
+func (a *credentialChanges) buildCommand() *metadata.AlterCredentials {
 	return &metadata.AlterCredentials{
 		Secret: authn.NewSecret(),
-		Set:    slices.DeleteFunc(a.set, func(c metadata.Credential) bool { return a.refused[c.User] != nil }),
-		Delete: slices.DeleteFunc(a.remove, func(c metadata.CredentialKey) bool { return a.refused[c.User] != nil }),
+		Set:    slices.DeleteFunc(a.set, func(c metadata.Credential) bool { return a.errors[c.User] != nil }),
+		Delete: slices.DeleteFunc(a.remove, func(c metadata.CredentialKey) bool { return a.errors[c.User] != nil }),
 	}
 }
 
-func (a *alteration) answer(request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
+func (a *credentialChanges) buildResponse(request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, user := range a.users {
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = user
-		if err := a.refused[user]; err != nil {
+		if err := a.errors[user]; err != nil {
 			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		}
 		r.Results = append(r.Results, out)

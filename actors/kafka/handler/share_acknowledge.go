@@ -14,81 +14,83 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// reporting is a request by which a member says what became of records.
-type reporting struct {
+// shareAckState holds the acknowledgements of an in-flight ShareFetch or ShareAcknowledge request.
+type shareAckState struct {
 	call     *Call
 	shares   Shares
-	who      sharer
+	member   shareMember
 	settings sharepartition.Settings
-	reports  []*shareReport
+	acks     []*partitionAcks
 }
 
-// shareReport is what is said of a partition's records, and what came of it.
-type shareReport struct {
-	at       sharedPartition
-	verdicts []sharedelivery.Judged
-	err      *protocol.Error
+// partitionAcks holds the acknowledgements for one partition and their result.
+type partitionAcks struct {
+	key     topicIDPartition
+	batches []sharedelivery.Judged
+	err     *protocol.Error
 }
 
-func (r *shareReport) failed() error {
+func (r *partitionAcks) asError() error {
 	if r.err == nil {
 		return nil
 	}
 	return r.err
 }
 
-// acknowledged is what both requests have of it.
-type acknowledged = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
+// ackBatch is an acknowledgement batch. ShareFetch and ShareAcknowledge use the same fields.
+type ackBatch = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
 
-func (r *reporting) add(at sharedPartition, batches []acknowledged) {
+func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 	if len(batches) == 0 {
 		return
 	}
-	report := &shareReport{at: at}
+	ack := &partitionAcks{key: key}
 	for _, b := range batches {
-		report.verdicts = append(report.verdicts, sharedelivery.Judged{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes})
+		ack.batches = append(ack.batches, sharedelivery.Judged{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes})
 	}
-	r.reports = append(r.reports, report)
+	r.acks = append(r.acks, ack)
 }
 
-// check tells why a request is refused as a whole, nil if it is not.
-func (r *reporting) check(group, id *string, renews bool) *protocol.Error {
+// validate authorizes the request, loads the group's settings and returns any request-level error.
+// Invalid acknowledgements fail only their partition.
+func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.Error {
 	switch {
 	case !r.call.Cluster.Image().AtLevelExtended():
-		return errNoShares
+		return errShareGroupsDisabled
 	case group != nil && !r.call.authorize(authz.Read, authz.Group, *group):
-		return errGroupDenied // whatever else is wrong
+		return errGroupDenied // Takes precedence over validation errors.
 	case group == nil || id == nil:
-		return protocol.Errorf(kerr.InvalidRequest, "a member of a share group names the group and itself")
+		return protocol.Errorf(kerr.InvalidRequest, "the request must specify a share group ID and a member ID")
 	}
 	if err := (member.Sender{Group: *group, ID: *id}).Refused(); err != nil {
 		return err
 	}
-	r.who, r.settings = sharer{*group, *id}, sharingOf(r.call.Cluster, *group)
-	renews = renews && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
-	for _, report := range r.reports {
-		if err := sharedelivery.Check(report.verdicts, renews); err != nil {
-			report.err = protocol.Errorf(err, "the acknowledgements are not ones")
+	r.member, r.settings = shareMember{*group, *id}, shareGroupSettings(r.call.Cluster, *group)
+	allowRenew = allowRenew && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
+	for _, ack := range r.acks {
+		if err := sharedelivery.Check(ack.batches, allowRenew); err != nil {
+			ack.err = protocol.Errorf(err, "invalid acknowledgement batches")
 		}
 	}
 	return nil
 }
 
-// report has the partitions take what is said, and waits until that is kept.
-func (r *reporting) report() {
+// applyAcks sends the acknowledgements to their share partitions and blocks until all are persisted
+// or have failed.
+func (r *shareAckState) applyAcks() {
 	var all []func(done func())
-	for _, report := range r.reports {
-		if report.err != nil {
+	for _, ack := range r.acks {
+		if ack.err != nil {
 			continue
 		}
-		at, _, err := r.place(report.at)
+		key, _, err := r.resolvePartition(ack.key)
 		if err != nil {
-			report.err = err
+			ack.err = err
 			continue
 		}
 		all = append(all, func(done func()) {
-			r.shares.Report(at, &sharepartition.Report{Member: r.who.member, Settings: r.settings, Verdicts: report.verdicts, Done: func(err *protocol.Error) {
-				report.err = err
+			r.shares.Report(key, &sharepartition.Report{Member: r.member.member, Settings: r.settings, Verdicts: ack.batches, Done: func(err *protocol.Error) {
+				ack.err = err
 				done()
 			}})
 		})
@@ -96,12 +98,13 @@ func (r *reporting) report() {
 	actors.AwaitAll(r.call.Cluster.Runtime(), all...)
 }
 
-// hint tells a client where to go instead, if it is to go somewhere.
-func (r *reporting) hint(at sharedPartition, err *protocol.Error, endpoints *[]kmsg.ShareFetchResponseNodeEndpoint) (leader, epoch int32) {
+// addLeaderHint returns the current leader and epoch for a NOT_LEADER_OR_FOLLOWER error, and adds
+// the leader to endpoints. For other errors it returns -1, -1.
+func (r *shareAckState) addLeaderHint(key topicIDPartition, err *protocol.Error, endpoints *[]kmsg.ShareFetchResponseNodeEndpoint) (leader, epoch int32) {
 	if err.Kafka != kerr.NotLeaderForPartition {
 		return -1, -1
 	}
-	_, l, _ := r.place(at)
+	_, l, _ := r.resolvePartition(key)
 	h := r.call.leaderHintFor(l.partition)
 	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool { return e.NodeID == int32(h.node) }) {
 		*endpoints = append(*endpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: int32(h.node), Host: h.endpoint.Host, Port: h.endpoint.Port, Rack: h.rack})
@@ -111,66 +114,66 @@ func (r *reporting) hint(at sharedPartition, err *protocol.Error, endpoints *[]k
 
 // Version notes
 //
-//	1  the first that is stable
+//	1  first stable version
 //	2  renewal (KIP-1222)
 
-// acknowledge takes what a member says of records that it has.
+// acknowledge handles ShareAcknowledge. It applies a member's acknowledgements of acquired records.
 func (s *shareSessions) acknowledge(c *Call) {
 	request := c.Body.(*kmsg.ShareAcknowledgeRequest)
 	r := request.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
-	a := &reporting{call: c, shares: s.shares}
+	a := &shareAckState{call: c, shares: s.shares}
 	for _, t := range request.Topics {
 		for _, p := range t.Partitions {
-			batches := make([]acknowledged, len(p.AcknowledgementBatches))
+			batches := make([]ackBatch, len(p.AcknowledgementBatches))
 			for i, b := range p.AcknowledgementBatches {
-				batches[i] = acknowledged(b)
+				batches[i] = ackBatch(b)
 			}
-			a.add(sharedPartition{t.TopicID, p.Partition}, batches)
+			a.addAcks(topicIDPartition{t.TopicID, p.Partition}, batches)
 		}
 	}
-	session, err := s.acknowledging(a, request)
+	session, err := s.resumeForAcknowledge(a, request)
 	if err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
 	c.Go(func() {
-		a.report()
-		if request.ShareSessionEpoch == lastShareSession {
-			s.end(session)
+		a.applyAcks()
+		if request.ShareSessionEpoch == finalShareEpoch {
+			s.closeSession(session)
 		}
 		r.AcquisitionLockTimeoutMillis = int32(a.settings.LockMS)
-		a.answer(r)
+		a.respond(r)
 	})
 }
 
-// acknowledging finds the session of a request.
-func (s *shareSessions) acknowledging(a *reporting, request *kmsg.ShareAcknowledgeRequest) (*shareSession, *protocol.Error) {
-	if err := a.check(request.GroupID, request.MemberID, request.IsRenewAck); err != nil {
+// resumeForAcknowledge validates a ShareAcknowledge request and advances its session.
+func (s *shareSessions) resumeForAcknowledge(a *shareAckState, request *kmsg.ShareAcknowledgeRequest) (*shareSession, *protocol.Error) {
+	if err := a.validate(request.GroupID, request.MemberID, request.IsRenewAck); err != nil {
 		return nil, err
 	}
-	if request.ShareSessionEpoch == newShareSession {
-		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "a share session does not begin with acknowledgements")
+	if request.ShareSessionEpoch == initialShareEpoch {
+		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "the first request of a share session must not contain acknowledgements")
 	}
-	return s.resume(a.who, request.ShareSessionEpoch, a.call.Connection.Closed)
+	return s.resume(a.member, request.ShareSessionEpoch, a.call.Connection.Closed)
 }
 
-func (r *reporting) answer(out *kmsg.ShareAcknowledgeResponse) {
+func (r *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 	var endpoints []kmsg.ShareFetchResponseNodeEndpoint
-	topics := make(map[[16]byte]int) // where in the answer
-	for _, report := range r.reports {
+	topics := make(map[[16]byte]int) // index in out.Topics
+	for _, ack := range r.acks {
 		p := kmsg.NewShareAcknowledgeResponseTopicPartition()
-		p.Partition = report.at.partition
-		if report.err != nil {
-			p.ErrorCode, p.ErrorMessage = report.err.Kafka.Code, protocol.Detail(report.err)
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.hint(report.at, report.err, &endpoints)
+		p.Partition = ack.key.partition
+		if ack.err != nil {
+			p.ErrorCode, p.ErrorMessage = ack.err.Kafka.Code, protocol.Detail(ack.err)
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.addLeaderHint(ack.key, ack.err, &endpoints)
 		}
-		i, there := topics[report.at.topic]
-		if !there {
+		i, ok := topics[ack.key.topic]
+		if !ok {
 			i = len(out.Topics)
-			topics[report.at.topic] = i
+			topics[ack.key.topic] = i
 			t := kmsg.NewShareAcknowledgeResponseTopic()
-			t.TopicID = report.at.topic
+			t.TopicID = ack.key.topic
 			out.Topics = append(out.Topics, t)
 		}
 		out.Topics[i].Partitions = append(out.Topics[i].Partitions, p)

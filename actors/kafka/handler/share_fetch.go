@@ -14,13 +14,14 @@ import (
 
 // Version notes
 //
-//	1  the first that is stable; sizes in records
-//	2  no more records than asked for (KIP-1206), renewal (KIP-1222)
+//	1  first stable version; limits in records
+//	2  strict record limit (KIP-1206), lock renewal (KIP-1222)
 
-// shareFetch takes what a member says of records that it has, and gives it more.
+// fetch handles a ShareFetch request. It applies the member's acknowledgements, then acquires more
+// records.
 func (s *shareSessions) fetch(c *Call) {
-	f := &shareFetching{sessions: s, reporting: reporting{call: c, shares: s.shares}, request: c.Body.(*kmsg.ShareFetchRequest)}
-	if err := f.open(); err != nil {
+	f := &shareFetchState{sessions: s, shareAckState: shareAckState{call: c, shares: s.shares}, request: c.Body.(*kmsg.ShareFetchRequest)}
+	if err := f.openSession(); err != nil {
 		r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
@@ -29,111 +30,114 @@ func (s *shareSessions) fetch(c *Call) {
 	c.Go(f.run)
 }
 
-// shareFetching is a ShareFetch on its way.
-type shareFetching struct {
-	reporting
-	sessions *shareSessions
-	request  *kmsg.ShareFetchRequest
-	session  *shareSession
-	reads    []sharedPartition
-	advanced <-chan struct{}
+// shareFetchState tracks an in-flight ShareFetch request.
+type shareFetchState struct {
+	shareAckState
+	sessions   *shareSessions
+	request    *kmsg.ShareFetchRequest
+	session    *shareSession
+	partitions []topicIDPartition
+	superseded <-chan struct{}
 }
 
-// limitedRecords is the mode of who wants no more records than it says.
-const limitedRecords = 1
+// acquireModeRecordLimit is the ShareAcquireMode that makes MaxRecords a strict limit.
+const acquireModeRecordLimit = 1
 
-// open finds or makes the session that the request belongs to.
-func (f *shareFetching) open() (err *protocol.Error) {
+// openSession validates the request, creates or resumes its share session and updates the session's
+// partitions.
+func (f *shareFetchState) openSession() (err *protocol.Error) {
 	r := f.request
-	var more, less []sharedPartition
+	var added, removed []topicIDPartition
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			more = append(more, sharedPartition{t.TopicID, p.Partition})
-			f.add(more[len(more)-1], p.AcknowledgementBatches)
+			added = append(added, topicIDPartition{t.TopicID, p.Partition})
+			f.addAcks(added[len(added)-1], p.AcknowledgementBatches)
 		}
 	}
 	for _, t := range r.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			less = append(less, sharedPartition{t.TopicID, p})
+			removed = append(removed, topicIDPartition{t.TopicID, p})
 		}
 	}
-	if err := f.check(r.GroupID, r.MemberID, r.IsRenewAck); err != nil {
+	if err := f.validate(r.GroupID, r.MemberID, r.IsRenewAck); err != nil {
 		return err
 	}
-	f.sessions.watch(f.call)
+	f.sessions.removeOnDisconnect(f.call)
 	switch {
-	case r.ShareSessionEpoch != newShareSession:
-		f.session, err = f.sessions.resume(f.who, r.ShareSessionEpoch, f.call.Connection.Closed)
-	case len(f.reports) > 0:
-		err = protocol.Errorf(kerr.InvalidRequest, "a share session does not begin with acknowledgements")
+	case r.ShareSessionEpoch != initialShareEpoch:
+		f.session, err = f.sessions.resume(f.member, r.ShareSessionEpoch, f.call.Connection.Closed)
+	case len(f.acks) > 0:
+		err = protocol.Errorf(kerr.InvalidRequest, "the first request of a share session must not contain acknowledgements")
 	default:
-		f.session, err = f.sessions.begin(f.who, f.call.Connection.Closed)
+		f.session, err = f.sessions.create(f.member, f.call.Connection.Closed)
 	}
 	if err == nil {
-		f.reads, f.advanced, err = f.sessions.change(f.session, more, less)
+		f.partitions, f.superseded, err = f.sessions.updatePartitions(f.session, added, removed)
 	}
 	return err
 }
 
-// run answers. Who reports is answered as soon as that is kept, with what there is then.
-func (f *shareFetching) run() {
-	f.report()
-	if f.request.ShareSessionEpoch == lastShareSession {
-		f.sessions.end(f.session)
-		f.answer(nil)
+// run applies the acknowledgements, waits for records and responds. A request with acknowledgements
+// does not wait for records: it returns those available once the acknowledgements are persisted.
+func (f *shareFetchState) run() {
+	f.applyAcks()
+	if f.request.ShareSessionEpoch == finalShareEpoch {
+		f.sessions.closeSession(f.session)
+		f.respond(nil)
 		return
 	}
-	f.rests()
+	f.releaseRequestMemory()
 	runtime := f.call.Cluster.Runtime()
 	end := runtime.Now().Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
-	news := make(chan struct{}, 1)
-	cancel := f.watch(func() {
+	changed := make(chan struct{}, 1)
+	cancel := f.watchPartitions(func() {
 		select {
-		case news <- struct{}{}:
+		case changed <- struct{}{}:
 		default:
 		}
 	})
 	defer cancel()
-	for last := len(f.reports) > 0 || f.request.MaxWaitMillis <= 0; ; {
+	for expired := len(f.acks) > 0 || f.request.MaxWaitMillis <= 0; ; {
 		if f.call.isOverFetchQuota() {
-			f.answer(nil)
+			f.respond(nil)
 			return
 		}
-		got, later := f.take()
-		behind := later != nil && !f.call.pending.IsNextResponse() // another answer, which goes out first
-		if last && !behind || len(got) > 0 {
-			f.answer(got)
+		got, memoryAvailable := f.acquireRecords()
+		queued := memoryAvailable != nil && !f.call.pending.IsNextResponse() // An earlier response must be sent first.
+		if expired && !queued || len(got) > 0 {
+			f.respond(got)
 			return
 		}
-		switch f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), news, later, f.advanced) {
+		switch f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), changed, memoryAvailable, f.superseded) {
 		case wakeCanceled:
-			f.answer(nil)
+			f.respond(nil)
 			return
 		case wakeTimeout:
-			last = true
+			expired = true
 		}
 	}
 }
 
-// reportBytes is about what is left of a report once it is kept.
-const reportBytes = 100
+// ackResultBytes is the estimated memory that a partitionAcks retains after it is applied.
+const ackResultBytes = 100
 
-// rests lets others have the memory of the request, which may wait for as long as its client likes.
-// The session has what it said, and the answer tells what came of its reports.
-func (f *shareFetching) rests() {
+// releaseRequestMemory frees the request's memory before a wait whose duration the client controls.
+// The session retains the partition list, and only the acknowledgement results are still needed.
+func (f *shareFetchState) releaseRequestMemory() {
 	f.request.Topics, f.request.ForgottenTopicsData, f.request.UnknownTags = nil, nil, kmsg.Tags{}
-	for _, report := range f.reports {
-		report.verdicts = nil
+	for _, ack := range f.acks {
+		ack.batches = nil
 	}
-	f.call.pending.ShrinkRequest(len(f.call.ClientID) + reportBytes*len(f.reports))
+	f.call.pending.ShrinkRequest(len(f.call.ClientID) + ackResultBytes*len(f.acks))
 }
 
-// watch has wake called when there may be something new in a partition of the session.
-func (f *shareFetching) watch(wake func()) (cancel func()) {
+// watchPartitions calls wake whenever a partition of the session may have records available, until
+// cancel is called.
+func (f *shareFetchState) watchPartitions(wake func()) (cancel func()) {
 	var all []func()
-	for _, p := range f.reads {
-		if at, _, err := f.place(p); err == nil {
-			all = append(all, f.sessions.await(f.advanced, at, f.who.member, wake))
+	for _, p := range f.partitions {
+		if target, _, err := f.resolvePartition(p); err == nil {
+			all = append(all, f.sessions.watchIfCurrent(f.superseded, target, f.member.member, wake))
 		}
 	}
 	return func() {
@@ -143,25 +147,25 @@ func (f *shareFetching) watch(wake func()) (cancel func()) {
 	}
 }
 
-// shared is what a partition gave, or why it did not.
-type shared struct {
-	at sharedPartition
+// shareFetchResult holds the records acquired from one partition, or an error.
+type shareFetchResult struct {
+	key topicIDPartition
 	sharepartition.Taken
 }
 
-// take looks at all partitions once. later is closed when there is memory for an answer, if there
-// is none now.
-func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
+// acquireRecords makes one attempt to acquire records from the session's partitions. If no response
+// memory is available, it returns a channel that is closed when the caller should retry.
+func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvailable <-chan struct{}) {
 	r := f.request
 	if r.MaxRecords <= 0 || r.MaxBytes <= 0 {
 		return nil, nil
 	}
-	room, later := f.call.pending.ReserveResponse(f.call.maxFetchBytes(r.MaxBytes))
-	if room == 0 {
-		return nil, later
+	maxBytes, memoryAvailable := f.call.pending.ReserveResponse(f.call.maxFetchBytes(r.MaxBytes))
+	if maxBytes == 0 {
+		return nil, memoryAvailable
 	}
 	begin, bytes := f.call.traceTimestamp(), 0
-	all = takeOfAll(f.call.Cluster.Runtime(), f.reads, room, int64(r.MaxRecords), f.takeFrom)
+	all = acquireFromPartitions(f.call.Cluster.Runtime(), f.partitions, maxBytes, int64(r.MaxRecords), f.acquireFromPartition)
 	for _, got := range all {
 		bytes += len(got.Records)
 		for _, s := range got.Traced {
@@ -173,19 +177,19 @@ func (f *shareFetching) take() (all []shared, later <-chan struct{}) {
 	return all, nil
 }
 
-// takeOfAll asks one partition after the other for what those before have left of bytes and
-// records, and returns those that have something to say. It does not wait between them for their
-// leaders to be confirmed: a fetch takes one round trip, and one election if majorities are gone.
-func takeOfAll(runtime actors.Runtime, of []sharedPartition, bytes int, records int64, ask func(sharedPartition, *sharepartition.Take)) []shared {
-	var all []*shared
-	var told []chan struct{}
-	for _, p := range of {
+// acquireFromPartitions acquires records from each partition in order until the byte or record
+// limit is reached. It returns the results that have records or an error. Leadership confirmations
+// run concurrently, so a fetch takes one round trip, or one election timeout if quorums are lost.
+func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition, bytes int, records int64, acquire func(topicIDPartition, *sharepartition.Take)) []shareFetchResult {
+	var all []*shareFetchResult
+	var completions []chan struct{}
+	for _, p := range partitions {
 		if bytes <= 0 || records <= 0 {
 			break
 		}
-		got, held, done := &shared{at: p}, make(chan struct{}), make(chan struct{})
-		all, told = append(all, got), append(told, done)
-		ask(p, &sharepartition.Take{
+		got, held, done := &shareFetchResult{key: p}, make(chan struct{}), make(chan struct{})
+		all, completions = append(all, got), append(completions, done)
+		acquire(p, &sharepartition.Take{
 			MaxBytes: bytes, MaxRecords: records,
 			Held: func(t sharepartition.Taken) {
 				bytes -= len(t.Records)
@@ -198,55 +202,56 @@ func takeOfAll(runtime actors.Runtime, of []sharedPartition, bytes int, records 
 		})
 		runtime.Wait(actors.Forever, held, done)
 	}
-	var saying []shared
+	var results []shareFetchResult
 	for i, got := range all {
-		if runtime.Wait(actors.Forever, told[i]); got.Err != nil || len(got.Acquired) > 0 {
-			saying = append(saying, *got)
+		if runtime.Wait(actors.Forever, completions[i]); got.Err != nil || len(got.Acquired) > 0 {
+			results = append(results, *got)
 		}
 	}
-	return saying
+	return results
 }
 
-// takeFrom hands a Take that has its bounds to a partition.
-func (f *shareFetching) takeFrom(p sharedPartition, t *sharepartition.Take) {
-	at, l, err := f.place(p)
+// acquireFromPartition adds the member and settings to t and sends it to the share partition. The
+// caller sets t's limits.
+func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *sharepartition.Take) {
+	target, l, err := f.resolvePartition(p)
 	if err != nil {
 		t.Done(sharepartition.Taken{Err: err})
 		return
 	}
-	t.Member, t.Settings, t.Aligned = f.who.member, f.settings, f.request.ShareAcquireMode != limitedRecords
+	t.Member, t.Settings, t.Aligned = f.member.member, f.settings, f.request.ShareAcquireMode != acquireModeRecordLimit
 	done := t.Done
 	t.Done = func(got sharepartition.Taken) {
 		l.ref.AddFetchedBytes(len(got.Records))
 		done(got)
 	}
-	f.sessions.take(f.advanced, at, t)
+	f.sessions.acquireIfCurrent(f.superseded, target, t)
 }
 
-// answer tells of the partitions that have something to say; of all in the first answer of a
-// session.
-func (f *shareFetching) answer(got []shared) {
+// respond sends the partitions that have records, errors or acknowledgement results. The first
+// response of a session lists all partitions.
+func (f *shareFetchState) respond(got []shareFetchResult) {
 	r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
 	r.AcquisitionLockTimeoutMillis = int32(f.settings.LockMS)
-	says := make(map[sharedPartition]*kmsg.ShareFetchResponseTopicPartition)
-	var order []sharedPartition
-	say := func(at sharedPartition) *kmsg.ShareFetchResponseTopicPartition {
-		if says[at] == nil {
+	entries := make(map[topicIDPartition]*kmsg.ShareFetchResponseTopicPartition)
+	var order []topicIDPartition
+	entryFor := func(target topicIDPartition) *kmsg.ShareFetchResponseTopicPartition {
+		if entries[target] == nil {
 			p := kmsg.NewShareFetchResponseTopicPartition()
-			p.Partition, p.Records = at.partition, []byte{}
-			says[at], order = &p, append(order, at)
+			p.Partition, p.Records = target.partition, []byte{}
+			entries[target], order = &p, append(order, target)
 		}
-		return says[at]
+		return entries[target]
 	}
-	for _, report := range f.reports {
-		p := say(report.at)
-		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = protocol.Code(report.failed()), protocol.Detail(report.failed())
+	for _, ack := range f.acks {
+		p := entryFor(ack.key)
+		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = protocol.Code(ack.asError()), protocol.Detail(ack.asError())
 	}
 	for _, s := range got {
-		p := say(s.at)
+		p := entryFor(s.key)
 		if s.Err != nil {
 			p.ErrorCode, p.ErrorMessage = s.Err.Kafka.Code, protocol.Detail(s.Err)
-			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.hint(s.at, s.Err, &r.NodeEndpoints)
+			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.addLeaderHint(s.key, s.Err, &r.NodeEndpoints)
 			continue
 		}
 		p.Records = s.Records
@@ -254,28 +259,29 @@ func (f *shareFetching) answer(got []shared) {
 			p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count})
 		}
 	}
-	if f.request.ShareSessionEpoch == newShareSession {
-		for _, at := range f.reads {
-			say(at)
+	if f.request.ShareSessionEpoch == initialShareEpoch {
+		for _, target := range f.partitions {
+			entryFor(target)
 		}
 	}
-	topics := make(map[[16]byte]int) // where in the answer
-	for _, at := range order {
-		i, there := topics[at.topic]
-		if !there {
+	topics := make(map[[16]byte]int) // index in r.Topics
+	for _, target := range order {
+		i, ok := topics[target.topic]
+		if !ok {
 			i = len(r.Topics)
-			topics[at.topic] = i
+			topics[target.topic] = i
 			t := kmsg.NewShareFetchResponseTopic()
-			t.TopicID = at.topic
+			t.TopicID = target.topic
 			r.Topics = append(r.Topics, t)
 		}
-		r.Topics[i].Partitions = append(r.Topics[i].Partitions, *says[at])
+		r.Topics[i].Partitions = append(r.Topics[i].Partitions, *entries[target])
 	}
 	f.call.Respond(r)
 }
 
-// place finds a partition that the client may read, and that this node must lead.
-func (r *reporting) place(p sharedPartition) (sharepartition.Place, localPartition, *protocol.Error) {
+// resolvePartition checks that the client may read p and that this node leads it, and returns the
+// share partition and its replica.
+func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Place, localPartition, *protocol.Error) {
 	t, err := r.call.Topic("", p.topic, true, authz.Read)
 	if err != nil {
 		return sharepartition.Place{}, localPartition{}, err
@@ -284,7 +290,7 @@ func (r *reporting) place(p sharedPartition) (sharepartition.Place, localPartiti
 	if err != nil {
 		return sharepartition.Place{}, l, err
 	}
-	at := sharepartition.Place{Replica: l.ref, Name: t.Name}
-	at.Group, at.Topic, at.Partition = r.who.group, p.topic, p.partition
-	return at, l, nil
+	target := sharepartition.Place{Replica: l.ref, Name: t.Name}
+	target.Group, target.Topic, target.Partition = r.member.group, p.topic, p.partition
+	return target, l, nil
 }

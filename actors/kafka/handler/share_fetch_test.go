@@ -18,12 +18,12 @@ import (
 func TestTheLeadersOfAFetchAreConfirmedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const roundTrip, deposed = time.Second, 2
-		of := make([]sharedPartition, 20)
+		of := make([]topicIDPartition, 20)
 		for i := range of {
 			of[i].partition = int32(i)
 		}
 		start := time.Now()
-		got := takeOfAll(actors.Goroutines{}, of, 1<<20, 25, func(p sharedPartition, take *sharepartition.Take) {
+		got := acquireFromPartitions(actors.Goroutines{}, of, 1<<20, 25, func(p topicIDPartition, take *sharepartition.Take) {
 			out := sharepartition.Taken{Records: []byte{0}, Acquired: []sharedelivery.Batch{{Last: min(3, take.MaxRecords) - 1}}}
 			if take.Held(out); p.partition == deposed {
 				out = sharepartition.Taken{Err: protocol.Errorf(kerr.NotLeaderForPartition, "deposed")}

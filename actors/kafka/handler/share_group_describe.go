@@ -21,25 +21,25 @@ func shareGroupDescribe(c *Call) {
 			out := coord.Share.Describe(id, topicNameLookup(image))
 			switch {
 			case out.ErrorCode != 0:
-			case !c.seesShared(out):
+			case !c.canDescribeShareGroupTopics(out):
 				return out, errTopicDenied
 			default:
 				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
-		errorEntry: func(id string, why *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
+		errorEntry: func(id string, err *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
 			out := kmsg.NewShareGroupDescribeResponseGroup()
-			out.GroupID, out.ErrorCode, out.ErrorMessage = id, why.Kafka.Code, protocol.Detail(why)
+			out.GroupID, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
 			return out
 		},
 	}
 	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
 }
 
-// seesShared reports whether the client may know of all topics that a group's members read or have:
-// they have one until the next assignment after they have ceased to read it.
-func (c *Call) seesShared(g kmsg.ShareGroupDescribeResponseGroup) bool {
+// canDescribeShareGroupTopics reports whether the client may describe every topic in the members'
+// subscriptions and assignments. An unsubscribed topic remains assigned until the next assignment.
+func (c *Call) canDescribeShareGroupTopics(g kmsg.ShareGroupDescribeResponseGroup) bool {
 	return !slices.ContainsFunc(g.Members, func(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
 		names := slices.Clone(m.SubscribedTopicNames)
 		for _, t := range m.Assignment.TopicPartitions {

@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// shareGroupHeartbeat keeps a member in its share group and tells it where to read (KIP-932). The
-// first one has the topic created in which is kept what groups have done.
-func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
+// shareGroupHeartbeat handles ShareGroupHeartbeat (KIP-932). It renews the member's session and
+// returns its assignment. The first heartbeat in a cluster creates the share state topic.
+func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
@@ -24,7 +24,7 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 	image := c.Cluster.Image()
 	switch {
 	case !image.AtLevelExtended():
-		reject(errNoShares)
+		reject(errShareGroupsDisabled)
 		return
 	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
@@ -33,12 +33,12 @@ func shareGroupHeartbeat(c *Call, seen *coordinator.TopicTracker) {
 		reject(errTopicDenied)
 		return
 	}
-	c.withCoordinatorTopic(shareStates, func(*metadata.Topic) {
-		around := lazyGroupEnv(c, seen, request.GroupID)()
-		around.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
-		around.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
+	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
+		env := lazyGroupEnv(c, tracker, request.GroupID)()
+		env.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
+		env.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Heartbeat(now, c.groupClient(), request, around, c.Respond)
+			coord.Share.Heartbeat(now, c.groupClient(), request, env, c.Respond)
 		}, reject)
 	})
 }

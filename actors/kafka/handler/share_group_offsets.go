@@ -20,14 +20,14 @@ import (
 //
 //	1  lag (KIP-1226)
 
-// describeShareGroupOffsets tells where share groups are in their partitions.
+// describeShareGroupOffsets returns the start offset and lag of each requested share partition.
 func describeShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.DescribeShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	groups := distinct(request.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	r.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(groups))
 	lags := &shareLags{call: c}
-	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.find(func() { c.Respond(r) }) }}
+	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.resolveLags(func() { c.Respond(r) }) }}
 	for i, want := range groups {
 		out := &r.Groups[i]
 		*out = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
@@ -40,28 +40,28 @@ func describeShareGroupOffsets(c *Call) {
 				reject(err)
 				return
 			}
-			begun, _ := coord.Share.Begun(want.GroupID)
-			c.shareOffsets(want, begun, out, lags, func() { all.collect(func() {}) })
+			initialized, _ := coord.Share.Begun(want.GroupID)
+			c.readShareOffsets(want, initialized, out, lags, func() { all.collect(func() {}) })
 		}, reject)
 	}
 	all.collect(func() {})
 }
 
-// shareOffsets fills in where a group is: in the topics that are asked for, or in all that it has
-// begun to read and the client may know of.
-func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, begun []sharegroup.BegunTopic, out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func()) {
+// readShareOffsets stores one group's start offsets in out, then calls done. If the topic list is
+// null, it reads all initialized topics that the client may describe.
+func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.BegunTopic, out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func()) {
 	topics := want.Topics
 	if topics == nil {
-		for _, t := range begun { // a topic that was deleted may still be among them
+		for _, t := range initialized { // The list may include deleted topics.
 			if c.topicIDExists(t.ID) && c.isAllowed(authz.Describe, authz.Topic, t.Name) {
 				topics = append(topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name, Partitions: t.Partitions})
 			}
 		}
 	}
 	out.Topics = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(topics))
-	all, named := &resultCollector{remaining: 1, done: done}, make(mentions)
+	all, seen := &resultCollector{remaining: 1, done: done}, make(mentions)
 	for i, t := range topics {
-		t.Partitions = named.once(t.Topic, t.Partitions)
+		t.Partitions = seen.once(t.Topic, t.Partitions)
 		o := &out.Topics[i]
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 		o.Topic, o.Partitions = t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
@@ -78,85 +78,87 @@ func (c *Call) shareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, beg
 				continue
 			}
 			if _, missing := partitionOf(topic, n); missing != nil {
-				continue // nobody has been there, nor need anybody be asked
+				continue // A nonexistent partition has no state to read.
 			}
-			added := sharegroup.FindTopic(begun, topic.ID).IsAdded(n)
+			added := sharegroup.FindTopic(initialized, topic.ID).IsAdded(n)
 			all.expectOneMore()
-			c.shares.ExecuteStateCommand(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(is sharestate.State, err *kerr.Error) {
-				if added && (err == kerr.GroupIDNotFound || err == nil && is.Uninitialized()) {
-					is.Start, err = 0, nil // the first fetch will persist this start offset
+			c.shares.ExecuteStateCommand(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(state sharestate.State, err *kerr.Error) {
+				if added && (err == kerr.GroupIDNotFound || err == nil && state.Uninitialized()) {
+					state.Start, err = 0, nil // the first fetch will persist this start offset
 				}
-				all.collect(func() { describeShare(topic, p, is, err, lags) })
+				all.collect(func() { setShareOffsetResult(topic, p, state, err, lags) })
 			})
 		}
 	}
 	all.collect(func() {})
 }
 
-// describeShare tells where a group is in a partition. How far behind it is will be found for all
-// partitions together.
-func describeShare(t *metadata.Topic, out *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, is sharestate.State, err *kerr.Error, lags *shareLags) {
+// setShareOffsetResult stores a share partition's start offset or error in out, and adds the
+// partition to lags.
+func setShareOffsetResult(t *metadata.Topic, out *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, state sharestate.State, err *kerr.Error, lags *shareLags) {
 	switch {
-	case err == kerr.GroupIDNotFound: // it has not been here
+	case err == kerr.GroupIDNotFound: // The group has no state for this partition.
 		return
 	case err != nil:
 		out.ErrorCode, out.ErrorMessage = err.Code, &err.Description
 		return
 	}
-	out.StartOffset, out.LeaderEpoch = is.Start, is.LeaderEpoch
-	if p, missing := partitionOf(t, out.Partition); missing == nil && is.Start != sharestate.Unset {
-		lags.add(shareLag{out: &out.Lag, raftGroup: p.RaftGroup, done: is.Start + int64(max(is.Done, 0))})
+	out.StartOffset, out.LeaderEpoch = state.Start, state.LeaderEpoch
+	if p, missing := partitionOf(t, out.Partition); missing == nil && state.Start != sharestate.Unset {
+		lags.add(shareLag{out: &out.Lag, raftGroup: p.RaftGroup, consumed: state.Start + int64(max(state.Done, 0))})
 	}
 }
 
-// lagsWithinMS is how long the leaders of partitions have to say where those end.
-const lagsWithinMS = 1000
+// shareLagTimeoutMS is the timeout for fetching high watermarks from partition leaders, in
+// milliseconds.
+const shareLagTimeoutMS = 1000
 
-// shareLag is how far a share group is behind the end of a partition, which only the partition's
-// leader knows.
+// shareLag is a pending lag calculation for one share partition. It requires the high watermark
+// from the partition leader.
 type shareLag struct {
-	out       *int64 // -1 until it is known
+	out       *int64 // response field; -1 until the lag is known
 	raftGroup storage.RaftGroupID
-	done      int64 // where the group would be if the records that it has done came first
+	consumed  int64 // start offset plus the number of completed records after it
 }
 
-// shareLags are those of a request. They are found together: each leader is asked once.
+// shareLags batches a request's lag calculations so that each leader receives one RPC.
 type shareLags struct {
 	call *Call
 	mu   sync.Mutex
 	all  []shareLag
 }
 
-func (l *shareLags) add(one shareLag) {
+func (l *shareLags) add(lag shareLag) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append(l.all, one)
+	l.all = append(l.all, lag)
 }
 
-// find fills in all lags that leaders tell in time, and calls done. It does not block.
-func (l *shareLags) find(done func()) {
-	if len(l.all) == 0 || l.call.Body.GetVersion() == 0 { // which has no lags
+// resolveLags sets the lag of each partition whose leader responds before the timeout, then calls
+// done. It does not block.
+func (l *shareLags) resolveLags(done func()) {
+	if len(l.all) == 0 || l.call.Body.GetVersion() == 0 { // Version 0 has no lag field.
 		done()
 		return
 	}
 	l.call.Go(func() {
-		ctx, cancel := l.call.contextWithTimeout(lagsWithinMS)
+		ctx, cancel := l.call.contextWithTimeout(shareLagTimeoutMS)
 		defer cancel()
 		raftGroups := make([]storage.RaftGroupID, len(l.all))
-		for i, one := range l.all {
-			raftGroups[i] = one.raftGroup
+		for i, lag := range l.all {
+			raftGroups[i] = lag.raftGroup
 		}
 		ends := l.call.Cluster.HighWatermarks(ctx, raftGroups)
-		for _, one := range l.all {
-			if end, known := ends[one.raftGroup]; known {
-				*one.out = max(end-one.done, 0)
+		for _, lag := range l.all {
+			if end, known := ends[lag.raftGroup]; known {
+				*lag.out = max(end-lag.consumed, 0)
 			}
 		}
 		done()
 	})
 }
 
-// alterShareGroupOffsets has a share group without members begin anew where a client says.
+// alterShareGroupOffsets resets the start offsets of an empty share group.
 func alterShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.AlterShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
@@ -166,15 +168,15 @@ func alterShareGroupOffsets(c *Call) {
 	}
 	switch {
 	case !c.Cluster.Image().AtLevelExtended():
-		reject(errNoShares)
+		reject(errShareGroupsDisabled)
 		return
 	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
 		return
 	}
-	var begins []sharegroup.BegunTopic
-	var sets []func(*resultCollector)
-	begun, named := make(map[string]bool), make(mentions)
+	var toInitialize []sharegroup.BegunTopic
+	var updates []func(*resultCollector)
+	initialized, seen := make(map[string]bool), make(mentions)
 	for _, t := range request.Topics {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
@@ -186,16 +188,16 @@ func alterShareGroupOffsets(c *Call) {
 			p := &out.Partitions[i]
 			*p = kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			p.Partition = want.Partition
-			if err := alterable(topic, err, want, named); err != nil {
+			if err := validateShareOffset(topic, err, want, seen); err != nil {
 				p.ErrorCode, p.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 				continue
 			}
-			if !begun[topic.Name] {
-				begun[topic.Name] = true
-				begins = append(begins, sharegroup.BegunTopic{ID: topic.ID, Name: topic.Name, Partitions: indexes(topic)})
+			if !initialized[topic.Name] {
+				initialized[topic.Name] = true
+				toInitialize = append(toInitialize, sharegroup.BegunTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
 			}
 			command := sharestate.Command{Act: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, Is: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
-			sets = append(sets, func(all *resultCollector) {
+			updates = append(updates, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.collect(func() {
 						if err != nil {
@@ -207,19 +209,19 @@ func alterShareGroupOffsets(c *Call) {
 		}
 		r.Topics = append(r.Topics, out)
 	}
-	if len(sets) == 0 {
+	if len(updates) == 0 {
 		c.Respond(r)
 		return
 	}
-	c.withCoordinatorTopic(shareStates, func(*metadata.Topic) {
+	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Begin(now, request.GroupID, begins, nil, func(err *kerr.Error) {
+			coord.Share.Begin(now, request.GroupID, toInitialize, nil, func(err *kerr.Error) {
 				if err != nil {
-					reject(notBegun(coord.Share.NotShared(request.GroupID), err))
+					reject(shareInitError(coord.Share.NotShared(request.GroupID), err))
 					return
 				}
-				all := &resultCollector{remaining: len(sets) + 1, done: func() { c.Respond(r) }}
-				for _, set := range sets {
+				all := &resultCollector{remaining: len(updates) + 1, done: func() { c.Respond(r) }}
+				for _, set := range updates {
 					set(all)
 				}
 				all.collect(func() {})
@@ -228,36 +230,39 @@ func alterShareGroupOffsets(c *Call) {
 	})
 }
 
-// notBegun tells why a group does not begin where it is to: there may be another kind of group.
-func notBegun(other *protocol.Error, err *kerr.Error) *protocol.Error {
-	if err == kerr.GroupIDNotFound && other != nil {
-		return other
+// shareInitError returns the client error for a failed share group initialization. For
+// GROUP_ID_NOT_FOUND it prefers groupTypeErr, which explains that the ID belongs to another group
+// type.
+func shareInitError(groupTypeErr *protocol.Error, err *kerr.Error) *protocol.Error {
+	if err == kerr.GroupIDNotFound && groupTypeErr != nil {
+		return groupTypeErr
 	}
-	return inWords(err)
+	return withDefaultMessage(err)
 }
 
-// inWords is an error with the sentence that Kafka's brokers send along: tools print that, and not
-// the code's name.
-func inWords(err *kerr.Error) *protocol.Error {
+// withDefaultMessage attaches Kafka's standard description to err, because tools print the message
+// instead of the error code.
+func withDefaultMessage(err *kerr.Error) *protocol.Error {
 	return &protocol.Error{Kafka: err, Detail: err.Description}
 }
 
-// alterable tells why a group may not begin at an offset, nil if it may.
-func alterable(t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition, named mentions) *protocol.Error {
+// validateShareOffset validates one partition of an AlterShareGroupOffsets request. missing is the
+// error from the topic lookup, if any.
+func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition, seen mentions) *protocol.Error {
 	if missing != nil {
 		return missing
 	}
 	if want.StartOffset < 0 {
-		return protocol.Errorf(kerr.InvalidRequest, "there is no offset %d", want.StartOffset)
+		return protocol.Errorf(kerr.InvalidRequest, "invalid start offset %d: must not be negative", want.StartOffset)
 	}
 	_, err := partitionOf(t, want.Partition)
-	if err == nil && !named.first(t.Name, want.Partition) {
-		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s is named twice", want.Partition, t.Name)
+	if err == nil && !seen.first(t.Name, want.Partition) {
+		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request", want.Partition, t.Name)
 	}
 	return err
 }
 
-func indexes(t *metadata.Topic) []int32 {
+func partitionIndexes(t *metadata.Topic) []int32 {
 	all := make([]int32, len(t.Partitions))
 	for i := range all {
 		all[i] = int32(i)
@@ -265,7 +270,7 @@ func indexes(t *metadata.Topic) []int32 {
 	return all
 }
 
-// deleteShareGroupOffsets forgets where a share group without members is in some topics.
+// deleteShareGroupOffsets deletes an empty share group's offsets for the requested topics.
 func deleteShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
@@ -275,44 +280,44 @@ func deleteShareGroupOffsets(c *Call) {
 	}
 	topics := distinct(request.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
-		begun, vacant := coord.Share.Begun(request.GroupID)
+		initialized, empty := coord.Share.Begun(request.GroupID)
 		if err := coord.Share.NotShared(request.GroupID); err != nil {
 			reject(err)
 			return
 		}
-		if !vacant {
-			reject(inWords(kerr.NonEmptyGroup))
+		if !empty {
+			reject(withDefaultMessage(kerr.NonEmptyGroup))
 			return
 		}
-		of := make(map[string]*sharegroup.BegunTopic, len(begun))
-		for i := range begun {
-			of[begun[i].Name] = &begun[i]
+		byName := make(map[string]*sharegroup.BegunTopic, len(initialized))
+		for i := range initialized {
+			byName[initialized[i].Name] = &initialized[i]
 		}
-		var gone []sharegroup.BegunTopic
+		var deleted []sharegroup.BegunTopic
 		for _, t := range topics {
 			out := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 			out.Topic = t.Topic
-			switch is := of[t.Topic]; {
+			switch state := byName[t.Topic]; {
 			case !c.authorize(authz.Read, authz.Topic, t.Topic):
 				out.ErrorCode, out.ErrorMessage = errTopicDenied.Kafka.Code, protocol.Detail(errTopicDenied)
-			case is == nil:
+			case state == nil:
 				err := protocol.Errorf(kerr.UnknownTopicOrPartition, "There is no offset information to delete.")
 				if _, missing := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Read); missing != nil {
-					err = inWords(missing.Kafka)
+					err = withDefaultMessage(missing.Kafka)
 				}
 				out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 			default:
-				out.TopicID, gone = is.ID, append(gone, *is)
+				out.TopicID, deleted = state.ID, append(deleted, *state)
 			}
 			r.Topics = append(r.Topics, out)
 		}
-		c.forsake(request.GroupID, gone, reject, func() { c.Respond(r) })
+		c.deleteShareState(request.GroupID, deleted, reject, func() { c.Respond(r) })
 	}, reject)
 }
 
-// forsake forgets where a share group without members is in some topics, and then that it has begun
-// to read them.
-func (c *Call) forsake(id string, topics []sharegroup.BegunTopic, reject func(*protocol.Error), done func()) {
+// deleteShareState deletes an empty share group's partition state for topics, then removes them
+// from the group's initialized topics. It calls either reject or done.
+func (c *Call) deleteShareState(id string, topics []sharegroup.BegunTopic, reject func(*protocol.Error), done func()) {
 	var failed *kerr.Error
 	all := &resultCollector{remaining: 1, done: func() {
 		if failed != nil {

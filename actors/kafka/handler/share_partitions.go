@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Shares are the share partitions that this node leads, and what is kept of all. Safe for any
-// goroutine; see sharepartition.Host.
+// Shares provides the share partitions that this node leads and the persisted state of all share
+// partitions. It is safe for concurrent use. See sharepartition.Host.
 type Shares interface {
 	Admit(group, member string)
 	Leave(group, member string)
@@ -22,23 +22,24 @@ type Shares interface {
 	Report(at sharepartition.Place, r *sharepartition.Report)
 	Watch(at sharepartition.Place, member string, wake func()) (cancel func())
 	Unread(at sharestate.Key)
-	// ExecuteStateCommand has something done with the state of a share partition, wherever that is kept.
+	// ExecuteStateCommand runs c on the share coordinator that owns the state, which may be on
+	// another node.
 	ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome)
 }
 
-// shareStates are the coordinators of those states.
-var shareStates = coordinatorType{
+// shareCoordinators describes the coordinators that persist share-partition state.
+var shareCoordinators = coordinatorType{
 	metadata.ShareGroupState, "share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor", authz.Group, "share partition",
 }
 
-// errNoShares is for clusters whose earlier builds could not read what share groups write.
-var errNoShares = protocol.Errorf(kerr.UnsupportedVersion, "Share groups are not enabled: the cluster works at a level of %s below %d. "+
-	"Raise it once every node runs this build.", metadata.ClusterVersion, metadata.LevelExtended)
+// errShareGroupsDisabled is returned while the feature level permits older nodes, which cannot read
+// share group records.
+var errShareGroupsDisabled = protocol.Errorf(kerr.UnsupportedVersion, "Share groups are not enabled: feature %s is below level %d. Raise it after upgrading all nodes.", metadata.ClusterVersion, metadata.LevelExtended)
 
-// sharingOf are the settings by which the members of a group share partitions.
-func sharingOf(c Cluster, group string) sharepartition.Settings {
+// shareGroupSettings returns the effective delivery settings of a share group.
+func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
 	earliest, ago := groupValue(c, group, "share.auto.offset.reset").ShareStart()
-	dead := deadletter.Destination{
+	deadLetter := deadletter.Destination{
 		Topic: groupValue(c, group, configdef.DeadLetterTopic).Text(),
 		Copy:  groupValue(c, group, "errors.deadletterqueue.copy.record.enable").Bool(),
 	}
@@ -47,12 +48,12 @@ func sharingOf(c Cluster, group string) sharepartition.Settings {
 			LockMS:     GroupSetting(c, group, "share.record.lock.duration.ms"),
 			MaxRecords: GroupSetting(c, group, "share.partition.max.record.locks"),
 			Deliveries: int16(GroupSetting(c, group, "share.delivery.count.limit")),
-			Letters:    dead.Topic != "",
+			Letters:    deadLetter.Topic != "",
 			PauseMS:    GroupSetting(c, group, "troupe.share.retry.backoff.ms"),
 			LongestMS:  GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
 			Timed:      groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
 		},
-		Dead:      dead,
+		Dead:      deadLetter,
 		Earliest:  earliest,
 		Ago:       ago,
 		Committed: groupValue(c, group, "share.isolation.level").Text() == "read_committed",

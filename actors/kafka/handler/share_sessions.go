@@ -14,103 +14,106 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
-// shareSessions remember from where members of share groups take records, so that they need only
-// say what changes (KIP-932). A session ends with its member's word or its connection; then others
-// get what the member has not reported on. Their number and their memory are bounded.
+// shareSessions tracks the partitions that each share group member fetches, so that requests can be
+// incremental (KIP-932). A session ends when the member closes it or disconnects, which releases
+// its unacknowledged records. Both the number of sessions and their memory are limited.
 type shareSessions struct {
-	shares Shares
-	most   func() int // sessions
-	limit  func() int64
-	books  *inflight.Counters
+	shares      Shares
+	maxSessions func() int // group.share.max.share.sessions
+	maxBytes    func() int64
+	counters    *inflight.Counters
 
-	mu      sync.Mutex
-	by      map[sharer]*shareSession
-	readers map[sharestate.Key]int // sessions that have a partition, of one group
-	bytes   int64
+	mu        sync.Mutex
+	byMember  map[shareMember]*shareSession
+	refCounts map[sharestate.Key]int // number of sessions that include each share partition
+	bytes     int64
 }
 
-// newShareSessions makes room for sessions, of which there are none yet.
-func newShareSessions(shares Shares, most func() int, limit func() int64, counters *inflight.Counters) *shareSessions {
-	return &shareSessions{shares: shares, most: most, limit: limit, books: counters, by: make(map[sharer]*shareSession), readers: make(map[sharestate.Key]int)}
+// newShareSessions returns an empty session cache with the given limits.
+func newShareSessions(shares Shares, maxSessions func() int, maxBytes func() int64, counters *inflight.Counters) *shareSessions {
+	return &shareSessions{shares: shares, maxSessions: maxSessions, maxBytes: maxBytes, counters: counters, byMember: make(map[shareMember]*shareSession), refCounts: make(map[sharestate.Key]int)}
 }
 
-// sharer is a member of a share group.
-type sharer struct{ group, member string }
+// shareMember is a member of a share group.
+type shareMember struct{ group, member string }
 
-func (s sharer) compare(o sharer) int {
+func (s shareMember) compare(o shareMember) int {
 	return cmp.Or(cmp.Compare(s.group, o.group), cmp.Compare(s.member, o.member))
 }
 
-// sharedPartition is a partition in a session.
-type sharedPartition struct {
+// topicIDPartition identifies a partition by topic ID and index.
+type topicIDPartition struct {
 	topic     [16]byte
 	partition int32
 }
 
-// shareSession is one member's. All but the member is guarded by the mutex of shareSessions.
+// shareSession is one member's session. All fields except shareMember are guarded by
+// shareSessions.mu.
 type shareSession struct {
-	sharer
-	epoch    int32         // of the next request
-	advanced chan struct{} // closed by the next request, and at the end: who waits for records ends
-	reads    []sharedPartition
-	owner    <-chan struct{} // the end of its connection
+	shareMember
+	epoch      int32         // expected epoch of the next request
+	superseded chan struct{} // closed by the next request or session removal, to cancel a waiting fetch
+	partitions []topicIDPartition
+	owner      <-chan struct{} // Closed channel of the session's connection
 }
 
-// The epochs by which a member begins a session, and ends it.
+// The request epochs that open and close a share session.
 const (
-	newShareSession  = 0
-	lastShareSession = -1
+	initialShareEpoch = 0
+	finalShareEpoch   = -1
 )
 
-// begin makes a session. One that the member has already ends.
-func (s *shareSessions) begin(who sharer, by <-chan struct{}) (*shareSession, *protocol.Error) {
+// create opens a session, replacing the member's existing session.
+func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.drop(s.by[who])
-	one, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.by) < s.most() }
-	if isClosed(by) || !s.makeRoom(by, 1, one, fits) {
-		return nil, protocol.Errorf(kerr.ShareSessionLimitReached, "this node has %d share sessions, which is the most", len(s.by))
+	s.removeLocked(s.byMember[id])
+	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
+	if isClosed(connClosed) || !s.evictForLocked(connClosed, 1, unitCost, fits) {
+		return nil, protocol.Errorf(kerr.ShareSessionLimitReached, "this node has reached its limit of %d share sessions", len(s.byMember))
 	}
-	session := &shareSession{sharer: who, epoch: 1, advanced: make(chan struct{}), owner: by}
-	s.by[who] = session
-	s.books.Acquire(inflight.Sessions, 1)
-	s.shares.Admit(who.group, who.member)
+	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed}
+	s.byMember[id] = session
+	s.counters.Acquire(inflight.Sessions, 1)
+	s.shares.Admit(id.group, id.member)
 	return session, nil
 }
 
-// resume goes on with a session at an epoch; lastShareSession goes on with any.
-func (s *shareSessions) resume(who sharer, epoch int32, by <-chan struct{}) (*shareSession, *protocol.Error) {
+// resume validates the request's epoch, increments the session epoch and cancels any waiting fetch.
+// finalShareEpoch is always valid.
+func (s *shareSessions) resume(id shareMember, epoch int32, connClosed <-chan struct{}) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	session := s.by[who]
+	session := s.byMember[id]
 	switch {
-	case session == nil || session.owner != by:
-		return nil, protocol.Errorf(kerr.ShareSessionNotFound, "member %s of share group %s has no session on this connection", who.member, who.group)
-	case epoch != lastShareSession && epoch != session.epoch:
-		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "the share session is at epoch %d, the request at %d", session.epoch, epoch)
+	case session == nil || session.owner != connClosed:
+		return nil, protocol.Errorf(kerr.ShareSessionNotFound, "member %s of share group %s has no session on this connection", id.member, id.group)
+	case epoch != finalShareEpoch && epoch != session.epoch:
+		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d", session.epoch, epoch)
 	}
 	if session.epoch++; session.epoch < 0 {
 		session.epoch = 1
 	}
-	close(session.advanced)
-	session.advanced = make(chan struct{})
+	close(session.superseded)
+	session.superseded = make(chan struct{})
 	return session, nil
 }
 
-// change adds partitions to a session, and takes others from it. It returns what the session reads
-// then, with the partitions first that were last before: each has its turn.
-func (s *shareSessions) change(session *shareSession, more, less []sharedPartition) (reads []sharedPartition, advanced <-chan struct{}, _ *protocol.Error) {
+// updatePartitions adds and removes session partitions. It returns the new list, rotated by one so
+// that no partition starves. If the memory limit would be exceeded, it deletes the session and
+// returns an error.
+func (s *shareSessions) updatePartitions(session *shareSession, added, removed []topicIDPartition) (reads []topicIDPartition, superseded <-chan struct{}, _ *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.by[session.sharer] != session {
+	if s.byMember[session.shareMember] != session {
 		return nil, nil, protocol.Errorf(kerr.ShareSessionNotFound, "the share session has ended")
 	}
-	all := make(map[sharedPartition]bool, len(session.reads)+len(more))
-	next := session.reads[:0:0]
-	for _, p := range less {
+	all := make(map[topicIDPartition]bool, len(session.partitions)+len(added))
+	next := session.partitions[:0:0]
+	for _, p := range removed {
 		all[p] = true
 	}
-	for _, p := range slices.Concat(session.reads, more) {
+	for _, p := range slices.Concat(session.partitions, added) {
 		if !all[p] {
 			all[p], next = true, append(next, p)
 		}
@@ -118,133 +121,134 @@ func (s *shareSessions) change(session *shareSession, more, less []sharedPartiti
 	if len(next) > 1 {
 		next = append(next[1:], next[0])
 	}
-	grows := int64(len(next)-len(session.reads)) * partitionBytes
-	partitions, fits := func(of *shareSession) int { return len(of.reads) }, func() bool { return s.bytes+grows <= s.limit() }
-	if grows > 0 && !s.makeRoom(session.owner, len(next)-len(session.reads), partitions, fits) {
-		s.drop(session)
-		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached, "there is no memory for a share session with %d partitions", len(next))
+	deltaBytes := int64(len(next)-len(session.partitions)) * partitionBytes
+	partitions, fits := func(other *shareSession) int { return len(other.partitions) }, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
+	if deltaBytes > 0 && !s.evictForLocked(session.owner, len(next)-len(session.partitions), partitions, fits) {
+		s.removeLocked(session)
+		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached, "insufficient memory for a share session with %d partitions", len(next))
 	}
-	before := session.reads
-	session.reads = next
-	s.count(grows)
-	if len(more)+len(less) > 0 {
-		s.read(session.group, next, 1)
-		s.read(session.group, before, -1)
+	before := session.partitions
+	session.partitions = next
+	s.addBytesLocked(deltaBytes)
+	if len(added)+len(removed) > 0 {
+		s.addRefsLocked(session.group, next, 1)
+		s.addRefsLocked(session.group, before, -1)
 	}
-	return slices.Clone(next), session.advanced, nil
+	return slices.Clone(next), session.superseded, nil
 }
 
-// take asks for records for a request. If its member has asked anew since, or is gone, there are
-// none: who comes back under the same name would not know that it has them.
-func (s *shareSessions) take(advanced <-chan struct{}, at sharepartition.Place, t *sharepartition.Take) {
+// acquireIfCurrent acquires records unless the request was superseded or its session has ended.
+// Otherwise a member that reconnects with the same ID would hold records that it never received.
+func (s *shareSessions) acquireIfCurrent(superseded <-chan struct{}, target sharepartition.Place, t *sharepartition.Take) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isClosed(advanced) {
+	if isClosed(superseded) {
 		t.Done(sharepartition.Taken{})
 		return
 	}
-	s.shares.Take(at, t)
+	s.shares.Take(target, t)
 }
 
-// await has wake called when there may be something new for a request, unless its member has asked
-// anew since: it may have forgotten the partition.
-func (s *shareSessions) await(advanced <-chan struct{}, at sharepartition.Place, member string, wake func()) (cancel func()) {
+// watchIfCurrent calls wake when records may be available. It does nothing if the request was
+// superseded, because the session may no longer include the partition.
+func (s *shareSessions) watchIfCurrent(superseded <-chan struct{}, target sharepartition.Place, member string, wake func()) (cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isClosed(advanced) {
+	if isClosed(superseded) {
 		return func() {}
 	}
-	return s.shares.Watch(at, member, wake)
+	return s.shares.Watch(target, member, wake)
 }
 
-// read counts a session of a group more, or less, that has some partitions. Those that none has are
-// not held ready any more. The caller holds mu.
-func (s *shareSessions) read(group string, all []sharedPartition, by int) {
+// addRefsLocked adds delta to the reference count of each share partition, and releases those that
+// reach zero. The caller must hold s.mu.
+func (s *shareSessions) addRefsLocked(group string, all []topicIDPartition, delta int) {
 	for _, p := range all {
-		at := sharestate.Key{Group: group, Topic: p.topic, Partition: p.partition}
-		if s.readers[at] += by; s.readers[at] == 0 {
-			delete(s.readers, at)
-			s.shares.Unread(at)
+		target := sharestate.Key{Group: group, Topic: p.topic, Partition: p.partition}
+		if s.refCounts[target] += delta; s.refCounts[target] == 0 {
+			delete(s.refCounts, target)
+			s.shares.Unread(target)
 		}
 	}
 }
 
-func (s *shareSessions) count(bytes int64) {
+func (s *shareSessions) addBytesLocked(bytes int64) {
 	s.bytes += bytes
-	s.books.Acquire(inflight.SessionBytes, bytes)
+	s.counters.Acquire(inflight.SessionBytes, bytes)
 }
 
-// makeRoom makes some for a connection that wants more, until that fits: sessions end of the
-// connection that has most, by what each of them takes. It reports false if that would then be the
-// one that wants more, which may not displace others. The caller holds mu.
-func (s *shareSessions) makeRoom(by <-chan struct{}, more int, takes func(*shareSession) int, fits func() bool) bool {
-	has := make(map[<-chan struct{}]int)
+// evictForLocked evicts sessions from the connection with the highest total cost until fits returns
+// true. It returns false if the requesting connection, including the added cost, would itself have
+// the highest total. The caller must hold s.mu.
+func (s *shareSessions) evictForLocked(connClosed <-chan struct{}, added int, cost func(*shareSession) int, fits func() bool) bool {
+	usage := make(map[<-chan struct{}]int)
 	for !fits() {
-		clear(has)
-		for _, session := range s.by {
-			has[session.owner] += takes(session)
+		clear(usage)
+		for _, session := range s.byMember {
+			usage[session.owner] += cost(session)
 		}
-		var last *shareSession
-		for _, session := range s.by {
-			if last == nil || cmp.Or(has[session.owner]-has[last.owner], takes(session)-takes(last), session.compare(last.sharer)) > 0 {
-				last = session
+		var victim *shareSession
+		for _, session := range s.byMember {
+			if victim == nil || cmp.Or(usage[session.owner]-usage[victim.owner], cost(session)-cost(victim), session.compare(victim.shareMember)) > 0 {
+				victim = session
 			}
 		}
-		if last == nil || has[last.owner] <= has[by]+more {
+		if victim == nil || usage[victim.owner] <= usage[connClosed]+added {
 			return false
 		}
-		s.drop(last)
+		s.removeLocked(victim)
 	}
 	return true
 }
 
-// end ends a session, if it has not ended.
-func (s *shareSessions) end(session *shareSession) {
+// closeSession removes a session unless it was already removed or replaced.
+func (s *shareSessions) closeSession(session *shareSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.by[session.sharer] == session {
-		s.drop(session)
+	if s.byMember[session.shareMember] == session {
+		s.removeLocked(session)
 	}
 }
 
-// drop forgets a session, nil for none. Who waits for records in it would take them from the next
-// session of the same member. The caller holds mu.
-func (s *shareSessions) drop(session *shareSession) {
+// removeLocked deletes a session, which may be nil. It cancels any waiting fetch, which would
+// otherwise acquire records intended for the member's next session. The caller must hold s.mu.
+func (s *shareSessions) removeLocked(session *shareSession) {
 	if session == nil {
 		return
 	}
-	delete(s.by, session.sharer)
-	close(session.advanced)
-	s.books.Release(inflight.Sessions, 1)
-	s.count(-int64(len(session.reads)) * partitionBytes)
+	delete(s.byMember, session.shareMember)
+	close(session.superseded)
+	s.counters.Release(inflight.Sessions, 1)
+	s.addBytesLocked(-int64(len(session.partitions)) * partitionBytes)
 	s.shares.Leave(session.group, session.member)
-	s.read(session.group, session.reads, -1)
+	s.addRefsLocked(session.group, session.partitions, -1)
 }
 
-// sharing marks connections whose end is waited for.
-const sharingMark = "share sessions"
+// shareCleanupKey is set in Connection.Values once cleanup of the connection's share sessions is
+// scheduled.
+const shareCleanupKey = "share sessions"
 
-// watch has the sessions of a connection end with it. It is called on the connection's reader
-// goroutine.
-func (s *shareSessions) watch(c *Call) {
-	if c.Connection.Values[sharingMark] != nil {
+// removeOnDisconnect deletes the connection's sessions when it closes. It must run on the
+// connection's reader goroutine.
+func (s *shareSessions) removeOnDisconnect(c *Call) {
+	if c.Connection.Values[shareCleanupKey] != nil {
 		return
 	}
-	c.Connection.Values[sharingMark] = true
+	c.Connection.Values[shareCleanupKey] = true
 	closed := c.Connection.Closed
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		var all []*shareSession
-		for _, session := range s.by {
+		for _, session := range s.byMember {
 			if session.owner == closed {
 				all = append(all, session)
 			}
 		}
-		slices.SortFunc(all, func(a, b *shareSession) int { return a.compare(b.sharer) })
-		for _, session := range all { // in one order, or the simulator could not repeat it
-			s.drop(session)
+		slices.SortFunc(all, func(a, b *shareSession) int { return a.compare(b.shareMember) })
+		for _, session := range all { // The simulator requires a deterministic order.
+			s.removeLocked(session)
 		}
 	})
 }

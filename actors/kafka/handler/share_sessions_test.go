@@ -37,17 +37,17 @@ func (w *warden) Unread(at sharestate.Key) { w.unread = append(w.unread, at.Part
 func TestWhatNoSessionReadsIsUnread(t *testing.T) {
 	shares := &warden{}
 	s := newShareSessions(shares, func() int { return 9 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	open := func(member string, reads ...sharedPartition) *shareSession {
-		session, err := s.begin(sharer{"g", member}, make(chan struct{}))
+	open := func(member string, reads ...topicIDPartition) *shareSession {
+		session, err := s.create(shareMember{"g", member}, make(chan struct{}))
 		if err == nil {
-			_, _, err = s.change(session, reads, nil)
+			_, _, err = s.updatePartitions(session, reads, nil)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		return session
 	}
-	one, two, three := sharedPartition{partition: 1}, sharedPartition{partition: 2}, sharedPartition{partition: 3}
+	one, two, three := topicIDPartition{partition: 1}, topicIDPartition{partition: 2}, topicIDPartition{partition: 3}
 	a, b := open("a", one, two), open("b", two)
 	is := func(what string, want ...int32) {
 		t.Helper()
@@ -57,15 +57,15 @@ func TestWhatNoSessionReadsIsUnread(t *testing.T) {
 		shares.unread = nil
 	}
 	is("both read")
-	if _, _, err := s.change(a, []sharedPartition{three}, []sharedPartition{one, two}); err != nil {
+	if _, _, err := s.updatePartitions(a, []topicIDPartition{three}, []topicIDPartition{one, two}); err != nil {
 		t.Fatal(err)
 	}
 	is("a forgets two", 1)
-	s.end(b)
+	s.closeSession(b)
 	is("b ends", 2)
-	s.end(a)
-	if is("a ends", 3); len(s.readers) > 0 {
-		t.Errorf("%v are counted", s.readers)
+	s.closeSession(a)
+	if is("a ends", 3); len(s.refCounts) > 0 {
+		t.Errorf("%v are counted", s.refCounts)
 	}
 }
 
@@ -85,25 +85,25 @@ func (c *counter) Take(_ sharepartition.Place, t *sharepartition.Take) {
 func TestARequestFromBeforeTakesNothing(t *testing.T) {
 	shares, told := &counter{}, 0
 	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	a, request := sharer{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { told++ }}
+	a, request := shareMember{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { told++ }}
 	open := func() <-chan struct{} {
-		session, err := s.begin(a, make(chan struct{}))
+		session, err := s.create(a, make(chan struct{}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, advanced, err := s.change(session, nil, nil)
+		_, advanced, err := s.updatePartitions(session, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return advanced
 	}
 	before := open()
-	s.take(before, sharepartition.Place{}, request)
+	s.acquireIfCurrent(before, sharepartition.Place{}, request)
 	now := open()
-	if s.take(before, sharepartition.Place{}, request); shares.takes != 1 || told != 2 {
+	if s.acquireIfCurrent(before, sharepartition.Place{}, request); shares.takes != 1 || told != 2 {
 		t.Errorf("%d times were records taken, %d answers came", shares.takes, told)
 	}
-	if s.take(now, sharepartition.Place{}, request); shares.takes != 2 || told != 3 {
+	if s.acquireIfCurrent(now, sharepartition.Place{}, request); shares.takes != 2 || told != 3 {
 		t.Errorf("the new session: %d times were records taken, %d answers came", shares.takes, told)
 	}
 }
@@ -116,9 +116,9 @@ func TestNobodyTakesAllShareSessions(t *testing.T) {
 			s := newShareSessions(unshared{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
 			greedy, modest, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
 			open := func(member string, by chan struct{}) error {
-				session, err := s.begin(sharer{"g", member}, by)
+				session, err := s.create(shareMember{"g", member}, by)
 				if err == nil {
-					_, _, err = s.change(session, []sharedPartition{{partition: 1}}, nil)
+					_, _, err = s.updatePartitions(session, []topicIDPartition{{partition: 1}}, nil)
 				}
 				if err != nil {
 					return err.Kafka
@@ -139,7 +139,7 @@ func TestNobodyTakesAllShareSessions(t *testing.T) {
 				}
 			}
 			has := make(map[<-chan struct{}]int)
-			for _, session := range s.by {
+			for _, session := range s.byMember {
 				has[session.owner]++
 			}
 			if has[greedy]+has[modest] != 3 || has[third] != 1 {
@@ -155,7 +155,7 @@ func TestShareSessions(t *testing.T) {
 	door, counters := &doorman{}, &inflight.Counters{}
 	s := newShareSessions(door, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, counters)
 	connection, other := make(chan struct{}), make(chan struct{})
-	a, b := sharer{"g", "a"}, sharer{"g", "b"}
+	a, b := shareMember{"g", "a"}, shareMember{"g", "b"}
 	is := func(what string, err *protocol.Error, want *kerr.Error) {
 		t.Helper()
 		if err == nil && want != nil || err != nil && err.Kafka != want {
@@ -164,7 +164,7 @@ func TestShareSessions(t *testing.T) {
 	}
 	_, err := s.resume(a, 1, connection)
 	is("nobody began it", err, kerr.ShareSessionNotFound)
-	old, err := s.begin(a, connection)
+	old, err := s.create(a, connection)
 	is("a begins", err, nil)
 	_, err = s.resume(a, 1, connection)
 	is("a goes on", err, nil)
@@ -172,34 +172,34 @@ func TestShareSessions(t *testing.T) {
 	is("a says the same again", err, kerr.InvalidShareSessionEpoch)
 	_, err = s.resume(a, 2, other)
 	is("a comes by another connection", err, kerr.ShareSessionNotFound)
-	_, waits, err := s.change(old, nil, nil)
+	_, waits, err := s.updatePartitions(old, nil, nil)
 	is("a waits", err, nil)
-	session, err := s.begin(a, other)
+	session, err := s.create(a, other)
 	if is("a begins anew there", err, nil); !isClosed(waits) {
 		t.Error("a request in the session before waits on, for records that the new one is to have")
 	}
-	_, _, err = s.change(old, nil, nil)
+	_, _, err = s.updatePartitions(old, nil, nil)
 	is("the session before", err, kerr.ShareSessionNotFound)
-	_, err = s.begin(b, other)
+	_, err = s.create(b, other)
 	is("b begins", err, nil)
-	_, err = s.begin(sharer{"h", "a"}, other)
+	_, err = s.create(shareMember{"h", "a"}, other)
 	is("there is no room for a third one", err, kerr.ShareSessionLimitReached)
 
-	one, two, three, four := sharedPartition{partition: 1}, sharedPartition{partition: 2}, sharedPartition{partition: 3}, sharedPartition{partition: 4}
-	reads, _, err := s.change(session, []sharedPartition{one, two, one, three}, nil)
-	if is("a reads three", err, nil); !slices.Equal(reads, []sharedPartition{two, three, one}) {
+	one, two, three, four := topicIDPartition{partition: 1}, topicIDPartition{partition: 2}, topicIDPartition{partition: 3}, topicIDPartition{partition: 4}
+	reads, _, err := s.updatePartitions(session, []topicIDPartition{one, two, one, three}, nil)
+	if is("a reads three", err, nil); !slices.Equal(reads, []topicIDPartition{two, three, one}) {
 		t.Errorf("a reads %v", reads)
 	}
-	reads, _, err = s.change(session, []sharedPartition{two, four}, []sharedPartition{one})
-	if is("one goes, one comes", err, nil); !slices.Equal(reads, []sharedPartition{three, four, two}) {
+	reads, _, err = s.updatePartitions(session, []topicIDPartition{two, four}, []topicIDPartition{one})
+	if is("one goes, one comes", err, nil); !slices.Equal(reads, []topicIDPartition{three, four, two}) {
 		t.Errorf("a reads %v", reads)
 	}
-	_, _, err = s.change(session, []sharedPartition{one}, nil)
+	_, _, err = s.updatePartitions(session, []topicIDPartition{one}, nil)
 	is("there is no memory for a fourth one", err, kerr.ShareSessionLimitReached)
 	if !slices.Equal(door.here, []string{"b"}) {
 		t.Errorf("%v are here", door.here)
 	}
-	s.end(s.by[b])
+	s.closeSession(s.byMember[b])
 	if left := counters.Read(); len(door.here) > 0 || left["sessions"] != 0 || left["session_bytes"] != 0 {
 		t.Errorf("%v are here, %v is taken", door.here, left)
 	}

@@ -15,33 +15,35 @@ import (
 
 // Version notes
 //
-//	4  -1 partitions or replicas take the broker's settings (KIP-464)
-//	5  the configs of what was created (KIP-525)
-//	7  topic id
+//	4  -1 selects the default partition count or replication factor (KIP-464)
+//	5  the response includes the topic configuration (KIP-525)
+//	7  topic ID
 
-// createTopics creates topics from any node, all at once.
+// createTopics handles CreateTopics. Any node accepts the request, and the topics are created
+// concurrently.
 func createTopics(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.CreateTopicsRequest)
 		r := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
-		whole, named := tooManyTopics(c.Cluster, request), times(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+		requestErr, counts := checkTotalPartitions(c.Cluster, request), times(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		if whole == nil {
-			whole = c.syncMetadataForTopics(ctx, authz.Create)
+		if requestErr == nil {
+			requestErr = c.syncMetadataForTopics(ctx, authz.Create)
 		}
-		beside := new(siblings)
+		budget := new(siblings)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
-			r.Topics[i] = createTopic(ctx, c, request, t, beside, named[t.Topic] > 1, whole)
+			r.Topics[i] = createTopic(ctx, c, request, t, budget, counts[t.Topic] > 1, requestErr)
 		})
 		c.Respond(r)
 	})
 }
 
-// tooManyTopics tells why a request asks for more partitions than one may; nil if it does not.
-func tooManyTopics(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.Error {
+// checkTotalPartitions returns an error if the request would create more than
+// maxPartitionsPerRequest partitions.
+func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.Error {
 	total := 0
 	for _, t := range request.Topics {
 		switch {
@@ -59,20 +61,21 @@ func tooManyTopics(c BrokerConfig, request *kmsg.CreateTopicsRequest) *protocol.
 	return nil
 }
 
-// createTopic creates one topic, unless the request names it twice or is refused as a whole.
-func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic, beside *siblings, twice bool, whole *protocol.Error) kmsg.CreateTopicsResponseTopic {
+// createTopic authorizes and creates one topic, and returns its response entry. It fails if
+// duplicate or requestErr is set.
+func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic, budget *siblings, duplicate bool, requestErr *protocol.Error) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
-	n, err := requested(t, twice)
-	if !twice && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
+	n, err := parseNewTopic(t, duplicate)
+	if !duplicate && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
 		err = errTopicDenied
 	}
-	if whole != nil && err != errTopicDenied {
-		err = whole
+	if requestErr != nil && err != errTopicDenied {
+		err = requestErr
 	}
 	if err == nil {
-		n.beside = beside
-		out.TopicID, err = n.carryOut(ctx, c, request.ValidateOnly)
+		n.beside = budget
+		out.TopicID, err = n.planAndCreate(ctx, c, request.ValidateOnly)
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
@@ -86,14 +89,16 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 	}
 	out.ErrorMessage = c.warnOfTwo(n.name, max(n.replicas, n.wanted))
 	if n.clamped {
-		text := fmt.Sprintf("Warning: %d replicas were asked for and there are %d nodes: it has %d (replication.factor.clamp.enable).", n.wanted, n.replicas, n.replicas)
+		text := fmt.Sprintf("Warning: %d replicas were requested, but the cluster has %d nodes: using replication "+
+			"factor %d (replication.factor.clamp.enable).", n.wanted, n.replicas, n.replicas)
 		out.ErrorMessage = &text
 	}
 	return out
 }
 
-// carryOut plans the topic and, unless the request only asks whether it could, creates it.
-func (n *newTopic) carryOut(ctx context.Context, c *Call, validateOnly bool) (id [16]byte, err error) {
+// planAndCreate validates the topic. Unless validateOnly is set, it charges the mutation quota and
+// creates the topic.
+func (n *newTopic) planAndCreate(ctx context.Context, c *Call, validateOnly bool) (id [16]byte, err error) {
 	if n.replicas == -1 && n.placement == nil {
 		if err := c.Cluster.AwaitBootstrap(ctx); err != nil {
 			return id, err
@@ -108,13 +113,13 @@ func (n *newTopic) carryOut(ctx context.Context, c *Call, validateOnly bool) (id
 	return n.createAgain(ctx, c.Cluster)
 }
 
-// requested makes of one topic of a request what is to be created.
-func requested(t *kmsg.CreateTopicsRequestTopic, twice bool) (*newTopic, error) {
-	if twice {
-		return nil, errTopicTwice
+// parseNewTopic validates a request entry and converts it to a newTopic.
+func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic, error) {
+	if duplicate {
+		return nil, errDuplicateTopic
 	}
 	if isInternalTopicName(t.Topic) {
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is created by the cluster itself", t.Topic)
+		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is internal and is created automatically", t.Topic)
 	}
 	n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string)}
 	for _, config := range t.Configs {
@@ -129,23 +134,23 @@ func requested(t *kmsg.CreateTopicsRequestTopic, twice bool) (*newTopic, error) 
 	if t.NumPartitions != -1 || t.ReplicationFactor != -1 {
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions or replicationFactor was not set to -1.")
 	}
-	return n, n.assign(t.ReplicaAssignment)
+	return n, n.setManualAssignment(t.ReplicaAssignment)
 }
 
-// assign takes the client's own placement.
-func (n *newTopic) assign(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
+// setManualAssignment stores the replica assignment that the client specified.
+func (n *newTopic) setManualAssignment(all []kmsg.CreateTopicsRequestTopicReplicaAssignment) error {
 	n.placement = make([][]metadata.NodeID, len(all))
 	for _, a := range all {
 		if a.Partition < 0 || int(a.Partition) >= len(all) || n.placement[a.Partition] != nil {
 			return protocol.Errorf(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
-		// never nil: the place is taken
+		// A non-nil slice marks the partition as assigned.
 		n.placement[a.Partition] = append([]metadata.NodeID{}, nodeIDs(a.Replicas)...)
 	}
 	return nil
 }
 
-// createdConfigs are the settings that count for a topic that was created.
+// createdConfigs returns the effective settings of a new topic.
 func createdConfigs(c Cluster, n *newTopic) []kmsg.CreateTopicsResponseTopicConfig {
 	t := &metadata.Topic{Name: n.name, Configs: n.configs}
 	var all []kmsg.CreateTopicsResponseTopicConfig

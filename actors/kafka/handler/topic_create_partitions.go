@@ -20,15 +20,15 @@ func createPartitions(c *Call) {
 		r := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		named := times(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
+		counts := times(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		beside, behind := new(siblings), c.syncMetadataForTopics(ctx, authz.Alter)
+		budget, syncErr := new(siblings), c.syncMetadataForTopics(ctx, authz.Alter)
 		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
-			t, err := request.Topics[i], error(errTopicTwice)
-			if behind != nil {
-				err = behind
-			} else if named[t.Topic] == 1 {
-				err = c.addPartitions(ctx, t, beside, request.ValidateOnly)
+			t, err := request.Topics[i], error(errDuplicateTopic)
+			if syncErr != nil {
+				err = syncErr
+			} else if counts[t.Topic] == 1 {
+				err = c.authorizeAndAddPartitions(ctx, t, budget, request.ValidateOnly)
 			}
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
 			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage = t.Topic, protocol.Code(err), protocol.Detail(err)
@@ -37,81 +37,82 @@ func createPartitions(c *Call) {
 	})
 }
 
-var errTopicTwice = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
+var errDuplicateTopic = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 
-// addPartitions adds partitions to a topic, as long as the request has room for more.
-func (c *Call) addPartitions(ctx context.Context, want kmsg.CreatePartitionsRequestTopic, beside *siblings, validateOnly bool) error {
+// authorizeAndAddPartitions checks the Alter permission, the request's partition limit and the
+// mutation quota, then calls addPartitions.
+func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePartitionsRequestTopic, budget *siblings, validateOnly bool) error {
 	t, unknown := c.Topic(want.Topic, [16]byte{}, false, authz.Alter)
 	if unknown != nil {
 		return unknown
 	}
-	more := int(want.Count) - len(t.Partitions)
-	if more > 0 && !beside.take(more) {
+	added := int(want.Count) - len(t.Partitions)
+	if added > 0 && !budget.take(added) {
 		return errTooManyAtOnce
 	}
-	if more > 0 && !validateOnly {
-		if err := c.chargeMutationQuota(more, 3); err != nil {
+	if added > 0 && !validateOnly {
+		if err := c.chargeMutationQuota(added, 3); err != nil {
 			return err
 		}
 	}
-	return addPartitions(ctx, c.Cluster, t, want, beside, validateOnly)
+	return addPartitions(ctx, c.Cluster, t, want, budget, validateOnly)
 }
 
-func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, beside *siblings, validateOnly bool) error {
-	have := len(t.Partitions)
-	more := int(want.Count) - have
+func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, budget *siblings, validateOnly bool) error {
+	current := len(t.Partitions)
+	added := int(want.Count) - current
 	switch {
-	case more == 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
-	case more < 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, want.Count)
+	case added == 0:
+		return protocol.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
+	case added < 0:
+		return protocol.Errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, want.Count)
 	case t.Name == metadata.ConsumerOffsets, t.Name == metadata.TransactionState, t.Name == metadata.ShareGroupState:
-		return protocol.Errorf(kerr.InvalidPartitions, "the partitions of %s say who coordinates what: their number stays as it is", t.Name)
+		return protocol.Errorf(kerr.InvalidPartitions, "cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
 	}
-	if more > mostPartitionsAtOnce {
+	if added > mostPartitionsAtOnce {
 		return errTooManyAtOnce
 	}
 	first := t.Partitions[0]
-	placement, err := assigned(want, more)
+	placement, err := manualAssignment(want, added)
 	if err != nil {
 		return err
 	}
-	homes := c.Image().NumEligibleNodes()
-	replicas := max(first.ReplicationFactor(), min(first.TargetVoters, homes))
+	eligibleNodes := c.Image().NumEligibleNodes()
+	replicas := max(first.ReplicationFactor(), min(first.TargetVoters, eligibleNodes))
 	if placement == nil {
-		if err := supervisor.CheckReplicationFactor(replicas, homes); err != nil {
+		if err := supervisor.CheckReplicationFactor(replicas, eligibleNodes); err != nil {
 			return err
 		}
 	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
 		return rejected
 	}
-	if full := beside.roomFor(c, more*len(first.Replicas)); full != nil {
-		return full
+	if limitErr := budget.roomFor(c, added*len(first.Replicas)); limitErr != nil {
+		return limitErr
 	}
 	if validateOnly {
 		return nil
 	}
-	command := &metadata.CreatePartitions{ID: t.ID, From: have, Placement: placement, TargetVoters: first.TargetVoters}
+	command := &metadata.CreatePartitions{ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters}
 	if placement != nil {
 		err = submitCommand(ctx, c, metadata.Command{CreatePartitions: command})
 	} else {
-		r := supervisor.Request{CreatePartitions: command, Partitions: more, ReplicationFactor: replicas}
+		r := supervisor.Request{CreatePartitions: command, Partitions: added, ReplicationFactor: replicas}
 		err = commandError(c.Place(ctx, r))
 	}
 	if err != nil {
 		return err
 	}
 	awaitLeaders(ctx, c, t.Name)
-	return addReaders(ctx, c, t.Name, have)
+	return addReadOnlyReplicas(ctx, c, t.Name, current)
 }
 
-// addReaders gives the partitions of a topic from one on as many read-only replicas as its first
-// partition has.
-func addReaders(ctx context.Context, c Cluster, topic string, from int) error {
+// addReadOnlyReplicas gives each partition with index from or higher the same number of read-only
+// replicas as partition 0.
+func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from int) error {
 	image := c.Image()
-	t, gone := topicByName(image, topic)
-	if gone != nil {
-		return nil // deleted meanwhile
+	t, topicErr := topicByName(image, topic)
+	if topicErr != nil {
+		return nil // The topic was deleted concurrently.
 	}
 	readers := len(t.Partitions[0].Replicas) - t.Partitions[0].ReplicationFactor()
 	if readers == 0 {
@@ -128,19 +129,20 @@ func addReaders(ctx context.Context, c Cluster, topic string, from int) error {
 		err = cmp.Or(failed...)
 	}
 	if err != nil {
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "the partitions were added, but not all of their %d read-only replicas, which `troupe topic alter %s --read-replicas %d` does: %v",
+		return protocol.Errorf(kerr.InvalidReplicationFactor, "the partitions were added, but adding their %d read-only replicas failed; run "+
+			"`troupe topic alter %s --read-replicas %d` to retry: %v",
 			readers, topic, readers, err)
 	}
 	return nil
 }
 
-// assigned returns the client's own placement, nil if it gave none.
-func assigned(want kmsg.CreatePartitionsRequestTopic, more int) (placement [][]metadata.NodeID, err error) {
-	if want.Assignment == nil { // an empty one is too short
+// manualAssignment returns the replica assignment in the request, or nil if none was specified.
+func manualAssignment(want kmsg.CreatePartitionsRequestTopic, added int) (placement [][]metadata.NodeID, err error) {
+	if want.Assignment == nil { // An empty, non-null list is rejected below.
 		return nil, nil
 	}
-	if len(want.Assignment) != more {
-		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(want.Assignment))
+	if len(want.Assignment) != added {
+		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(want.Assignment))
 	}
 	for _, a := range want.Assignment {
 		placement = append(placement, nodeIDs(a.Replicas))

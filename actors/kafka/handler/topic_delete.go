@@ -22,15 +22,15 @@ func deleteTopics(c *Call) {
 			t.Topic = &name
 			topics = append(topics, t)
 		}
-		named := times(topics, topicDeletedBy)
+		counts := times(topics, deleteTopicKey)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		behind := c.syncMetadataForTopics(ctx, authz.Delete)
+		syncErr := c.syncMetadataForTopics(ctx, authz.Delete)
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
 		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
-			rejected := behind
-			if named[topicDeletedBy(topics[i])] > 1 {
-				rejected = errDeletedTwice
+			rejected := syncErr
+			if counts[deleteTopicKey(topics[i])] > 1 {
+				rejected = errDuplicateTopicDeletion
 			}
 			r.Topics[i] = c.deleteTopic(ctx, topics[i], rejected)
 		})
@@ -38,16 +38,17 @@ func deleteTopics(c *Call) {
 	})
 }
 
-var errDeletedTwice = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name or id.")
+var errDuplicateTopicDeletion = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name or id.")
 
-func topicDeletedBy(t kmsg.DeleteTopicsRequestTopic) metadataTopicKey {
+func deleteTopicKey(t kmsg.DeleteTopicsRequestTopic) metadataTopicKey {
 	if t.Topic == nil {
 		return metadataTopicKey{id: t.TopicID}
 	}
 	return metadataTopicKey{t.TopicID, *t.Topic}
 }
 
-// deleteTopic deletes one topic, unless that is refused already.
+// deleteTopic deletes one topic and returns its response entry. If rejected is non-nil, it only
+// reports that error.
 func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, rejected *protocol.Error) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = want.Topic, want.TopicID
@@ -55,7 +56,7 @@ func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTop
 		out.ErrorCode, out.ErrorMessage = rejected.Kafka.Code, protocol.Detail(rejected)
 		return out
 	}
-	t, err := c.deletable(want)
+	t, err := c.findDeletableTopic(want)
 	if t != nil && protocol.Code(err) != kerr.TopicAuthorizationFailed.Code {
 		out.Topic, out.TopicID = &t.Name, t.ID
 	}
@@ -69,9 +70,9 @@ func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTop
 	return out
 }
 
-// deletable finds a topic that the client may delete: that topic, or any. To who may describe it,
-// it is told whether it is there.
-func (c *Call) deletable(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, error) {
+// findDeletableTopic returns a topic if the client has Delete on it or on the cluster. A client
+// with only Describe can still learn whether the topic exists.
+func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, error) {
 	if !c.Cluster.Setting("delete.topic.enable").Bool() {
 		return nil, protocol.Errorf(kerr.TopicDeletionDisabled, "topic deletion is disabled (delete.topic.enable)")
 	}
@@ -91,7 +92,7 @@ func (c *Call) deletable(want kmsg.DeleteTopicsRequestTopic) (*metadata.Topic, e
 		return nil, err
 	}
 	if t.Internal {
-		return t, protocol.Errorf(kerr.InvalidTopicException, "the internal topic %s cannot be deleted: it says what groups have read, and which transactions are to end", t.Name)
+		return t, protocol.Errorf(kerr.InvalidTopicException, "the internal topic %s cannot be deleted: internal topics store group offsets and transaction state", t.Name)
 	}
 	return t, nil
 }

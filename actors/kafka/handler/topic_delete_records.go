@@ -14,64 +14,64 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// deleting is a DeleteRecords request on its way: answered when all its trims are committed or
-// refused, when the time is up, or when the connection is closed.
-type deleting struct {
+// deleteRecordsState tracks an in-flight DeleteRecords request. It completes when all trims have a
+// result, the request times out or the connection closes.
+type deleteRecordsState struct {
 	call     *Call
 	response *kmsg.DeleteRecordsResponse
-	done     chan struct{} // closed with the answer
+	done     chan struct{} // closed when the response is sent
 
-	mu   sync.Mutex
-	left int // trims without an outcome
-	// gives back what the request holds: after the last outcome, though the client may have its answer
-	// since long
-	drop     func()
-	answered bool
+	mu        sync.Mutex
+	remaining int // trims without a result, plus one until all have started
+	// release frees the request's memory after the last trim completes, which may be long after a
+	// timeout response.
+	release   func()
+	responded bool
 }
 
-// Bounds of how long a request waits for its trims. One without a timeout is answered when they are
-// carried out, which takes one commit, rather than told that the time is up though they are.
+// The default and maximum DeleteRecords timeouts. The default lets a request without a timeout wait
+// for the commit, instead of reporting a timeout for trims that succeed.
 const (
-	deletesWithout = 5 * time.Second
-	deletesLongest = 5 * time.Minute
+	defaultDeleteRecordsTimeout = 5 * time.Second
+	maxDeleteRecordsTimeout     = 5 * time.Minute
 )
 
 func deleteRecords(c *Call) {
 	request := c.Body.(*kmsg.DeleteRecordsRequest)
-	d := &deleting{call: c, response: request.ResponseKind().(*kmsg.DeleteRecordsResponse), done: make(chan struct{}), left: 1, drop: c.pending.Hold()}
-	d.response.Topics = deletesOf(request)
+	d := &deleteRecordsState{call: c, response: request.ResponseKind().(*kmsg.DeleteRecordsResponse), done: make(chan struct{}), remaining: 1, release: c.pending.Hold()}
+	d.response.Topics = newDeleteRecordsResults(request)
 	for i := range d.response.Topics {
 		out := &d.response.Topics[i]
-		topic, err := c.trimmable(out.Topic)
+		topic, err := c.findTrimmableTopic(out.Topic)
 		for k := range out.Partitions {
-			d.trim(topic, &out.Partitions[k], err)
+			d.trimPartition(topic, &out.Partitions[k], err)
 		}
 	}
-	if !d.outcome(func() {}) {
+	if !d.recordResult(func() {}) {
 		wait := time.Duration(request.TimeoutMillis) * time.Millisecond
 		if wait <= 0 {
-			wait = deletesWithout
+			wait = defaultDeleteRecordsTimeout
 		}
-		c.Go(func() { d.wait(min(wait, deletesLongest)) })
+		c.Go(func() { d.awaitTimeout(min(wait, maxDeleteRecordsTimeout)) })
 	}
 }
 
-// deletesOf makes the answer, with the offset asked for as the low watermark and without an
-// outcome. What is asked twice of a partition counts once, the last time, as in Kafka.
-func deletesOf(request *kmsg.DeleteRecordsRequest) (topics []kmsg.DeleteRecordsResponseTopic) {
+// newDeleteRecordsResults returns a pending response entry per partition, with the requested offset
+// in LowWatermark. As in Kafka, the last entry for a duplicate partition takes effect.
+func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.DeleteRecordsResponseTopic) {
 	type key struct {
 		topic     string
 		partition int32
 	}
 	byName, byKey := make(map[string]int), make(map[key]int)
 	for _, t := range request.Topics {
-		at, known := byName[t.Topic]
+		i, known := byName[t.Topic]
 		if !known {
-			at = len(topics)
-			byName[t.Topic] = at
+			i = len(topics)
+			byName[t.Topic] = i
 			topics = append(topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic})
 		}
-		out := &topics[at]
+		out := &topics[i]
 		for _, p := range t.Partitions {
 			k, known := byKey[key{t.Topic, p.Partition}]
 			if !known {
@@ -85,9 +85,9 @@ func deletesOf(request *kmsg.DeleteRecordsRequest) (topics []kmsg.DeleteRecordsR
 	return topics
 }
 
-// trimmable finds a topic whose records clients may delete, by Kafka's rules: what an internal
-// topic or one that is only compacted holds is not old when it lies far back.
-func (c *Call) trimmable(name string) (*metadata.Topic, *protocol.Error) {
+// findTrimmableTopic returns a topic whose records the client may delete. Like Kafka, it rejects
+// internal and compact-only topics, whose oldest records may still hold current state.
+func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error) {
 	t, err := c.Topic(name, [16]byte{}, false, authz.Delete)
 	if err != nil {
 		return nil, err
@@ -101,8 +101,8 @@ func (c *Call) trimmable(name string) (*metadata.Topic, *protocol.Error) {
 	return t, nil
 }
 
-// trim sends one trim to the partition's leader.
-func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopicPartition, err *protocol.Error) {
+// trimPartition sends one trim to the partition's leader.
+func (d *deleteRecordsState) trimPartition(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopicPartition, err *protocol.Error) {
 	offset := part.LowWatermark
 	part.LowWatermark = -1
 	var l localPartition
@@ -114,13 +114,13 @@ func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopic
 		return
 	}
 	d.mu.Lock()
-	d.left++
+	d.remaining++
 	d.mu.Unlock()
 	counters := d.call.Cluster.InFlight()
 	counters.Acquire(inflight.Records, 1)
 	l.ref.Trim(&replica.Trim{Offset: offset, Done: func(start int64, err *protocol.Error) {
 		counters.Release(inflight.Records, 1)
-		d.outcome(func() {
+		d.recordResult(func() {
 			part.ErrorCode, part.LowWatermark = 0, start
 			if err != nil {
 				part.ErrorCode, part.LowWatermark = err.Kafka.Code, -1
@@ -129,39 +129,40 @@ func (d *deleting) trim(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopic
 	}})
 }
 
-// outcome takes what became of a trim and answers after the last of them. It reports whether the
-// request is answered.
-func (d *deleting) outcome(set func()) (answered bool) {
+// recordResult completes one trim and responds after the last. It reports whether the response has
+// been sent.
+func (d *deleteRecordsState) recordResult(set func()) (responded bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.left--; d.left == 0 {
-		defer d.drop()
+	if d.remaining--; d.remaining == 0 {
+		defer d.release()
 	}
-	if d.answered {
+	if d.responded {
 		return true
 	}
 	set()
-	if d.left == 0 {
-		d.answer()
+	if d.remaining == 0 {
+		d.respondLocked()
 	}
-	return d.answered
+	return d.responded
 }
 
-// answer is called with mu held, once.
-func (d *deleting) answer() {
-	d.answered = true
+// respondLocked sends the response. It must be called once, with d.mu held.
+func (d *deleteRecordsState) respondLocked() {
+	d.responded = true
 	close(d.done)
 	d.call.Respond(d.response)
 }
 
-// wait answers with what is known when the time is up or nobody waits any more.
-func (d *deleting) wait(longest time.Duration) {
-	if d.call.Cluster.Runtime().Wait(longest, d.done, d.call.Connection.Closed) == 0 {
+// awaitTimeout blocks until the request completes. If the timeout expires or the connection closes
+// first, it responds with REQUEST_TIMED_OUT for the pending partitions.
+func (d *deleteRecordsState) awaitTimeout(timeout time.Duration) {
+	if d.call.Cluster.Runtime().Wait(timeout, d.done, d.call.Connection.Closed) == 0 {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.answered {
+	if d.responded {
 		return
 	}
 	for i := range d.response.Topics {
@@ -171,5 +172,5 @@ func (d *deleting) wait(longest time.Duration) {
 			}
 		}
 	}
-	d.answer()
+	d.respondLocked()
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// mostDescribed is the most partitions in one answer, Kafka's max.request.partition.size.limit.
-const mostDescribed = 2000
+// maxPartitionsPerPage is the maximum number of partitions in one response (Kafka's
+// max.request.partition.size.limit).
+const maxPartitionsPerPage = 2000
 
-// describeTopicPartitions tells of partitions a page at a time, topics in order of name (KIP-966).
+// describeTopicPartitions returns one page of partition metadata, sorted by topic name (KIP-966).
 func describeTopicPartitions(c *Call) {
 	request := c.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
@@ -24,15 +25,15 @@ func describeTopicPartitions(c *Call) {
 		first = *request.Cursor
 	}
 	if first.Partition < 0 {
-		for _, t := range request.Topics { // there is no field for an error of the whole request
-			out := missingTopic(t.Topic)
+		for _, t := range request.Topics { // The response has no top-level error code.
+			out := emptyTopicPage(t.Topic)
 			out.ErrorCode = kerr.InvalidRequest.Code
 			r.Topics = append(r.Topics, out)
 		}
 		c.Respond(r)
 		return
 	}
-	image, room := c.Cluster.Image(), min(max(int(request.ResponsePartitionLimit), 1), mostDescribed)
+	image, remaining := c.Cluster.Image(), min(max(int(request.ResponsePartitionLimit), 1), maxPartitionsPerPage)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
 		from := int32(0)
 		if name == first.Topic {
@@ -40,26 +41,27 @@ func describeTopicPartitions(c *Call) {
 		}
 		t, err := c.TopicInImage(image, name, metadata.TopicID{}, false, authz.Describe)
 		if err != nil {
-			r.Topics = append(r.Topics, c.missingTopic(name, err))
+			r.Topics = append(r.Topics, c.topicPageError(name, err))
 			continue
 		}
 		all := t.Partitions[min(int(from), len(t.Partitions)):]
-		if room == 0 || len(all) > room {
+		if remaining == 0 || len(all) > remaining {
 			next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
-			next.Topic, next.Partition = name, from+int32(room)
+			next.Topic, next.Partition = name, from+int32(remaining)
 			r.NextCursor = &next
 		}
-		if room > 0 {
-			r.Topics = append(r.Topics, c.topicPage(t, all[:min(room, len(all))]))
+		if remaining > 0 {
+			r.Topics = append(r.Topics, c.topicPage(t, all[:min(remaining, len(all))]))
 		}
-		if room -= min(room, len(all)); r.NextCursor != nil {
+		if remaining -= min(remaining, len(all)); r.NextCursor != nil {
 			break
 		}
 	}
 	c.Respond(r)
 }
 
-// pagedTopics are the topics asked for, all of them for none, from one name on and in order.
+// pagedTopics returns the sorted, distinct names of the requested topics, starting at first. An
+// empty list selects all topics that the client may describe.
 func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPartitionsRequest, first string) []string {
 	var names []string
 	for _, t := range request.Topics {
@@ -72,16 +74,16 @@ func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPar
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name < first })
 }
 
-func missingTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
+func emptyTopicPage(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.AuthorizedOperations = &name, operationsOmitted
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	return out
 }
 
-// missingTopic answers for a topic that is not there, or not told of.
-func (c *Call) missingTopic(name string, err *protocol.Error) kmsg.DescribeTopicPartitionsResponseTopic {
-	out := missingTopic(name)
+// topicPageError returns the response entry for a missing, invalid or unauthorized topic.
+func (c *Call) topicPageError(name string, err *protocol.Error) kmsg.DescribeTopicPartitionsResponseTopic {
+	out := emptyTopicPage(name)
 	out.ErrorCode = err.Kafka.Code
 	if err == errTopicDenied {
 		return out
@@ -99,12 +101,12 @@ func (c *Call) topicPage(t *metadata.Topic, partitions []*metadata.Partition) km
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	for _, p := range partitions {
 		known := describePartition(c.Cluster, p)
-		one := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		one.ErrorCode, one.Partition, one.LeaderID, one.LeaderEpoch = known.ErrorCode, known.Partition, known.Leader, known.LeaderEpoch
-		one.Replicas, one.ISR, one.OfflineReplicas = known.Replicas, known.ISR, known.OfflineReplicas
-		// raft elects whoever has all that is committed
-		one.EligibleLeaderReplicas, one.LastKnownELR = []int32{}, []int32{}
-		out.Partitions = append(out.Partitions, one)
+		entry := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
+		entry.ErrorCode, entry.Partition, entry.LeaderID, entry.LeaderEpoch = known.ErrorCode, known.Partition, known.Leader, known.LeaderEpoch
+		entry.Replicas, entry.ISR, entry.OfflineReplicas = known.Replicas, known.ISR, known.OfflineReplicas
+		// Raft needs no ELR: it elects only replicas that have all committed entries.
+		entry.EligibleLeaderReplicas, entry.LastKnownELR = []int32{}, []int32{}
+		out.Partitions = append(out.Partitions, entry)
 	}
 	return out
 }
