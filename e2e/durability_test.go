@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// Any order, with delays, a restart in between.
+// Bootstrap tolerates any start order, delays and a restart.
 func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][3]int32{{3, 1, 2}, {2, 3, 1}} {
@@ -23,37 +23,39 @@ func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 			c := cluster.New(t, 3)
 			first := c.Node(order[0])
 			first.Start()
-			neverReady(t, first)
+			requireNeverReady(t, first)
 			c.Node(order[1]).Start()
-			first.Kill() // while the others look for it
+			first.Kill() // Crash during peer discovery.
 			first.Start()
 			c.Node(order[2]).Start()
 			c.WaitReady()
-			oneCluster(t, c)
+			requireSingleCluster(t, c)
 			c.CreateTopic("formed", 3, 3)
 		})
 	}
 }
 
-// neverReady: a node that is alone among three must not let clients in.
-func neverReady(t *testing.T, n *cluster.Node) {
+// requireNeverReady checks that the only running node of three stays alive but does not become
+// ready.
+func requireNeverReady(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	cluster.Consistently(t, 2*time.Second, "a node alone is not ready", func(ctx context.Context) error {
+	cluster.Consistently(t, 2*time.Second, "node without peers is not ready", func(ctx context.Context) error {
 		if n.Ready(ctx) == nil {
-			return errors.New("it is")
+			return errors.New("node is ready")
 		}
 		if !n.Running() {
-			return fmt.Errorf("it ended: %s", n.Tail(10))
+			return fmt.Errorf("node exited: %s", n.Tail(10))
 		}
 		return nil
 	})
 }
 
-// oneCluster: every node tells the same cluster id, the same nodes and the same controller.
-func oneCluster(t *testing.T, c *cluster.Cluster) {
+// requireSingleCluster waits until all nodes report the same cluster ID, broker count and
+// controller.
+func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Controller()
-	cluster.Eventually(t, 10*time.Second, "one cluster", func(ctx context.Context) error {
+	cluster.Eventually(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
 		var first string
 		for _, n := range c.Nodes {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
@@ -61,24 +63,24 @@ func oneCluster(t *testing.T, c *cluster.Cluster) {
 				return err
 			}
 			if resp.ClusterID == nil || len(resp.Brokers) != len(c.Nodes) {
-				return fmt.Errorf("node %d knows %d nodes", n.ID, len(resp.Brokers))
+				return fmt.Errorf("node %d reports %d brokers", n.ID, len(resp.Brokers))
 			}
 			if first == "" {
 				first = *resp.ClusterID
 			}
 			if *resp.ClusterID != first {
-				return fmt.Errorf("node %d is of cluster %s, node %d of %s", c.Nodes[0].ID, first, n.ID, *resp.ClusterID)
+				return fmt.Errorf("node %d reports cluster ID %s, but node %d reports %s", c.Nodes[0].ID, first, n.ID, *resp.ClusterID)
 			}
 		}
 		return nil
 	})
 }
 
-// Another list of peers is refused, and both lists are named.
-func TestAnotherPeerListIsRefused(t *testing.T) {
+// A node with a different peer list exits with an error that contains both lists.
+func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
-	theirs := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control, c.Node(2).Ports.Control, c.Node(3).Ports.Control)
+	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control, c.Node(2).Ports.Control, c.Node(3).Ports.Control)
 	fourth := c.Add()
 	fourth.Peers(c.Nodes...)
 	fourth.Start()
@@ -86,18 +88,18 @@ func TestAnotherPeerListIsRefused(t *testing.T) {
 	if code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
-	ours := fmt.Sprintf("%s,4@127.0.0.1:%d", theirs, fourth.Ports.Control)
+	fourthPeers := fmt.Sprintf("%s,4@127.0.0.1:%d", clusterPeers, fourth.Ports.Control)
 	last := output[strings.LastIndex(strings.TrimRight(output, "\n"), "\n")+1:]
-	if !strings.Contains(last, "["+theirs+"]") || !strings.Contains(last, "["+ours+"]") {
-		t.Errorf("the error does not name both lists:\n%s\n%s\nit is:\n%s", theirs, ours, last)
+	if !strings.Contains(last, "["+clusterPeers+"]") || !strings.Contains(last, "["+fourthPeers+"]") {
+		t.Errorf("want both peer lists in the error:\n%s\n%s\ngot:\n%s", clusterPeers, fourthPeers, last)
 	}
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), c.Node(1).Broker())
 	if err != nil || len(resp.Brokers) != 3 {
-		t.Errorf("the cluster is not what it was: %d nodes, %v", len(resp.Brokers), err)
+		t.Errorf("got %d brokers and error %v, want 3 brokers", len(resp.Brokers), err)
 	}
 }
 
-// What is acknowledged is on every replica, byte for byte.
+// Every replica stores identical bytes for acknowledged records.
 func TestTenRecordsOnEveryReplica(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("ten", 1, 3)
@@ -107,8 +109,8 @@ func TestTenRecordsOnEveryReplica(t *testing.T) {
 	c.WaitReplicas("ten", 0, 10)
 }
 
-// One story, because each step starts from what the one before left.
-func TestLeadersStopAndDie(t *testing.T) {
+// The steps share a test because each depends on the state from the previous step.
+func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("one", 1, 3)
 	rec := history.NewRecorder()
@@ -123,14 +125,15 @@ func TestLeadersStopAndDie(t *testing.T) {
 	c.WaitInSync("one")
 
 	for _, n := range []*cluster.Node{stopped, killed} {
-		comesBack(t, c, rec, n)
+		checkVotesAndLeads(t, c, rec, n)
 	}
 	unwatch()
 	load.Check(t, c, rec, "one")
 }
 
-// stopLeader is 1.3: a producer running throughout sees no error and no gap above 1 s, a group no
-// error and no record less. They have a topic of their own, so that the gap is of this step alone.
+// stopLeader implements acceptance step 1.3. During a graceful leader shutdown, clients see no
+// errors or missing records, and acknowledgements pause for at most 1 s. A separate topic isolates
+// the measurement from other steps.
 func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	t.Log("1.3: SIGTERM the leader")
@@ -147,7 +150,7 @@ func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
 	for _, err := range group.Errs() {
-		t.Errorf("a consumer saw %v", err)
+		t.Errorf("consumer error: %v", err)
 	}
 	if next := c.Leader("stopped", 0); next == leader {
 		t.Errorf("node %d still leads", leader.ID)
@@ -155,13 +158,13 @@ func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest gap %s, from %s", gap, from.Format("15:04:05.000"))
 	if gap > time.Second && c.Flavor() == "troupe" {
-		t.Errorf("nothing was acknowledged for %s from %s, want at most 1s; the stopped node's last lines:\n%s", gap, from.Format("15:04:05.000"), leader.Tail(20))
+		t.Errorf("acknowledgements paused for %s from %s, want at most 1s; log of the stopped node:\n%s", gap, from.Format("15:04:05.000"), leader.Tail(20))
 	}
 	load.Check(t, c, rec, "stopped")
 	return leader
 }
 
-// killLeader is 1.4.
+// killLeader implements acceptance step 1.4: a leader crash neither loses nor duplicates records.
 func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder) *cluster.Node {
 	t.Helper()
 	t.Log("1.4: SIGKILL the leader while 10,000 records flow")
@@ -175,15 +178,15 @@ func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder) *cluste
 		t.Errorf("%d records acknowledged, want %d", acked, n)
 	}
 	if end := c.EndOffset("one", 0); end != n {
-		t.Errorf("the log ends at %d, want %d: exactly what was sent, nothing twice", end, n)
+		t.Errorf("got log end offset %d, want %d", end, n)
 	}
 	return leader
 }
 
-// comesBack is 1.5 for a node that was away: with a third node dead, records commit only if this
-// one votes; and then, as the third lacks these records, this is the only one that can be elected
-// when the leader stops.
-func comesBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, n *cluster.Node) {
+// checkVotesAndLeads implements acceptance step 1.5 for a restarted node n. With the third node
+// down, records commit only if n is a voter. The third node then lacks these records, so only n can
+// win the election after the leader stops.
+func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder, n *cluster.Node) {
 	t.Helper()
 	leader := c.Leader("one", 0)
 	third := c.Node(n.ID%3 + 1)
@@ -194,13 +197,13 @@ func comesBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, n *clust
 	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: 100})
 	p.StopClean(60 * time.Second)
 	t.Logf("1.5: node %d votes", n.ID)
-	if leader == n { // it may hand leadership to the preferred replica any moment
+	if leader == n { // Leadership may move to the preferred replica at any time.
 		third.Restart()
 	} else {
 		leader.Stop()
 		third.Restart()
 		if now := c.Leader("one", 0); now != n {
-			t.Errorf("node %d leads, want %d, which alone has every record", now.ID, n.ID)
+			t.Errorf("got leader %d, want %d, the only up-to-date replica", now.ID, n.ID)
 		}
 		leader.Restart()
 	}
@@ -208,9 +211,9 @@ func comesBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, n *clust
 	c.WaitInSync("one")
 }
 
-// Two of three are gone while records flow: nothing is acknowledged, nothing is lost, and it goes
-// on when one is back.
-func TestBelowQuorumNothingIsAcknowledged(t *testing.T) {
+// With two of three nodes down, no record is acknowledged or lost. Writes resume when one node
+// restarts.
+func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("quorum", 1, 3)
 	rec := history.NewRecorder()
@@ -222,18 +225,18 @@ func TestBelowQuorumNothingIsAcknowledged(t *testing.T) {
 			n.Kill()
 		}
 	}
-	// What was under way may still come in, and only that.
-	settled := p.Answered()
+	// Only responses that were already in flight may still arrive.
+	baseline := p.Answered()
 	cluster.Eventually(t, 20*time.Second, "acknowledgements stop", func(context.Context) error {
-		if now := p.Answered(); now != settled {
-			settled = now
-			return errors.New("they come in")
+		if now := p.Answered(); now != baseline {
+			baseline = now
+			return errors.New("acknowledgements are still arriving")
 		}
 		return nil
 	})
-	cluster.Consistently(t, 4*time.Second, "nothing is acknowledged", func(context.Context) error {
-		if now := p.Answered(); now > settled+1 { // one may have been between the two looks
-			return fmt.Errorf("%d records were answered below quorum", now-settled)
+	cluster.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
+		if now := p.Answered(); now > baseline+1 { // Allow for one response between samples.
+			return fmt.Errorf("%d records completed without a quorum", now-baseline)
 		}
 		return nil
 	})

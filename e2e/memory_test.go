@@ -188,7 +188,7 @@ const (
 // poured lets the flood go on for its time and sees that records are acknowledged all the while.
 func (f *torrent) poured() {
 	f.t.Helper()
-	for end := time.Now().Add(lasts(pourFor, pourForShort)); time.Now().Before(end); {
+	for end := time.Now().Add(testDuration(pourFor, pourForShort)); time.Now().Before(end); {
 		f.wait(50, 30*time.Second)
 	}
 }

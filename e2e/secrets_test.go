@@ -221,15 +221,15 @@ func useHTTP(t *testing.T, n *cluster.Node, said *shown) string {
 			t.Fatal(err)
 		}
 		r.Header.Set("Authorization", bears)
-		answer, err := http.DefaultClient.Do(r)
+		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		if err := errors.Join(err, answer.Body.Close()); err != nil || answer.StatusCode != code {
-			t.Errorf("%s is answered %s, want %d: %v", bears, answer.Status, code, err)
+		body, err := io.ReadAll(resp.Body)
+		if err := errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode != code {
+			t.Errorf("%s is answered %s, want %d: %v", bears, resp.Status, code, err)
 		}
-		said.add("an answer over HTTP", fmt.Sprint(answer.Header, string(body)))
+		said.add("an answer over HTTP", fmt.Sprint(resp.Header, string(body)))
 	}
 	return basic
 }

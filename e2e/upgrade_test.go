@@ -149,15 +149,15 @@ func TestABuildBeforeDoesNotReadWhatItCannot(t *testing.T) {
 	user := kadm.ClientQuotaEntity{{Type: "user", Name: kadm.StringPtr("billing")}}
 	for _, remove := range []bool{false, true} {
 		entry := kadm.AlterClientQuotaEntry{Entity: user, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20, Remove: remove}}}
-		if answer, err := admin.AlterClientQuotas(within(t, 10*time.Second), []kadm.AlterClientQuotaEntry{entry}); err != nil || answer[0].Err != nil {
-			t.Fatal(answer, err)
+		if resp, err := admin.AlterClientQuotas(within(t, 10*time.Second), []kadm.AlterClientQuotaEntry{entry}); err != nil || resp[0].Err != nil {
+			t.Fatal(resp, err)
 		}
 	}
 	back := kmsg.NewPtrUpdateFeaturesRequest()
 	back.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "troupe.version", MaxVersionLevel: 2, UpgradeType: 2, AllowDowngrade: true}}
-	answer, err := back.RequestWith(within(t, 10*time.Second), n.Client())
-	if err != nil || answer.ErrorCode == 0 {
-		t.Fatalf("the level went back: %+v, %v", answer, err)
+	resp, err := back.RequestWith(within(t, 10*time.Second), n.Client())
+	if err != nil || resp.ErrorCode == 0 {
+		t.Fatalf("the level went back: %+v, %v", resp, err)
 	}
 	n.Stop()
 	refuses(t, n, before)

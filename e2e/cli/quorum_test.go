@@ -10,15 +10,15 @@ func testQuorum(s shell) {
 	s.awaitOutput(expect{line: "broker quorum", out: "NODE ROLE END LAG 1", err: "high watermark"})
 	got := s.run("", "broker", "describe-quorum", "--format", "json")
 	var rows []struct {
-		Role        string
-		End, Behind int64
+		Role     string
+		End, Lag int64
 	}
 	if err := json.Unmarshal([]byte(got.out), &rows); err != nil {
 		s.t.Fatalf("%v: %+v", err, got)
 	}
 	roles := map[string]int{}
 	for _, r := range rows {
-		if roles[r.Role]++; r.Role == "leader" && (r.End <= 0 || r.Behind != 0) {
+		if roles[r.Role]++; r.Role == "leader" && (r.End <= 0 || r.Lag != 0) {
 			s.t.Errorf("got leader %+v, want a positive end offset and no lag", r)
 		}
 	}

@@ -18,11 +18,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// suffering is a local cluster as a test in any language has one.
-type suffering struct {
+// devCluster controls a `troupe dev` process through its language-independent interfaces.
+type devCluster struct {
 	*testing.T
-	dir     string   // what it leaves behind is here
-	end     func()   // closes the pipe, and waits until it has ended; so does the end of the test
+	dir     string   // working and temporary directory of the process
+	stop    func()   // closes standard input and waits for exit; also runs during cleanup
 	Brokers []string `json:"brokers"`
 	Faults  string   `json:"faults"`
 	Nodes   []struct{ HTTP string }
@@ -32,7 +32,7 @@ type suffering struct {
 	} `json:"secure"`
 }
 
-func suffers(t *testing.T, args ...string) *suffering {
+func startDevCluster(t *testing.T, args ...string) *devCluster {
 	t.Helper()
 	bin, err := cluster.Binary()
 	if err != nil {
@@ -54,40 +54,40 @@ func suffers(t *testing.T, args ...string) *suffering {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &suffering{T: t, dir: command.Dir, end: sync.OnceFunc(func() {
+	s := &devCluster{T: t, dir: command.Dir, stop: sync.OnceFunc(func() {
 		in.Close()
 		if err := command.Wait(); err != nil || t.Failed() {
-			t.Errorf("it ended: %v\n%s", err, log.String())
+			t.Errorf("troupe dev exited: %v\n%s", err, log.String())
 		}
 	})}
-	t.Cleanup(s.end)
+	t.Cleanup(s.stop)
 	if err := json.NewDecoder(out).Decode(s); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// post asks for a fault, which has to be answered with a code.
-func (s *suffering) post(path string, want int, head ...string) {
+// post calls the fault API and checks the status code. headers alternates between names and values.
+func (s *devCluster) post(path string, want int, headers ...string) {
 	s.Helper()
 	r, err := http.NewRequestWithContext(within(s.T, time.Minute), http.MethodPost, s.Faults+path, nil)
 	if err != nil {
 		s.Fatal(err)
 	}
-	for i := 0; i < len(head); i += 2 {
-		r.Header.Set(head[i], head[i+1])
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		s.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if why, _ := io.ReadAll(answer.Body); answer.StatusCode != want {
-		s.Errorf("%s: %s %s, want %d", path, answer.Status, why, want)
+	defer resp.Body.Close()
+	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
+		s.Errorf("%s: %s %s, want %d", path, resp.Status, body, want)
 	}
 }
 
-func (s *suffering) client(opts ...kgo.Opt) *kgo.Client {
+func (s *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 	s.Helper()
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...))...)
 	if err != nil {
@@ -97,50 +97,50 @@ func (s *suffering) client(opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// produces writes a record and returns how long that took, and how it ended.
-func (s *suffering) produces(within time.Duration) (time.Duration, error) {
+// produceOne produces a record and returns the latency and the error.
+func (s *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 	s.Helper()
-	// else a record that was sent and not answered is tried for ever
-	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(within), kgo.AllowIdempotentProduceCancellation())
+	// Without cancellation, an in-flight record is retried indefinitely.
+	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(timeout), kgo.AllowIdempotentProduceCancellation())
 	from := time.Now()
 	err := client.ProduceSync(s.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
 	return time.Since(from), err
 }
 
-// What a test can have the nodes of a local cluster suffer over HTTP; no other site can.
-func TestLocalClusterSuffers(t *testing.T) {
-	const long, late = time.Minute, 200 * time.Millisecond
-	s := suffers(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
-	works := func() {
+// The HTTP fault API injects node faults and rejects cross-site requests.
+func TestLocalClusterFaultInjection(t *testing.T) {
+	const long, delay = time.Minute, 200 * time.Millisecond
+	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
+	mustProduce := func() {
 		t.Helper()
-		if _, err := s.produces(long); err != nil {
+		if _, err := s.produceOne(long); err != nil {
 			t.Fatal(err)
 		}
 	}
-	works()
-	s.post("/slow?node=1&by="+late.String(), 204)
-	if took, err := s.produces(long); err != nil || took < late {
-		t.Errorf("it took %s, want %s at least: %v", took, late, err)
+	mustProduce()
+	s.post("/slow?node=1&by="+delay.String(), 204)
+	if took, err := s.produceOne(long); err != nil || took < delay {
+		t.Errorf("produce took %s, want at least %s: %v", took, delay, err)
 	}
 	s.post("/slow?node=1&by=0s", 204)
 	s.post("/disk?node=1&full=true", 204)
-	if _, err := s.produces(2 * time.Second); err == nil {
-		t.Error("a full disk takes a record")
+	if _, err := s.produceOne(2 * time.Second); err == nil {
+		t.Error("produce succeeded on a full disk")
 	}
 	s.post("/disk?node=1&full=false", 204)
-	works()
+	mustProduce()
 	s.post("/drop?node=all&api=Produce&next=1&what=answer", 204)
-	works()
+	mustProduce()
 	s.post("/pause?node=1", 204)
-	if _, err := s.produces(time.Second); err == nil {
-		t.Error("a node that stands still answers")
+	if _, err := s.produceOne(time.Second); err == nil {
+		t.Error("produce succeeded on a paused node")
 	}
 	s.post("/resume?node=1", 204)
-	works()
+	mustProduce()
 	s.post("/kill?node=1", 204)
 	s.post("/slow?node=1&by=1s", 409)
 	s.post("/restart?node=1", 204)
-	works()
+	mustProduce()
 	for path, want := range map[string]int{"/kill": 400, "/kill?node=2": 400, "/drop?node=1&api=x": 409, "/other?node=1": 404} {
 		s.post(path, want)
 	}
@@ -149,7 +149,7 @@ func TestLocalClusterSuffers(t *testing.T) {
 
 	all, err := kadm.NewClient(s.client()).ApiVersions(within(t, long))
 	if broker := all[1]; err != nil || broker.VersionGuess() != "v3.9" {
-		t.Errorf("it says that it is %s: %v", broker.VersionGuess(), err)
+		t.Errorf("got Kafka version %s, want v3.9: %v", broker.VersionGuess(), err)
 	}
 	if s.Secure.Protocol != "SASL_SSL" || strings.Contains(s.Secure.Bootstrap, s.Brokers[0]) {
 		t.Errorf("%+v", s.Secure)

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// Three partitions have three leaders, and each goes on alone.
+// Three partitions have distinct leaders and independent logs.
 func TestThreePartitionsThreeLeaders(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("three", 3, 3)
@@ -51,11 +51,11 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) || len(seen) != 15+9 {
-		t.Errorf("of 9 unkeyed records %q arrived, %d records in all, want 24", got, len(seen))
+		t.Errorf("got unkeyed records %q and %d records in total, want 9 and 24", got, len(seen))
 	}
 }
 
-// wantAssigned assigns one partition to a consumer and reads exactly the records wanted.
+// wantAssigned consumes a manually assigned partition and compares its records with want.
 func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int32, want []string) {
 	t.Helper()
 	cl := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
@@ -77,27 +77,26 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 	}
 }
 
-// Of five nodes two stand still (their connections stay open and nobody answers, which
-// is worse than dead). Partition 0 has its majority there; 1 and 2 have one replica each there and
-// must not care.
-func TestAPartitionWithoutQuorumDoesNotSlowTheOthers(t *testing.T) {
+// Two of five nodes are paused, so their connections stay open but unresponsive. Partition 0 loses
+// its quorum. Partitions 1 and 2 lose one replica each and must maintain their latency.
+func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	c := cluster.Start(t, 5)
-	// Kafka's other partitions wait until the still nodes have left the in-sync replicas
+	// Kafka blocks the other partitions until the paused nodes leave the ISR.
 	onlyTroupe(t, c)
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
 	waitPreferred(t, c, "isolated", 3, 4, 5)
 	seeds := kgo.SeedBrokers(c.Node(4).Addr(), c.Node(5).Addr())
-	before := measureAll(t, c, seeds, 4*time.Second, 1, 2)
+	before := measureLatencies(t, c, seeds, 4*time.Second, 1, 2)
 
 	c.Node(1).Pause()
 	c.Node(2).Pause()
 	cut := c.Client(manual(), kgo.SeedBrokers(c.Node(3).Addr()))
 	acked := make(chan error, 1)
 	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")}, func(_ *kgo.Record, err error) { acked <- err })
-	during := measureAll(t, c, seeds, 8*time.Second, 1, 2)
+	during := measureLatencies(t, c, seeds, 8*time.Second, 1, 2)
 	select {
 	case err := <-acked:
-		t.Errorf("the partition without a quorum answered (%v), want it to wait", err)
+		t.Errorf("produce completed without a quorum (%v), want it to block", err)
 	default:
 	}
 
@@ -106,10 +105,10 @@ func TestAPartitionWithoutQuorumDoesNotSlowTheOthers(t *testing.T) {
 	select {
 	case err := <-acked:
 		if err != nil {
-			t.Errorf("the waiting record failed when the quorum was back: %v", err)
+			t.Errorf("pending record failed after the quorum was restored: %v", err)
 		}
 	case <-time.After(45 * time.Second):
-		t.Error("the waiting record has no answer 45s after the quorum was back")
+		t.Error("record still pending 45s after the quorum was restored")
 	}
 	for p, b := range before {
 		d := during[p]
@@ -135,7 +134,7 @@ func waitPreferred(t *testing.T, c *cluster.Cluster, topic string, want ...int32
 	})
 }
 
-// latency of records sent one after the other.
+// latency summarizes the latencies of n sequential produce requests.
 type latency struct {
 	n             int
 	p50, p99, max time.Duration
@@ -145,8 +144,8 @@ func (l latency) String() string {
 	return fmt.Sprintf("%d records, p50 %s, p99 %s, max %s", l.n, l.p50, l.p99, l.max)
 }
 
-// measureAll sends to the partitions at once, one record after the other each, for a while.
-func measureAll(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration, partitions ...int32) map[int32]latency {
+// measureLatencies runs one sequential producer per partition concurrently for duration d.
+func measureLatencies(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration, partitions ...int32) map[int32]latency {
 	t.Helper()
 	type result struct {
 		partition int32
@@ -157,7 +156,7 @@ func measureAll(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration
 	for _, p := range partitions {
 		cl := c.Client(manual(), seeds, kgo.ProducerLinger(0))
 		go func() {
-			l, err := measure(cl, "isolated", p, d)
+			l, err := measureLatency(cl, "isolated", p, d)
 			results <- result{p, l, err}
 		}()
 	}
@@ -172,11 +171,11 @@ func measureAll(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration
 	return all
 }
 
-func measure(cl *kgo.Client, topic string, partition int32, d time.Duration) (latency, error) {
+func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Duration) (latency, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), d+30*time.Second)
 	defer cancel()
 	first := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("connects")}
-	// this one pays for connections and metadata
+	// Exclude connection setup and the metadata request from the measurement.
 	if err := cl.ProduceSync(ctx, first).FirstErr(); err != nil {
 		return latency{}, err
 	}
@@ -189,14 +188,14 @@ func measure(cl *kgo.Client, topic string, partition int32, d time.Duration) (la
 		took = append(took, time.Since(begin))
 	}
 	if len(took) == 0 {
-		return latency{}, errors.New("not one record was acknowledged")
+		return latency{}, errors.New("no record was acknowledged")
 	}
 	slices.Sort(took)
 	return latency{n: len(took), p50: took[len(took)/2], p99: took[len(took)*99/100], max: took[len(took)-1]}, nil
 }
 
-// One address is enough, whichever it is.
-func TestOneAddressIsEnough(t *testing.T) {
+// Any single node address is sufficient to produce to and consume from all partitions.
+func TestClientsBootstrapFromAnyNode(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("all", 3, 3)
@@ -209,13 +208,13 @@ func TestOneAddressIsEnough(t *testing.T) {
 			want = append(want, values...)
 		}
 		consumer := n.Client(kgo.ConsumeTopics("all"), kgo.ConsumerGroup(fmt.Sprint("via", n.ID)), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		wantAmong(t, consumer, want)
+		pollUntilConsumed(t, consumer, want)
 		consumer.CloseAllowingRebalance()
 	}
 }
 
-// wantAmong polls until all values were read.
-func wantAmong(t *testing.T, cl *kgo.Client, want []string) {
+// pollUntilConsumed polls until all values in want have been read.
+func pollUntilConsumed(t *testing.T, cl *kgo.Client, want []string) {
 	t.Helper()
 	missing := map[string]bool{}
 	for _, v := range want {

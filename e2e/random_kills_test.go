@@ -13,20 +13,19 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
-// killEvery is the time from one kill to the next; killsLast is how long it goes on, in the full
-// length and in CI's.
+// Interval between kills, and the test duration with and without E2E_LONG.
 const (
-	killEvery      = 5 * time.Second
-	killsLast      = 3 * time.Minute
-	killsLastShort = 30 * time.Second
+	killInterval          = 5 * time.Second
+	killTestDuration      = 3 * time.Minute
+	killTestShortDuration = 30 * time.Second
 )
 
-// A random node is killed every five seconds and started again, under load of idempotent and plain
-// producers and a consumer group: nothing acknowledged is lost, reordered or (idempotent) twice in
-// the log. E2E_LONG=1 gives the full three minutes, E2E_SEED a certain run.
+// A random node is killed and restarted every five seconds under producer and consumer load. No
+// acknowledged record may be lost or reordered, and no idempotent record duplicated. E2E_LONG=1
+// runs for three minutes; E2E_SEED repeats a schedule.
 func TestKillsUnderLoad(t *testing.T) {
 	longtest.Require(t)
-	random := seeded(t)
+	random := newSeededRand(t)
 	c := cluster.Start(t, 3)
 	rec := history.NewRecorder()
 	for _, topic := range []string{"idempotent", "plain"} {
@@ -38,7 +37,7 @@ func TestKillsUnderLoad(t *testing.T) {
 	unwatch := load.Watch(t, c, rec, "idempotent")
 	producers.Wait(300, 30*time.Second)
 
-	kills := killRandomly(c, random, lasts(killsLast, killsLastShort))
+	kills := killRandomly(c, random, testDuration(killTestDuration, killTestShortDuration))
 
 	c.WaitReady()
 	c.WaitInSync("idempotent")
@@ -54,15 +53,15 @@ func TestKillsUnderLoad(t *testing.T) {
 	load.Check(t, c, rec, "idempotent", "plain")
 }
 
-// killRandomly kills and starts nodes for a while and tells how often. At most one is down at a
-// time, but one may be killed while another has not caught up.
+// killRandomly kills and restarts nodes for duration d and returns the number of kills. At most one
+// node is down at a time, but another may still be catching up.
 func killRandomly(c *cluster.Cluster, random *rand.Rand, d time.Duration) (kills int) {
-	next := time.NewTicker(killEvery)
+	next := time.NewTicker(killInterval)
 	defer next.Stop()
 	for end := time.After(d); ; kills++ {
 		victim := c.Nodes[random.IntN(len(c.Nodes))]
 		victim.Kill()
-		down := time.NewTimer(time.Duration(random.Int64N(int64(killEvery / 2))))
+		down := time.NewTimer(time.Duration(random.Int64N(int64(killInterval / 2))))
 		<-down.C
 		victim.Start()
 		select {
@@ -73,16 +72,16 @@ func killRandomly(c *cluster.Cluster, random *rand.Rand, d time.Duration) (kills
 	}
 }
 
-// lasts picks the length of a test.
-func lasts(full, short time.Duration) time.Duration {
+// testDuration returns full if E2E_LONG is set, and short otherwise.
+func testDuration(full, short time.Duration) time.Duration {
 	if os.Getenv("E2E_LONG") != "" {
 		return full
 	}
 	return short
 }
 
-// seeded is a source of random numbers that E2E_SEED can repeat.
-func seeded(t *testing.T) *rand.Rand {
+// newSeededRand returns a generator seeded from E2E_SEED or the clock, and logs the seed.
+func newSeededRand(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed, err := strconv.ParseUint(os.Getenv("E2E_SEED"), 10, 64)
 	if err != nil {

@@ -27,12 +27,11 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// Frames that are cut, that lie about lengths or that had bytes flipped, thousands of them, of
-// every request the nodes know, while a producer works: connections end or errors are answered, and
-// nothing else happens.
-func TestBadInputHarmsNobody(t *testing.T) {
+// Thousands of truncated or corrupt frames for all supported APIs cause only error responses or
+// disconnects, and do not affect a concurrent producer.
+func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	longtest.Require(t)
-	random := seeded(t)
+	random := newSeededRand(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
 	c.CreateTopic("good", 3, 3)
@@ -42,26 +41,26 @@ func TestBadInputHarmsNobody(t *testing.T) {
 	before := residentBytes(t, c.Nodes[0])
 
 	for i := range 3000 {
-		send(t, c.Nodes[i%3], spoil(random, anyRequest(random)))
+		sendRaw(t, c.Nodes[i%3], corruptFrame(random, randomRequest(random)))
 	}
-	claims(t, c.Nodes[0])
+	sendPartialLargeFrames(t, c.Nodes[0])
 
 	grown := residentBytes(t, c.Nodes[0]) - before
 	t.Logf("resident memory of node 1 grew by %d MiB", grown>>20)
 	if grown > 512<<20 {
-		t.Errorf("bad input made node 1 grow by %d MiB", grown>>20)
+		t.Errorf("malformed input increased the memory usage of node 1 by %d MiB", grown>>20)
 	}
 	if named := regexp.MustCompile(`client=127\.0\.0\.1:\d+`); !c.Nodes[0].LogMatches(named) {
-		t.Errorf("no line of node 1 names the peer:\n%s", c.Nodes[0].Tail(20))
+		t.Errorf("log of node 1 lacks the client address:\n%s", c.Nodes[0].Tail(20))
 	}
 	producers.Wait(50, 30*time.Second)
 	producers.StopClean(30 * time.Second)
 	load.Check(t, c, rec, "good")
 }
 
-// anyRequest is a request of a key and version that the nodes know, in a frame, filled with
-// defaults.
-func anyRequest(random *rand.Rand) []byte {
+// randomRequest returns a framed request with default fields and a random supported key and
+// version.
+func randomRequest(random *rand.Rand) []byte {
 	all := handler.APIs()
 	known := all[random.IntN(len(all))]
 	r := kmsg.RequestForKey(int16(known.Key))
@@ -69,17 +68,17 @@ func anyRequest(random *rand.Rand) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bad")).AppendRequest(nil, r, int32(random.Int32()))
 }
 
-// spoil does one of several things to a frame.
-func spoil(random *rand.Rand, frame []byte) []byte {
+// corruptFrame applies one random mutation to frame in place.
+func corruptFrame(random *rand.Rand, frame []byte) []byte {
 	switch random.IntN(5) {
-	case 0: // cut, the size tells the truth
+	case 0: // truncated, with a matching size prefix
 		frame = frame[:4+random.IntN(len(frame)-3)]
 		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	case 1: // the size lies
+	case 1: // incorrect size prefix
 		binary.BigEndian.PutUint32(frame, random.Uint32())
 	case 2: // a wrong version
 		binary.BigEndian.PutUint16(frame[6:], uint16(random.Uint32()))
-	case 3: // garbage behind the header
+	case 3: // random bytes after the header
 		for i := 12; i < len(frame); i++ {
 			frame[i] = byte(random.Uint32())
 		}
@@ -91,9 +90,8 @@ func spoil(random *rand.Rand, frame []byte) []byte {
 	return frame
 }
 
-// send gives a node some bytes, says that no more follow, and reads until the node has answered or
-// closed.
-func send(t *testing.T, n *cluster.Node, b []byte) {
+// sendRaw writes b to a node, half-closes the connection and reads until the node closes it.
+func sendRaw(t *testing.T, n *cluster.Node, b []byte) {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
 	if err != nil {
@@ -102,16 +100,17 @@ func send(t *testing.T, n *cluster.Node, b []byte) {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(20 * time.Second))
 	if _, err := conn.Write(b); err != nil {
-		return // closed already: fine
+		return // The node may already have closed the connection.
 	}
 	conn.(*net.TCPConn).CloseWrite()
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("node %d neither answered nor closed on % x", n.ID, b)
+		t.Fatalf("node %d did not close the connection after % x", n.ID, b)
 	}
 }
 
-// claims opens many connections that each announce the largest frame and send little of it.
-func claims(t *testing.T, n *cluster.Node) {
+// sendPartialLargeFrames opens 200 connections that each send only the start of a maximum-size
+// frame.
+func sendPartialLargeFrames(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for range 200 {
 		conn, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
@@ -121,7 +120,7 @@ func claims(t *testing.T, n *cluster.Node) {
 		defer conn.Close()
 		conn.Write([]byte{0x06, 0x40, 0, 0, 0, 0, 0, 9}) // 100 MiB of a produce request
 	}
-	// They are all being read when the node has answered one that came after them.
+	// A response to a later request indicates that the node is reading the partial frames.
 	_, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), n.Broker())
 	if err != nil {
 		t.Errorf("node %d: %v", n.ID, err)
@@ -132,7 +131,7 @@ func residentBytes(t *testing.T, n *cluster.Node) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
 	if err != nil {
-		t.Skipf("this machine does not tell memory: %v", err)
+		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
 	for line := range strings.Lines(string(status)) {
 		if rest, ok := strings.CutPrefix(line, "RssAnon:"); ok {
@@ -143,13 +142,13 @@ func residentBytes(t *testing.T, n *cluster.Node) int64 {
 			return kib << 10
 		}
 	}
-	t.Skip("this machine does not tell anonymous memory")
+	t.Skip("RssAnon is unavailable")
 	return 0
 }
 
-// Record batches that are not what they say are refused with Kafka's errors and a line that names
-// who sent them, and change nothing.
-func TestBadBatchesAreRefused(t *testing.T) {
+// Malformed batches are rejected with Kafka's error codes, logged with the client address and not
+// appended.
+func TestMalformedBatchesRejected(t *testing.T) {
 	c := cluster.Start(t, 1)
 	c.CreateTopic("refuse", 1, 1)
 	good := batch.Build([]batch.Record{{Value: []byte("value"), Timestamp: time.Now().UnixMilli()}})
@@ -161,38 +160,38 @@ func TestBadBatchesAreRefused(t *testing.T) {
 	for name, test := range map[string]struct {
 		records []byte
 		want    error
-		said    string
+		wantLog string
 	}{
-		"null":               {nil, kerr.InvalidRecord, "no records were sent"},
-		"a wrong checksum":   {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage, "the checksum"},
-		"a flipped value":    {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage, "the checksum"},
-		"a lying length":     {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage, "invalid batch length 2130706"},
-		"cut":                {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
-		"cut in its header":  {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
-		"message format 1":   {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
-		"an unknown format":  {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
-		"too many records":   {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }), kerr.CorruptMessage, "the checksum"},
-		"a wrong count":      {resummed(changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord, "claims 1073741824 records"},
-		"a count of both":    {resummed(changed(claimRecords(1 << 30))), kerr.InvalidRecord, "record 1 of 1073741824"},
-		"garbage behind one": {append(append([]byte{}, good...), "garbage"...), kerr.InvalidRecord, "more than one batch"},
+		"null":                                  {nil, kerr.InvalidRecord, "no records were sent"},
+		"a wrong checksum":                      {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage, "the checksum"},
+		"a flipped value":                       {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage, "the checksum"},
+		"incorrect length":                      {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage, "invalid batch length 2130706"},
+		"truncated":                             {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
+		"truncated header":                      {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
+		"message format 1":                      {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
+		"an unknown format":                     {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
+		"too many records":                      {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }), kerr.CorruptMessage, "the checksum"},
+		"a wrong count":                         {fixChecksum(changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord, "claims 1073741824 records"},
+		"incorrect count and last offset delta": {fixChecksum(changed(claimRecords(1 << 30))), kerr.InvalidRecord, "record 1 of 1073741824"},
+		"trailing bytes":                        {append(append([]byte{}, good...), "garbage"...), kerr.InvalidRecord, "more than one batch"},
 	} {
 		if got := produceBytes(t, c.Node(1), "refuse", test.records); got != test.want {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
 		}
-		line := regexp.MustCompile(`client=127\.0\.0\.1:\d+ .*topic=refuse partition=0 error=.*` + test.said)
+		line := regexp.MustCompile(`client=127\.0\.0\.1:\d+ .*topic=refuse partition=0 error=.*` + test.wantLog)
 		if c.Flavor() == "troupe" && !c.Node(1).LogMatches(line) {
-			t.Errorf("%s: no line names who sent it and says %q:\n%s", name, test.said, c.Node(1).Tail(5))
+			t.Errorf("%s: no log line contains the client address and %q:\n%s", name, test.wantLog, c.Node(1).Tail(5))
 		}
 	}
 	if end := c.EndOffset("refuse", 0); end != 0 {
 		t.Errorf("the log ends at %d, want 0", end)
 	}
 	if err := produceBytes(t, c.Node(1), "refuse", good); err != nil {
-		t.Errorf("a good batch: %v", err)
+		t.Errorf("produce valid batch: %v", err)
 	}
 }
 
-// claimRecords makes a batch claim n records in both places that tell.
+// claimRecords returns a mutation that sets the record count and last offset delta for n records.
 func claimRecords(n int32) func(b []byte) {
 	return func(b []byte) {
 		binary.BigEndian.PutUint32(b[23:], uint32(n-1))
@@ -200,8 +199,8 @@ func claimRecords(n int32) func(b []byte) {
 	}
 }
 
-// resummed makes the checksum of a batch right.
-func resummed(b []byte) []byte {
+// fixChecksum recomputes the batch CRC in place.
+func fixChecksum(b []byte) []byte {
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
 }
@@ -220,7 +219,7 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = -1, 5000, append(req.Topics, one)
 	var resp *kmsg.ProduceResponse
-	cluster.Eventually(t, 20*time.Second, "produce is answered", func(ctx context.Context) (err error) {
+	cluster.Eventually(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
 		resp, err = req.RequestWith(ctx, n.Broker())
 		return err
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
-// What a deleted topic took of the disk is given back, and the other topic has all that it had.
-func TestADeletedTopicReturnsItsDisk(t *testing.T) {
+// Deleting a topic reclaims its disk space without affecting another topic.
+func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 1)
 	onlyTroupe(t, c) // Kafka waits for file.delete.delay.ms
@@ -36,41 +36,42 @@ func TestADeletedTopicReturnsItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	full := occupied(t, c.Node(1).Data())
+	full := diskUsage(t, c.Node(1).Data())
 	if full < 400*mib {
-		t.Fatalf("the test is wrong: only %d MiB are occupied", full/mib)
+		t.Fatalf("invalid test setup: disk usage is only %d MiB", full/mib)
 	}
-	shown := func() (live, reclaimed int64) {
+	storageMetrics := func() (live, reclaimed int64) {
 		m, err := c.Node(1).Metrics(within(t, 10*time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return int64(m.Value("troupe_storage_live_bytes")), int64(m.Value("troupe_storage_reclaimed_bytes_total"))
 	}
-	if live, reclaimed := shown(); live < 450*mib || live > 460*mib || reclaimed != 0 {
-		t.Errorf("%d MiB are live and %d MiB were reclaimed, want the 450 MiB that were sent and none", live/mib, reclaimed/mib)
+	if live, reclaimed := storageMetrics(); live < 450*mib || live > 460*mib || reclaimed != 0 {
+		t.Errorf("got %d MiB live and %d MiB reclaimed, want 450 and 0", live/mib, reclaimed/mib)
 	}
 	if _, err := c.Admin().DeleteTopics(within(t, 20*time.Second), "goes"); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, 60*time.Second, "the disk is given back", func(context.Context) error {
-		if now := occupied(t, c.Node(1).Data()); now > full/3 {
-			return fmt.Errorf("%d MiB are occupied of %d", now/mib, full/mib)
+	cluster.Eventually(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
+		if now := diskUsage(t, c.Node(1).Data()); now > full/3 {
+			return fmt.Errorf("disk usage is %d MiB, was %d MiB", now/mib, full/mib)
 		}
 		return nil
 	})
-	if live, reclaimed := shown(); live > mib || reclaimed < full/2 || reclaimed > full {
-		t.Errorf("%d bytes are live and %d MiB were reclaimed of %d, want next to nothing and more than half", live, reclaimed/mib, full/mib)
+	if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
+		t.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed", live, reclaimed/mib, full/mib)
 	}
 	wantExactly(t, c, "stays", 0, values)
 }
 
-// occupied is what the files below a directory take. Badger's are sparse: their length says little.
-func occupied(t *testing.T, dir string) (n int64) {
+// diskUsage returns the bytes allocated to files under dir. It ignores file lengths because
+// Badger's files are sparse.
+func diskUsage(t *testing.T, dir string) (n int64) {
 	t.Helper()
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
-			return nil // it may be gone meanwhile
+			return nil // The file may have been deleted concurrently.
 		}
 		if info, err := d.Info(); err == nil {
 			n += blocks(info)

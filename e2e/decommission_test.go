@@ -19,9 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// atWork is a producer and a consumer group at work on a topic while something is done to the
-// cluster.
-type atWork struct {
+// workload runs producers and a consumer group during a cluster operation.
+type workload struct {
 	c         *cluster.Cluster
 	topic     string
 	rec       *history.Recorder
@@ -30,11 +29,11 @@ type atWork struct {
 	unwatch   func()
 }
 
-// startWork makes a topic of six partitions with three replicas each, and has clients work with it.
-func startWork(t *testing.T, c *cluster.Cluster, topic string) *atWork {
+// startWorkload creates a topic with six partitions and three replicas, and starts clients on it.
+func startWorkload(t *testing.T, c *cluster.Cluster, topic string) *workload {
 	t.Helper()
 	c.CreateTopic(topic, 6, 3)
-	w := &atWork{c: c, topic: topic, rec: history.NewRecorder()}
+	w := &workload{c: c, topic: topic, rec: history.NewRecorder()}
 	w.producers = load.Start(t, c, w.rec, load.Config{Topic: topic, Partitions: 6, Producers: 2})
 	w.group = load.StartGroup(t, c, w.rec, load.GroupConfig{Group: topic, Topic: topic, Members: 2})
 	w.unwatch = load.Watch(t, c, w.rec, topic)
@@ -43,16 +42,15 @@ func startWork(t *testing.T, c *cluster.Cluster, topic string) *atWork {
 	return w
 }
 
-// finish checks that neither producers nor consumers saw an error, and that nothing acknowledged is
-// lost.
-func (w *atWork) finish(t *testing.T) {
+// finish stops the workload and checks for client errors and lost records.
+func (w *workload) finish(t *testing.T) {
 	t.Helper()
 	w.producers.Wait(50, 30*time.Second)
 	w.producers.StopClean(60 * time.Second)
 	w.group.WaitAll(w.rec, 60*time.Second)
 	w.group.Stop()
 	for _, err := range w.group.Errs() {
-		t.Errorf("a consumer saw %v", err)
+		t.Errorf("consumer error: %v", err)
 	}
 	w.unwatch()
 	gap, _ := w.rec.History().LongestAckGap()
@@ -60,63 +58,61 @@ func (w *atWork) finish(t *testing.T) {
 	load.Check(t, w.c, w.rec, w.topic)
 }
 
-// A node that is dead, and will not come back, is decommissioned: the others give its replicas new
-// homes from what they have, the cluster forgets it, and when it comes back after all it is not let
-// in under its old identity.
-func TestADeadNodeIsDecommissioned(t *testing.T) {
+// Decommissioning a dead node rebuilds its replicas from the survivors and removes it. The node
+// cannot rejoin with its old identity.
+func TestDecommissionDeadNode(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 4)
 	onlyTroupe(t, c)
-	w := startWork(t, c, "buried")
+	w := startWorkload(t, c, "buried")
 	waitSpread(t, c.Node(1), 1, 2, 3, 4)
 
 	dead := c.Node(4)
 	dead.Kill()
-	// it may have led the metadata
-	cluster.Eventually(t, 30*time.Second, "node 4 is to leave", func(context.Context) error {
+	// Retry, because the dead node may have been the metadata leader.
+	cluster.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
 		if out, code := operator(t, c.Node(1), "cluster", "decommission", "4"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
 		return nil
 	})
-	t.Logf("node 4 was seen leaving with so many partitions left: %v", watchLeaving(t, c.Node(1), 4))
+	t.Logf("observed partition counts while node 4 drained: %v", watchLeaving(t, c.Node(1), 4))
 	waitSpread(t, c.Node(1), 1, 2, 3)
 	waitHealthy(t, c.Node(1))
 	for _, n := range healthAt(t, c.Node(1)).Nodes {
 		if n.Replicas < 6 || !n.MetadataVoter {
-			t.Errorf("after node 4 is gone: %+v", n)
+			t.Errorf("after removing node 4: got %+v, want a metadata voter with at least 6 replicas", n)
 		}
 	}
 
 	dead.Start()
 	if code, out := dead.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
-		t.Errorf("node 4 came back with code %d:\n%s", code, out)
+		t.Errorf("removed node 4 exited with code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	w.finish(t)
 }
 
-// A decommission is cancelled when half of the partitions have left: the node gets its share again,
-// and leads again.
-func TestADecommissionIsCancelled(t *testing.T) {
+// Cancelling a partial decommission restores the node's share of replicas and leaders.
+func TestDecommissionCancelled(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 4)
 	onlyTroupe(t, c)
-	w := startWork(t, c, "kept")
-	c.CreateTopic("many", 42, 3) // more than move at once, so that there is a half way
+	w := startWorkload(t, c, "kept")
+	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
 	waitSpread(t, c.Node(1), 1, 2, 3, 4)
 	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 || !strings.Contains(out, "is not being decommissioned") {
-		t.Errorf("what was not begun is cancelled with code %d: %s", code, out)
+		t.Errorf("cancel without a decommission: got exit code %d, want 1: %s", code, out)
 	}
 
 	before := c.Node(2).Pid()
 	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
-	left, most := waitHalfWay(t, c.Node(1), 2)
+	remaining, initial := waitPartlyDrained(t, c.Node(1), 2)
 	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 0 {
 		t.Fatalf("cancel: %s", out)
 	}
-	t.Logf("cancelled when node 2 had %d of %d partitions left", left, most)
+	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
 	waitSpread(t, c.Node(1), 1, 2, 3, 4)
 	cluster.Eventually(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
@@ -135,11 +131,12 @@ func TestADecommissionIsCancelled(t *testing.T) {
 	w.finish(t)
 }
 
-// waitHalfWay waits until a good part of a node's partitions have left it and others have not.
-func waitHalfWay(t *testing.T, asked *cluster.Node, id int32) (left, most int) {
+// waitPartlyDrained waits until at least a quarter of a node's partitions have moved. It returns
+// the current and highest observed counts.
+func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remaining, initial int) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d has lost a good part of its partitions", id), func(ctx context.Context) error {
-		body, err := asked.Get(ctx, "/admin/moves")
+	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id), func(ctx context.Context) error {
+		body, err := observer.Get(ctx, "/admin/moves")
 		if err != nil {
 			return err
 		}
@@ -149,15 +146,15 @@ func waitHalfWay(t *testing.T, asked *cluster.Node, id int32) (left, most int) {
 		}
 		at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == metadata.NodeID(id) })
 		if at < 0 {
-			t.Fatalf("node %d is gone: %+v", id, s.Nodes)
+			t.Fatalf("node %d was already removed: %+v", id, s.Nodes)
 		}
 		if d := s.Nodes[at].Drain; d != nil {
-			most, left = max(most, d.Partitions), d.Partitions
+			initial, remaining = max(initial, d.Partitions), d.Partitions
 		}
-		if most == 0 || left > most*3/4 {
-			return fmt.Errorf("%d partitions are left of %d", left, most)
+		if initial == 0 || remaining > initial*3/4 {
+			return fmt.Errorf("%d of %d partitions remain", remaining, initial)
 		}
 		return nil
 	})
-	return left, most
+	return remaining, initial
 }

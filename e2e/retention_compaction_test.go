@@ -18,13 +18,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
-// often makes a cluster look for what is to be deleted and to be cleaned many times a second.
-func often(more ...cluster.Option) []cluster.Option {
+// withFrequentCleanup appends options that run retention and compaction checks every 200 ms.
+func withFrequentCleanup(more ...cluster.Option) []cluster.Option {
 	return append(more, cluster.Set("log.retention.check.interval.ms", "200"), cluster.Set("log.cleaner.backoff.ms", "200"))
 }
 
-// createWith creates a topic of one partition on three nodes with settings.
-func createWith(t *testing.T, c *cluster.Cluster, topic string, settings map[string]string) {
+// createTopicWithConfig creates a topic with one partition and three replicas, and waits for a full
+// ISR.
+func createTopicWithConfig(t *testing.T, c *cluster.Cluster, topic string, settings map[string]string) {
 	t.Helper()
 	configs := make(map[string]*string)
 	for name, value := range settings {
@@ -40,8 +41,8 @@ func createWith(t *testing.T, c *cluster.Cluster, topic string, settings map[str
 	c.WaitInSync(topic)
 }
 
-// alter changes settings of a topic.
-func alter(t *testing.T, c *cluster.Cluster, topic string, settings map[string]string) {
+// alterTopicConfig sets topic configuration overrides.
+func alterTopicConfig(t *testing.T, c *cluster.Cluster, topic string, settings map[string]string) {
 	t.Helper()
 	var all []kadm.AlterConfig
 	for name, value := range settings {
@@ -56,8 +57,8 @@ func alter(t *testing.T, c *cluster.Cluster, topic string, settings map[string]s
 	}
 }
 
-// earliest is where ListOffsets says that a log starts.
-func earliest(ctx context.Context, c *cluster.Cluster, topic string) (int64, error) {
+// logStartOffset returns the earliest offset of partition 0, as reported by ListOffsets.
+func logStartOffset(ctx context.Context, c *cluster.Cluster, topic string) (int64, error) {
 	l, err := c.Admin().ListStartOffsets(ctx, topic)
 	if err != nil {
 		return 0, err
@@ -66,11 +67,11 @@ func earliest(ctx context.Context, c *cluster.Cluster, topic string) (int64, err
 	return at.Offset, at.Err
 }
 
-// waitEarliest waits until a log starts where ok says.
-func waitEarliest(t *testing.T, c *cluster.Cluster, topic, what string, ok func(int64) bool) (start int64) {
+// waitLogStartOffset waits until the log start offset satisfies ok and returns it.
+func waitLogStartOffset(t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool) (start int64) {
 	t.Helper()
-	cluster.Eventually(t, 30*time.Second, what, func(ctx context.Context) (err error) {
-		if start, err = earliest(ctx, c, topic); err == nil && !ok(start) {
+	cluster.Eventually(t, 30*time.Second, description, func(ctx context.Context) (err error) {
+		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
 			err = fmt.Errorf("%s starts at %d", topic, start)
 		}
 		return err
@@ -78,41 +79,41 @@ func waitEarliest(t *testing.T, c *cluster.Cluster, topic, what string, ok func(
 	return start
 }
 
-// What retention.bytes and retention.ms delete is gone on every replica, reads of it are out of
-// range, and what they promise to keep is there.
+// Size- and time-based retention delete old records on every replica and preserve newer records.
+// Fetching a deleted offset returns OFFSET_OUT_OF_RANGE.
 func TestRetention(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, often()...)
+	c := cluster.Start(t, 3, withFrequentCleanup()...)
 	onlyTroupe(t, c) // Kafka deletes whole segments only
 	const size, keep = 16 << 10, 1 << 20
-	createWith(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(keep)})
+	createTopicWithConfig(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(keep)})
 	cl := c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 300 {
 		produce(t, cl, &kgo.Record{Topic: "bytes", Value: make([]byte, size)})
 	}
-	// A record is a little larger than its value: as many as there are values in what is kept.
+	// Record overhead is small, so exactly keep/size records are retained.
 	const start = 300 - keep/size
-	waitEarliest(t, c, "bytes", "old records go", func(at int64) bool { return at >= start })
+	waitLogStartOffset(t, c, "bytes", "old records are deleted", func(at int64) bool { return at >= start })
 	leader := c.Leader("bytes", 0)
 	for _, at := range []int64{0, start - 1} {
 		if _, err := leader.Fetch(within(t, 5*time.Second), "bytes", 0, at); !errors.Is(err, kerr.OffsetOutOfRange) {
-			t.Fatalf("a fetch at %d, the log starts at %d: %v", at, start, err)
+			t.Fatalf("fetch at offset %d with log start offset %d: got %v, want OFFSET_OUT_OF_RANGE", at, start, err)
 		}
 	}
-	got := readSimply(t, c, "bytes")
+	got := readLog(t, c, "bytes")
 	if int64(len(got)) != 300-start || got[0].Offset != start {
-		t.Fatalf("%d records from %d on, want them from %d on", len(got), got[0].Offset, start)
+		t.Fatalf("got %d records starting at offset %d, want all records from offset %d", len(got), got[0].Offset, start)
 	}
 	c.WaitReplicas("bytes", 0, 300)
 
-	// By time, with the leader killed in between and the setting changed while the topic lives.
-	createWith(t, c, "time", map[string]string{"retention.ms": "-1"})
+	// Enable time-based retention on an existing topic after killing its leader.
+	createTopicWithConfig(t, c, "time", map[string]string{"retention.ms": "-1"})
 	now := time.Now()
 	for i := range 20 {
 		produce(t, cl, &kgo.Record{Topic: "time", Timestamp: now.Add(-time.Hour), Value: []byte(strconv.Itoa(i))})
 	}
-	cluster.Consistently(t, time.Second, "nothing is deleted", func(ctx context.Context) error {
-		if at, err := earliest(ctx, c, "time"); err != nil || at != 0 {
+	cluster.Consistently(t, time.Second, "no records are deleted", func(ctx context.Context) error {
+		if at, err := logStartOffset(ctx, c, "time"); err != nil || at != 0 {
 			return fmt.Errorf("the log starts at %d (%v)", at, err)
 		}
 		return nil
@@ -120,22 +121,21 @@ func TestRetention(t *testing.T) {
 	killed := c.Leader("time", 0)
 	killed.Kill()
 	c.WaitLeaders("time")
-	alter(t, c, "time", map[string]string{"retention.ms": "60000"})
-	waitEarliest(t, c, "time", "all of it is too old", func(at int64) bool { return at == 20 })
+	alterTopicConfig(t, c, "time", map[string]string{"retention.ms": "60000"})
+	waitLogStartOffset(t, c, "time", "all records expire", func(at int64) bool { return at == 20 })
 	produce(t, cl, &kgo.Record{Topic: "time", Value: []byte("young")})
 	killed.Restart()
-	if got := readSimply(t, c, "time"); len(got) != 1 || got[0].Offset != 20 {
-		t.Fatalf("%d records are left", len(got))
+	if got := readLog(t, c, "time"); len(got) != 1 || got[0].Offset != 20 {
+		t.Fatalf("got %d records, want one at offset 20", len(got))
 	}
 }
 
-// readSimply reads a topic of one partition from its start to its end, where offsets may be
-// missing.
-func readSimply(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record) {
+// readLog returns all records of a single-partition topic. It tolerates offset gaps.
+func readLog(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record) {
 	t.Helper()
 	end := c.EndOffset(topic, 0)
 	ctx := within(t, 30*time.Second)
-	start, err := earliest(ctx, c, topic)
+	start, err := logStartOffset(ctx, c, topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,14 +154,13 @@ func readSimply(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Reco
 	return all
 }
 
-// keyed is what was acknowledged of a compacted topic: by key the last value and where it is, and
-// every record by offset.
-type keyed struct {
+// compactionModel tracks acknowledged records by offset, and the latest offset of each key.
+type compactionModel struct {
 	last    map[string]int64
 	records map[int64]*kgo.Record
 }
 
-func (k *keyed) add(r *kgo.Record) {
+func (k *compactionModel) add(r *kgo.Record) {
 	if k.last == nil {
 		k.last, k.records = map[string]int64{}, map[int64]*kgo.Record{}
 	}
@@ -169,9 +168,9 @@ func (k *keyed) add(r *kgo.Record) {
 	k.last[string(r.Key)] = max(k.last[string(r.Key)], r.Offset)
 }
 
-// check holds what is read against what was acknowledged. values is how many keys must have exactly
-// one record: their last.
-func (k *keyed) check(got []*kgo.Record) error {
+// check verifies that got contains only acknowledged records, in order, including the latest record
+// of every key that is not deleted.
+func (k *compactionModel) check(got []*kgo.Record) error {
 	last := int64(-1)
 	found := map[string]int64{}
 	for _, r := range got {
@@ -180,35 +179,34 @@ func (k *keyed) check(got []*kgo.Record) error {
 		case r.Offset <= last:
 			return fmt.Errorf("offset %d comes after %d", r.Offset, last)
 		case want == nil:
-			return fmt.Errorf("offset %d holds key %s, and was never acknowledged", r.Offset, r.Key)
+			return fmt.Errorf("offset %d contains an unacknowledged record with key %s", r.Offset, r.Key)
 		case string(want.Key) != string(r.Key) || string(want.Value) != string(r.Value) || (want.Value == nil) != (r.Value == nil):
-			return fmt.Errorf("offset %d holds %s=%.20s, acknowledged was %s=%.20s", r.Offset, r.Key, r.Value, want.Key, want.Value)
+			return fmt.Errorf("offset %d: got %s=%.20s, want %s=%.20s", r.Offset, r.Key, r.Value, want.Key, want.Value)
 		}
 		last, found[string(r.Key)] = r.Offset, r.Offset
 	}
 	for key, at := range k.last {
 		if found[key] != at && (k.records[at].Value != nil || found[key] != 0) {
-			return fmt.Errorf("the last record of key %s is at %d, the last one read at %d", key, at, found[key])
+			return fmt.Errorf("latest record of key %s: want offset %d, got %d", key, at, found[key])
 		}
 	}
 	return nil
 }
 
-// A compacted topic under load, with leaders killed: who reads it from the start sees the last
-// value of every key, at its offset, in order; what it does not see is old; tombstones go when
-// their time has come; all replicas hold the same bytes.
+// Compaction under load and leader failures preserves the latest value of each key, its offset and
+// its order. Expired tombstones are removed, and replicas remain identical.
 func TestCompaction(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, often()...)
-	onlyTroupe(t, c) // Kafka's cleaner needs longer
-	createWith(t, c, "table", map[string]string{
+	c := cluster.Start(t, 3, withFrequentCleanup()...)
+	onlyTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
+	createTopicWithConfig(t, c, "table", map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3", "delete.retention.ms": "2000",
 	})
 	var codecs []*kgo.Client
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		codecs = append(codecs, c.Client(manual(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
 	}
-	var all keyed
+	var all compactionModel
 	rng := rand.New(rand.NewSource(1))
 	var killed *cluster.Node
 	for round := range 60 {
@@ -237,54 +235,53 @@ func TestCompaction(t *testing.T) {
 		}
 	}
 	killed.Restart()
-	dead := []string{}
-	for key := range maps.Clone(all.last) { // every tenth key ends with a tombstone
+	deletedKeys := []string{}
+	for key := range maps.Clone(all.last) { // Delete every tenth key.
 		if key[len(key)-1] == '7' {
-			dead = append(dead, key)
+			deletedKeys = append(deletedKeys, key)
 			r := &kgo.Record{Topic: "table", Key: []byte(key)}
 			produce(t, codecs[0], r)
 			all.add(r)
 		}
 	}
-	small := func(limit int, what string, ok func([]*kgo.Record) error) {
+	waitCompacted := func(limit int, description string, ok func([]*kgo.Record) error) {
 		t.Helper()
-		cluster.Eventually(t, 30*time.Second, what, func(context.Context) error {
-			// brings the end of the log forward
+		cluster.Eventually(t, 30*time.Second, description, func(context.Context) error {
+			// Each attempt advances the log end offset.
 			r := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
 			produce(t, codecs[0], r)
 			all.add(r)
-			got := readSimply(t, c, "table")
+			got := readLog(t, c, "table")
 			if err := all.check(got); err != nil {
 				t.Fatal(err)
 			}
 			if len(got) > limit {
-				return fmt.Errorf("%d records are left of %d", len(got), len(all.records))
+				return fmt.Errorf("%d of %d records remain", len(got), len(all.records))
 			}
 			return ok(got)
 		})
 	}
-	small(400, "old values go, tombstones of dead keys too", func(got []*kgo.Record) error {
+	waitCompacted(400, "superseded values and expired tombstones are removed", func(got []*kgo.Record) error {
 		for _, r := range got {
 			if r.Value == nil && r.Offset < all.last["filler"]-20 {
-				return fmt.Errorf("the tombstone of %s at %d is still there", r.Key, r.Offset)
+				return fmt.Errorf("tombstone for %s at offset %d still exists", r.Key, r.Offset)
 			}
 		}
 		return nil
 	})
 	unkeyed := &kgo.Record{Topic: "table", Value: []byte("without a key")}
 	if err := codecs[0].ProduceSync(within(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
-		t.Fatalf("a record without a key: %v", err)
+		t.Fatalf("record without a key: got %v, want INVALID_RECORD", err)
 	}
-	if len(dead) == 0 {
-		t.Fatal("the test is wrong: no key was deleted")
+	if len(deletedKeys) == 0 {
+		t.Fatal("invalid test setup: no key was deleted")
 	}
 }
 
-// The offsets that a group committed are right after __consumer_offsets was compacted and another
-// node coordinates.
+// Committed offsets survive compaction of __consumer_offsets followed by coordinator failover.
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, often(cluster.Set("log.segment.bytes", "2000"), cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
+	c := cluster.Start(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"), cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	onlyTroupe(t, c)
 	c.CreateTopic("t", 10, 3)
 	want := map[int32]int64{}
@@ -304,8 +301,8 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	commit(100)
 	cluster.Eventually(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
-		if got := readSimply(t, c, "__consumer_offsets"); len(got) > 500 {
-			return fmt.Errorf("%d records of %d are left", len(got), c.EndOffset("__consumer_offsets", 0))
+		if got := readLog(t, c, "__consumer_offsets"); len(got) > 500 {
+			return fmt.Errorf("%d of %d records remain", len(got), c.EndOffset("__consumer_offsets", 0))
 		}
 		return nil
 	})
@@ -320,7 +317,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 			}
 			for p, offset := range want {
 				if at, _ := got.Lookup("t", p); at.At != offset {
-					t.Fatalf("partition %d: offset %d, committed was %d", p, at.At, offset)
+					t.Fatalf("partition %d: got committed offset %d, want %d", p, at.At, offset)
 				}
 			}
 			return got.Error()

@@ -1,0 +1,358 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+)
+
+// These tests run the binary as a first-time user would.
+
+// process is a running troupe binary with captured output.
+type process struct {
+	t    *testing.T
+	cmd  *exec.Cmd
+	done chan error
+	mu   sync.Mutex
+	out  bytes.Buffer
+}
+
+func (r *process) Write(b []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.out.Write(b)
+}
+
+func (r *process) output() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.out.String()
+}
+
+func startProcess(t *testing.T, dir string, args ...string) *process {
+	t.Helper()
+	bin, err := cluster.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &process{t: t, cmd: exec.Command(bin, args...), done: make(chan error, 1)}
+	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
+	// The result must not depend on the free space of this machine's disk.
+	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
+	if err := r.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() { r.done <- r.cmd.Wait() }()
+	t.Cleanup(func() {
+		r.cmd.Process.Kill()
+		if t.Failed() {
+			t.Logf("output of %v:\n%s", args, r.output())
+		}
+	})
+	return r
+}
+
+func (r *process) waitOutput(text string, limit time.Duration) {
+	r.t.Helper()
+	cluster.Eventually(r.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
+		if out := r.output(); !strings.Contains(out, text) {
+			return fmt.Errorf("got output:\n%s", out)
+		}
+		return nil
+	})
+}
+
+// waitExit waits for the process to exit and checks its exit code.
+func (r *process) waitExit(limit time.Duration, want int) {
+	r.t.Helper()
+	select {
+	case <-r.done:
+		if code := r.cmd.ProcessState.ExitCode(); code != want {
+			r.t.Errorf("got exit code %d, want %d; output:\n%s", code, want, r.output())
+		}
+	case <-time.After(limit):
+		r.t.Fatalf("process still running after %s; output:\n%s", limit, r.output())
+	}
+}
+
+// signal sends s to a node of the development cluster.
+func (r *process) signal(node int, s syscall.Signal) {
+	r.t.Helper()
+	if err := syscall.Kill(r.nodePID(node), s); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// nodePID parses a node's process ID from the startup banner.
+func (r *process) nodePID(node int) (pid int) {
+	r.t.Helper()
+	found := regexp.MustCompile(fmt.Sprintf(`node %d: .* process (\d+)`, node)).FindStringSubmatch(r.output())
+	if found == nil {
+		r.t.Fatalf("output lacks the PID of node %d:\n%s", node, r.output())
+	}
+	pid, err := strconv.Atoi(found[1])
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return pid
+}
+
+// waitReady waits for readiness of the node with the given Kafka port.
+func waitReady(t *testing.T, port int) {
+	t.Helper()
+	cluster.Eventually(t, 30*time.Second, "node is ready", func(context.Context) error {
+		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/readyz", port+2))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("%s", resp.Status)
+		}
+		return nil
+	})
+}
+
+func newClient(t *testing.T, port int, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(append(cluster.ClientOptions(fmt.Sprintf("127.0.0.1:%d", port)), append(options, kgo.AllowAutoTopicCreation())...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// produceAt produces records with a temporary client. A long-lived client would recreate the topic
+// later.
+func produceAt(t *testing.T, port int, records []*kgo.Record) {
+	t.Helper()
+	cl := newClient(t, port)
+	defer cl.Close()
+	produce(t, cl, records...)
+}
+
+// consumeValues returns the first n values in a topic.
+func consumeValues(t *testing.T, port int, topic string, n int) (got []string) {
+	t.Helper()
+	cl := newClient(t, port, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	defer cl.Close()
+	ctx := within(t, 30*time.Second)
+	for len(got) < n && ctx.Err() == nil {
+		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	return got
+}
+
+// By default, troupe server runs a single node in ./data on port 9092, creates topics automatically
+// and persists data. A new node rejects an unauthenticated external listener. A node with existing
+// data allows it, so that an upgrade does not lock out clients.
+func TestStandaloneServer(t *testing.T) {
+	longtest.Require(t)
+	if err := checkPortsFree(9092, 9093, 9094, 9095); err != nil {
+		t.Skip(err)
+	}
+	dir := t.TempDir()
+	insecure := startProcess(t, dir, "server")
+	insecure.waitExit(10*time.Second, 2)
+	insecure.waitOutput("security.insecure: true", time.Second)
+	for round, args := range [][]string{{"server", "--listeners=PLAINTEXT://localhost:9092"}, {"server"}} {
+		r := startProcess(t, dir, args...)
+		records, _ := numbered("greetings", 0, fmt.Sprint(round), 2)
+		produceAt(t, 9092, records)
+		if got := consumeValues(t, 9092, "greetings", 2*(round+1)); !slices.Equal(got, []string{"0-0", "0-1", "1-0", "1-1"}[:2*(round+1)]) {
+			t.Errorf("round %d: read %q", round, got)
+		}
+		r.cmd.Process.Signal(syscall.SIGTERM)
+		r.waitExit(10*time.Second, 0)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "data")); err != nil {
+		t.Error(err)
+	}
+}
+
+// The first signal starts a graceful shutdown, which an unresponsive OTLP collector blocks. The
+// second signal forces an immediate exit.
+func TestSecondSignalForcesExit(t *testing.T) {
+	collector, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer collector.Close()
+	base := cluster.FreeRange(t, 4)
+	r := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", base), "--shutdown.timeout=10m",
+		"--otlp.endpoint=http://"+collector.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
+	waitReady(t, base)
+	r.cmd.Process.Signal(syscall.SIGTERM)
+	r.waitOutput("leadership drain finished", 20*time.Second)
+	select {
+	case <-r.done:
+		t.Fatalf("node exited without waiting for the collector:\n%s", r.output())
+	default:
+	}
+	r.cmd.Process.Signal(syscall.SIGTERM)
+	r.waitExit(20*time.Second, 1)
+	r.waitOutput("received second signal; exiting immediately", time.Second)
+}
+
+// leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
+func (r *process) leadershipTransfers() (sum int) {
+	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(r.output(), -1) {
+		n, _ := strconv.Atoi(found[1])
+		sum += n
+	}
+	return sum
+}
+
+// killListener finds and kills the current process that serves the given Kafka port.
+func killListener(t *testing.T, port int) {
+	t.Helper()
+	listener := fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", port)
+	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		if !slices.Contains(strings.Split(string(text), "\x00"), listener) {
+			continue
+		}
+		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+		if err == nil {
+			err = syscall.Kill(pid, syscall.SIGKILL)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	t.Fatalf("no process listens with %s", listener)
+}
+
+// createReplicatedTopic creates a topic with three replicas and waits until every partition has a
+// leader.
+func createReplicatedTopic(t *testing.T, port int, topic string, partitions int32) {
+	t.Helper()
+	cl := newClient(t, port)
+	defer cl.Close()
+	req := kmsg.NewPtrCreateTopicsRequest()
+	spec := kmsg.NewCreateTopicsRequestTopic()
+	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, partitions, 3
+	req.Topics = append(req.Topics, spec)
+	resp, err := req.RequestWith(within(t, 20*time.Second), cl)
+	if err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
+	}
+	cluster.Eventually(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
+		if err != nil {
+			return err
+		}
+		for _, known := range resp.Topics {
+			for _, p := range known.Partitions {
+				if p.ErrorCode != 0 {
+					return fmt.Errorf("%s-%d: error %d", *known.Topic, p.Partition, p.ErrorCode)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func checkPortsFree(ports ...int) error {
+	for _, p := range ports {
+		if !cluster.IsPortFree(p) {
+			return fmt.Errorf("cannot test the default ports: port %d is in use", p)
+		}
+	}
+	return nil
+}
+
+// TestLocalCluster covers the troupe dev startup banner, automatic node restarts, graceful and
+// forced shutdown, data persistence, --fresh and --nodes.
+func TestLocalCluster(t *testing.T) {
+	longtest.Require(t)
+	base := cluster.FreeRange(t, 50)
+	dir := t.TempDir()
+	local := func(args ...string) *process {
+		return startProcess(t, dir, append([]string{"dev", "--base-port", fmt.Sprint(base)}, args...)...)
+	}
+	r := local()
+	r.waitOutput("ready in", 30*time.Second)
+	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base), time.Second)
+	r.waitOutput("node-3 ", time.Second)
+	records, want := numbered("local", 0, "kept", 3)
+	produceAt(t, base, records)
+	r.signal(2, syscall.SIGKILL)
+	r.waitOutput("node 2 exited unexpectedly (signal: killed)", 10*time.Second)
+	waitReady(t, base+10)
+	killListener(t, base+10)
+	r.waitOutput("node 2 exited unexpectedly (signal: killed); restarting in 4s", 10*time.Second)
+	waitReady(t, base+10)
+	createReplicatedTopic(t, base, "spread", 60)
+	r.cmd.Process.Signal(os.Interrupt)
+	r.waitExit(20*time.Second, 0)
+	if transfers := r.leadershipTransfers(); transfers > 60 {
+		t.Errorf("got %d leadership transfers during cluster shutdown, want at most one for each of 60 partitions", transfers)
+	}
+
+	r = local()
+	r.waitOutput("ready in", 30*time.Second)
+	if got := consumeValues(t, base, "local", 3); !slices.Equal(got, want) {
+		t.Errorf("after a restart %q, want %q", got, want)
+	}
+	r.cmd.Process.Signal(os.Interrupt)
+	r.waitExit(20*time.Second, 0)
+
+	r = local("--fresh", "--nodes", "5")
+	r.waitOutput("ready in", 30*time.Second)
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), newClient(t, base))
+	if err != nil || len(resp.Brokers) != 5 || len(resp.Topics) != 0 {
+		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics", len(resp.Brokers), len(resp.Topics), err)
+	}
+	r.signal(2, syscall.SIGSTOP) // Block the graceful shutdown.
+	r.cmd.Process.Signal(os.Interrupt)
+	r.waitOutput("stopping: transferring partition leadership", 20*time.Second)
+	r.cmd.Process.Signal(os.Interrupt)
+	r.waitExit(20*time.Second, 1)
+	for n := range 5 {
+		if err := syscall.Kill(r.nodePID(n+1), 0); !errors.Is(err, syscall.ESRCH) {
+			t.Errorf("node %d is still running after the second Ctrl-C: %v", n+1, err)
+		}
+	}
+}
+
+// A parent process reads the cluster addresses from one JSON line and stops the cluster by closing
+// its standard input. No files remain.
+func TestLocalClusterForPrograms(t *testing.T) {
+	c := startDevCluster(t, "--nodes", "1", "--topic", "orders:6")
+	if len(c.Brokers) != 1 {
+		t.Errorf("got brokers %v, want one", c.Brokers)
+	}
+	topics, err := kadm.NewClient(c.client()).ListTopics(within(t, 30*time.Second))
+	if err != nil || len(topics["orders"].Partitions) != 6 {
+		t.Errorf("%+v, %v", topics, err)
+	}
+	c.stop()
+	if left, _ := os.ReadDir(c.dir); len(left) > 0 {
+		t.Errorf("files remain after exit: %v", left)
+	}
+}
