@@ -34,7 +34,7 @@ func TestAMemberThatDoesNotGiveUpIsNamed(t *testing.T) {
 	for {
 		var told []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
-			if x.Kind == health.ConsumersBlocked && strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, has yet to give up work-`) {
+			if x.Kind == health.ConsumersBlocked && strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, has yet to revoke work-`) {
 				return
 			}
 			told = append(told, x.Reason)

@@ -50,9 +50,9 @@ func (w *world) coordinator() *group.Coordinator {
 	session := func(string) int64 { return rebalance.Session.Milliseconds() }
 	return group.New(group.Config{
 		Classic:  classic.Config{InitialRebalanceDelayMS: 3000, MinSessionTimeoutMS: 6000, MaxSessionTimeoutMS: 1_800_000, MaxSize: 1 << 30},
-		Consumer: consumer.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, Assignors: assignor.Names, AssignmentInterval: member.Every(1000)},
-		Share:    share.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, AssignmentInterval: member.Every(1000)},
-		Streams:  streams.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, InitialDelay: member.Every(3000), AssignmentInterval: member.Every(1000)},
+		Consumer: consumer.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, Assignors: assignor.Names, AssignmentInterval: member.FixedInterval(1000)},
+		Share:    share.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, AssignmentInterval: member.FixedInterval(1000)},
+		Streams:  streams.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, InitialDelay: member.FixedInterval(3000), AssignmentInterval: member.FixedInterval(1000)},
 	}, func() string { w.ids++; return fmt.Sprint(w.ids) })
 }
 
@@ -170,13 +170,13 @@ func (w *world) ask(r kmsg.Request, reply coordination.Reply) {
 	case *kmsg.ShareGroupHeartbeatRequest:
 		w.core.Share.Heartbeat(w.now, who, r, around(), reply)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		w.core.Streams.Heartbeat(w.now, who, r, streams.Surroundings{Surroundings: around()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
+		w.core.Streams.Heartbeat(w.now, who, r, streams.Surroundings{RequestContext: around()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
 	}
 }
 
-func (w *world) around() member.Surroundings {
-	return member.Surroundings{
-		Version: 1, SessionTimeoutMS: rebalance.Session.Milliseconds(), HeartbeatIntervalMS: 5000, Visible: func() []string { return []string{w.topic.Name} },
+func (w *world) around() member.RequestContext {
+	return member.RequestContext{
+		Version: 1, SessionTimeoutMS: rebalance.Session.Milliseconds(), HeartbeatIntervalMS: 5000, AuthorizedTopics: func() []string { return []string{w.topic.Name} },
 		Topics: func(name string) ([16]byte, int) {
 			if name != w.topic.Name {
 				return [16]byte{}, 0

@@ -13,43 +13,41 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// TestConsumerGroupsKeepTheirPromises lets members of the consumer protocol join, fall silent, lose
-// answers, come back and leave, while topics grow and go and the coordinator moves, and holds it
-// to:
-//   - a partition has one owner: who is told to read it reads it alone, until it said that it
-//     stopped, left, or was removed;
-//   - who was removed, or has not had a partition since its epoch, commits nothing for it;
-//   - at every moment the next coordinator would know what this one does;
-//   - once calm, everything is read by somebody, evenly.
-func TestConsumerGroupsKeepTheirPromises(t *testing.T) {
+// TestConsumerGroupInvariants runs random joins, crashes, lost responses, departures, topic changes
+// and coordinator failovers. It checks that:
+//   - a partition has a single owner until that member revokes it, leaves or is removed;
+//   - a member cannot commit for a partition that it has not owned since its epoch;
+//   - replaying the log always reproduces the live state;
+//   - the group converges to a complete, balanced assignment.
+func TestConsumerGroupInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &consumerWorld{t: t, script: newScript()}
-		w.config.Consumer.AssignmentInterval = member.Every(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
+		w := &consumerModel{t: t, script: newScript()}
+		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.core = New(w.config, w.newID)
-		for _, topic := range readTopics {
+		for _, topic := range subscribedTopics {
 			w.sizes[topic] = rapid.IntRange(0, 5).Draw(t, "partitions")
 		}
 		for i := range 4 {
-			w.readers = append(w.readers, &reader{name: fmt.Sprint("r", i), static: i%2 == 1})
+			w.consumers = append(w.consumers, &modelConsumer{name: fmt.Sprint("r", i), static: i%2 == 1})
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"beat": func(t *rapid.T) { w.beat(w.anyone(t), false) },
-			"more": func(t *rapid.T) { w.beat(w.anyone(t), false) },
-			"lost": func(t *rapid.T) { w.beat(w.anyone(t), true) },
+			"heartbeat": func(t *rapid.T) { w.sendHeartbeat(w.drawConsumer(t), false) },
+			"more":      func(t *rapid.T) { w.sendHeartbeat(w.drawConsumer(t), false) },
+			"lost":      func(t *rapid.T) { w.sendHeartbeat(w.drawConsumer(t), true) },
 			"choose": func(t *rapid.T) {
-				w.anyone(t).topics = rapid.SampledFrom([][]string{{"a"}, {"b"}, {"a", "b"}}).Draw(t, "topics")
+				w.drawConsumer(t).topics = rapid.SampledFrom([][]string{{"a"}, {"b"}, {"a", "b"}}).Draw(t, "topics")
 			},
-			"leave":  func(t *rapid.T) { w.leave(w.anyone(t)) },
-			"die":    func(t *rapid.T) { w.anyone(t).end() },
-			"commit": func(t *rapid.T) { w.commit(w.anyone(t)) },
+			"leave":  func(t *rapid.T) { w.leave(w.drawConsumer(t)) },
+			"die":    func(t *rapid.T) { w.drawConsumer(t).crash() },
+			"commit": func(t *rapid.T) { w.commit(w.drawConsumer(t)) },
 			"grow": func(t *rapid.T) {
-				topic := rapid.SampledFrom(readTopics).Draw(t, "topic")
+				topic := rapid.SampledFrom(subscribedTopics).Draw(t, "topic")
 				w.sizes[topic] += rapid.IntRange(1, 3).Draw(t, "by")
 				w.version++
 			},
 			"recreate": func(t *rapid.T) {
-				w.topics[rapid.SampledFrom(readTopics).Draw(t, "topic")]++
+				w.topics[rapid.SampledFrom(subscribedTopics).Draw(t, "topic")]++
 				w.version++
 			},
 			"wait": func(t *rapid.T) { w.wait(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.settle() },
@@ -58,11 +56,11 @@ func TestConsumerGroupsKeepTheirPromises(t *testing.T) {
 				w.now += ms
 				w.core.ShiftDeadlines(ms)
 			},
-			"hold":  func(*rapid.T) { w.hold = true },
-			"write": func(*rapid.T) { w.flush() },
-			"room":  func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"fail":  func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "told to")); w.settle() },
-			"move": func(t *rapid.T) { // after some of what was decided was written
+			"hold":      func(*rapid.T) { w.hold = true },
+			"write":     func(*rapid.T) { w.flush() },
+			"read-only": func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"fail":      func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "injected failure")); w.settle() },
+			"move": func(t *rapid.T) { // fail over after a prefix of the pending writes commits
 				w.append(rapid.IntRange(0, len(w.held)).Draw(t, "written"))
 				w.restart()
 			},
@@ -70,198 +68,200 @@ func TestConsumerGroupsKeepTheirPromises(t *testing.T) {
 		})
 		w.core.SetReadOnly(false)
 		w.flush()
-		w.calm()
+		w.checkConvergence()
 	})
 }
 
-var readTopics = []string{"a", "b"}
+var subscribedTopics = []string{"a", "b"}
 
-// part is a partition of a topic.
-type part struct {
+// topicPartition identifies a partition by topic ID.
+type topicPartition struct {
 	topic [16]byte
 	index int32
 }
 
-// reader is a member as it sees itself.
-type reader struct {
-	name   string
-	static bool
-	lives  int // makes its ids
-	id     string
-	epoch  int32
-	topics []string
-	owns   []part
-	full   bool // its next heartbeat says everything
-	asked  int  // heartbeats; only the last one's answer is waited for
+// modelConsumer models the client-side state of a member.
+type modelConsumer struct {
+	name            string
+	static          bool
+	incarnation     int // used to generate member IDs
+	id              string
+	epoch           int32
+	topics          []string
+	owned           []topicPartition
+	sendFullRequest bool // the next heartbeat includes all fields
+	requestSeq      int  // only the response to the latest heartbeat is processed
 }
 
-// GoString is how a reader shows in a failed run.
-func (r *reader) GoString() string {
-	return fmt.Sprintf("%s at %d with %d of %v", r.id, r.epoch, len(r.owns), r.topics)
+// GoString formats the consumer for failure reports.
+func (r *modelConsumer) GoString() string {
+	return fmt.Sprintf("%s at epoch %d with %d partitions of %v", r.id, r.epoch, len(r.owned), r.topics)
 }
 
-// end is what a process leaves that dies.
-func (r *reader) end() { r.id, r.epoch, r.owns = "", 0, nil }
+// crash discards the consumer's membership state.
+func (r *modelConsumer) crash() { r.id, r.epoch, r.owned = "", 0, nil }
 
-type consumerWorld struct {
+type consumerModel struct {
 	*script
-	t       *rapid.T
-	readers []*reader
+	t         *rapid.T
+	consumers []*modelConsumer
 }
 
-func (w *consumerWorld) anyone(t *rapid.T) *reader {
-	return rapid.SampledFrom(w.readers).Draw(t, "who")
+func (w *consumerModel) drawConsumer(t *rapid.T) *modelConsumer {
+	return rapid.SampledFrom(w.consumers).Draw(t, "consumer")
 }
 
-func (w *consumerWorld) flush() {
+func (w *consumerModel) flush() {
 	w.hold = false
 	w.release(nil)
 	w.settle()
 }
 
-// beat sends a heartbeat as clients do. If its answer is lost, the next one says everything again.
-func (w *consumerWorld) beat(r *reader, lost bool) {
+// sendHeartbeat sends a heartbeat for r. After a lost response, the next heartbeat includes all
+// fields.
+func (w *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	q.Version, q.Group = 1, "g"
 	if r.id == "" {
-		r.lives++
-		r.id, r.epoch, r.owns = fmt.Sprint(r.name, "-", r.lives), 0, nil
+		r.incarnation++
+		r.id, r.epoch, r.owned = fmt.Sprint(r.name, "-", r.incarnation), 0, nil
 	}
 	if r.topics == nil {
-		r.topics = readTopics
+		r.topics = subscribedTopics
 	}
 	q.MemberID, q.MemberEpoch = r.id, r.epoch
 	if r.static {
 		q.InstanceID = &r.name
 	}
-	if r.full || r.epoch == 0 {
+	if r.sendFullRequest || r.epoch == 0 {
 		q.RebalanceTimeoutMillis, q.SubscribedTopicNames = 10_000, r.topics
 	}
 	q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	for _, p := range r.owns {
+	for _, p := range r.owned {
 		q.Topics = append(q.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.topic, Partitions: []int32{p.index}})
 	}
-	r.asked++
-	id, asked := r.id, r.asked
-	r.full = true
+	r.requestSeq++
+	id, seq := r.id, r.requestSeq
+	r.sendFullRequest = true
 	w.core.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.surroundings(), func(resp kmsg.Response) {
-		if lost || r.id != id || r.asked != asked {
+		if dropResponse || r.id != id || r.requestSeq != seq {
 			return
 		}
-		w.told(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
+		w.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
 	})
 	w.settle()
 }
 
-// told has a reader do what it is told.
-func (w *consumerWorld) told(r *reader, o *kmsg.ConsumerGroupHeartbeatResponse) {
+// handleResponse applies a heartbeat response to r.
+func (w *consumerModel) handleResponse(r *modelConsumer, o *kmsg.ConsumerGroupHeartbeatResponse) {
 	switch kerr.ErrorForCode(o.ErrorCode) {
 	case nil:
-		r.full = false
+		r.sendFullRequest = false
 	case kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound:
-		r.end()
+		r.crash()
 		return
 	case kerr.FencedMemberEpoch:
-		r.epoch, r.owns = 0, nil // and joins again under its id
+		r.epoch, r.owned = 0, nil // rejoin with the same ID
 		return
 	default:
-		return // tries again
+		return // retry later
 	}
 	r.epoch = o.MemberEpoch
 	if o.Assignment == nil {
 		return
 	}
-	r.owns = nil
+	r.owned = nil
 	for _, t := range o.Assignment.Topics {
 		for _, i := range t.Partitions {
-			p := part{t.TopicID, i}
-			r.owns = append(r.owns, p)
-			w.alone(r, p)
+			p := topicPartition{t.TopicID, i}
+			r.owned = append(r.owned, p)
+			w.checkSoleOwner(r, p)
 		}
 	}
 }
 
-// alone: nobody else reads a partition who is still a member.
-func (w *consumerWorld) alone(r *reader, p part) {
-	for _, other := range w.readers {
-		if other != r && slices.Contains(other.owns, p) && w.member(other) {
-			w.t.Fatalf("%s is told to read %v, which %s reads", r.id, p, other.id)
+// checkSoleOwner fails if another current member owns p.
+func (w *consumerModel) checkSoleOwner(r *modelConsumer, p topicPartition) {
+	for _, other := range w.consumers {
+		if other != r && slices.Contains(other.owned, p) && w.isMember(other) {
+			w.t.Fatalf("%s was assigned %v, which %s still owns", r.id, p, other.id)
 		}
 	}
 }
 
-func (w *consumerWorld) member(r *reader) bool {
+func (w *consumerModel) isMember(r *modelConsumer) bool {
 	return slices.ContainsFunc(w.core.Consumer.Describe("g", named).Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
-		return m.MemberID == r.id && m.MemberEpoch != member.LeavesAWhile
+		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 	})
 }
 
-func (w *consumerWorld) leave(r *reader) {
+func (w *consumerModel) leave(r *modelConsumer) {
 	if r.id == "" {
 		return
 	}
 	q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	q.Version, q.Group, q.MemberID, q.MemberEpoch = 1, "g", r.id, member.Leaves
+	q.Version, q.Group, q.MemberID, q.MemberEpoch = 1, "g", r.id, member.LeaveEpoch
 	if r.static {
-		q.InstanceID, q.MemberEpoch = &r.name, member.LeavesAWhile
+		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
 	w.core.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.surroundings(), func(kmsg.Response) {})
-	r.end()
+	r.crash()
 	w.settle()
 }
 
-// commit: what is taken of a member, nobody else reads.
-func (w *consumerWorld) commit(r *reader) {
-	if r.id == "" || len(r.owns) == 0 || w.core.Membership("g") == nil {
+// commit commits an offset for r and checks that it is accepted only from the partition's owner.
+func (w *consumerModel) commit(r *modelConsumer) {
+	if r.id == "" || len(r.owned) == 0 || w.core.Membership("g") == nil {
 		return
 	}
-	p := r.owns[0]
+	p := r.owned[0]
 	if id := w.topicID(named(p.topic)); id != p.topic {
-		return // there is another topic of this name
+		return // the topic was recreated
 	}
 	id, owns, empty := r.id, w.has(fmt.Sprint(p), r.id), w.core.Membership("g").IsEmpty()
 	w.core.Commit(w.now, commits(r.id, r.epoch, named(p.topic), p.index, 1), w.known, func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
-			w.t.Fatalf("%s commits for %v, which is not its own", id, p)
+			w.t.Fatalf("%s committed an offset for %v without owning it", id, p)
 		}
 	})
 	w.settle()
 }
 
-func (w *consumerWorld) check() {
+func (w *consumerModel) check() {
 	w.core.NextDeadline()
 	if err := w.differs(); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// calm lets everybody send heartbeats for a while, and sees that all is read.
-func (w *consumerWorld) calm() {
-	w.wait(100_000) // those who are gone are forgotten
+// checkConvergence sends rounds of heartbeats and checks that the assignment is complete and
+// balanced.
+func (w *consumerModel) checkConvergence() {
+	w.wait(100_000) // expire crashed members
 	w.settle()
 	for range 12 {
-		for _, r := range w.readers {
-			r.topics = readTopics
-			r.full = true
-			w.beat(r, false)
+		for _, r := range w.consumers {
+			r.topics = subscribedTopics
+			r.sendFullRequest = true
+			w.sendHeartbeat(r, false)
 		}
 		w.wait(1500)
 		w.settle()
 		w.check()
 	}
-	total, has := w.sizes["a"]+w.sizes["b"], 0
+	total, assigned := w.sizes["a"]+w.sizes["b"], 0
 	d := w.core.Consumer.Describe("g", named)
 	for _, m := range d.Members {
 		for _, t := range m.Assignment.TopicPartitions {
-			has += len(t.Partitions)
+			assigned += len(t.Partitions)
 		}
 	}
-	if d.State != member.StableState || has != total {
-		w.t.Fatalf("not calm: of %d partitions %+v", total, d)
+	if d.State != member.StableState || assigned != total {
+		w.t.Fatalf("want a stable group with %d assigned partitions, got %+v", total, d)
 	}
-	for _, r := range w.readers {
-		if n := len(r.owns); n < total/len(w.readers) || n > total/len(w.readers)+1 {
-			w.t.Fatalf("%s reads %d of %d partitions", r.id, n, total)
+	for _, r := range w.consumers {
+		if n := len(r.owned); n < total/len(w.consumers) || n > total/len(w.consumers)+1 {
+			w.t.Fatalf("unbalanced assignment: %s owns %d of %d partitions", r.id, n, total)
 		}
 	}
 }

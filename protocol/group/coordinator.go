@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/streams"
 )
 
-// Config bounds groups.
+// Config holds the settings for offsets and each group type.
 type Config struct {
 	Offsets  offsets.Config
 	Classic  classic.Config
@@ -18,8 +18,9 @@ type Config struct {
 	Streams  streams.Config
 }
 
-// Coordinator coordinates the groups of one partition; it is a coordination.Core. What a client
-// asks of one kind of group it asks of that kind.
+// Coordinator manages the groups of one __consumer_offsets partition and implements
+// coordination.StateMachine. Protocol-specific requests are handled by the field for that group
+// type.
 type Coordinator struct {
 	*offsets.Manager
 	Classic  *classic.Groups
@@ -28,10 +29,10 @@ type Coordinator struct {
 	Streams  *streams.Groups
 }
 
-// New makes a coordinator that knows no groups. newID makes the random part of a member's id.
+// New returns an empty coordinator. newID generates the random part of member IDs.
 func New(config Config, newID func() string) *Coordinator {
 	c := &Coordinator{}
-	c.Manager = offsets.New(config.Offsets, kinds{c})
+	c.Manager = offsets.New(config.Offsets, groupTypes{c})
 	c.Classic = classic.New(c.Manager, config.Classic, newID)
 	c.Consumer = consumer.New(c.Manager, c.Classic, config.Consumer, newID)
 	c.Share = share.New(c.Manager, config.Share)
@@ -39,14 +40,14 @@ func New(config Config, newID func() string) *Coordinator {
 	return c
 }
 
-// kinds implements offsets.Kinds.
-type kinds struct{ c *Coordinator }
+// groupTypes implements offsets.GroupTypes.
+type groupTypes struct{ c *Coordinator }
 
-// ResetMembership implements offsets.Kinds.
-func (k kinds) ResetMembership(g *offsets.Group, now int64) { k.c.Classic.ResetMembership(g, now) }
+// ResetMembership implements offsets.GroupTypes.
+func (k groupTypes) ResetMembership(g *offsets.Group, now int64) { k.c.Classic.ResetMembership(g, now) }
 
-// Decode implements offsets.Kinds.
-func (k kinds) Decode(r coordination.Record) (coordination.Change, error) {
+// Decode implements offsets.GroupTypes.
+func (k groupTypes) Decode(r coordination.Record) (coordination.Change, error) {
 	for _, decode := range []func(coordination.Record) (coordination.Change, error){
 		k.c.Classic.Decode, k.c.Consumer.Decode, k.c.Share.Decode, k.c.Streams.Decode,
 	} {

@@ -11,8 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// generation is the record of a classic group in a generation, with one member, or none for "".
-func generation(group string, generation int32, member string) coordination.Record {
+// classicGroupRecord returns a group metadata record with one member, or no members if member is
+// empty.
+func classicGroupRecord(group string, generation int32, member string) coordination.Record {
 	key, v := kmsg.NewGroupMetadataKey(), kmsg.NewGroupMetadataValue()
 	key.Version, key.Group = 2, group
 	v.Version, v.ProtocolType, v.Generation = 3, "consumer", generation
@@ -24,23 +25,23 @@ func generation(group string, generation int32, member string) coordination.Reco
 	return coordination.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}
 }
 
-// committed is the record of an offset of t/0.
-func committed(group string, at int64) coordination.Record {
+// offsetRecord returns an offset commit record for partition t/0.
+func offsetRecord(group string, offset int64) coordination.Record {
 	key, v := kmsg.NewOffsetCommitKey(), kmsg.NewOffsetCommitValue()
 	key.Version, key.Group, key.Topic = 1, group, "t"
-	v.Version, v.Offset = 4, at
+	v.Version, v.Offset = 4, offset
 	return coordination.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}
 }
 
-// reads has the coordinator read a record.
-func (s *script) reads(t *testing.T, r coordination.Record) {
+// mustReplay replays r and fails the test on error.
+func (s *script) mustReplay(t *testing.T, r coordination.Record) {
 	t.Helper()
 	if err := s.core.Replay(coordination.NoProducer, r); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestFetchAllTellsTopicsThatAreThere(t *testing.T) {
+func TestFetchAllOmitsDeletedTopics(t *testing.T) {
 	s := newScript()
 	for _, topic := range []string{"u", "t", "gone", "old"} {
 		s.sizes[topic] = 2
@@ -58,7 +59,7 @@ func TestFetchAllTellsTopicsThatAreThere(t *testing.T) {
 		t.Errorf("got offsets of %v, want two of t and two of u", got)
 	}
 	if all := s.core.FetchAll("none", s.known); len(all) != 0 {
-		t.Errorf("a group that is not there has %v", all)
+		t.Errorf("got offsets %v for an unknown group, want none", all)
 	}
 }
 
@@ -66,18 +67,18 @@ func TestFetchAllTellsTopicsThatAreThere(t *testing.T) {
 // records twice.
 func TestCheckFetchFencesMembers(t *testing.T) {
 	s := newScript()
-	s.reads(t, generation("g", 3, "m"))
+	s.mustReplay(t, classicGroupRecord("g", 3, "m"))
 	one, other := "m", "other"
 	for _, test := range []struct {
-		group       string
-		participant *string
-		epoch       int32
-		want        *kerr.Error
+		group    string
+		memberID *string
+		epoch    int32
+		want     *kerr.Error
 	}{
 		{"g", nil, -1, nil}, {"g", &one, -1, nil}, {"g", &one, 3, nil}, {"g", &one, 2, kerr.IllegalGeneration},
 		{"g", &other, 3, kerr.UnknownMemberID}, {"none", &one, 3, kerr.UnknownMemberID},
 	} {
-		if got := s.core.CheckFetch(test.group, test.participant, test.epoch); got != test.want {
+		if got := s.core.CheckFetch(test.group, test.memberID, test.epoch); got != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}
@@ -85,8 +86,8 @@ func TestCheckFetchFencesMembers(t *testing.T) {
 
 func TestListFilters(t *testing.T) {
 	s := newScript()
-	s.reads(t, generation("idle", 1, ""))
-	s.reads(t, generation("busy", 1, "m"))
+	s.mustReplay(t, classicGroupRecord("idle", 1, ""))
+	s.mustReplay(t, classicGroupRecord("busy", 1, "m"))
 	for _, test := range []struct {
 		states, types []string
 		want          int
@@ -95,64 +96,63 @@ func TestListFilters(t *testing.T) {
 		{nil, []string{"Classic"}, 2}, {nil, []string{"consumer"}, 0},
 	} {
 		if got := s.core.List(offsets.NewNameFilter(test.states), offsets.NewNameFilter(test.types)); len(got) != test.want {
-			t.Errorf("states %v, types %v: %d groups, want %d", test.states, test.types, len(got), test.want)
+			t.Errorf("states %v, types %v: got %d groups, want %d", test.states, test.types, len(got), test.want)
 		}
 	}
 }
 
-// What is not of this version is passed over; what is damaged is told.
-func TestLoadTellsDamage(t *testing.T) {
+// Replay skips unknown record types and returns an error for corrupt records.
+func TestReplayReportsCorruption(t *testing.T) {
 	s := newScript()
 	for _, key := range [][]byte{{0, 98, 1, 2, 3}, {0, 99}} {
 		if err := s.core.Replay(coordination.NoProducer, coordination.Record{Key: key, Value: []byte("x")}); err != nil {
 			t.Errorf("% x: %v", key, err)
 		}
 	}
-	good, offset := generation("g", 1, "m"), committed("g", 1)
+	good, offset := classicGroupRecord("g", 1, "m"), offsetRecord("g", 1)
 	key := good.Key
 	for name, r := range map[string]coordination.Record{
-		"no key":          {Key: nil, Value: nil},
-		"a short key":     {Key: []byte{0}, Value: nil},
-		"a cut key":       {Key: key[:4], Value: good.Value},
-		"a cut value":     {Key: key, Value: good.Value[:len(good.Value)/2]},
-		"a cut offset":    {Key: offset.Key, Value: []byte{0, 4, 0}},
-		"an offset's key": {Key: offset.Key[:5], Value: []byte{0}},
+		"no key":                 {Key: nil, Value: nil},
+		"short key":              {Key: []byte{0}, Value: nil},
+		"truncated group key":    {Key: key[:4], Value: good.Value},
+		"truncated group value":  {Key: key, Value: good.Value[:len(good.Value)/2]},
+		"truncated offset value": {Key: offset.Key, Value: []byte{0, 4, 0}},
+		"truncated offset key":   {Key: offset.Key[:5], Value: []byte{0}},
 	} {
 		if err := s.core.Replay(coordination.NoProducer, r); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s: Replay succeeded, want an error", name)
 		}
 	}
 }
 
-// A record that cannot be read costs nobody else anything, and its own group no more than it must.
-func TestLoadGoesOnAfterDamage(t *testing.T) {
+// A corrupt record affects only the state that it describes.
+func TestReplayContinuesAfterCorruption(t *testing.T) {
 	s := newScript()
-	// its length overflows 16 bits
-	poison := committed(strings.Repeat("x", 40_000), 1).Key
-	broken := committed("g", 8)
+	// The group ID length overflows int16.
+	poison := offsetRecord(strings.Repeat("x", 40_000), 1).Key
+	broken := offsetRecord("g", 8)
 	broken.Value = broken.Value[:5]
-	for _, r := range []coordination.Record{committed("g", 7), committed("h", 3), {Key: poison, Value: committed("g", 1).Value}, broken, committed("i", 4)} {
+	for _, r := range []coordination.Record{offsetRecord("g", 7), offsetRecord("h", 3), {Key: poison, Value: offsetRecord("g", 1).Value}, broken, offsetRecord("i", 4)} {
 		s.log = append(s.log, logged{r, coordination.NoProducer})
 	}
 	s.reload(kerr.NotCoordinator)
 	if len(s.out) != 2 {
-		t.Errorf("told of %q, want two records", s.out)
+		t.Errorf("got replay errors %q, want 2", s.out)
 	}
 	for group, want := range map[string]offsets.FetchedOffset{"g": {Offset: -1, Corrupt: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
 		if got := s.core.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Corrupt != want.Corrupt {
-			t.Errorf("group %s: %+v, want %+v", group, got, want)
+			t.Errorf("group %s: got %+v, want %+v", group, got, want)
 		}
 	}
 	s.core.ApplyRetention(s.now + 1e12)
 	if got := s.core.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Corrupt {
-		t.Error("that a commit was lost is forgotten: the group would begin where it likes")
+		t.Error("retention deleted the corrupt offset, which would cause an offset reset")
 	}
 }
 
-// What a coordinator keeps of a record is its own: a group would else keep as much of the log as
-// was read at once with its record.
-func TestLoadKeepsNothingOfTheLog(t *testing.T) {
-	r := generation("g", 1, "m")
+// Replay must copy record data. Otherwise a group would retain the entire read buffer.
+func TestReplayCopiesRecordData(t *testing.T) {
+	r := classicGroupRecord("g", 1, "m")
 	c := New(Config{}, nil)
 	if err := c.Replay(coordination.NoProducer, r); err != nil {
 		t.Fatal(err)
@@ -160,13 +160,13 @@ func TestLoadKeepsNothingOfTheLog(t *testing.T) {
 	clear(r.Key)
 	clear(r.Value)
 	if got := c.Classic.Describe("g", 5).Members; len(got) != 1 || string(got[0].MemberAssignment) != "assigned" || string(got[0].ProtocolMetadata) != "topics" {
-		t.Errorf("after the log was let go of: %+v", got)
+		t.Errorf("members changed after clearing the record buffer: %+v", got)
 	}
 }
 
-// Who asked another core whether it may write in a transaction looks for the coordinator again: it
-// is not told that its transaction has ended.
-func TestAnAdmissionOfAnotherCore(t *testing.T) {
+// A guard from a previous coordinator yields the retriable NOT_COORDINATOR, not a transaction state
+// error.
+func TestVerificationGuardRejectedAfterFailover(t *testing.T) {
 	s := newScript()
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.Group, r.ProducerID = 3, "g", 7
@@ -180,7 +180,7 @@ func TestAnAdmissionOfAnotherCore(t *testing.T) {
 	}
 	s.core.CommitInTransaction(s.now, r, before, s.known, func(out kmsg.Response) {
 		if code := out.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.NotCoordinator.Code {
-			t.Errorf("it is told %v", kerr.ErrorForCode(code))
+			t.Errorf("got %v, want NOT_COORDINATOR", kerr.ErrorForCode(code))
 		}
 	})
 }

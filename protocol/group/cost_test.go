@@ -13,18 +13,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Heartbeats of the classic protocol come all the time: what one costs does not grow with the
-// members, while one of them uses the consumer protocol.
-func TestHeartbeatsOfMixedGroupsCostTheSame(t *testing.T) {
-	few, many := costOfABeat(t, 10), costOfABeat(t, 1000)
+// The cost of a classic heartbeat in a mixed-protocol group must not grow with the group size.
+func TestMixedGroupHeartbeatAllocsConstant(t *testing.T) {
+	few, many := measureHeartbeatAllocs(t, 10), measureHeartbeatAllocs(t, 1000)
 	if many > few+5 {
 		t.Errorf("%v allocations with 10 members, %v with 1000", few, many)
 	}
 }
 
-// costOfABeat is how much a heartbeat allocates in a group of so many members of the classic
-// protocol, and one other.
-func costOfABeat(t *testing.T, members int) float64 {
+// measureHeartbeatAllocs returns the allocations per heartbeat in a group with the given number of
+// classic members and one consumer protocol member.
+func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Consumer.MaxSize, s.config.Consumer.Downgrades = 2000, 2000, true
 	s.core = New(s.config, s.newID)
@@ -34,14 +33,14 @@ func costOfABeat(t *testing.T, members int) float64 {
 	join := func(i int) (out *kmsg.JoinGroupResponse) {
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 5, "g", fmt.Sprintf("m%03d", i), 60_000, "consumer"
-		is := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
-		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: is.AppendTo(nil)}}
+		metadata := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
+		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
 		s.core.Consumer.JoinAny(s.now, member.Client{}, r, s.surroundings, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
 		s.settle()
 		return out
 	}
 	r := kmsg.NewPtrHeartbeatRequest()
-	for range 2 { // the second time for the last epoch
+	for range 2 { // the second round reaches the final epoch
 		for i := range members {
 			out := join(i)
 			r.Group, r.MemberID, r.Generation = "g", out.MemberID, out.Generation
@@ -49,7 +48,7 @@ func costOfABeat(t *testing.T, members int) float64 {
 		beats["consumer"](s, "z", nil)
 	}
 	if d := s.core.Consumer.Describe("g", named); d.State != member.StableState || len(d.Members) != members+1 {
-		t.Fatalf("%d members are %s", len(d.Members), d.State)
+		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	return testing.AllocsPerRun(100, func() {
 		s.core.Consumer.HeartbeatAny(s.now, r, s.surroundings, func(r kmsg.Response) {
@@ -60,14 +59,13 @@ func costOfABeat(t *testing.T, members int) float64 {
 	})
 }
 
-// Members that come together make one assignment: what is written for each does not grow with how
-// many they are.
-func TestMembersThatComeTogetherWriteLittle(t *testing.T) {
+// Concurrent joins share one assignment, so the number of records per member is constant.
+func TestConcurrentJoinsWriteLinearRecords(t *testing.T) {
 	const members = 200
 	for kind, join := range allBeats() {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
-		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.Every(1000), member.Every(1000), member.Every(1000)
+		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
 		s.core = New(s.config, s.newID)
 		s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = members, members, members, members
 		written := 0
@@ -76,59 +74,59 @@ func TestMembersThatComeTogetherWriteLittle(t *testing.T) {
 			join(s, fmt.Sprint("m", i), nil)
 		}
 		if written > 10*members {
-			t.Errorf("%s: %d records for %d members that came at once", kind, written, members)
+			t.Errorf("%s: got %d records for %d concurrent joins, want at most 10 each", kind, written, members)
 		}
 	}
 }
 
-// The first members of an application wait for others, and nothing is decided meanwhile: what it
-// costs that one comes does not grow with how many are there.
-func TestWhoWaitsForOthersCostsLittle(t *testing.T) {
-	few, many := costOfWaiting(100), costOfWaiting(1000)
+// No assignment is computed during the initial rebalance delay, so join cost must not grow with the
+// group size.
+func TestStreamsJoinDuringInitialDelayAllocsConstant(t *testing.T) {
+	few, many := measureDelayedJoinBytes(100), measureDelayedJoinBytes(1000)
 	if many > 3*few {
-		t.Errorf("%d bytes are allocated for a member beside 100 others, %d beside 1000", few, many)
+		t.Errorf("join allocated %d bytes with 100 members and %d with 1000, want at most 3x growth", few, many)
 	}
 }
 
-// costOfWaiting is how many bytes are allocated when somebody joins a new application with so many
-// members.
-func costOfWaiting(members int) uint64 {
+// measureDelayedJoinBytes returns the bytes allocated by a streams group join during the initial
+// rebalance delay.
+func measureDelayedJoinBytes(members int) uint64 {
 	s := newScript()
-	s.config.Streams.MaxSize, s.config.Streams.InitialDelay, s.config.Streams.AssignmentInterval = 2*members, member.Every(3000), member.Every(1000)
+	s.config.Streams.MaxSize, s.config.Streams.InitialDelay, s.config.Streams.AssignmentInterval = 2*members, member.FixedInterval(3000), member.FixedInterval(1000)
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
 	for i := range members {
 		beats["streams"](s, fmt.Sprint("m", i), nil)
 	}
 	var before, after runtime.MemStats
-	least := uint64(1 << 60) // some of them make a map grow
+	minBytes := uint64(1 << 60) // the minimum excludes map growth
 	for i := range 5 {
 		runtime.ReadMemStats(&before)
 		beats["streams"](s, fmt.Sprint("n", i), nil)
 		runtime.ReadMemStats(&after)
-		least = min(least, after.TotalAlloc-before.TotalAlloc)
+		minBytes = min(minBytes, after.TotalAlloc-before.TotalAlloc)
 	}
-	return least
+	return minBytes
 }
 
-// When somebody of a group is due is not looked for among all of its members for each heartbeat.
-func TestHeartbeatsOfLargeGroupsTakeNoLonger(t *testing.T) {
-	for kind, beat := range staying {
-		few, many := timeOfABeat(t, kind, beat, 20), timeOfABeat(t, kind, beat, 2000)
+// A heartbeat must not scan all members for the next deadline.
+func TestHeartbeatLatencyIndependentOfGroupSize(t *testing.T) {
+	for kind, heartbeat := range staying {
+		few, many := measureHeartbeatLatency(t, kind, heartbeat, 20), measureHeartbeatLatency(t, kind, heartbeat, 2000)
 		if many > 8*few {
-			t.Errorf("%s: a heartbeat takes %s in a group of 20 members, %s in one of 2000", kind, few, many)
+			t.Errorf("%s: heartbeat took %s with 20 members and %s with 2000, want at most 8x growth", kind, few, many)
 		}
 	}
 }
 
-// timeOfABeat is how long a heartbeat takes in a group of so many members, at best.
-func timeOfABeat(t *testing.T, kind string, beat func(*script, int32, func(int16)), members int) time.Duration {
+// measureHeartbeatLatency returns the minimum heartbeat duration in a group of the given size.
+func measureHeartbeatLatency(t *testing.T, kind string, heartbeat func(*script, int32, func(int16)), members int) time.Duration {
 	s := newScript()
 	s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
-	s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.Every(1000), member.Every(1000), member.Every(1000)
+	s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
 	s.core = New(s.config, s.newID)
 	s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1, 1
-	beat(s, member.Joins, func(int16) {})
+	heartbeat(s, member.JoinEpoch, func(int16) {})
 	s.settle()
 	join := allBeats()[map[string]string{"regex": "consumer"}[kind]]
 	if join == nil {
@@ -139,30 +137,29 @@ func timeOfABeat(t *testing.T, kind string, beat func(*script, int32, func(int16
 	}
 	best := time.Hour
 	for range 20 {
-		began := time.Now()
-		beat(s, 1, func(code int16) {
+		start := time.Now()
+		heartbeat(s, 1, func(code int16) {
 			if code != 0 {
 				t.Fatalf("%s: %v", kind, kerr.ErrorForCode(code))
 			}
 		})
 		s.settle()
 		s.core.NextDeadline()
-		best = min(best, time.Since(began))
+		best = min(best, time.Since(start))
 	}
 	return best
 }
 
-// Members may all fall silent at once, as when a network fails: to take them out costs about as
-// much for each, however many they are.
-func TestManySilentMembersAreRemovedInOneGo(t *testing.T) {
-	few, many := costOfSilence(t, 200), costOfSilence(t, 2000)
+// A network failure can expire all sessions together. The removal cost per member must be constant.
+func TestMassSessionExpirationScalesLinearly(t *testing.T) {
+	few, many := measureExpirationBytes(t, 200), measureExpirationBytes(t, 2000)
 	if many > 20*few {
 		t.Errorf("%d bytes are allocated to remove 200 members, %d for 2000", few, many)
 	}
 }
 
-// costOfSilence is how many bytes are allocated when so many members' sessions end.
-func costOfSilence(t *testing.T, members int) uint64 {
+// measureExpirationBytes returns the bytes allocated to expire the given number of sessions.
+func measureExpirationBytes(t *testing.T, members int) uint64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Classic.InitialRebalanceDelayMS = members, 1000
 	s.core = New(s.config, s.newID)
@@ -181,30 +178,29 @@ func costOfSilence(t *testing.T, members int) uint64 {
 	s.core.Classic.Sync(s.now, sync, func(kmsg.Response) {})
 	s.settle()
 	if d := s.core.Classic.Describe("g", 5); d.State != "Stable" || len(d.Members) != members {
-		t.Fatalf("%d members are %s", len(d.Members), d.State)
+		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	s.core.Expire(s.now + 10_000)
 	runtime.ReadMemStats(&after)
 	if d := s.core.Classic.Describe("g", 5); len(d.Members) > 0 {
-		t.Errorf("%d members are left", len(d.Members))
+		t.Errorf("got %d members, want 0", len(d.Members))
 	}
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// A turn goes through the groups of which something may be due, and groups that have offsets only
-// are none of them, however many there are.
-func TestGroupsWithoutMembersCostTurnsNothing(t *testing.T) {
-	few, many := costOfATurn(t, 100), costOfATurn(t, 10_000)
+// The deadline scan in each mailbox batch must skip offset-only groups.
+func TestExpireSkipsOffsetOnlyGroups(t *testing.T) {
+	few, many := measureDeadlineScanBytes(t, 100), measureDeadlineScanBytes(t, 10_000)
 	if many > few+1000 {
-		t.Errorf("%d bytes are allocated for a turn beside 100 groups, %d beside 10,000", few, many)
+		t.Errorf("deadline scan allocated %d bytes with 100 groups and %d with 10,000, want no growth", few, many)
 	}
 }
 
-// costOfATurn is how many bytes are allocated, at least, to look for what is due beside so many
-// groups that have offsets only.
-func costOfATurn(t *testing.T, groups int) uint64 {
+// measureDeadlineScanBytes returns the minimum bytes allocated by a deadline scan with the given
+// number of offset-only groups.
+func measureDeadlineScanBytes(t *testing.T, groups int) uint64 {
 	s := newScript()
 	r := commits("", -1, "t", 0, 0)
 	for i := range groups {
@@ -214,43 +210,43 @@ func costOfATurn(t *testing.T, groups int) uint64 {
 	s.settle()
 	s.core.NextDeadline()
 	var before, after runtime.MemStats
-	least := uint64(1 << 60)
+	minBytes := uint64(1 << 60)
 	for range 5 {
 		runtime.ReadMemStats(&before)
 		s.core.Expire(s.now)
 		s.core.NextDeadline()
 		runtime.ReadMemStats(&after)
-		least = min(least, after.TotalAlloc-before.TotalAlloc)
+		minBytes = min(minBytes, after.TotalAlloc-before.TotalAlloc)
 	}
-	return least
+	return minBytes
 }
 
-// Groups may grow old together: retention deletes some at a time, and in the end all.
-func TestRetentionDeletesSomeAtATime(t *testing.T) {
-	const each, groups = 3000, 10
+// Groups that expire together are deleted over several ApplyRetention calls.
+func TestRetentionDeletesIncrementally(t *testing.T) {
+	const offsetsPerGroup, groups = 3000, 10
 	s := newScript()
-	s.sizes["t"] = each
+	s.sizes["t"] = offsetsPerGroup
 	for i := range groups {
 		r := commits("", -1, "t", 0, 0)
 		r.Group = fmt.Sprint("g", i)
-		for p := range int32(each - 1) {
+		for p := range int32(offsetsPerGroup - 1) {
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p + 1})
 		}
 		s.core.Commit(s.now, r, s.known, func(kmsg.Response) {})
 	}
 	s.settle()
 	s.wait(2 * s.config.Offsets.RetentionMS)
-	left := groups
+	remaining := groups
 	for range groups {
 		s.core.ApplyRetention(s.now)
 		s.settle()
 		now := len(s.core.List(nil, nil))
-		if left-now > groups/2 {
-			t.Errorf("%d groups of %d offsets are deleted at once", left-now, each)
+		if remaining-now > groups/2 {
+			t.Errorf("one call deleted %d groups of %d offsets, want at most half of the groups", remaining-now, offsetsPerGroup)
 		}
-		left = now
+		remaining = now
 	}
-	if left > 0 {
-		t.Errorf("%d groups are left", left)
+	if remaining > 0 {
+		t.Errorf("got %d groups, want 0", remaining)
 	}
 }

@@ -13,36 +13,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// describer is a script with members of an application that send descriptions.
-type describer struct {
+// descriptionHarness drives streams members that send topology descriptions.
+type descriptionHarness struct {
 	*script
 	t *testing.T
 }
 
-// asked sends a heartbeat, and reports whether its member is to send the description.
-func (d describer) asked(r *kmsg.StreamsGroupHeartbeatRequest) (asked bool) {
+// sendHeartbeat sends r and reports whether the response requests a topology description.
+func (d descriptionHarness) sendHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) (requested bool) {
 	d.t.Helper()
-	around := streams.Surroundings{Surroundings: d.surroundings()}
-	d.core.Streams.Heartbeat(d.now, member.Client{}, r, around, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
-		if asked = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
-			d.t.Errorf("a heartbeat: %v", kerr.ErrorForCode(r.ErrorCode))
+	ctx := streams.Surroundings{RequestContext: d.surroundings()}
+	d.core.Streams.Heartbeat(d.now, member.Client{}, r, ctx, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
+		if requested = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
+			d.t.Errorf("heartbeat failed: %v", kerr.ErrorForCode(r.ErrorCode))
 		}
 	})
 	d.settle()
-	return asked
+	return requested
 }
 
-// joins has a member join, or join again, with a topology of an epoch.
-func (d describer) joins(id string, epoch int32) (asked bool) {
+// joinWithTopology joins or rejoins with the given topology epoch and reports whether a description
+// is requested.
+func (d descriptionHarness) joinWithTopology(id string, epoch int32) (requested bool) {
 	d.t.Helper()
 	r := joinsStreams(id)
 	r.Version, r.Topology.Epoch = 1, epoch
-	return d.asked(r)
+	return d.sendHeartbeat(r)
 }
 
-func (d describer) sends(group, id string, epoch int32, what *topology.Description) (err error) {
+func (d descriptionHarness) sendDescription(group, id string, epoch int32, description *topology.Description) (err error) {
 	d.t.Helper()
-	r := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: group, MemberID: id, TopologyEpoch: epoch, TopologyDescription: *what}
+	r := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: group, MemberID: id, TopologyEpoch: epoch, TopologyDescription: *description}
 	d.core.Streams.UpdateDescription(r, func(r kmsg.Response) {
 		err = kerr.ErrorForCode(r.(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse).ErrorCode)
 	})
@@ -53,14 +54,14 @@ func (d describer) sends(group, id string, epoch int32, what *topology.Descripti
 	return err
 }
 
-func (d describer) has(what string, want *topology.Description) {
+func (d descriptionHarness) checkDescription(label string, want *topology.Description) {
 	d.t.Helper()
 	if got := d.core.Streams.Description("g"); !reflect.DeepEqual(got, want) {
-		d.t.Errorf("%s: the description is %+v, want %+v", what, got, want)
+		d.t.Errorf("%s: got description %+v, want %+v", label, got, want)
 	}
 }
 
-func describedAs(processor string) *topology.Description {
+func newDescription(processor string) *topology.Description {
 	source := topology.Node{Name: "source", NodeType: 1, SourceTopics: []string{"in"}, Successors: []string{processor}}
 	counts := topology.Node{Name: processor, NodeType: 2, Stores: []string{"counts"}}
 	return &topology.Description{
@@ -71,85 +72,85 @@ func describedAs(processor string) *topology.Description {
 	}
 }
 
-// A description is asked of one member, is known to the next coordinator, and goes with its
-// topology.
-func TestADescriptionLastsAsLongAsItsTopology(t *testing.T) {
-	d, first := describer{newScript(), t}, describedAs("count")
-	if a, b := d.joins("a", 0), d.joins("b", 0); !a || b {
-		t.Errorf("the first member is asked: %t, the second: %t", a, b)
+// A description is requested from one member, survives failover and is dropped when the topology
+// changes.
+func TestDescriptionPersistsUntilTopologyChanges(t *testing.T) {
+	d, first := descriptionHarness{newScript(), t}, newDescription("count")
+	if a, b := d.joinWithTopology("a", 0), d.joinWithTopology("b", 0); !a || b {
+		t.Errorf("description requested from first member: %t, second: %t; want true, false", a, b)
 	}
-	if err := d.sends("g", "a", 0, first); err != nil {
+	if err := d.sendDescription("g", "a", 0, first); err != nil {
 		t.Fatal(err)
 	}
 	written := len(d.log)
-	if err := d.sends("g", "b", 0, first); err != nil || len(d.log) != written {
-		t.Errorf("the same again: %v, and %d records", err, len(d.log)-written)
+	if err := d.sendDescription("g", "b", 0, first); err != nil || len(d.log) != written {
+		t.Errorf("duplicate description: got %v and %d records, want nil and 0", err, len(d.log)-written)
 	}
 	d.compact()
 	d.restart()
-	d.has("with the next coordinator", first)
-	if d.joins("a", 0) {
-		t.Error("the next coordinator asks for what it has")
+	d.checkDescription("after failover", first)
+	if d.joinWithTopology("a", 0) {
+		t.Error("stored description was requested again after failover")
 	}
-	if !d.joins("c", 1) {
-		t.Error("nobody is asked to describe a newer topology")
+	if !d.joinWithTopology("c", 1) {
+		t.Error("no description requested for the new topology")
 	}
-	d.has("of a newer topology", nil)
+	d.checkDescription("after topology update", nil)
 	d.now += 30_000
-	if d.joins("a", 0) {
-		t.Error("a member is asked to describe a topology that it does not have")
+	if d.joinWithTopology("a", 0) {
+		t.Error("description requested from a member with a stale topology")
 	}
-	if err := d.sends("g", "a", 1, first); err != kerr.InvalidRequest {
-		t.Errorf("a member describes a topology that it does not have: %v", err)
+	if err := d.sendDescription("g", "a", 1, first); err != kerr.InvalidRequest {
+		t.Errorf("description from a member with a stale topology: got %v, want INVALID_REQUEST", err)
 	}
 }
 
-// An application that starts again may have other processors, and the same topology.
-func TestAnApplicationThatStartsAgainIsAskedAgain(t *testing.T) {
-	d := describer{newScript(), t}
+// A restarted application may have different processors with the same topology.
+func TestDescriptionRequestedAfterApplicationRestart(t *testing.T) {
+	d := descriptionHarness{newScript(), t}
 	for _, processor := range []string{"count", "sum", "mean"} {
 		if processor == "mean" {
 			d.restart()
 		}
-		if !d.joins("a", 0) {
-			t.Errorf("%s: it is not asked", processor)
+		if !d.joinWithTopology("a", 0) {
+			t.Errorf("%s: no description requested", processor)
 		}
-		if err := d.sends("g", "a", 0, describedAs(processor)); err != nil || d.joins("b", 0) {
-			t.Errorf("%s: %v, or it is asked for more", processor, err)
+		if err := d.sendDescription("g", "a", 0, newDescription(processor)); err != nil || d.joinWithTopology("b", 0) {
+			t.Errorf("%s: update failed (%v) or description was requested again", processor, err)
 		}
 		for _, id := range []string{"a", "b"} {
 			r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 			r.Group, r.MemberID, r.MemberEpoch = "g", id, -1
-			d.asked(r)
+			d.sendHeartbeat(r)
 		}
-		d.has("without members", describedAs(processor))
+		d.checkDescription("without members", newDescription(processor))
 	}
 }
 
-// Who sends no description is asked ever more seldom, and who could not send one is not.
-func TestADescriptionIsAskedForWithPauses(t *testing.T) {
-	d := describer{newScript(), t}
-	if d.asked(joinsStreams("a")) {
-		t.Error("it is asked for in version 0")
+// Unanswered description requests back off exponentially. Version 0 clients receive no requests.
+func TestDescriptionRequestBackoff(t *testing.T) {
+	d := descriptionHarness{newScript(), t}
+	if d.sendHeartbeat(joinsStreams("a")) {
+		t.Error("description requested from a version 0 client")
 	}
 	var at []int64
 	for second := range int64(250) {
-		if d.joins("a", 0) {
+		if d.joinWithTopology("a", 0) {
 			at = append(at, second)
 		}
 		d.now += 1000
 	}
 	if !reflect.DeepEqual(at, []int64{0, 30, 90, 210}) {
-		t.Errorf("it is asked for after %v seconds", at)
+		t.Errorf("description requested at seconds %v, want [0 30 90 210]", at)
 	}
 }
 
-func TestDescriptionsThatAreRefused(t *testing.T) {
-	d, good := describer{newScript(), t}, describedAs("count")
-	d.joins("a", 0)
-	odd, many, reading := describedAs("count"), describedAs("count"), describedAs("count")
-	odd.GlobalStores[0].Source.NodeType = 4
-	reading.GlobalStores[0].Source.SourceTopics = make([]string, 10_000)
+func TestDescriptionValidation(t *testing.T) {
+	d, good := descriptionHarness{newScript(), t}, newDescription("count")
+	d.joinWithTopology("a", 0)
+	invalid, many, manyTopics := newDescription("count"), newDescription("count"), newDescription("count")
+	invalid.GlobalStores[0].Source.NodeType = 4
+	manyTopics.GlobalStores[0].Source.SourceTopics = make([]string, 10_000)
 	for range 20_000 {
 		many.Subtopologies[0].Nodes = append(many.Subtopologies[0].Nodes, topology.Node{NodeType: 2})
 	}
@@ -158,60 +159,60 @@ func TestDescriptionsThatAreRefused(t *testing.T) {
 		got  error
 		want int16
 	}{
-		"of no group":      {d.sends("other", "a", 0, good), kerr.GroupIDNotFound.Code},
-		"of nobody":        {d.sends("g", "", 0, good), kerr.InvalidRequest.Code},
-		"of a stranger":    {d.sends("g", "b", 0, good), kerr.UnknownMemberID.Code},
-		"of another epoch": {d.sends("g", "a", 1, good), kerr.InvalidRequest.Code},
-		"an odd node":      {d.sends("g", "a", 0, odd), kerr.InvalidRequest.Code},
-		"too many nodes":   {d.sends("g", "a", 0, many), failed},
-		"too many topics":  {d.sends("g", "a", 0, reading), failed},
-		"too many bytes":   {d.sends("g", "a", 0, describedAs(strings.Repeat("x", 1<<20))), failed},
+		"unknown group":     {d.sendDescription("other", "a", 0, good), kerr.GroupIDNotFound.Code},
+		"empty member ID":   {d.sendDescription("g", "", 0, good), kerr.InvalidRequest.Code},
+		"unknown member":    {d.sendDescription("g", "b", 0, good), kerr.UnknownMemberID.Code},
+		"wrong epoch":       {d.sendDescription("g", "a", 1, good), kerr.InvalidRequest.Code},
+		"invalid node type": {d.sendDescription("g", "a", 0, invalid), kerr.InvalidRequest.Code},
+		"too many nodes":    {d.sendDescription("g", "a", 0, many), failed},
+		"too many topics":   {d.sendDescription("g", "a", 0, manyTopics), failed},
+		"too many bytes":    {d.sendDescription("g", "a", 0, newDescription(strings.Repeat("x", 1<<20))), failed},
 	} {
 		if test.got != kerr.ErrorForCode(test.want) {
-			t.Errorf("%s: %v, want %v", what, test.got, kerr.ErrorForCode(test.want))
+			t.Errorf("%s: got %v, want %v", what, test.got, kerr.ErrorForCode(test.want))
 		}
 	}
 	d.left.left = 100
-	if err := d.sends("g", "a", 0, good); err != kerr.ErrorForCode(failed) {
+	if err := d.sendDescription("g", "a", 0, good); err != kerr.ErrorForCode(failed) {
 		t.Errorf("without memory: %v", err)
 	}
-	d.has("after all that", nil)
+	d.checkDescription("after rejected updates", nil)
 }
 
-// A description of a few bytes is written with its topology, which may have a megabyte: a member
-// cannot have that written again and again.
-func TestOneDescriptionIsTakenForEachThatIsAskedFor(t *testing.T) {
-	d, first := describer{newScript(), t}, describedAs("count")
-	d.joins("a", 0)
-	if err := d.sends("g", "a", 0, first); err != nil {
+// Each description update rewrites the topology, which may be a megabyte. Unsolicited updates are
+// rejected to limit write amplification.
+func TestDescriptionRejectedUnlessRequested(t *testing.T) {
+	d, first := descriptionHarness{newScript(), t}, newDescription("count")
+	d.joinWithTopology("a", 0)
+	if err := d.sendDescription("g", "a", 0, first); err != nil {
 		t.Fatal(err)
 	}
 	written := len(d.log)
-	if err := d.sends("g", "a", 0, &topology.Description{}); err == nil || len(d.log) != written {
-		t.Errorf("one that nobody asked for: %v, and %d records", err, len(d.log)-written)
+	if err := d.sendDescription("g", "a", 0, &topology.Description{}); err == nil || len(d.log) != written {
+		t.Errorf("unsolicited description: got %v and %d records, want an error and 0", err, len(d.log)-written)
 	}
-	d.has("after one that nobody asked for", first)
+	d.checkDescription("after an unsolicited description", first)
 	d.restart()
-	if err := d.sends("g", "a", 0, describedAs("sum")); err != nil {
-		t.Errorf("one that the coordinator before may have asked for: %v", err)
+	if err := d.sendDescription("g", "a", 0, newDescription("sum")); err != nil {
+		t.Errorf("first description after failover was rejected: %v", err)
 	}
 }
 
-// Kafka's clients read no answer that has a string of more than 32,767 bytes.
-func TestADescriptionHasNoNameThatClientsCannotRead(t *testing.T) {
-	d, long := describer{newScript(), t}, strings.Repeat("x", 1<<15)
+// Kafka clients cannot parse responses with strings longer than 32,767 bytes.
+func TestDescriptionRejectsOversizedNames(t *testing.T) {
+	d, long := descriptionHarness{newScript(), t}, strings.Repeat("x", 1<<15)
 	for what, n := range map[string]topology.Node{
 		"node": {Name: long}, "source": {SourceTopics: []string{long}}, "sink": {SinkTopic: &long},
 		"store": {Stores: []string{long}}, "successor": {Successors: []string{long}}, "subtopology": {},
 	} {
-		odd := describedAs("count")
+		invalid := newDescription("count")
 		if n.NodeType = 2; what == "subtopology" {
-			odd.Subtopologies[0].SubtopologyID = long
+			invalid.Subtopologies[0].SubtopologyID = long
 		}
-		odd.GlobalStores[0].Processor = n
-		d.joins("a", 0)
-		if err := d.sends("g", "a", 0, odd); err != kerr.InvalidRequest {
-			t.Errorf("a long name of a %s: %v", what, err)
+		invalid.GlobalStores[0].Processor = n
+		d.joinWithTopology("a", 0)
+		if err := d.sendDescription("g", "a", 0, invalid); err != kerr.InvalidRequest {
+			t.Errorf("oversized %s name: got %v, want INVALID_REQUEST", what, err)
 		}
 	}
 }

@@ -1,38 +1,36 @@
-// Package group coordinates groups and the offsets that are committed for them, for one partition
-// of __consumer_offsets: Coordinator is the coordination.Core of it. It only puts together what its
-// rooms are:
+// Package group implements the group coordinator for one partition of __consumer_offsets.
+// Coordinator is a coordination.StateMachine assembled from these subpackages:
 //
-//   - offsets: groups as such, what is committed for them, also in transactions, and Kind, which is
-//     all that these know of members.
-//   - classic: the kind with JoinGroup, SyncGroup, Heartbeat and LeaveGroup. A group that nobody is
-//     a member of and offsets are committed for is of this kind too.
-//   - consumer: the kind with ConsumerGroupHeartbeat (KIP-848): the coordinator assigns partitions,
-//     by package assignor, and members move towards their targets.
-//   - share: the kind with ShareGroupHeartbeat (KIP-932), whose members read the same partitions.
-//   - streams: the kind with StreamsGroupHeartbeat (KIP-1071): the coordinator divides the work of
-//     a Kafka Streams application into tasks, by package topology, and assigns those.
-//   - member: what members of several kinds have in common, and how records say it.
+//   - offsets: groups, committed and transactional offsets, and the Membership interface.
+//   - classic: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. Offset-only groups are also classic
+//     groups.
+//   - consumer: ConsumerGroupHeartbeat (KIP-848). The coordinator computes target assignments with
+//     package assignor, and members reconcile incrementally.
+//   - share: ShareGroupHeartbeat (KIP-932). Members may consume the same partitions.
+//   - streams: StreamsGroupHeartbeat (KIP-1071). The coordinator derives Kafka Streams tasks with
+//     package topology and assigns them.
+//   - member: types and record encodings shared by the protocols.
 //
-// Kinds know offsets and member, and not each other; but for consumer, which knows classic: the
-// members of a group may be brought from one protocol to the other while it reads.
+// Protocol packages import offsets and member but not each other, except that consumer imports
+// classic for online migration.
 //
 // # Invariants
 //
-//   - What records say of a group is changed by the Apply of their Changes, live and on replay. A
-//     classic group that rebalances runs ahead of its record in generation, protocol, leader and
-//     members; the record with the assignment brings the log after it.
-//   - After every step the next coordinator would read what this one knows, and what is charged for
-//     a group is what its parts take: Audit says both, and the tests ask it.
-//   - What no record says (who waits, who was heard of, a rebalance under way) lives in memory
-//     only, as in Kafka. It is gone when the coordinator moves, and members join again.
+//   - Persisted state changes only in Change.Apply, both live and during replay. The exception is a
+//     rebalancing classic group, whose generation, protocol, leader and members are persisted with
+//     the assignment.
+//   - After every step, replay reproduces the live state and memory accounting is exact. Tests
+//     check both with Audit.
+//   - As in Kafka, waiting requests, session timers and in-progress rebalances are volatile.
+//     Members rejoin after coordinator failover.
 //
 // # Where to start
 //
-// Commit in offsets/commit.go is the shortest way through: decide, write, answer when it is
-// committed. Join in classic/join.go, then prepare, tryComplete and complete in
-// classic/rebalance.go, then Sync in classic/sync.go is a rebalance from end to end. Heartbeat in
-// consumer/heartbeat.go is all that a consumer group does; next in consumer/reconcile.go is the
-// rule by which its members move. The tests here ask the whole: the stories in testdata show what
-// clients see, and script_test.go says how to read them. A new kind is a room that implements
-// offsets.Kind, decodes its own records, and stands in New.
+// Commit in offsets/commit.go shows the basic flow: validate, write, and respond after the commit.
+// For a classic rebalance, read join.go, rebalance.go and sync.go in classic. For consumer groups,
+// read heartbeat.go and reconcile.go in consumer. The scripts in testdata show client-visible
+// behavior; script_test.go documents their syntax.
+//
+// To add a group type, implement offsets.Membership and a record decoder in a new package and
+// register it in coordinator.go.
 package group

@@ -9,25 +9,25 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// A coordinator decides at once, and answers when what it wrote is committed. Whoever hosts it
-// takes its writes to the log.
+// A coordinator applies a request immediately but responds only after the host has appended and
+// committed its writes.
 func Example() {
-	core := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 100}}, func() string { return "a random id" })
-	core.OnLoaded(0)
+	coordinator := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 100}}, func() string { return "a random id" })
+	coordinator.OnLoaded(0)
 	orders := func(string) (id [16]byte, partitions int) { return [16]byte{1}, 6 }
 
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Group, r.Generation = "billing", -1
 	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 2, Offset: 42}}}}
-	core.Commit(1000, r, orders, func(kmsg.Response) { fmt.Println("the client is answered") })
+	coordinator.Commit(1000, r, orders, func(kmsg.Response) { fmt.Println("response sent") })
 
-	writes := core.TakeWrites()
-	fmt.Println(len(writes), "write for the log")
-	core.Committed(1001, len(writes))
-	fmt.Println("billing goes on at", core.Fetch("billing", "orders", [16]byte{1}, []int32{2})[0].Offset)
+	writes := coordinator.TakeWrites()
+	fmt.Println(len(writes), "pending write")
+	coordinator.Committed(1001, len(writes))
+	fmt.Println("committed offset:", coordinator.Fetch("billing", "orders", [16]byte{1}, []int32{2})[0].Offset)
 
 	// Output:
-	// 1 write for the log
-	// the client is answered
-	// billing goes on at 42
+	// 1 pending write
+	// response sent
+	// committed offset: 42
 }

@@ -13,23 +13,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// The stories of testdata write what they wrote when this was noted, byte for byte and in order.
-func TestScriptsWriteWhatTheyWrote(t *testing.T) {
+// The bytes and order of the records written by each testdata script must not change.
+func TestScriptRecordsGolden(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*")
 	if err != nil || len(paths) == 0 {
 		t.Fatal("no scripts", err)
 	}
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			if got, want := digest(t, path), written[filepath.Base(path)]; got != want {
+			if got, want := digestScriptRecords(t, path), goldenDigests[filepath.Base(path)]; got != want {
 				t.Errorf("%q: %q, // was %q", filepath.Base(path), got, want)
 			}
 		})
 	}
 }
 
-// digest runs a script and digests what it writes.
-func digest(t *testing.T, path string) string {
+// digestScriptRecords runs a script and returns a hash of the records that it writes.
+func digestScriptRecords(t *testing.T, path string) string {
 	s, sum := newScript(), sha256.New()
 	s.wrote = func(r coordination.Record) { fmt.Fprintf(sum, "%x %x %t\n", r.Key, r.Value, r.Value == nil) }
 	text, err := os.ReadFile(path)
@@ -44,8 +44,8 @@ func digest(t *testing.T, path string) string {
 	return hex.EncodeToString(sum.Sum(nil))[:16]
 }
 
-// written are digests of all that a script of testdata writes.
-var written = map[string]string{
+// goldenDigests holds the expected record hash for each testdata script.
+var goldenDigests = map[string]string{
 	"admin":                "201d5cde8a1b1b1f",
 	"awaited":              "7d17d091bbe17d7a",
 	"clock":                "570a56fa31bdb320",

@@ -41,7 +41,7 @@ var growing = map[string]func(s *script, times int){
 			word := strings.Repeat("w", 255)
 			r.ClientTags = append(r.ClientTags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: word, Value: word})
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{Surroundings: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
 			func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	},
 }
@@ -61,7 +61,7 @@ func TestALittleMoreDoesNotAddUp(t *testing.T) {
 			join(s, times)
 			s.settle()
 		}
-		if b.left == 0 || b.left < -2*member.Slightly {
+		if b.left == 0 || b.left < -2*member.GuaranteedMemberBytes {
 			t.Errorf("%s: a member took %d bytes when none was left", kind, -b.left)
 		}
 	}

@@ -27,7 +27,7 @@ var beats = map[string]func(s *script, id string, instance *string) int16{
 	"streams": func(s *script, id string, instance *string) (code int16) {
 		r := joinsStreams(id)
 		r.InstanceID = instance
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.Surroundings{Surroundings: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.Surroundings{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
@@ -95,7 +95,7 @@ func allBeats() map[string]func(s *script, id string, instance *string) int16 {
 func TestTargetsOfManyMembersAreWritten(t *testing.T) {
 	for kind, join := range allBeats() {
 		s := newScript()
-		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval = 2000, member.Every(1000), member.Every(1000)
+		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval = 2000, member.FixedInterval(1000), member.FixedInterval(1000)
 		s.core = New(s.config, s.newID)
 		s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 60, 60, 60, 60
 		for i := range 100 {
@@ -120,12 +120,12 @@ func TestTargetsOfManyMembersAreWritten(t *testing.T) {
 func TestWhatMembersOfStreamsRememberIsBounded(t *testing.T) {
 	const states = 5000
 	s := newScript()
-	s.config.Streams.InitialDelay = member.Every(1000)
+	s.config.Streams.InitialDelay = member.FixedInterval(1000)
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = states, states, states
 	r := joinsStreams("a")
 	beat := func() (code int16) {
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{Surroundings: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
 	}
@@ -166,7 +166,7 @@ var again = map[string]func(s *script, instance string, epoch int32, says bool) 
 		if says {
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{Surroundings: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
@@ -185,11 +185,11 @@ func TestWhoLeftForAWhileHasToJoin(t *testing.T) {
 			says  bool
 			want  *kerr.Error
 		}{
-			{1, false, nil},                   // it is to give something up
-			{1, true, nil},                    // and did, for which it has the next epoch
-			{1, true, nil},                    // whose answer may be lost
-			{member.LeavesAWhile, false, nil}, //
-			{1, true, kerr.FencedMemberEpoch}, // but not now
+			{1, false, nil},                       // it is to give something up
+			{1, true, nil},                        // and did, for which it has the next epoch
+			{1, true, nil},                        // whose answer may be lost
+			{member.StaticLeaveEpoch, false, nil}, //
+			{1, true, kerr.FencedMemberEpoch},     // but not now
 		} {
 			if code := again[kind](s, instance, step.epoch, step.says); kerr.TypedErrorForCode(code) != step.want {
 				t.Errorf("%s: %+v: %v", kind, step, kerr.ErrorForCode(code))
@@ -209,7 +209,7 @@ func TestWhoLeftForAWhileHasNothingToGiveUp(t *testing.T) {
 		if due := s.core.NextDeadline() - s.now; due != 1000 {
 			t.Errorf("%s: it is to give something up within %d ms", kind, due)
 		}
-		again[kind](s, instance, member.LeavesAWhile, false)
+		again[kind](s, instance, member.StaticLeaveEpoch, false)
 		s.restart()
 		if due := s.core.NextDeadline() - s.now; due != 45_000 {
 			t.Errorf("%s: it is removed after %d ms", kind, due)
@@ -231,7 +231,7 @@ func TestWhoIsLateIsRemovedInTheEnd(t *testing.T) {
 			t.Errorf("%s: it cannot be removed yet, and is told %v", kind, kerr.ErrorForCode(code))
 		}
 		s.core.SetReadOnly(false)
-		s.wait(member.LaterMS)
+		s.wait(member.RemovalRetryMS)
 		if code := again[kind](s, instance, 1, false); code != kerr.UnknownMemberID.Code {
 			t.Errorf("%s: it is a member still: %v", kind, kerr.ErrorForCode(code))
 		}
@@ -341,10 +341,10 @@ func TestTheNextCoordinatorAsksWhoHasTheTopology(t *testing.T) {
 	beat := func(want error, missing bool) (topics []kmsg.TopicInfo) {
 		t.Helper()
 		r := joinsStreams("a")
-		if r.MemberEpoch = epoch; epoch != member.Joins {
+		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology = nil
 		}
-		around := streams.Surroundings{Surroundings: s.surroundings()}
+		around := streams.Surroundings{RequestContext: s.surroundings()}
 		s.core.Streams.Heartbeat(s.now, member.Client{}, r, around, func(out *kmsg.StreamsGroupHeartbeatResponse, toMake []kmsg.TopicInfo) {
 			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toMake) > 0) != missing {
 				t.Errorf("in epoch %d it is told %v, and to make %v", epoch, err, toMake)

@@ -15,8 +15,8 @@ import (
 // Members of the classic protocol name themselves in a consumer group, whose records repeat that.
 func TestLongMemberIDsAreNotTaken(t *testing.T) {
 	core := New(Config{Classic: classic.Config{MaxSessionTimeoutMS: 1000}, Consumer: consumer.Config{MaxSize: 10, Assignors: []string{"uniform"}}}, func() string { return "x" })
-	around := func() member.Surroundings {
-		return member.Surroundings{Version: 1, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 1 }}
+	around := func() member.RequestContext {
+		return member.RequestContext{Version: 1, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 1 }}
 	}
 	first := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	first.Group, first.MemberID, first.Version, first.RebalanceTimeoutMillis = "g", "a", 1, 1

@@ -29,9 +29,9 @@ func manyNames(member int) []string {
 // joinsWith has a new member join a group, by its names or else by a regular expression.
 func joinsWith(core *Coordinator, shares bool, nth int, names []string, regex *string) (code int16) {
 	found := manyNames(0)
-	around := member.Surroundings{
+	around := member.RequestContext{
 		Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
-		Topics: func(string) ([16]byte, int) { return [16]byte{}, 0 }, Visible: func() []string { return found },
+		Topics: func(string) ([16]byte, int) { return [16]byte{}, 0 }, AuthorizedTopics: func() []string { return found },
 	}
 	if shares {
 		r := kmsg.NewPtrShareGroupHeartbeatRequest()
@@ -92,7 +92,7 @@ func TestWhatMembersAreGivenHasToFit(t *testing.T) {
 	config := Config{
 		Share: share.Config{MaxSize: 100}, Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}}, Streams: streams.Config{MaxSize: 100},
 	}
-	around := member.Surroundings{Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 10_000 }}
+	around := member.RequestContext{Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 10_000 }}
 	for name, join := range map[string]func(*Coordinator, string, func(code int16)){
 		"consumer": func(core *Coordinator, id string, told func(int16)) {
 			r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -110,7 +110,7 @@ func TestWhatMembersAreGivenHasToFit(t *testing.T) {
 			r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID = id, "m", 1, &process
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 			r.Topology = &topology.Topology{Subtopologies: []topology.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-			core.Streams.Heartbeat(1, member.Client{}, r, streams.Surroundings{Surroundings: around}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
+			core.Streams.Heartbeat(1, member.Client{}, r, streams.Surroundings{RequestContext: around}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
 		},
 	} {
 		left := &purse{left: 4 << 20}

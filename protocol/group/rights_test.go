@@ -12,7 +12,7 @@ import (
 // change all the time where tools make them, and to look takes long.
 func TestRightsOfOthersAreNoReasonToLook(t *testing.T) {
 	s := newScript()
-	s.sizes["t"], s.rights = 1, member.Rights{All: 1, Own: 1}
+	s.sizes["t"], s.rights = 1, member.ACLVersion{All: 1, Own: 1}
 	s.joinBy("a", "t.*")
 	s.settle()
 	beat := func() (looked int) {
@@ -31,7 +31,7 @@ func TestRightsOfOthersAreNoReasonToLook(t *testing.T) {
 	if n := beat(); n > 0 {
 		t.Errorf("others may do something else, and topics are looked for %d times", n)
 	}
-	s.rights = member.Rights{All: s.rights.All + 1, Own: 2}
+	s.rights = member.ACLVersion{All: s.rights.All + 1, Own: 2}
 	if n := beat(); n == 0 {
 		t.Error("the member may know of other topics, and none are looked for")
 	}
@@ -45,11 +45,11 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 	r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, "g", "a", 1000
 	r.SubscribedTopicRegex, r.Topics = &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	around := s.surroundings()
-	around.Visible = func() []string { t.Error("all topics are gone through"); return nil }
+	around.AuthorizedTopics = func() []string { t.Error("all topics are gone through"); return nil }
 	if seeks := s.core.Consumer.Seeks(s.now, r, around); seeks != regex {
 		t.Errorf("it seeks %q", seeks)
 	}
-	around.Found = &member.Found{Regex: regex, Version: around.Version, Rights: around.Rights, Topics: []string{"t"}}
+	around.RegexResult = &member.RegexResult{Regex: regex, Version: around.Version, ACLVersion: around.ACLVersion, Topics: []string{"t"}}
 	if seeks := s.core.Consumer.Seeks(s.now, r, around); seeks != "" {
 		t.Errorf("it seeks %q again", seeks)
 	}
@@ -59,7 +59,7 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 		}
 	})
 	s.settle()
-	if around.Found = nil; s.core.Consumer.Seeks(s.now, r, around) != "" {
+	if around.RegexResult = nil; s.core.Consumer.Seeks(s.now, r, around) != "" {
 		t.Error("it seeks what the group knows")
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-func (s *script) surroundings() member.Surroundings {
-	return member.Surroundings{
-		Version: s.version, Rights: s.rights, Topics: s.known, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 5000,
-		Visible: func() (all []string) {
+func (s *script) surroundings() member.RequestContext {
+	return member.RequestContext{
+		Version: s.version, ACLVersion: s.rights, Topics: s.known, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 5000,
+		AuthorizedTopics: func() (all []string) {
 			s.looked++
 			for _, name := range slices.Sorted(maps.Keys(s.sizes)) {
 				if s.sizes[name] > 0 {
@@ -36,10 +36,10 @@ func (s *script) consume(a args, group string) {
 	r.Version = int16(a.number("version", 1))
 	r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = group, a.text("id", a.text("as", "")), int32(a.number("epoch", 0)), a.maybe("instance")
 	r.ServerAssignor, r.SubscribedTopicRegex = a.maybe("assignor"), a.maybe("regex")
-	if r.MemberEpoch == member.Joins {
+	if r.MemberEpoch == member.JoinEpoch {
 		r.RebalanceTimeoutMillis, r.Topics = int32(a.number("rebalance", 30_000)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
-	if a.HasArg("topics") || r.MemberEpoch == member.Joins && r.SubscribedTopicRegex == nil {
+	if a.HasArg("topics") || r.MemberEpoch == member.JoinEpoch && r.SubscribedTopicRegex == nil {
 		r.SubscribedTopicNames = strings.Split(a.text("topics", "t"), ",")
 	}
 	if a.HasArg("owns") {
@@ -53,7 +53,7 @@ func (s *script) consume(a args, group string) {
 	}
 	who, around := a.text("as", "?"), s.surroundings()
 	if a.HasArg("sees") {
-		around.Visible = func() []string { return strings.Split(a.text("sees", ""), ",") }
+		around.AuthorizedTopics = func() []string { return strings.Split(a.text("sees", ""), ",") }
 	}
 	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, around, func(r kmsg.Response) {
 		s.say("%s: %s", who, consumed(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
@@ -66,7 +66,7 @@ func consumed(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 		return code(r.ErrorCode)
 	}
 	line := fmt.Sprintf("%s epoch=%d", *r.MemberID, r.MemberEpoch)
-	if r.HeartbeatIntervalMillis == member.SoonestBeatMS && r.MemberEpoch > 0 {
+	if r.HeartbeatIntervalMillis == member.MinHeartbeatIntervalMS && r.MemberEpoch > 0 {
 		line += " soon"
 	}
 	if r.Assignment == nil {

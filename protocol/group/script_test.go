@@ -81,11 +81,11 @@ type script struct {
 	left    purse // of which the first coordinator takes, and gives back
 	core    *Coordinator
 	ids     int
-	topics  map[string]byte // first byte of a topic's id
-	sizes   map[string]int  // partitions of topics that have not two
-	version uint64          // of the topics
-	rights  member.Rights   // to them
-	looked  int             // how often they were asked for
+	topics  map[string]byte   // first byte of a topic's id
+	sizes   map[string]int    // partitions of topics that have not two
+	version uint64            // of the topics
+	rights  member.ACLVersion // to them
+	looked  int               // how often they were asked for
 	hold    bool
 	held    []*coordination.Write
 	log     []logged
@@ -174,7 +174,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.config.Offsets.MaxMetadataBytes = int(a.number("metadata", 16))
 		s.config.Offsets.MaxWriteBytes = int(a.number("write", 0))
 		s.config.Consumer.MaxSize = s.config.Classic.MaxSize
-		s.config.Consumer.AssignmentInterval = member.Every(a.number("interval", 0))
+		s.config.Consumer.AssignmentInterval = member.FixedInterval(a.number("interval", 0))
 		s.config.Consumer.Downgrades, s.config.Consumer.NoUpgrades = a.text("downgrades", "") != "", a.text("downgrades", "") == "only"
 		s.core.Abandon(kerr.NotCoordinator)
 		s.core, s.log = New(s.config, s.newID), nil

@@ -38,10 +38,10 @@ func (s *sharing) beat(id string, epoch int32) string {
 	s.Helper()
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.GroupID, r.MemberID, r.MemberEpoch = "g", id, epoch
-	if epoch == member.Joins {
+	if epoch == member.JoinEpoch {
 		r.SubscribedTopicNames = []string{"t"}
 	}
-	around := member.Surroundings{
+	around := member.RequestContext{
 		Version: uint64(s.size), SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
 		Topics: s.topics,
 	}
@@ -133,7 +133,7 @@ func TestMembersShare(t *testing.T) {
 	other := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	other.Group, other.MemberID, other.Version, other.RebalanceTimeoutMillis = "g", "x", 1, 1
 	other.Topics, other.SubscribedTopicNames = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, []string{"t"}
-	s.core.Consumer.Heartbeat(s.now, member.Client{}, other, member.Surroundings{}, func(r kmsg.Response) {
+	s.core.Consumer.Heartbeat(s.now, member.Client{}, other, member.RequestContext{}, func(r kmsg.Response) {
 		if got := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; got != kerr.GroupIDNotFound.Code {
 			t.Errorf("a member of the consumer protocol is told %v", kerr.ErrorForCode(got))
 		}
@@ -215,8 +215,8 @@ func TestShareGroupTracksAddedPartitions(t *testing.T) {
 	grown := []share.BegunTopic{{ID: id, Name: "t", Partitions: []int32{0, 1, 2, 3}}}
 	consume := func(partitions int) {
 		s.size = partitions
-		s.beat("a", member.Joins)
-		s.beat("a", member.Leaves)
+		s.beat("a", member.JoinEpoch)
+		s.beat("a", member.LeaveEpoch)
 	}
 	alter := func(set []share.BegunTopic, deleted ...[16]byte) {
 		s.core.Share.Begin(s.now, "g", set, deleted, func(err *kerr.Error) {

@@ -32,9 +32,9 @@ func TestStreamsGroupsKeepTheirPromises(t *testing.T) {
 		w := &streamsWorld{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		w.warmups = streams.Warmups{Most: rapid.IntRange(0, 2).Draw(t, "warm-ups"), Lag: 10}
 		tells := rapid.IntRange(0, 4).Draw(t, "tell")
-		w.config.Streams.AssignmentInterval = member.Every(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
+		w.config.Streams.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
-		w.config.Streams.InitialDelay = member.Every(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
+		w.config.Streams.InitialDelay = member.FixedInterval(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
 		w.core = New(w.config, w.newID)
 		w.sizes["in"], w.sizes["between"], w.sizes["state"] = rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
 		for i := range 4 {
@@ -210,7 +210,7 @@ func (w *streamsWorld) flush() {
 }
 
 func (w *streamsWorld) around() streams.Surroundings {
-	return streams.Surroundings{Surroundings: w.surroundings(), Standbys: w.standbys, Warmups: w.warmups}
+	return streams.Surroundings{RequestContext: w.surroundings(), Standbys: w.standbys, Warmups: w.warmups}
 }
 
 // beat sends a heartbeat as clients do. If its answer is lost, the next one says everything again.
@@ -296,7 +296,7 @@ func (w *streamsWorld) told(r *runner, o *kmsg.StreamsGroupHeartbeatResponse) {
 
 func (w *streamsWorld) member(r *runner) bool {
 	return slices.ContainsFunc(w.core.Streams.Describe("g").Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
-		return m.MemberID == r.id && m.MemberEpoch != member.LeavesAWhile
+		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 	})
 }
 
@@ -305,9 +305,9 @@ func (w *streamsWorld) leave(r *runner) {
 		return
 	}
 	q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	q.Version, q.Group, q.MemberID, q.MemberEpoch = 1, "g", r.id, member.Leaves
+	q.Version, q.Group, q.MemberID, q.MemberEpoch = 1, "g", r.id, member.LeaveEpoch
 	if r.static {
-		q.InstanceID, q.MemberEpoch = &r.name, member.LeavesAWhile
+		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
 	w.core.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.around(), func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	r.end()
@@ -386,7 +386,7 @@ func (w *streamsWorld) calm() {
 // When the whole application was stopped, its tasks go back to where their state is.
 func TestTasksFindTheirState(t *testing.T) {
 	s := newScript()
-	s.config.Streams.InitialDelay = member.Every(3000)
+	s.config.Streams.InitialDelay = member.FixedInterval(3000)
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
 	beat := func(id string, epoch int32, has ...int32) *kmsg.StreamsGroupHeartbeatResponse {
@@ -399,7 +399,7 @@ func TestTasksFindTheirState(t *testing.T) {
 			q.TaskOffsets = append(q.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 7}, kmsg.TaskOffset{SubtopologyID: "2", Partition: p})
 		}
 		var out *kmsg.StreamsGroupHeartbeatResponse
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.Surroundings{Surroundings: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
+		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.Surroundings{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
 		s.settle()
 		return out
 	}
@@ -414,8 +414,8 @@ func TestTasksFindTheirState(t *testing.T) {
 	if got := fmt.Sprint(a.ActiveTasks, b.ActiveTasks); !strings.Contains(got, "{1 [1 3]") || !strings.Contains(got, "{1 [0 2]") {
 		t.Errorf("tasks are given as %s", got)
 	}
-	beat("a", member.Leaves)
-	beat("b", member.Leaves)
+	beat("a", member.LeaveEpoch)
+	beat("b", member.LeaveEpoch)
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}

@@ -17,17 +17,17 @@ var staying = map[string]func(s *script, epoch int32, reply func(code int16)){
 	"share": func(s *script, epoch int32, reply func(int16)) {
 		r := kmsg.NewPtrShareGroupHeartbeatRequest()
 		r.GroupID, r.MemberID, r.MemberEpoch = "g", "a", epoch
-		if epoch == member.Joins {
+		if epoch == member.JoinEpoch {
 			r.SubscribedTopicNames = []string{"t"}
 		}
 		s.core.Share.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) { reply(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
 	},
 	"streams": func(s *script, epoch int32, reply func(int16)) {
 		r := joinsStreams("a")
-		if r.MemberEpoch = epoch; epoch != member.Joins {
+		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = nil, nil, nil, nil
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{Surroundings: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r.ErrorCode) })
 	},
 }
@@ -35,7 +35,7 @@ var staying = map[string]func(s *script, epoch int32, reply func(code int16)){
 func consumes(s *script, epoch int32, topics []string, regex *string, reply func(int16)) {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", "a", epoch
-	if epoch == member.Joins {
+	if epoch == member.JoinEpoch {
 		r.RebalanceTimeoutMillis, r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex = 1000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}, topics, regex
 	}
 	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) { reply(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode) })
@@ -54,7 +54,7 @@ func TestWhatCannotBeNotedIsLookedForOnce(t *testing.T) {
 				}
 			}
 		}
-		beat(s, member.Joins, is(nil))
+		beat(s, member.JoinEpoch, is(nil))
 		s.settle()
 		s.core.SetReadOnly(true)
 		s.sizes["t"], s.sizes["t2"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 3, 1, 3, 3, 3

@@ -59,8 +59,8 @@ type pendingHeartbeat struct {
 	queue   *heartbeatQueue
 	reject  func(*protocol.Error)
 
-	image *metadata.Image // image to match the regex against; nil if no matching is needed
-	found *member.Found   // the regex and, after resolveRegex, its matching topics
+	image *metadata.Image     // image to match the regex against; nil if no matching is needed
+	found *member.RegexResult // the regex and, after resolveRegex, its matching topics
 }
 
 // begin sends the heartbeat to its coordinator. The heartbeat is queued if its regex must be
@@ -79,9 +79,9 @@ func (b *pendingHeartbeat) begin() {
 func (b *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 	request, image := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest), b.Cluster.Image()
 	env := newGroupEnv(image, b.Call, b.tracker, request.Group)
-	env.Found = b.found
+	env.RegexResult = b.found
 	if regex := coord.Consumer.Seeks(now, request, env); regex != "" {
-		b.image, b.found = image, &member.Found{Regex: regex, Version: env.Version, Rights: env.Rights}
+		b.image, b.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
 	coord.Consumer.Heartbeat(now, b.groupClient(), request, env, b.Respond)
@@ -192,7 +192,7 @@ const connectedMemberKey = "member"
 // a crashed client long before its session times out. It must run on the connection's reader
 // goroutine.
 func (c *Call) trackMemberConnection(m connectedMember) {
-	if (member.Sender{Group: m.group.id, ID: m.member, Unnamed: true}).Refused() != nil {
+	if (member.Identity{Group: m.group.id, ID: m.member, AllowEmptyID: true}).Validate() != nil {
 		return // Invalid IDs match no member and may be too large to retain.
 	}
 	last, watched := c.Connection.Values[connectedMemberKey].(*atomic.Pointer[connectedMember])
@@ -222,21 +222,21 @@ func (a *connectedMember) notifyDisconnected(connection uint64) {
 
 // lazyGroupEnv returns a function that provides the coordinator with the current topics,
 // permissions and group settings on demand.
-func lazyGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) func() member.Surroundings {
-	return func() member.Surroundings { return newGroupEnv(c.Cluster.Image(), c, tracker, id) }
+func lazyGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) func() member.RequestContext {
+	return func() member.RequestContext { return newGroupEnv(c.Cluster.Image(), c, tracker, id) }
 }
 
-func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTracker, id string) member.Surroundings {
-	env := member.Surroundings{
+func newGroupEnv(image *metadata.Image, c *Call, tracker *coordinator.TopicTracker, id string) member.RequestContext {
+	env := member.RequestContext{
 		Version: tracker.Version(image),
 		// Unfiltered, because other members may have more permissions than this client.
 		Topics:              uncheckedTopicLookup(image),
-		Visible:             func() []string { return c.AuthorizedTopicNames(image, authz.Describe) },
+		AuthorizedTopics:    func() []string { return c.AuthorizedTopicNames(image, authz.Describe) },
 		SessionTimeoutMS:    GroupSetting(c.Cluster, id, "consumer.session.timeout.ms"),
 		HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "consumer.heartbeat.interval.ms"),
 	}
 	if rules, on := c.Cluster.Authorizer().(*authz.Rules); on {
-		env.Rights = member.Rights(rules.Edition(c.From.Principal))
+		env.ACLVersion = member.ACLVersion(rules.Edition(c.From.Principal))
 	}
 	return env
 }

@@ -38,7 +38,7 @@ func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
 	for _, id := range []string{"stays", "dies"} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.Surroundings{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
+		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.RequestContext{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
 			if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatalf("%s is refused: %d", id, code)
 			}

@@ -83,7 +83,7 @@ func newStreamsGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) s
 		warmups = 0
 	}
 	return streams.Surroundings{
-		Surroundings: member.Surroundings{
+		RequestContext: member.RequestContext{
 			Version: tracker.Version(image), Topics: uncheckedTopicLookup(image),
 			SessionTimeoutMS:    GroupSetting(c.Cluster, id, "streams.session.timeout.ms"),
 			HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "streams.heartbeat.interval.ms"),

@@ -36,7 +36,7 @@ func (a *application) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool 
 
 func newApplication(t *testing.T) *application {
 	a := &application{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}, t: t}
-	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.Every(1000)}}
+	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.FixedInterval(1000)}}
 	coord := group.New(config, func() string { return "" })
 	a.table = NewTable(a, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))
 	return a

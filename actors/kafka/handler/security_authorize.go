@@ -272,7 +272,7 @@ func uncheckedTopicLookup(image *metadata.Image) offsets.TopicLookup {
 
 // topicNameLookup returns a function that maps topic IDs to names. The caller must check ACLs
 // before revealing a name.
-func topicNameLookup(image *metadata.Image) member.TopicNamed {
+func topicNameLookup(image *metadata.Image) member.TopicNameLookup {
 	return func(id [16]byte) string {
 		if t := image.ByID[id]; t != nil {
 			return t.Name

@@ -62,7 +62,7 @@ func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	case group == nil || id == nil:
 		return protocol.Errorf(kerr.InvalidRequest, "the request must specify a share group ID and a member ID")
 	}
-	if err := (member.Sender{Group: *group, ID: *id}).Refused(); err != nil {
+	if err := (member.Identity{Group: *group, ID: *id}).Validate(); err != nil {
 		return err
 	}
 	r.member, r.settings = shareMember{*group, *id}, shareGroupSettings(r.call.Cluster, *group)

@@ -45,6 +45,6 @@ func (c *Call) canDescribeShareGroupTopics(g kmsg.ShareGroupDescribeResponseGrou
 		for _, t := range m.Assignment.TopicPartitions {
 			names = append(names, t.Topic)
 		}
-		return slices.ContainsFunc(member.Sorted(names), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) })
+		return slices.ContainsFunc(member.SortedUnique(names), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) })
 	})
 }

@@ -27,7 +27,7 @@ func (c *Groups) join(now int64, client member.Client, w *waiting, r *kmsg.JoinG
 		return
 	}
 	r.Protocols, r.Reason, r.UnknownTags = Once(r.Protocols), nil, kmsg.Tags{} // it may wait for long
-	client = client.Cut()
+	client = client.WithTruncatedID()
 	g := c.group(r.Group)
 	if g == nil {
 		switch {
@@ -80,7 +80,7 @@ func (g *Group) fits(r *kmsg.JoinGroupRequest) bool {
 		return g.HasCapacity(next.size())
 	}
 	next.Assignment = m.Assignment // which it keeps
-	return g.HasCapacity(next.size() - max(m.bytes, member.Slightly))
+	return g.HasCapacity(next.size() - max(m.bytes, member.GuaranteedMemberBytes))
 }
 
 // joinNew lets somebody without a member id in.
@@ -137,7 +137,7 @@ const anyGeneration = math.MaxInt32
 // been given its id in a generation that the coordinator before began and never wrote. It is not
 // fenced, which would end its process: it has to join anew.
 func (g *Group) known(id string, instance *string, generation int32) (*participant, *kerr.Error) {
-	err := member.IsInstance(g.static, instance, id)
+	err := member.ValidateInstanceID(g.static, instance, id)
 	if err == kerr.FencedInstanceID && g.begunBefore(generation) {
 		err = kerr.UnknownMemberID
 	}

@@ -149,14 +149,14 @@ func (g *Group) add(m *participant) {
 func (g *Group) place(m *participant) {
 	g.members[m.ID] = m
 	g.count(m, 1)
-	member.SetInstance(g.static, m.ID, nil, m.Instance)
+	member.UpdateInstanceID(g.static, m.ID, nil, m.Instance)
 }
 
 // displace takes a member out that another one replaces.
 func (g *Group) displace(m *participant) {
 	delete(g.members, m.ID)
 	g.count(m, -1)
-	member.SetInstance(g.static, m.ID, m.Instance, nil)
+	member.UpdateInstanceID(g.static, m.ID, m.Instance, nil)
 }
 
 // remove takes a member out; what it waits for must have been answered. Who leads next is decided

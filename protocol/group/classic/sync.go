@@ -93,7 +93,7 @@ func (g *Group) writeAssignments(now int64, given []kmsg.SyncGroupRequestGroupAs
 	for id, m := range g.members {
 		grows, had = grows+int64(len(assignments[id])), had+int64(len(m.Assignment))
 	}
-	if !g.HasCapacity(grows - max(had, member.Slightly*int64(len(g.members)))) {
+	if !g.HasCapacity(grows - max(had, member.GuaranteedMemberBytes*int64(len(g.members)))) {
 		return kerr.CoordinatorNotAvailable
 	}
 	return g.Write([]coordination.Record{g.record(now, assignments)})

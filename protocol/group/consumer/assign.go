@@ -15,13 +15,13 @@ import (
 // note writes what a member says of itself, if that is new, with the group's next epoch if the
 // assignment rests on it. joined is as welcome returns it. Whether topics have changed is looked
 // for when the metadata has.
-func (g *group) note(now int64, m *subscribed, said *member.Subscriber, joined []coordination.Record, around member.Surroundings) *protocol.Error {
-	records, was := g.says(m, said, joined), &m.Subscriber
+func (g *group) note(now int64, m *subscribed, said *member.Metadata, joined []coordination.Record, around member.RequestContext) *protocol.Error {
+	records, was := g.says(m, said, joined), &m.Metadata
 	changed, another := len(records) > 0, joined != nil && len(joined) == 0
 	if another {
 		was = nil
 	}
-	if err := g.Stuck(around.Version, changed); err != nil {
+	if err := g.CheckWriteBlocked(around.Version, changed); err != nil {
 		return err
 	}
 	found, err := g.find(now, said.Regex, around)
@@ -35,18 +35,18 @@ func (g *group) note(now int64, m *subscribed, said *member.Subscriber, joined [
 	known, finds := g.with(said.Regex, found)
 	records = append(records, finds...)
 	says := len(records) > 0
-	all := member.Everybody(m.id, said, g.members)
-	if err := member.TooMuch(all, &m.Subscriber, known); err != nil {
+	all := member.CollectMetadata(m.id, said, g.members)
+	if err := member.CheckSubscriptionLimit(all, &m.Metadata, known); err != nil {
 		return err
 	}
-	hash, ids, needs := member.HashOf(all, known, around.Topics)
-	if changed && !member.Fits(g.Group, all, was, known, around.Topics, needs+found.Size()) {
+	hash, ids, needs := member.ComputeMetadataHash(all, known, around.Topics)
+	if changed && !member.FitsMemoryBudget(g.Group, all, was, known, around.Topics, needs+found.Size()) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 	if found != nil || g.differs(m, said, joined, known, hash) {
-		records = append(records, g.Key(epochType, "").Is(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}))
+		records = append(records, g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}))
 	}
-	if err := g.Note(around.Version, says, append(records, g.unused(all)...)); err != nil {
+	if err := g.WriteUpdate(around.Version, says, append(records, g.unused(all)...)); err != nil {
 		return err
 	}
 	g.seen, g.ids = around.Version, ids
@@ -55,36 +55,36 @@ func (g *group) note(now int64, m *subscribed, said *member.Subscriber, joined [
 
 // with is what regular expressions match after topics were found with one of them, and what is
 // written of that.
-func (g *group) with(regex *string, found *member.Matches) (map[string]*member.Matches, []coordination.Record) {
+func (g *group) with(regex *string, found *member.ResolvedRegex) (map[string]*member.ResolvedRegex, []coordination.Record) {
 	if found == nil {
 		return g.matches, nil
 	}
 	known := maps.Clone(g.matches)
 	known[*regex] = found
-	return known, []coordination.Record{g.Key(regexType, *regex).Is(found)}
+	return known, []coordination.Record{g.Key(regexType, *regex).Record(found)}
 }
 
 // says is what is written of a member that says something new, or joins.
-func (g *group) says(m *subscribed, said *member.Subscriber, joined []coordination.Record) []coordination.Record {
-	if joined == nil && m.Subscriber.Same(said) {
+func (g *group) says(m *subscribed, said *member.Metadata, joined []coordination.Record) []coordination.Record {
+	if joined == nil && m.Metadata.Equal(said) {
 		return nil
 	}
-	return append(joined, g.Key(memberType, m.id).Is(said))
+	return append(joined, g.Key(memberType, m.id).Record(said))
 }
 
 // differs reports whether there is something else to assign, or to others, after what a member
 // says. Who takes the place of a static member and reads the same changes nothing, unless it
 // leaves a place of its own.
-func (g *group) differs(m *subscribed, said *member.Subscriber, joined []coordination.Record, known map[string]*member.Matches, hash int64) bool {
+func (g *group) differs(m *subscribed, said *member.Metadata, joined []coordination.Record, known map[string]*member.ResolvedRegex, hash int64) bool {
 	if joined != nil && (len(joined) == 0 || g.members[m.id] != nil) {
 		return true
 	}
-	return hash != g.Hash || !slices.Equal(m.Reads(known), said.Reads(known))
+	return hash != g.Hash || !slices.Equal(m.SubscribedTopics(known), said.SubscribedTopics(known))
 }
 
 // unused are the records that say that regular expressions are forgotten which none of so many
 // members has.
-func (g *group) unused(all []*member.Subscriber) (records []coordination.Record) {
+func (g *group) unused(all []*member.Metadata) (records []coordination.Record) {
 	used := make(map[string]bool)
 	for _, s := range all {
 		if s.Regex != nil {
@@ -93,14 +93,14 @@ func (g *group) unused(all []*member.Subscriber) (records []coordination.Record)
 	}
 	for _, regex := range slices.Sorted(maps.Keys(g.matches)) {
 		if !used[regex] {
-			records = append(records, g.Key(regexType, regex).Is(nil))
+			records = append(records, g.Key(regexType, regex).Record(nil))
 		}
 	}
 	return records
 }
 
 // assign decides anew what each member is to have.
-func (g *group) assign(now int64, around member.Surroundings) *kerr.Error {
+func (g *group) assign(now int64, around member.RequestContext) *kerr.Error {
 	if !g.Writable() { // it would be decided in vain, for every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
@@ -123,13 +123,13 @@ func (g *group) assign(now int64, around member.Surroundings) *kerr.Error {
 		for _, p := range gets {
 			all = append(all, member.Partition{Topic: g.ids[read.names[p.Topic]], Index: p.Index})
 		}
-		id, next := members[i].id, &member.Target{Partitions: member.SetOf(all, nil)}
+		id, next := members[i].id, &member.TargetAssignment{Partitions: member.NewPartitions(all, nil)}
 		if before := g.targets[id]; before == nil || !before.Partitions.Equal(next.Partitions) {
-			records = append(records, g.Key(targetType, id).Is(next))
+			records = append(records, g.Key(targetType, id).Record(next))
 		}
 	}
 	g.free = false
-	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
+	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
 // readable are the topics that an assignment is about, which assignors know by number.
@@ -149,7 +149,7 @@ func (g *group) wishes(members []*subscribed, read readable) (all []assignor.Mem
 			one.Topics = alike[*m.Regex]
 		}
 		if one.Topics == nil {
-			one.Topics = read.numbers(m.Reads(g.matches))
+			one.Topics = read.numbers(m.SubscribedTopics(g.matches))
 		}
 		if common {
 			alike[*m.Regex] = one.Topics
@@ -170,7 +170,7 @@ func (r readable) numbers(names []string) (all []int) {
 }
 
 // had is what a member was to have before, of topics that are still there.
-func (r readable) had(target *member.Target) (all []assignor.Partition) {
+func (r readable) had(target *member.TargetAssignment) (all []assignor.Partition) {
 	if target == nil {
 		return nil
 	}
@@ -186,8 +186,8 @@ func (r readable) had(target *member.Target) (all []assignor.Partition) {
 func (g *group) assignor() string {
 	votes := make(map[string]int)
 	for _, m := range g.members {
-		if m.Subscriber.Assignor != nil {
-			votes[*m.Subscriber.Assignor]++
+		if m.Metadata.Assignor != nil {
+			votes[*m.Metadata.Assignor]++
 		}
 	}
 	all := g.in.config.Assignors

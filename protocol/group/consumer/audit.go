@@ -20,8 +20,8 @@ func (g *group) Audit(w io.Writer) error {
 		if m.Classic == nil {
 			modern++
 		}
-		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.Subscriber.AppendTo(nil), m.Holding)
-		sum += int64(2*len(m.id)) + m.Subscriber.Size() + 2*m.Assigned.Size() + 2*m.Revoking.Size()
+		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.Metadata.AppendTo(nil), m.CurrentAssignment)
+		sum += int64(2*len(m.id)) + m.Metadata.Size() + 2*m.Assigned.Size() + 2*m.Revoking.Size()
 		for _, p := range append(m.Assigned.All(), m.Revoking.All()...) {
 			if other := owners[p]; other != "" {
 				return fmt.Errorf("%v is of %s and of %s", p, other, m.id)

@@ -12,7 +12,7 @@ import (
 func (g *group) BlockingMembers(named func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.inOrder() {
 		until := coordination.EarlierDeadline(m.revokeBy, m.joinBy)
-		if m.Stage != member.Unrevoked || until == 0 {
+		if m.State != member.Unrevoked || until == 0 {
 			continue
 		}
 		var names []string

@@ -12,7 +12,7 @@ import (
 
 // Describe describes a group as ConsumerGroupDescribe does. Topics that are gone are left
 // out of what members have.
-func (c *Groups) Describe(id string, named member.TopicNamed) kmsg.ConsumerGroupDescribeResponseGroup {
+func (c *Groups) Describe(id string, named member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
@@ -30,9 +30,9 @@ func (c *Groups) Describe(id string, named member.TopicNamed) kmsg.ConsumerGroup
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex = m.ClientID, m.ClientHost, m.Topics, m.Regex
-		d.Assignment = member.Described(m.Assigned, named)
+		d.Assignment = member.DescribeAssignment(m.Assigned, named)
 		if t := g.targets[m.id]; t != nil {
-			d.TargetAssignment = member.Described(t.Partitions, named)
+			d.TargetAssignment = member.DescribeAssignment(t.Partitions, named)
 		}
 		d.MemberType = 1
 		if m.Classic != nil {

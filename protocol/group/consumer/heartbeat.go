@@ -11,7 +11,7 @@ import (
 
 // Heartbeat takes a ConsumerGroupHeartbeat request (KIP-848): it is how members join, say
 // what they read and have, learn what they are to have, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.Surroundings, reply coordination.Reply) {
+func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext, reply coordination.Reply) {
 	refuse := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -20,7 +20,7 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGrou
 	c.all.HandleRequest(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
 }
 
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.Surroundings) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
+func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
 	if err := c.refused(r); err != nil {
 		return nil, err
 	}
@@ -37,19 +37,19 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHear
 	}
 	g.there(now, m, r.Topics, around.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
-	said, had := heard(&m.Subscriber, client.Cut(), r), m.Holding
+	said, had := heard(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
 	if err := g.note(now, m, said, joined, around); err != nil {
 		return nil, err
 	}
 	m = g.members[m.id]
-	m.Seen(now, around.SessionTimeoutMS)
+	m.Touch(now, around.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
 	if err := g.advance(now, m, r.Topics, around); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
-	m.Hear(now, g.Group, &m.joinBy)
+	m.RenewThroughCommit(now, g.Group, &m.joinBy)
 	// a full request wants a full answer: it joins, or does not know what became of the one before
-	full := r.MemberEpoch == member.Joins || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
+	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
 	out := g.answer(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(had.Assigned))
 	out.HeartbeatIntervalMillis = g.again(now, m, joined != nil, around.HeartbeatIntervalMS)
 	g.OnSessionRenewed(m.due())
@@ -57,7 +57,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHear
 }
 
 // advance has targets decided if it is time, and a member take its next step towards its own.
-func (g *group) advance(now int64, m *subscribed, says owned, around member.Surroundings) *kerr.Error {
+func (g *group) advance(now int64, m *subscribed, says owned, around member.RequestContext) *kerr.Error {
 	m.comesAt = now
 	if g.Epoch > g.targeted.Epoch && g.due(now, m) {
 		if err := g.assign(now, around); err != nil {
@@ -65,10 +65,10 @@ func (g *group) advance(now int64, m *subscribed, says owned, around member.Surr
 		}
 	}
 	next := g.next(m, says)
-	if next.Same(&m.Holding) {
+	if next.Equal(&m.CurrentAssignment) {
 		return nil
 	}
-	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Is(&next)}); err != nil {
+	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
 	g.watch(now, m)
@@ -79,9 +79,9 @@ func (g *group) advance(now int64, m *subscribed, says owned, around member.Surr
 // together make one assignment. What a member left is read by nobody meanwhile: it waits only if
 // such an assignment did not wait just before.
 func (g *group) due(now int64, m *subscribed) bool {
-	passed := func(since int64) bool { return g.in.config.AssignmentInterval.Passed(g.ID, since, now) }
+	passed := func(since int64) bool { return g.in.config.AssignmentInterval.HasElapsed(g.ID, since, now) }
 	switch {
-	case passed(g.targeted.At), g.targeted.Epoch == 0:
+	case passed(g.targeted.Timestamp), g.targeted.Epoch == 0:
 		return true
 	case m.Classic != nil: // it would join again and again meanwhile
 		return true
@@ -96,9 +96,9 @@ func (g *group) due(now int64, m *subscribed) bool {
 // does who has just joined: others come with it, as a rule, and want their part.
 func (g *group) again(now int64, m *subscribed, joined bool, intervalMS int64) int32 {
 	switch {
-	case joined || m.Stage == member.Unreleased || m.Epoch < g.Epoch && m.Stage == member.Settled:
+	case joined || m.State == member.Unreleased || m.Epoch < g.Epoch && m.State == member.Stable:
 		// a thousand members make no more than a thousand requests a second
-		intervalMS = min(intervalMS, max(member.SoonestBeatMS, int64(len(g.members))))
+		intervalMS = min(intervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members))))
 	case len(g.members) > 1:
 		intervalMS = apart(now, m.id, intervalMS)
 	}
@@ -126,7 +126,7 @@ func (g *group) answer(r *kmsg.ConsumerGroupHeartbeatRequest, m *subscribed, ful
 }
 
 // heard is what a member says of itself after a heartbeat: what it leaves out is as before.
-func heard(v *member.Subscriber, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest) *member.Subscriber {
+func heard(v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest) *member.Metadata {
 	said := *v
 	said.ClientID, said.ClientHost, said.Classic = client.ID, client.Host, nil
 	for _, s := range []struct{ is, new **string }{{&said.Instance, &r.InstanceID}, {&said.Rack, &r.RackID}, {&said.Regex, &r.SubscribedTopicRegex}, {&said.Assignor, &r.ServerAssignor}} {
@@ -141,7 +141,7 @@ func heard(v *member.Subscriber, client member.Client, r *kmsg.ConsumerGroupHear
 		said.RebalanceMS = r.RebalanceTimeoutMillis
 	}
 	if r.SubscribedTopicNames != nil {
-		said.Topics = member.Sorted(r.SubscribedTopicNames)
+		said.Topics = member.SortedUnique(r.SubscribedTopicNames)
 	}
 	return &said
 }

@@ -23,14 +23,14 @@ import (
 // on. Targets are decided for an epoch of the group. A member has the epoch of the last target that
 // it has begun to follow, or the one before while it has something to give up.
 type group struct {
-	member.Charged
+	member.BaseGroup
 	in *Groups
 	member.GroupEpoch
 	targeted member.TargetEpoch
 	members  map[string]*subscribed
-	targets  map[string]*member.Target  // by member id
-	matches  map[string]*member.Matches // by regular expression
-	static   map[string]string          // member id by instance id
+	targets  map[string]*member.TargetAssignment // by member id
+	matches  map[string]*member.ResolvedRegex    // by regular expression
+	static   map[string]string                   // member id by instance id
 	// owners are the members that have partitions, or have still to give them up
 	owners map[member.Partition]string
 	modern int // members that use the consumer protocol
@@ -50,8 +50,8 @@ type group struct {
 // subscribed is a member of such a group.
 type subscribed struct {
 	id string
-	member.Subscriber
-	member.Holding
+	member.Metadata
+	member.CurrentAssignment
 
 	member.Session
 
@@ -79,7 +79,7 @@ func New(all *offsets.Manager, classic *classic.Groups, config Config, newID fun
 // turn makes a group one of this kind, without members.
 func (c *Groups) turn(in *offsets.Group) *group {
 	g := &group{
-		Charged: member.Charged{Group: in}, in: c, members: make(map[string]*subscribed), targets: make(map[string]*member.Target), matches: make(map[string]*member.Matches),
+		BaseGroup: member.BaseGroup{Group: in}, in: c, members: make(map[string]*subscribed), targets: make(map[string]*member.TargetAssignment), matches: make(map[string]*member.ResolvedRegex),
 		static: make(map[string]string), owners: make(map[member.Partition]string), looks: make(map[string]*look),
 	}
 	in.SetMembership(g)
@@ -105,7 +105,7 @@ func (g *group) state() string {
 		return member.AssigningState
 	}
 	for _, m := range g.members {
-		if m.Stage != member.Settled || m.Epoch != g.targeted.Epoch {
+		if m.State != member.Stable || m.Epoch != g.targeted.Epoch {
 			return member.ReconcilingState
 		}
 	}
@@ -117,7 +117,7 @@ func (g *group) Type() string { return offsets.Consumer }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: classic.ConsumerType, Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: classic.ConsumerType, Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.Timestamp}
 }
 
 // IsEmpty implements offsets.Kind.
@@ -176,12 +176,12 @@ func (g *group) ValidateOffsetFetch(member string, epoch int32) *kerr.Error {
 
 // SubscriptionFilter implements offsets.Kind.
 func (g *group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
-	var all []*member.Subscriber
+	var all []*member.Metadata
 	for _, m := range g.members {
-		all = append(all, &m.Subscriber)
+		all = append(all, &m.Metadata)
 	}
 	topics := make(map[string]bool)
-	member.EachRead(all, g.matches, func(name string) { topics[name] = true })
+	member.ForEachSubscribedTopic(all, g.matches, func(name string) { topics[name] = true })
 	return func(topic string) bool { return topics[topic] }, nil
 }
 
@@ -194,19 +194,19 @@ func (g *group) OffsetRetentionStart() (until func(topic string) int64, ok bool)
 // Tombstones implements offsets.Kind. The group's epoch is the last to go, as in Kafka: it is what
 // makes a group.
 func (g *group) Tombstones() (records []coordination.Record) {
-	for _, t := range []*member.Type{currentType, targetType} {
+	for _, t := range []*member.RecordType{currentType, targetType} {
 		for _, id := range slices.Sorted(maps.Keys(g.members)) {
-			records = append(records, g.Key(t, id).Is(nil))
+			records = append(records, g.Key(t, id).Record(nil))
 		}
 	}
-	records = append(records, g.Key(targetEpochType, "").Is(nil))
+	records = append(records, g.Key(targetEpochType, "").Record(nil))
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		records = append(records, g.Key(memberType, id).Is(nil))
+		records = append(records, g.Key(memberType, id).Record(nil))
 	}
 	for _, regex := range slices.Sorted(maps.Keys(g.matches)) {
-		records = append(records, g.Key(regexType, regex).Is(nil))
+		records = append(records, g.Key(regexType, regex).Record(nil))
 	}
-	return append(records, g.Key(epochType, "").Is(nil))
+	return append(records, g.Key(epochType, "").Record(nil))
 }
 
 // inOrder returns the members as assignors want them, and as they are shown: static ones by

@@ -4,28 +4,28 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Learn implements member.Learner: it takes what a record says.
-func (g *group) Learn(of string, v member.Value) {
+// ApplyRecord implements member.Learner: it takes what a record says.
+func (g *group) ApplyRecord(of string, v member.Value) {
 	switch v := v.(type) {
 	case *member.GroupEpoch:
 		g.GroupEpoch = *v
 	case *member.TargetEpoch:
 		g.targeted = *v
-	case *member.Target:
-		g.Lose(g.Key(targetType, of))
+	case *member.TargetAssignment:
+		g.ApplyTombstone(g.Key(targetType, of))
 		g.targets[of] = v
-		g.Settle(v.Partitions.Size())
-	case *member.Matches:
-		g.Settle(v.Size() - g.matches[of].Size())
+		g.AdjustMemory(v.Partitions.Size())
+	case *member.ResolvedRegex:
+		g.AdjustMemory(v.Size() - g.matches[of].Size())
 		g.matches[of] = v
-	case *member.Subscriber:
+	case *member.Metadata:
 		m := g.member(of)
-		g.Settle(v.Size() - m.Subscriber.Size())
-		member.SetInstance(g.static, of, m.Instance, v.Instance)
+		g.AdjustMemory(v.Size() - m.Metadata.Size())
+		member.UpdateInstanceID(g.static, of, m.Instance, v.Instance)
 		g.count(m, -1)
-		m.Subscriber = *v
+		m.Metadata = *v
 		g.count(m, 1)
-	case *member.Holding:
+	case *member.CurrentAssignment:
 		m := g.member(of)
 		g.hold(m, v)
 	}
@@ -37,7 +37,7 @@ func (g *group) member(id string) *subscribed {
 	if m == nil {
 		m = &subscribed{id: id}
 		g.members[id] = m
-		g.Settle(int64(2*len(id)) + m.Subscriber.Size())
+		g.AdjustMemory(int64(2*len(id)) + m.Metadata.Size())
 		g.count(m, 1)
 	}
 	return m
@@ -51,54 +51,54 @@ func (g *group) count(m *subscribed, by int) {
 }
 
 // hold gives a member what it has now, and frees what it had.
-func (g *group) hold(m *subscribed, v *member.Holding) {
+func (g *group) hold(m *subscribed, v *member.CurrentAssignment) {
 	for _, set := range []member.Partitions{m.Assigned, m.Revoking} {
 		for _, p := range set.All() {
 			if g.owners[p] == m.id {
 				delete(g.owners, p)
 			}
 		}
-		g.Settle(-2 * set.Size())
+		g.AdjustMemory(-2 * set.Size())
 	}
-	m.Holding = *v
+	m.CurrentAssignment = *v
 	for _, set := range []member.Partitions{m.Assigned, m.Revoking} {
 		for _, p := range set.All() {
 			g.owners[p] = m.id
 		}
-		g.Settle(2 * set.Size())
+		g.AdjustMemory(2 * set.Size())
 	}
 }
 
-// Lose implements member.Learner: it forgets what a key names. A member is forgotten with what it
+// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
 // said of itself.
-func (g *group) Lose(k member.Key) {
-	switch k.Type {
+func (g *group) ApplyTombstone(k member.Key) {
+	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case targetType:
-		if t := g.targets[k.Of]; t != nil {
-			delete(g.targets, k.Of)
-			g.Settle(-t.Partitions.Size())
+		if t := g.targets[k.Subject]; t != nil {
+			delete(g.targets, k.Subject)
+			g.AdjustMemory(-t.Partitions.Size())
 		}
 	case regexType:
-		if m := g.matches[k.Of]; m != nil {
-			delete(g.matches, k.Of)
-			delete(g.looks, k.Of)
-			g.Settle(-m.Size())
+		if m := g.matches[k.Subject]; m != nil {
+			delete(g.matches, k.Subject)
+			delete(g.looks, k.Subject)
+			g.AdjustMemory(-m.Size())
 		}
 	case currentType:
-		if m := g.members[k.Of]; m != nil {
-			g.hold(m, &member.Holding{})
+		if m := g.members[k.Subject]; m != nil {
+			g.hold(m, &member.CurrentAssignment{})
 		}
 	case memberType:
-		if m := g.members[k.Of]; m != nil {
-			g.hold(m, &member.Holding{})
-			g.Settle(-int64(2*len(m.id)) - m.Subscriber.Size())
+		if m := g.members[k.Subject]; m != nil {
+			g.hold(m, &member.CurrentAssignment{})
+			g.AdjustMemory(-int64(2*len(m.id)) - m.Metadata.Size())
 			g.count(m, -1)
-			delete(g.members, k.Of)
-			member.SetInstance(g.static, m.id, m.Instance, nil)
+			delete(g.members, k.Subject)
+			member.UpdateInstanceID(g.static, m.id, m.Instance, nil)
 		}
 	}
 }

@@ -44,9 +44,9 @@ const (
 
 // refused tells why a heartbeat cannot be one, nil if it can.
 func (c *Groups) refused(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Sender{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
-	sender.Unnamed = r.Version < 1 && r.MemberEpoch == member.Joins
-	if err := sender.Refused(); err != nil {
+	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
+	sender.AllowEmptyID = r.Version < 1 && r.MemberEpoch == member.JoinEpoch
+	if err := sender.Validate(); err != nil {
 		return err
 	}
 	switch {
@@ -58,7 +58,7 @@ func (c *Groups) refused(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error 
 		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", *r.ServerAssignor,
 			strings.Join(c.config.Assignors, ", "))
 	}
-	if r.MemberEpoch == member.Joins {
+	if r.MemberEpoch == member.JoinEpoch {
 		if err := refusedFirst(r); err != nil {
 			return err
 		}
@@ -80,8 +80,8 @@ func refusedFirst(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 }
 
 func refusedSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
-	if len(r.SubscribedTopicNames) > member.MaxSubscribed {
-		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics; a regular expression finds any number.", member.MaxSubscribed)
+	if len(r.SubscribedTopicNames) > member.MaxSubscribedTopics {
+		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics; a regular expression finds any number.", member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {

@@ -13,7 +13,7 @@ import (
 // kept: it may be a thousand times as large, and is used once in many heartbeats.
 type look struct {
 	version uint64 // of the topics that were looked through last
-	rights  member.Rights
+	rights  member.ACLVersion
 	at      int64
 	stuck   bool // others were found, of which the log took no note
 }
@@ -26,9 +26,9 @@ const lookAgainMS = 10 * 60 * 1000
 // is taken, "" if there is none, or if the heartbeat is refused anyway. To hold thousands of names
 // against a client's expression may take a second, in which a coordinator answers nobody: so it
 // is done elsewhere, and Surroundings.Found brings what came of it.
-func (c *Groups) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, around member.Surroundings) string {
+func (c *Groups) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext) string {
 	g, regex := c.group(r.Group), r.SubscribedTopicRegex
-	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.Joins {
+	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.JoinEpoch {
 		return ""
 	}
 	if g != nil {
@@ -41,25 +41,25 @@ func (c *Groups) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, around 
 		}
 	}
 	switch {
-	case regex == nil, around.Found != nil && around.Found.Regex == *regex, g != nil && !g.outdated(now, *regex, around), c.refused(r) != nil:
+	case regex == nil, around.RegexResult != nil && around.RegexResult.Regex == *regex, g != nil && !g.outdated(now, *regex, around), c.refused(r) != nil:
 		return ""
 	}
 	return *regex
 }
 
 // outdated reports whether an expression may match other topics than those that are known.
-func (g *group) outdated(now int64, regex string, around member.Surroundings) bool {
+func (g *group) outdated(now int64, regex string, around member.RequestContext) bool {
 	l := g.looks[regex]
 	if l == nil || g.matches[regex] == nil || l.stuck && g.Writable() {
 		return true
 	}
-	others := l.rights.All != around.Rights.All && l.rights.Own != around.Rights.Own
+	others := l.rights.All != around.ACLVersion.All && l.rights.Own != around.ACLVersion.Own
 	return others || l.version != around.Version || now-l.at >= lookAgainMS
 }
 
 // find looks for the topics that match a member's regular expression, if they can be others than
 // before; nil if they are the same.
-func (g *group) find(now int64, regex *string, around member.Surroundings) (*member.Matches, *kerr.Error) {
+func (g *group) find(now int64, regex *string, around member.RequestContext) (*member.ResolvedRegex, *kerr.Error) {
 	if regex == nil {
 		return nil, nil
 	}
@@ -77,30 +77,30 @@ func (g *group) find(now int64, regex *string, around member.Surroundings) (*mem
 	if before != nil && g.looks[*regex].after(found) {
 		return nil, nil // the next heartbeat has topics looked for again
 	}
-	g.looks[*regex] = &look{version: found.Version, rights: found.Rights, at: now}
+	g.looks[*regex] = &look{version: found.Version, rights: found.ACLVersion, at: now}
 	if before != nil && slices.Equal(before.Topics, found.Topics) {
 		return nil, nil
 	}
-	return &member.Matches{Version: int64(found.Version), At: now, Topics: found.Topics}, nil
+	return &member.ResolvedRegex{Version: int64(found.Version), Timestamp: now, Topics: found.Topics}, nil
 }
 
 // after reports whether something was found before what is known: another member's heartbeat, for
 // which topics were looked for later, came first.
-func (l *look) after(found *member.Found) bool {
-	return l != nil && (found.Version < l.version || found.Rights.All < l.rights.All)
+func (l *look) after(found *member.RegexResult) bool {
+	return l != nil && (found.Version < l.version || found.ACLVersion.All < l.rights.All)
 }
 
 // matching returns the topics that an expression matches.
-func matching(regex string, around member.Surroundings) (*member.Found, *kerr.Error) {
+func matching(regex string, around member.RequestContext) (*member.RegexResult, *kerr.Error) {
 	pattern, err := WholeNames(regex)
 	if err != nil {
 		return nil, kerr.InvalidRegularExpression
 	}
-	if around.Found != nil && around.Found.Regex == regex {
-		return around.Found, nil
+	if around.RegexResult != nil && around.RegexResult.Regex == regex {
+		return around.RegexResult, nil
 	}
-	found := &member.Found{Regex: regex, Version: around.Version, Rights: around.Rights}
-	for _, name := range around.Visible() {
+	found := &member.RegexResult{Regex: regex, Version: around.Version, ACLVersion: around.ACLVersion}
+	for _, name := range around.AuthorizedTopics() {
 		if pattern.MatchString(name) {
 			found.Topics = append(found.Topics, name)
 		}
@@ -110,7 +110,7 @@ func matching(regex string, around member.Surroundings) (*member.Found, *kerr.Er
 
 // unlook has topics looked for again if those that were found were refused with what a member
 // said: at once, or when the log takes writes.
-func (g *group) unlook(regex *string, found *member.Matches) {
+func (g *group) unlook(regex *string, found *member.ResolvedRegex) {
 	if found == nil {
 		return
 	}

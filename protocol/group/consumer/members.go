@@ -18,7 +18,7 @@ func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topi
 		return g, nil
 	}
 	kind := c.all.Membership(r.Group)
-	if r.MemberEpoch != member.Joins || kind != nil && kind.Type() == offsets.Share {
+	if r.MemberEpoch != member.JoinEpoch || kind != nil && kind.Type() == offsets.Share {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
 	if kind != nil && !kind.IsEmpty() {
@@ -53,7 +53,7 @@ func (g *group) welcome(r *kmsg.ConsumerGroupHeartbeatRequest) (m *subscribed, j
 	}
 	m = g.members[r.MemberID]
 	switch {
-	case m == nil && r.MemberEpoch != member.Joins:
+	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	case m == nil && len(g.members) >= g.in.config.MaxSize:
 		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.in.config.MaxSize)
@@ -70,14 +70,14 @@ func (g *group) claimed(r *kmsg.ConsumerGroupHeartbeatRequest) (*subscribed, *pr
 	if r.InstanceID == nil {
 		return nil, nil
 	}
-	static, joins := g.members[g.static[*r.InstanceID]], r.MemberEpoch == member.Joins
+	static, joins := g.members[g.static[*r.InstanceID]], r.MemberEpoch == member.JoinEpoch
 	switch {
 	case static == nil && !joins:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
 	case static == nil || static.id == r.MemberID:
 	case !joins:
 		return nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, static.id)
-	case static.Epoch != member.LeavesAWhile && static.Classic == nil:
+	case static.Epoch != member.StaticLeaveEpoch && static.Classic == nil:
 		return nil, protocol.Errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is "+
 			"owned by member %s.", r.MemberID, *r.InstanceID, static.id)
 	}
@@ -97,9 +97,9 @@ func (g *group) idOf(r *kmsg.ConsumerGroupHeartbeatRequest) string {
 // nothing, and is told what it has.
 func (m *subscribed) admits(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	switch {
-	case r.MemberEpoch == m.Epoch, r.MemberEpoch == member.Joins:
+	case r.MemberEpoch == m.Epoch, r.MemberEpoch == member.JoinEpoch:
 		return nil
-	case r.MemberEpoch == m.Previous && m.Epoch != member.LeavesAWhile && owned(r.Topics).within(m.Assigned):
+	case r.MemberEpoch == m.PreviousEpoch && m.Epoch != member.StaticLeaveEpoch && owned(r.Topics).within(m.Assigned):
 		return nil
 	}
 	return protocol.Errorf(kerr.FencedMemberEpoch, "The member has epoch %d, and the coordinator knows it by %d. The member must abandon all its partitions and rejoin.",
@@ -108,18 +108,18 @@ func (m *subscribed) admits(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Err
 
 // replace gives the place of a static member to one that came for it, with all that is in it.
 func (g *group) replace(old *subscribed, id string) (*subscribed, []coordination.Record) {
-	m := &subscribed{id: id, Subscriber: old.Subscriber}
+	m := &subscribed{id: id, Metadata: old.Metadata}
 	m.Assigned = old.Assigned
-	to := &member.Target{}
+	to := &member.TargetAssignment{}
 	if t := g.targets[old.id]; t != nil {
 		to = t
 	}
-	return m, append(g.without(old), g.Key(targetType, id).Is(to), g.Key(currentType, id).Is(&m.Holding))
+	return m, append(g.without(old), g.Key(targetType, id).Record(to), g.Key(currentType, id).Record(&m.CurrentAssignment))
 }
 
 // without are the records that say that somebody is no member any more.
 func (g *group) without(m *subscribed) []coordination.Record {
-	return []coordination.Record{g.Key(currentType, m.id).Is(nil), g.Key(targetType, m.id).Is(nil), g.Key(memberType, m.id).Is(nil)}
+	return []coordination.Record{g.Key(currentType, m.id).Record(nil), g.Key(targetType, m.id).Record(nil), g.Key(memberType, m.id).Record(nil)}
 }
 
 // remove takes members out: their partitions are free.
@@ -129,13 +129,13 @@ func (g *group) remove(now int64, gone ...*subscribed) *kerr.Error {
 	for _, m := range gone {
 		records, leaves[m] = append(records, g.without(m)...), true
 	}
-	var left []*member.Subscriber
+	var left []*member.Metadata
 	for _, m := range g.members {
 		if !leaves[m] {
-			left = append(left, &m.Subscriber)
+			left = append(left, &m.Metadata)
 		}
 	}
-	epoch := g.Key(epochType, "").Is(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
+	epoch := g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
 	if err := g.WriteMemberRemovals(append(records, g.unused(left)...), epoch); err != nil {
 		return err
 	}
@@ -159,10 +159,10 @@ func (g *group) left(now int64, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.Co
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	}
 	var err *kerr.Error
-	if r.MemberEpoch == member.LeavesAWhile && m.Instance != nil {
-		away := m.Holding
-		away.Epoch, away.Stage, away.Revoking = member.LeavesAWhile, member.Settled, nil
-		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Is(&away)}); err == nil {
+	if r.MemberEpoch == member.StaticLeaveEpoch && m.Instance != nil {
+		away := m.CurrentAssignment
+		away.Epoch, away.State, away.Revoking = member.StaticLeaveEpoch, member.Stable, nil
+		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&away)}); err == nil {
 			m.revokeBy, m.comesAt = 0, 0
 		}
 	} else {

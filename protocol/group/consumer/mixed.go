@@ -16,7 +16,7 @@ import (
 
 // JoinAny is Join for a group of any kind. One that was of consumers, or of an application, becomes
 // classic when it has no members; its offsets stay. waits is as classic.Groups has it.
-func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, around func() member.Surroundings, reply coordination.Reply) (waits bool) {
+func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, around func() member.RequestContext, reply coordination.Reply) (waits bool) {
 	g := c.mixed(now, r.Group)
 	kind := c.all.Membership(r.Group)
 	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
@@ -35,7 +35,7 @@ func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupReque
 	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseJoin(r, r.MemberID, err) })
 	id := r.MemberID
 	if id == "" {
-		id = client.Cut().ID + "-" + c.newID()
+		id = client.WithTruncatedID().ID + "-" + c.newID()
 	}
 	said, says, err := g.reader(client, r, around().Topics)
 	switch {
@@ -52,7 +52,7 @@ func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupReque
 }
 
 // reader is what a member says by the classic protocol: what it reads, and what it has.
-func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Subscriber, owned, *kerr.Error) {
+func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Metadata, owned, *kerr.Error) {
 	if err := g.in.classic.Check(r); err != nil {
 		return nil, nil, err
 	}
@@ -61,14 +61,14 @@ func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics of
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
 	var is kmsg.ConsumerMemberMetadata
-	if err := is.ReadFrom(protocols[0].Metadata); err != nil || len(is.Topics) > member.MaxSubscribed {
+	if err := is.ReadFrom(protocols[0].Metadata); err != nil || len(is.Topics) > member.MaxSubscribedTopics {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
-	said := &member.Subscriber{Instance: r.InstanceID, Rack: is.Rack, ClientID: client.Cut().ID, ClientHost: client.Host, Topics: member.Sorted(is.Topics)}
+	said := &member.Metadata{Instance: r.InstanceID, Rack: is.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(is.Topics)}
 	if said.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || said.RebalanceMS < 0 {
 		said.RebalanceMS = r.SessionTimeoutMillis
 	}
-	said.Classic = &member.ClassicSide{SessionMS: r.SessionTimeoutMillis}
+	said.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
 	for _, p := range protocols {
 		said.Classic.Protocols = append(said.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
@@ -103,7 +103,7 @@ func (g *group) shares(id string, protocols []kmsg.JoinGroupRequestProtocol) boo
 }
 
 // joinClassic lets a member in, or on, which then asks for its assignment.
-func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said *member.Subscriber, says owned, around member.Surroundings, reply coordination.Reply) *kerr.Error {
+func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said *member.Metadata, says owned, around member.RequestContext, reply coordination.Reply) *kerr.Error {
 	m, joined := g.members[id], []coordination.Record(nil)
 	if r.InstanceID != nil {
 		static := g.members[g.static[*r.InstanceID]]
@@ -127,11 +127,11 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said
 		return err.Kafka
 	}
 	m = g.members[id]
-	m.Seen(now, int64(r.SessionTimeoutMillis))
+	m.Touch(now, int64(r.SessionTimeoutMillis))
 	if err := g.advance(now, m, says, around); err != nil {
 		return err
 	}
-	m.Hear(now, g.Group, &m.joinBy)
+	m.RenewThroughCommit(now, g.Group, &m.joinBy)
 	m.joinBy = now + int64(m.RebalanceMS) // or else it has to ask for what it is to have
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
 	protocol, kind := m.Classic.Protocols[0].Name, classic.ConsumerType
@@ -143,7 +143,7 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said
 
 // byClassic finds a member that uses the classic protocol and names its epoch as the generation.
 func (g *group) byClassic(id string, instance *string, generation int32) (*subscribed, *kerr.Error) {
-	if err := member.IsInstance(g.static, instance, id); err != nil {
+	if err := member.ValidateInstanceID(g.static, instance, id); err != nil {
 		return nil, err
 	}
 	m := g.members[id]
@@ -159,11 +159,11 @@ func (g *group) byClassic(id string, instance *string, generation int32) (*subsc
 // behindTarget reports whether a member has to join again: there is another target, it has to give
 // something up, or what it waited for is free.
 func (g *group) behindTarget(m *subscribed) bool {
-	if m.Epoch < g.Epoch || m.Stage == member.Unrevoked {
+	if m.Epoch < g.Epoch || m.State == member.Unrevoked {
 		return true
 	}
 	next := g.next(m, nil)
-	return m.Stage == member.Unreleased && !next.Same(&m.Holding)
+	return m.State == member.Unreleased && !next.Equal(&m.CurrentAssignment)
 }
 
 // callBack has a member join again, within the time that it gave itself.
@@ -175,7 +175,7 @@ func (m *subscribed) callBack(now int64) *kerr.Error {
 }
 
 // HeartbeatAny is Heartbeat for a group of any kind.
-func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func() member.Surroundings, reply coordination.Reply) {
+func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func() member.RequestContext, reply coordination.Reply) {
 	g := c.mixed(now, r.Group)
 	if g == nil {
 		c.classic.Heartbeat(now, r, reply)
@@ -191,8 +191,8 @@ func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func()
 	reply = c.all.BeginRequest(r.Group, reply, answer)
 	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
-		m.Hear(now, g.Group, &m.joinBy)
-		said := m.Subscriber
+		m.RenewThroughCommit(now, g.Group, &m.joinBy)
+		said := m.Metadata
 		if refused := g.note(now, m, &said, nil, around()); refused != nil {
 			err = refused.Kafka
 		} else if g.behindTarget(m) {
@@ -216,14 +216,14 @@ func (c *Groups) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination
 		refuse(err)
 	case r.ProtocolType != nil && *r.ProtocolType != classic.ConsumerType, r.Protocol != nil && *r.Protocol != m.Classic.Protocols[0].Name:
 		refuse(kerr.InconsistentGroupProtocol)
-	case m.Epoch < g.Epoch && m.Stage != member.Unrevoked, g.seen == 0:
+	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.seen == 0:
 		// There is another target; who has to give something up is told what it keeps first. Or what the
 		// topics are called is not known here yet.
-		m.Hear(now, g.Group, &m.joinBy)
+		m.RenewThroughCommit(now, g.Group, &m.joinBy)
 		refuse(m.callBack(now))
 	default:
 		m.joinBy = 0
-		m.Hear(now, g.Group, &m.joinBy)
+		m.RenewThroughCommit(now, g.Group, &m.joinBy)
 		out := r.ResponseKind().(*kmsg.SyncGroupResponse)
 		out.Protocol, out.ProtocolType, out.MemberAssignment = r.Protocol, r.ProtocolType, g.toldClassic(m)
 		reply(out)

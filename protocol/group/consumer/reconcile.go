@@ -46,14 +46,14 @@ func (o owned) free(s member.Partitions) bool {
 // What it is to keep it keeps. As long as it has to give something up it stays in its epoch, and is
 // given nothing. Then it has the epoch of its target, and of that all that nobody else has; the
 // rest follows when the others gave it up.
-func (g *group) next(m *subscribed, says owned) member.Holding {
+func (g *group) next(m *subscribed, says owned) member.CurrentAssignment {
 	epoch := m.Epoch
 	switch {
-	case m.Stage == member.Settled && m.Epoch == g.targeted.Epoch:
-		return m.Holding
-	case m.Stage == member.Unrevoked && !says.free(m.Revoking):
-		return m.Holding
-	case m.Stage == member.Unrevoked:
+	case m.State == member.Stable && m.Epoch == g.targeted.Epoch:
+		return m.CurrentAssignment
+	case m.State == member.Unrevoked && !says.free(m.Revoking):
+		return m.CurrentAssignment
+	case m.State == member.Unrevoked:
 		epoch++
 	}
 	var to member.Partitions
@@ -61,23 +61,23 @@ func (g *group) next(m *subscribed, says owned) member.Holding {
 		to = t.Partitions
 	}
 	since := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
-	keeps, leaves := m.Assigned.Divide(to)
-	if revoking := member.SetOf(leaves, since); len(leaves) > 0 && !says.free(revoking) {
-		is := m.In(epoch)
-		is.Stage, is.Assigned, is.Revoking = member.Unrevoked, member.SetOf(keeps, since), revoking
+	keeps, leaves := m.Assigned.SplitBy(to)
+	if revoking := member.NewPartitions(leaves, since); len(leaves) > 0 && !says.free(revoking) {
+		is := m.WithEpoch(epoch)
+		is.State, is.Assigned, is.Revoking = member.Unrevoked, member.NewPartitions(keeps, since), revoking
 		return is
 	}
-	is := m.In(g.targeted.Epoch)
-	is.Stage, is.Revoking = member.Settled, nil
-	_, wants := to.Divide(m.Assigned)
+	is := m.WithEpoch(g.targeted.Epoch)
+	is.State, is.Revoking = member.Stable, nil
+	_, wants := to.SplitBy(m.Assigned)
 	for _, p := range wants {
 		if owner := g.owners[p]; owner == "" || owner == m.id {
 			keeps = append(keeps, p)
 		} else {
-			is.Stage = member.Unreleased
+			is.State = member.Unreleased
 		}
 	}
-	is.Assigned = member.SetOf(keeps, func(p member.Partition) int32 {
+	is.Assigned = member.NewPartitions(keeps, func(p member.Partition) int32 {
 		if epoch, had := m.Assigned.Epoch(p); had {
 			return epoch
 		}

@@ -15,17 +15,17 @@ func (g *group) Deadline() (next int64) {
 
 // due is when a member is removed unless it does something before, 0 if it is waited for anyhow.
 func (m *subscribed) due() int64 {
-	if m.Unanswered > 0 {
+	if m.PendingResponses > 0 {
 		return m.revokeBy
 	}
-	return coordination.EarlierDeadline(m.revokeBy, coordination.EarlierDeadline(m.HeardBy, m.joinBy))
+	return coordination.EarlierDeadline(m.revokeBy, coordination.EarlierDeadline(m.ExpiresAt, m.joinBy))
 }
 
 // overdue reports whether a member was not heard of for its session, or did not give up in time
 // what others wait for.
 func (m *subscribed) overdue(now int64) bool {
 	late := func(by int64) bool { return by != 0 && by <= now }
-	return late(m.revokeBy) || m.Unanswered == 0 && (late(m.HeardBy) || late(m.joinBy))
+	return late(m.revokeBy) || m.PendingResponses == 0 && (late(m.ExpiresAt) || late(m.joinBy))
 }
 
 // Expire implements offsets.Kind.
@@ -40,7 +40,7 @@ func (g *group) Expire(now int64) {
 		return
 	}
 	for _, m := range gone {
-		member.Later(now, &m.HeardBy, &m.revokeBy, &m.joinBy)
+		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeBy, &m.joinBy)
 	}
 }
 
@@ -58,7 +58,7 @@ func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS
 		return
 	}
 	if m.comesAt = 0; m.Instance == nil {
-		m.Lose(now, intervalMS)
+		m.OnDisconnect(now, intervalMS)
 		g.InvalidateDeadline()
 	}
 }
@@ -66,7 +66,7 @@ func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS
 // ShiftDeadlines implements offsets.Kind.
 func (g *group) ShiftDeadlines(by int64) {
 	for _, m := range g.members {
-		for _, due := range []*int64{&m.HeardBy, &m.revokeBy, &m.joinBy, &m.comesAt} {
+		for _, due := range []*int64{&m.ExpiresAt, &m.revokeBy, &m.joinBy, &m.comesAt} {
 			if *due != 0 {
 				*due += by
 			}
@@ -81,7 +81,7 @@ func (g *group) OnLoaded(now int64) {
 		if m.Classic != nil {
 			m.SessionMS = int64(m.Classic.SessionMS)
 		}
-		m.HeardBy = now + m.SessionMS
+		m.ExpiresAt = now + m.SessionMS
 		g.watch(now, m)
 	}
 }
@@ -89,7 +89,7 @@ func (g *group) OnLoaded(now int64) {
 // there takes note that a member asks, whatever it is answered. While the log takes no writes it
 // has more time to do what it has to: nobody can note that it did.
 func (g *group) there(now int64, m *subscribed, says owned, sessionMS int64) {
-	m.Seen(now, sessionMS)
+	m.Touch(now, sessionMS)
 	if g.in.all.Writable() {
 		return
 	}
@@ -104,7 +104,7 @@ func (g *group) there(now int64, m *subscribed, says owned, sessionMS int64) {
 // watch sees that a member gives up in time what it has to.
 func (g *group) watch(now int64, m *subscribed) {
 	m.revokeBy = 0
-	if m.Stage == member.Unrevoked && m.Classic == nil {
+	if m.State == member.Unrevoked && m.Classic == nil {
 		m.revokeBy = now + int64(m.RebalanceMS)
 	}
 }

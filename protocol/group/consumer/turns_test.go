@@ -40,7 +40,7 @@ func TestHeartbeatsAreKeptApart(t *testing.T) {
 
 // Members that come together make one assignment. What somebody left does not wait for that, once.
 func TestWhatIsFreeDoesNotWait(t *testing.T) {
-	g := &group{Charged: member.Charged{Group: &offsets.Group{}}, in: &Groups{config: Config{AssignmentInterval: member.Every(1000)}}, targeted: member.TargetEpoch{Epoch: 1, At: 5000}}
+	g := &group{BaseGroup: member.BaseGroup{Group: &offsets.Group{}}, in: &Groups{config: Config{AssignmentInterval: member.FixedInterval(1000)}}, targeted: member.TargetEpoch{Epoch: 1, Timestamp: 5000}}
 	for _, step := range []struct {
 		now       int64
 		free, due bool

@@ -8,17 +8,17 @@ import (
 // since Kafka 4.1 (KIP-1101).
 var (
 	// the group's epoch
-	epochType = &member.Type{Number: 3, New: member.Empty[member.GroupEpoch]}
+	epochType = &member.RecordType{Number: 3, New: member.NewValue[member.GroupEpoch]}
 	// what a member said
-	memberType = &member.Type{Number: 5, Each: true, New: member.Empty[member.Subscriber]}
+	memberType = &member.RecordType{Number: 5, HasSubject: true, New: member.NewValue[member.Metadata]}
 	// the epoch that targets are for
-	targetEpochType = &member.Type{Number: 6, New: member.Empty[member.TargetEpoch]}
+	targetEpochType = &member.RecordType{Number: 6, New: member.NewValue[member.TargetEpoch]}
 	// what a member is to have
-	targetType = &member.Type{Number: 7, Each: true, New: member.Empty[member.Target]}
+	targetType = &member.RecordType{Number: 7, HasSubject: true, New: member.NewValue[member.TargetAssignment]}
 	// what a member has
-	currentType = &member.Type{Number: 8, Each: true, New: member.Empty[member.Holding]}
+	currentType = &member.RecordType{Number: 8, HasSubject: true, New: member.NewValue[member.CurrentAssignment]}
 	// the topics that match a regular expression
-	regexType = &member.Type{Number: 16, Each: true, New: member.Empty[member.Matches]}
+	regexType = &member.RecordType{Number: 16, HasSubject: true, New: member.NewValue[member.ResolvedRegex]}
 
-	types = []*member.Type{epochType, memberType, targetEpochType, targetType, currentType, regexType}
+	types = []*member.RecordType{epochType, memberType, targetEpochType, targetType, currentType, regexType}
 )

@@ -19,9 +19,11 @@ func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.TopicLook
 	}
 	epoch := max(is.Number, 1)
 	taken := make(map[member.Partition]bool)
-	in := func(t *member.Type, of string) member.Key { return member.Key{Type: t, Group: old.ID, Of: of} }
+	in := func(t *member.RecordType, of string) member.Key {
+		return member.Key{RecordType: t, Group: old.ID, Subject: of}
+	}
 	records := old.Tombstones()
-	var all []*member.Subscriber
+	var all []*member.Metadata
 	for i := range is.Members {
 		m := &is.Members[i]
 		said, has, ok := asReader(m, topics)
@@ -37,13 +39,13 @@ func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.TopicLook
 			}
 		}
 		since := func(member.Partition) int32 { return epoch }
-		records = append(records, in(memberType, m.ID).Is(said), in(targetType, m.ID).Is(&member.Target{Partitions: member.SetOf(keeps, nil)}),
-			in(currentType, m.ID).Is(&member.Holding{Epoch: epoch, Previous: epoch, Assigned: member.SetOf(keeps, since)}))
+		records = append(records, in(memberType, m.ID).Record(said), in(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(keeps, nil)}),
+			in(currentType, m.ID).Record(&member.CurrentAssignment{Epoch: epoch, PreviousEpoch: epoch, Assigned: member.NewPartitions(keeps, since)}))
 	}
-	if member.TopicsRead(all, nil) > member.MaxRead {
+	if member.CountSubscriptions(all, nil) > member.MaxGroupSubscriptions {
 		return kerr.GroupMaxSizeReached
 	}
-	records = append(records, in(epochType, "").Is(&member.GroupEpoch{Epoch: epoch}), in(targetEpochType, "").Is(&member.TargetEpoch{Epoch: epoch}))
+	records = append(records, in(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}), in(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
 	if !c.all.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -57,7 +59,7 @@ func (c *Groups) upgrade(now int64, old *classic.Group, topics offsets.TopicLook
 
 // asReader is a member as one of a consumer group, and what it has: by the last assignment, or, if
 // that was taken back, by what it said when it joined.
-func asReader(m *classic.Member, topics offsets.TopicLookup) (said *member.Subscriber, has []member.Partition, ok bool) {
+func asReader(m *classic.Member, topics offsets.TopicLookup) (said *member.Metadata, has []member.Partition, ok bool) {
 	if len(m.Protocols) == 0 {
 		return nil, nil, false
 	}
@@ -65,9 +67,9 @@ func asReader(m *classic.Member, topics offsets.TopicLookup) (said *member.Subsc
 	if err := is.ReadFrom(m.Protocols[0].Metadata); err != nil {
 		return nil, nil, false
 	}
-	said = &member.Subscriber{
-		Instance: m.Instance, Rack: is.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost, Topics: member.Sorted(is.Topics), RebalanceMS: m.RebalanceMS,
-		Classic: &member.ClassicSide{SessionMS: m.SessionMS},
+	said = &member.Metadata{
+		Instance: m.Instance, Rack: is.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost, Topics: member.SortedUnique(is.Topics), RebalanceMS: m.RebalanceMS,
+		Classic: &member.ClassicMetadata{SessionMS: m.SessionMS},
 	}
 	for _, p := range m.Protocols {
 		said.Classic.Protocols = append(said.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})

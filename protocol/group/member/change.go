@@ -5,35 +5,35 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Learner is a kind of group whose records say one thing each.
-type Learner interface {
+// RecordApplier is a Membership whose state is stored as independent typed records.
+type RecordApplier interface {
 	offsets.Membership
-	// Learn takes what a record says; of names the member, or the expression, that it is about.
-	Learn(of string, v Value)
-	// Lose forgets what a key names.
-	Lose(k Key)
+	// ApplyRecord applies a record value. subject is the member ID or regular expression from its
+	// key, if any.
+	ApplyRecord(subject string, v Value)
+	// ApplyTombstone deletes the state identified by k.
+	ApplyTombstone(k Key)
 }
 
-// change is what a record of a group of kind K says; without a value, that what its key names is no
-// more.
-type change[K Learner] struct {
-	in    *offsets.Manager
-	turn  func(*offsets.Group) K
-	key   Key
-	value Value
-	at    int64 // as coordination.Record.At
+// change is a decoded record for a group of type K. A nil value is a tombstone.
+type change[K RecordApplier] struct {
+	manager   *offsets.Manager
+	convert   func(*offsets.Group) K
+	key       Key
+	value     Value
+	timestamp int64 // see coordination.Record.Timestamp
 }
 
-// Decode reads a record of one of the types of a kind, nil if it is of none of them. turn makes a
-// group one of that kind, without members.
-func Decode[K Learner](in *offsets.Manager, types []*Type, turn func(*offsets.Group) K, r coordination.Record) (coordination.Change, error) {
+// Decode decodes r, or returns nil if its type is not in types. convert must turn a group into an
+// empty group of type K.
+func Decode[K RecordApplier](manager *offsets.Manager, types []*RecordType, convert func(*offsets.Group) K, r coordination.Record) (coordination.Change, error) {
 	k, err := readKey(types, r.Key)
-	if err != nil || k.Type == nil {
+	if err != nil || k.RecordType == nil {
 		return nil, err
 	}
-	c := &change[K]{in: in, turn: turn, key: k, at: r.Timestamp}
+	c := &change[K]{manager: manager, convert: convert, key: k, timestamp: r.Timestamp}
 	if r.Value != nil {
-		c.value, err = k.Read(r.Value)
+		c.value, err = k.DecodeValue(r.Value)
 	}
 	return c, err
 }
@@ -42,24 +42,23 @@ func Decode[K Learner](in *offsets.Manager, types []*Type, turn func(*offsets.Gr
 func (c *change[K]) Key() string { return c.key.Group }
 
 // Record implements coordination.Change.
-func (c *change[K]) Record() coordination.Record { return c.key.Is(c.value) }
+func (c *change[K]) Record() coordination.Record { return c.key.Record(c.value) }
 
-// Apply implements coordination.Change. A group that there are offsets of, or that was of another
-// kind, becomes one of this kind by the first record that says something. Of a log that was cleaned
-// some records are missing, so none counts on others.
+// Apply implements coordination.Change. The first non-tombstone record converts the group to type
+// K. Log compaction removes records, so no record may depend on an earlier record.
 func (c *change[K]) Apply() {
-	c.in.ApplyChange(c.key.Group, c.value == nil, func(in *offsets.Group) {
-		in.EmptySince = max(in.EmptySince, c.at)
-		g, is := c.in.Membership(in.ID).(K)
+	c.manager.ApplyChange(c.key.Group, c.value == nil, func(base *offsets.Group) {
+		base.EmptySince = max(base.EmptySince, c.timestamp)
+		g, sameType := c.manager.Membership(base.ID).(K)
 		switch {
 		case c.value != nil:
-			if !is {
-				g = c.turn(in)
+			if !sameType {
+				g = c.convert(base)
 			}
-			in.Tombstoned = false
-			g.Learn(c.key.Of, c.value)
-		case is:
-			g.Lose(c.key)
+			base.Tombstoned = false
+			g.ApplyRecord(c.key.Subject, c.value)
+		case sameType:
+			g.ApplyTombstone(c.key)
 		}
 	})
 }

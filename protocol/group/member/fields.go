@@ -6,8 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// Tagged appends tags, those that have bytes, in order from 0.
-func Tagged(b []byte, tags ...[]byte) []byte {
+// AppendTags appends a tagged field section. Each field's index is its tag; nil fields are omitted.
+func AppendTags(b []byte, tags ...[]byte) []byte {
 	n := 0
 	for _, t := range tags {
 		if t != nil {
@@ -23,7 +23,8 @@ func Tagged(b []byte, tags ...[]byte) []byte {
 	return b
 }
 
-// ReadTags reads tags: each of them with one of the functions, by its number.
+// ReadTags consumes a tagged field section, calling read[tag] for each field and skipping unknown
+// tags.
 func ReadTags(b *kbin.Reader, read ...func(*kbin.Reader)) {
 	EachTag(b, func(tag uint32, field *kbin.Reader) {
 		if tag < uint32(len(read)) {
@@ -37,7 +38,7 @@ func EachTag(b *kbin.Reader, read func(tag uint32, field *kbin.Reader)) {
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
 		if size > uint32(len(b.Src)) {
-			b.Span(len(b.Src) + 1) // it is cut off
+			b.Span(len(b.Src) + 1) // truncated input: force a reader error
 			return
 		}
 		in := kbin.Reader{Src: b.Span(int(size))}
@@ -45,28 +46,28 @@ func EachTag(b *kbin.Reader, read func(tag uint32, field *kbin.Reader)) {
 	}
 }
 
-// number is a tag of eight bytes, left out if it says nothing.
-func number(n int64) []byte {
+// optionalInt64Tag encodes n as a tagged field value, or returns nil if n is 0.
+func optionalInt64Tag(n int64) []byte {
 	if n == 0 {
 		return nil
 	}
 	return kbin.AppendInt64(nil, n)
 }
 
-// AppendStrings appends a list as Kafka's records have it; ReadStrings reads it.
-func AppendStrings(b []byte, all []string) []byte {
-	return coordination.AppendList(b, all, kbin.AppendCompactString)
+// AppendStrings appends a compact array of compact strings.
+func AppendStrings(b []byte, values []string) []byte {
+	return coordination.AppendList(b, values, kbin.AppendCompactString)
 }
 
-// ReadStrings reads what AppendStrings appended.
+// ReadStrings decodes a compact array of compact strings.
 func ReadStrings(b *kbin.Reader) []string {
 	return coordination.ReadList(b, (*kbin.Reader).CompactString)
 }
 
-// AppendNumbers appends a list as Kafka's records have it; ReadNumbers reads it.
-func AppendNumbers(b []byte, all []int32) []byte {
-	return coordination.AppendList(b, all, kbin.AppendInt32)
+// AppendInt32s appends a compact array of int32 values.
+func AppendInt32s(b []byte, values []int32) []byte {
+	return coordination.AppendList(b, values, kbin.AppendInt32)
 }
 
-// ReadNumbers reads what AppendNumbers appended.
-func ReadNumbers(b *kbin.Reader) []int32 { return coordination.ReadList(b, (*kbin.Reader).Int32) }
+// ReadInt32s decodes a compact array of int32 values.
+func ReadInt32s(b *kbin.Reader) []int32 { return coordination.ReadList(b, (*kbin.Reader).Int32) }

@@ -1,22 +1,22 @@
 package member
 
-// Interval tells how many ms a group takes for something, or are to lie between two of the same:
-// each group may have its own setting. A nil one is 0.
+// Interval returns a per-group duration setting in milliseconds. A nil Interval is 0 for all
+// groups.
 type Interval func(group string) int64
 
-// Every is the same interval for all groups.
-func Every(ms int64) Interval { return func(string) int64 { return ms } }
+// FixedInterval returns an Interval of ms for all groups.
+func FixedInterval(ms int64) Interval { return func(string) int64 { return ms } }
 
-// Of is that of a group.
-func (i Interval) Of(group string) int64 {
+// ForGroup returns the interval for group in milliseconds.
+func (i Interval) ForGroup(group string) int64 {
 	if i == nil {
 		return 0
 	}
 	return i(group)
 }
 
-// Passed reports whether it has passed since the last, also if that lies ahead: another
-// coordinator's clock wrote it.
-func (i Interval) Passed(group string, last, now int64) bool {
-	return now < last || now >= last+i.Of(group)
+// HasElapsed reports whether the group's interval has elapsed since last. It also returns true if
+// last is in the future, which clock skew between coordinators can cause.
+func (i Interval) HasElapsed(group string, last, now int64) bool {
+	return now < last || now >= last+i.ForGroup(group)
 }

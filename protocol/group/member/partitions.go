@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Partition is one partition of a topic by its id: a topic that was made anew has others.
+// Partition identifies a partition by topic ID, which distinguishes recreated topics.
 type Partition struct {
 	Topic [16]byte
 	Index int32
@@ -18,21 +18,21 @@ func (p Partition) compare(q Partition) int {
 	return cmp.Or(bytes.Compare(p.Topic[:], q.Topic[:]), cmp.Compare(p.Index, q.Index))
 }
 
-// Partitions is a set of them as records have it: topics in order of id, each with its partitions
-// in order. It is shared, and never changed.
+// Partitions is an immutable set of partitions, sorted by topic ID and index as in records.
 type Partitions []TopicPartitions
 
-// TopicPartitions are partitions of one topic, in order.
+// TopicPartitions holds the sorted partitions of one topic.
 type TopicPartitions struct {
 	Topic   [16]byte
 	Indexes []int32
-	// Epochs are those of the assignment that gave each of them to its owner (KIP-1251); nil where
-	// that is not of interest.
+	// Epochs holds the assignment epoch of each partition (KIP-1251), or nil if epochs are not
+	// tracked.
 	Epochs []int32
 }
 
-// SetOf makes a set of partitions, with an epoch for each if epochs are given.
-func SetOf(all []Partition, epoch func(Partition) int32) (s Partitions) {
+// NewPartitions builds a set from all, which it modifies. If epoch is non-nil, it supplies each
+// partition's assignment epoch.
+func NewPartitions(all []Partition, epoch func(Partition) int32) (s Partitions) {
 	slices.SortFunc(all, Partition.compare)
 	for _, p := range slices.Compact(all) {
 		if n := len(s); n == 0 || s[n-1].Topic != p.Topic {
@@ -57,8 +57,7 @@ func (s Partitions) All() (all []Partition) {
 	return all
 }
 
-// Epoch returns the epoch in which a partition was given to its owner, 0 if it is not known; ok is
-// false if the partition is not in the set.
+// Epoch returns the assignment epoch of p, or 0 if unknown. ok is false if p is not in the set.
 func (s Partitions) Epoch(p Partition) (epoch int32, ok bool) {
 	at, ok := slices.BinarySearchFunc(s, p.Topic, func(t TopicPartitions, id [16]byte) int { return bytes.Compare(t.Topic[:], id[:]) })
 	if !ok {
@@ -77,8 +76,8 @@ func (s Partitions) Has(p Partition) bool {
 	return ok
 }
 
-// Divide returns the partitions that are in another set, and those that are not.
-func (s Partitions) Divide(other Partitions) (in, out []Partition) {
+// SplitBy returns the intersection of s and other, and the remainder of s.
+func (s Partitions) SplitBy(other Partitions) (in, out []Partition) {
 	for _, p := range s.All() {
 		if other.Has(p) {
 			in = append(in, p)
@@ -89,14 +88,14 @@ func (s Partitions) Divide(other Partitions) (in, out []Partition) {
 	return in, out
 }
 
-// Equal reports whether the partitions are the same, whenever they were given.
+// Equal reports whether both sets contain the same partitions, ignoring epochs.
 func (s Partitions) Equal(other Partitions) bool {
 	return slices.EqualFunc(s, other, func(a, b TopicPartitions) bool {
 		return a.Topic == b.Topic && slices.Equal(a.Indexes, b.Indexes)
 	})
 }
 
-// Size is about what it takes in memory.
+// Size returns the estimated memory usage in bytes.
 func (s Partitions) Size() (n int64) {
 	for _, t := range s {
 		n += 64 + 8*int64(len(t.Indexes))
@@ -104,25 +103,25 @@ func (s Partitions) Size() (n int64) {
 	return n
 }
 
-// AppendTo appends the set as Kafka's records have it.
+// AppendTo appends the Kafka record encoding of s to b.
 func (s Partitions) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(s))
 	for _, t := range s {
-		b = AppendNumbers(kbin.AppendUuid(b, t.Topic), t.Indexes)
+		b = AppendInt32s(kbin.AppendUuid(b, t.Topic), t.Indexes)
 		var epochs []byte
 		if t.Epochs != nil {
-			epochs = AppendNumbers(nil, t.Epochs)
+			epochs = AppendInt32s(nil, t.Epochs)
 		}
-		b = Tagged(b, epochs)
+		b = AppendTags(b, epochs)
 	}
 	return b
 }
 
-// ReadPartitions reads what AppendTo appended.
+// ReadPartitions decodes a set encoded by Partitions.AppendTo.
 func ReadPartitions(b *kbin.Reader) (s Partitions) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		t := TopicPartitions{Topic: b.Uuid(), Indexes: ReadNumbers(b)}
-		ReadTags(b, func(in *kbin.Reader) { t.Epochs = ReadNumbers(in) })
+		t := TopicPartitions{Topic: b.Uuid(), Indexes: ReadInt32s(b)}
+		ReadTags(b, func(in *kbin.Reader) { t.Epochs = ReadInt32s(in) })
 		s = append(s, t)
 	}
 	return s

@@ -11,84 +11,84 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Type is a type of Kafka's records in __consumer_offsets: what they say of a group.
-type Type struct {
-	Number int16 // their keys begin with it
-	// Each reports that there is one for each member of a group, or for each regular expression.
-	Each bool
-	New  func() Value // an empty value
+// RecordType describes a Kafka group record type in __consumer_offsets.
+type RecordType struct {
+	Number int16 // first field of the record key
+	// HasSubject reports whether the key includes a member ID or regular expression.
+	HasSubject bool
+	New        func() Value // allocates an empty value
 }
 
-// Value is what a record says.
+// Value is the decoded value of a group record.
 type Value interface {
 	// AppendTo appends the fields of Kafka's schema, with their tags.
 	AppendTo([]byte) []byte
-	// ReadFrom reads them.
+	// ReadFrom decodes the fields written by AppendTo.
 	ReadFrom(*kbin.Reader)
 }
 
-// Empty is New of a type whose values are of T.
-func Empty[T any, P interface {
+// NewValue allocates a zero T, for use as RecordType.New.
+func NewValue[T any, P interface {
 	*T
 	Value
 }]() Value {
 	return P(new(T))
 }
 
-// Key is the key of a record: its type, and which member or expression of the group it is about, if
-// of one.
+// Key is a decoded record key. Subject is the member ID or regular expression, if the type has a
+// subject.
 type Key struct {
-	*Type
-	Group string
-	Of    string
+	*RecordType
+	Group   string
+	Subject string
 }
 
-func (k Key) bytes() []byte {
+func (k Key) encode() []byte {
 	b := kbin.AppendString(kbin.AppendInt16(nil, k.Number), k.Group)
-	if k.Each {
-		b = kbin.AppendString(b, k.Of)
+	if k.HasSubject {
+		b = kbin.AppendString(b, k.Subject)
 	}
 	return b
 }
 
-// Is returns the record with which a value is written; nil deletes it.
-func (k Key) Is(v Value) coordination.Record {
-	r := coordination.Record{Key: k.bytes()}
+// Record encodes a record with key k and value v. A nil v produces a tombstone.
+func (k Key) Record(v Value) coordination.Record {
+	r := coordination.Record{Key: k.encode()}
 	if v != nil {
 		r.Value = v.AppendTo(kbin.AppendInt16(nil, 0))
 	}
 	return r
 }
 
-// readKey reads a record's key; its type is nil if it is none of these.
-func readKey(types []*Type, key []byte) (Key, error) {
+// readKey decodes a record key. The result has a nil RecordType if its type is not in types.
+func readKey(types []*RecordType, key []byte) (Key, error) {
 	for _, t := range types {
 		if len(key) < 2 || uint16(t.Number) != binary.BigEndian.Uint16(key) {
 			continue
 		}
 		b := kbin.Reader{Src: key[2:]}
-		k := Key{Type: t, Group: b.String()}
-		if t.Each {
-			k.Of = b.String()
+		k := Key{RecordType: t, Group: b.String()}
+		if t.HasSubject {
+			k.Subject = b.String()
 		}
-		if err := b.Complete(); err != nil || !bytes.Equal(k.bytes(), key) {
-			return k, fmt.Errorf("group: key of a record of type %d: %w", t.Number, offsets.KeyDecodeError(err))
+		if err := b.Complete(); err != nil || !bytes.Equal(k.encode(), key) {
+			return k, fmt.Errorf("group: decoding key of record type %d: %w", t.Number, offsets.KeyDecodeError(err))
 		}
 		return k, nil
 	}
 	return Key{}, nil
 }
 
-// Read reads a record's value. Kafka has only added tags to them so far, which whoever does not
-// know them passes over.
-func (t *Type) Read(value []byte) (Value, error) {
+// DecodeValue decodes a record value. Only version 0 exists: Kafka extends these schemas with
+// tagged fields, and unknown tags are skipped.
+func (t *RecordType) DecodeValue(value []byte) (Value, error) {
 	b, v := kbin.Reader{Src: value}, t.New()
 	if version := b.Int16(); version != 0 {
-		return nil, fmt.Errorf("group: version %d of a record of type %d", version, t.Number)
+		return nil, fmt.Errorf("group: unsupported version %d of record type %d", version, t.Number)
 	}
 	v.ReadFrom(&b)
 	if err := b.Complete(); err != nil {
-		return nil, fmt.Errorf("group: value of a record of type %d: %w", t.Number, err)
+		return nil, fmt.Errorf("group: decoding value of record type %d: %w", t.Number, err)
 	}
 	return v, nil
 }

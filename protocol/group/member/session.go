@@ -5,20 +5,21 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Epochs that members name in heartbeats and that are none.
+// Special member epochs in heartbeat requests.
 const (
-	Joins        = 0
-	Leaves       = -1
-	LeavesAWhile = -2 // a static member, which comes back before its session ends
+	JoinEpoch        = 0
+	LeaveEpoch       = -1
+	StaticLeaveEpoch = -2 // a static member leaves and intends to rejoin within its session
 )
 
-// SoonestBeatMS is how soon members come again that wait for others.
-const SoonestBeatMS = 500
+// MinHeartbeatIntervalMS is the shortened heartbeat interval of members that are waiting for a
+// rebalance.
+const MinHeartbeatIntervalMS = 500
 
-// LaterMS is when, in ms, it is tried again to remove members while the log takes no writes.
-const LaterMS = 1000
+// RemovalRetryMS is the delay between attempts to remove members while the log is read-only.
+const RemovalRetryMS = 1000
 
-// Kafka's names of the states of a group whose coordinator assigns.
+// Kafka state names of groups with server-side assignment.
 const (
 	EmptyState       = "Empty"
 	AssigningState   = "Assigning"
@@ -26,60 +27,60 @@ const (
 	StableState      = "Stable"
 )
 
-// lostShare is the part of a session that is left to a member whose connection is gone.
-const lostShare = 3
+// disconnectTimeoutDivisor divides the session timeout after a member disconnects.
+const disconnectTimeoutDivisor = 3
 
-// Session is how long somebody is a member without being heard of, in the kinds whose members send
-// heartbeats only.
+// Session is the session timer of a consumer, share or streams group member.
 type Session struct {
-	HeardBy    int64 // its end
-	SessionMS  int64
-	Unanswered int // answers that wait for a write; nobody expects to hear of who has none
+	ExpiresAt        int64 // session deadline in Unix milliseconds
+	SessionMS        int64
+	PendingResponses int // responses awaiting a commit; the session does not expire meanwhile
 }
 
-// Lose ends a session sooner: the connection is gone by which its member was heard of, as when a
-// process dies. One that lives comes again by another, and has a whole session then. Who comes so
-// seldom that it might miss that keeps what it has.
-func (s *Session) Lose(now, intervalMS int64) {
-	if left := s.SessionMS / lostShare; s.HeardBy != 0 && 2*intervalMS <= left {
-		s.HeardBy = min(s.HeardBy, now+left)
+// OnDisconnect shortens the session after the member's connection closes, which may indicate a
+// crash. A live member reconnects and renews it. The session is unchanged if the shorter timeout
+// would not cover two heartbeat intervals.
+func (s *Session) OnDisconnect(now, intervalMS int64) {
+	if graceMS := s.SessionMS / disconnectTimeoutDivisor; s.ExpiresAt != 0 && 2*intervalMS <= graceMS {
+		s.ExpiresAt = min(s.ExpiresAt, now+graceMS)
 	}
 }
 
-// Seen begins a member's session anew whatever becomes of its request: who asks is there, also
-// while the log takes no writes.
-func (s *Session) Seen(now, sessionMS int64) {
+// Touch renews the session with timeout sessionMS. Call it for every request, because even a
+// request rejected by a read-only log shows that the member is alive.
+func (s *Session) Touch(now, sessionMS int64) {
 	if sessionMS < s.SessionMS {
-		s.HeardBy = 0
+		s.ExpiresAt = 0
 	}
 	s.SessionMS = sessionMS
 	s.renew(now)
 }
 
-// renew has the session last from now on, and no shorter than it was to: after a load sessions
-// begin when the coordinator before has stopped answering, which may be later than now.
-func (s *Session) renew(now int64) { s.HeardBy = max(s.HeardBy, now+s.SessionMS) }
+// renew extends the session but never shortens it. After failover, sessions start when the previous
+// coordinator must have stopped responding, which may be later than now.
+func (s *Session) renew(now int64) { s.ExpiresAt = max(s.ExpiresAt, now+s.SessionMS) }
 
-// Later postpones those of a member's deadlines that have passed, as it could not be removed.
-func Later(now int64, deadlines ...*int64) {
-	for _, due := range deadlines {
-		if *due != 0 && *due <= now {
-			*due = now + LaterMS
+// PostponeExpired moves each expired deadline to now plus RemovalRetryMS after a failed member
+// removal.
+func PostponeExpired(now int64, deadlines ...*int64) {
+	for _, deadline := range deadlines {
+		if *deadline != 0 && *deadline <= now {
+			*deadline = now + RemovalRetryMS
 		}
 	}
 }
 
-// Hear begins a member's session anew: now, and again when its answer leaves, if that is held. by
-// is what else is not due before that, nil for nothing.
-func (s *Session) Hear(now int64, g *offsets.Group, by *int64) {
+// RenewThroughCommit renews the session now and again when a deferred response is sent.
+// otherDeadline, if non-nil, is another member deadline that is suspended until then.
+func (s *Session) RenewThroughCommit(now int64, g *offsets.Group, otherDeadline *int64) {
 	s.renew(now)
 	if g.OnCommit(func(now int64) int64 {
-		s.Unanswered--
-		if s.renew(now); by != nil {
-			return coordination.EarlierDeadline(s.HeardBy, *by)
+		s.PendingResponses--
+		if s.renew(now); otherDeadline != nil {
+			return coordination.EarlierDeadline(s.ExpiresAt, *otherDeadline)
 		}
-		return s.HeardBy
+		return s.ExpiresAt
 	}) {
-		s.Unanswered++
+		s.PendingResponses++
 	}
 }

@@ -2,25 +2,26 @@ package member
 
 import "testing"
 
-// Sessions begin a second after a load, for the coordinator before may answer until then. A
-// heartbeat within that second must not take it back: the next one may go to the old coordinator.
-func TestAHeartbeatShortensNoSession(t *testing.T) {
-	s := Session{SessionMS: 6000, HeardBy: 1000 + 6000}
-	if s.Seen(150, 6000); s.HeardBy != 7000 {
-		t.Errorf("the session ends at %d, and was to last until 7000", s.HeardBy)
+// Sessions start one second after loading, because the previous coordinator may respond until then.
+// An earlier heartbeat must preserve that extension, since the next heartbeat may reach the old
+// coordinator.
+func TestSessionNotShortenedByHeartbeat(t *testing.T) {
+	s := Session{SessionMS: 6000, ExpiresAt: 1000 + 6000}
+	if s.Touch(150, 6000); s.ExpiresAt != 7000 {
+		t.Errorf("got deadline %d, want 7000", s.ExpiresAt)
 	}
-	if s.Seen(2000, 6000); s.HeardBy != 8000 {
-		t.Errorf("it ends at %d after a heartbeat at 2000", s.HeardBy)
+	if s.Touch(2000, 6000); s.ExpiresAt != 8000 {
+		t.Errorf("got deadline %d after a heartbeat at 2000, want 8000", s.ExpiresAt)
 	}
-	if s.Seen(2000, 3000); s.HeardBy != 5000 {
-		t.Errorf("it ends at %d, and sessions were set to 3000", s.HeardBy)
+	if s.Touch(2000, 3000); s.ExpiresAt != 5000 {
+		t.Errorf("got deadline %d after reducing the timeout, want 5000", s.ExpiresAt)
 	}
 }
 
-// Nor does it if sessions were set to be a little longer meanwhile.
-func TestALongerSettingShortensNoSession(t *testing.T) {
-	s := Session{SessionMS: 6000, HeardBy: 1000 + 6000}
-	if s.Seen(150, 6100); s.HeardBy != 7000 || s.SessionMS != 6100 {
-		t.Errorf("a session of %d ends at %d, and was to last until 7000", s.SessionMS, s.HeardBy)
+// A slightly longer session timeout must preserve the failover extension.
+func TestSessionNotShortenedByLongerTimeout(t *testing.T) {
+	s := Session{SessionMS: 6000, ExpiresAt: 1000 + 6000}
+	if s.Touch(150, 6100); s.ExpiresAt != 7000 || s.SessionMS != 6100 {
+		t.Errorf("got timeout %d and deadline %d, want 6100 and 7000", s.SessionMS, s.ExpiresAt)
 	}
 }

@@ -9,45 +9,44 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// The records of offsets stand on disks and are read by other builds, and by Kafka's tools: these
-// are their bytes.
-func TestOffsetsAreWhatTheyWere(t *testing.T) {
+// The record encoding must be stable because other versions and Kafka's tools read it.
+func TestOffsetRecordEncodingGolden(t *testing.T) {
 	for name, test := range map[string]struct {
 		record     coordination.Record
 		key, value string
 	}{
-		"an offset": {
+		"default retention": {
 			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, topicID: [16]byte{1}}),
 			"00010001670001740000" + "0002",
 			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0100" + "1001000000000000000000000000000000",
 		},
-		"an offset that is kept for a time of its own": {
+		"explicit expiration time": {
 			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, expireTime: 9, topicID: [16]byte{1}}),
 			"00010001670001740000" + "0002",
 			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0200" + "1001000000000000000000000000000000" + "f2e401" + "08" + "0000000000000009",
 		},
 	} {
 		if got := hex.EncodeToString(test.record.Key); got != test.key {
-			t.Errorf("%s: key %s, want %s", name, got, test.key)
+			t.Errorf("%s: got key %s, want %s", name, got, test.key)
 		}
 		if got := hex.EncodeToString(test.record.Value); got != test.value {
-			t.Errorf("%s: value %s, want %s", name, got, test.value)
+			t.Errorf("%s: got value %s, want %s", name, got, test.value)
 		}
 	}
 }
 
-// Version 1 of Kafka's record has a field for an offset's own time of expiry, -1 if there is none.
-func TestExpiryInKafkasFirstRecords(t *testing.T) {
-	for said, want := range map[int64]int64{9: 9, -1: 0} {
+// Version 1 offset records have an expiration timestamp, which is -1 if unset.
+func TestOffsetRecordV1ExpireTimestamp(t *testing.T) {
+	for stored, want := range map[int64]int64{9: 9, -1: 0} {
 		v := kmsg.NewOffsetCommitValue()
-		v.Version, v.Offset, v.CommitTimestamp, v.ExpireTimestamp = 1, 5, 6, said
-		c := New(Config{}, strangers{})
+		v.Version, v.Offset, v.CommitTimestamp, v.ExpireTimestamp = 1, 5, 6, stored
+		c := New(Config{}, fakeGroupTypes{})
 		err := c.Replay(coordination.NoProducer, coordination.Record{Key: offsetRecordKey("g", offsetKey{"t", 2}), Value: v.AppendTo(nil)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := c.groups["g"].offsets[offsetKey{"t", 2}]; got.expireTime != want || got.offset != 5 {
-			t.Errorf("%d: %+v", said, got)
+			t.Errorf("%d: %+v", stored, got)
 		}
 	}
 }

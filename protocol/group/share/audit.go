@@ -13,8 +13,8 @@ func (g *group) Audit(w io.Writer) error {
 	sum := g.begun.size()
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
-		fmt.Fprintf(w, "%s %x %+v\n", id, (&subscriber{m.Subscriber}).AppendTo(nil), m.Holding)
-		sum += int64(2*len(id)) + m.Subscriber.Size() + m.Assigned.Size()
+		fmt.Fprintf(w, "%s %x %+v\n", id, (&subscriber{m.Metadata}).AppendTo(nil), m.CurrentAssignment)
+		sum += int64(2*len(id)) + m.Metadata.Size() + m.Assigned.Size()
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
 		fmt.Fprintf(w, "%s is to have %v\n", id, g.targets[id].Partitions)

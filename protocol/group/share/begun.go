@@ -52,7 +52,7 @@ func (c *Groups) begin(now int64, id string, more []BegunTopic, less [][16]byte)
 	if !g.HasCapacity(next.size() - g.begun.size()) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return g.Write([]coordination.Record{g.Key(epochType, "").Is(&groupEpoch{g.GroupEpoch}), g.Key(begunType, "").Is(&next)})
+	return g.Write([]coordination.Record{g.Key(epochType, "").Record(&groupEpoch{g.GroupEpoch}), g.Key(begunType, "").Record(&next)})
 }
 
 // FindTopic returns the entry for a topic ID, or the zero value if it is not found. topics must be

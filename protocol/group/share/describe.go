@@ -14,7 +14,7 @@ import (
 
 // Describe describes a group as ShareGroupDescribe does. Topics that are gone are left out of
 // what members have.
-func (c *Groups) Describe(id string, named member.TopicNamed) kmsg.ShareGroupDescribeResponseGroup {
+func (c *Groups) Describe(id string, named member.TopicNameLookup) kmsg.ShareGroupDescribeResponseGroup {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID, out.AuthorizedOperations, out.Assignor = id, math.MinInt32, "simple"
 	out.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
@@ -28,7 +28,7 @@ func (c *Groups) Describe(id string, named member.TopicNamed) kmsg.ShareGroupDes
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
 		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames = m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
-		for _, t := range member.Described(m.Assigned, named).TopicPartitions {
+		for _, t := range member.DescribeAssignment(m.Assigned, named).TopicPartitions {
 			has := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
 			has.TopicID, has.Topic, has.Partitions = t.TopicID, t.Topic, t.Partitions
 			d.Assignment.TopicPartitions = append(d.Assignment.TopicPartitions, has)

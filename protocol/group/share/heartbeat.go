@@ -16,7 +16,7 @@ import (
 
 // Heartbeat takes a ShareGroupHeartbeat request (KIP-932): it is how members join, say what
 // they read, learn where they are to read it, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.Surroundings, reply coordination.Reply) {
+func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.RequestContext, reply coordination.Reply) {
 	refuse := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -25,11 +25,11 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHe
 	c.all.HandleRequest(r.GroupID, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
 }
 
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.Surroundings) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
+func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.RequestContext) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
 	if err := refused(r); err != nil {
 		return nil, err
 	}
-	g, err := c.groupFor(now, r.GroupID, r.MemberEpoch == member.Joins)
+	g, err := c.groupFor(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
 	if err != nil {
 		return nil, err
 	}
@@ -37,21 +37,21 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbe
 	if err != nil {
 		return nil, err
 	}
-	if r.MemberEpoch == member.Leaves {
+	if r.MemberEpoch == member.LeaveEpoch {
 		return g.left(m, r)
 	}
-	m.Seen(now, around.SessionTimeoutMS)
-	if err := g.note(m, heard(&m.Subscriber, client.Cut(), r), around); err != nil {
+	m.Touch(now, around.SessionTimeoutMS)
+	if err := g.note(m, heard(&m.Metadata, client.WithTruncatedID(), r), around); err != nil {
 		return nil, err
 	}
 	m = g.members[r.MemberID]
-	m.Seen(now, around.SessionTimeoutMS)
+	m.Touch(now, around.SessionTimeoutMS)
 	had := m.Assigned
 	if err := g.advance(now, m, around); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
-	m.Hear(now, g.Group, nil)
-	g.OnSessionRenewed(m.HeardBy)
+	m.RenewThroughCommit(now, g.Group, nil)
+	g.OnSessionRenewed(m.ExpiresAt)
 	full := r.MemberEpoch != m.Epoch || r.SubscribedTopicNames != nil || !m.Assigned.Equal(had)
 	return g.answer(r, m, around, full), nil
 }
@@ -60,13 +60,13 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbe
 func (g *group) welcome(r *kmsg.ShareGroupHeartbeatRequest) (*sharer, *protocol.Error) {
 	m, most := g.members[r.MemberID], g.in.config.MaxSize
 	switch {
-	case m == nil && r.MemberEpoch != member.Joins:
+	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	case m == nil && len(g.members) >= most:
 		return nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", most)
 	case m == nil:
 		return &sharer{id: r.MemberID}, nil
-	case r.MemberEpoch > member.Joins && r.MemberEpoch != m.Epoch && r.MemberEpoch != m.Previous:
+	case r.MemberEpoch > member.JoinEpoch && r.MemberEpoch != m.Epoch && r.MemberEpoch != m.PreviousEpoch:
 		return nil, protocol.Errorf(kerr.FencedMemberEpoch, "The share group member has epoch %d, and the coordinator knows it by %d. It must rejoin.", r.MemberEpoch, m.Epoch)
 	}
 	return m, nil
@@ -74,16 +74,16 @@ func (g *group) welcome(r *kmsg.ShareGroupHeartbeatRequest) (*sharer, *protocol.
 
 // refused tells why a heartbeat cannot be one, nil if it can.
 func refused(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
-	if err := (member.Sender{Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch}).Refused(); err != nil {
+	if err := (member.Identity{Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch}).Validate(); err != nil {
 		return err
 	}
 	switch {
-	case r.MemberEpoch < member.Leaves:
+	case r.MemberEpoch < member.LeaveEpoch:
 		return protocol.Errorf(kerr.InvalidRequest, "MemberEpoch is invalid.")
-	case r.MemberEpoch == member.Joins && len(r.SubscribedTopicNames) == 0:
+	case r.MemberEpoch == member.JoinEpoch && len(r.SubscribedTopicNames) == 0:
 		return protocol.Errorf(kerr.InvalidRequest, "SubscribedTopicNames must be set in first request.")
-	case len(r.SubscribedTopicNames) > member.MaxSubscribed:
-		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics.", member.MaxSubscribed)
+	case len(r.SubscribedTopicNames) > member.MaxSubscribedTopics:
+		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics.", member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
@@ -109,48 +109,48 @@ func (c *Groups) groupFor(now int64, id string, make bool) (*group, *protocol.Er
 }
 
 // heard is what a member says of itself after a heartbeat: what it leaves out is as before.
-func heard(v *member.Subscriber, client member.Client, r *kmsg.ShareGroupHeartbeatRequest) *member.Subscriber {
+func heard(v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest) *member.Metadata {
 	said := *v
 	said.ClientID, said.ClientHost = client.ID, client.Host
 	if r.RackID != nil {
 		said.Rack = r.RackID
 	}
 	if r.SubscribedTopicNames != nil {
-		said.Topics = member.Sorted(r.SubscribedTopicNames)
+		said.Topics = member.SortedUnique(r.SubscribedTopicNames)
 	}
 	return &said
 }
 
 // note writes what a member says of itself, if that is new, with the group's next epoch if the
 // assignment rests on it.
-func (g *group) note(m *sharer, said *member.Subscriber, around member.Surroundings) *protocol.Error {
+func (g *group) note(m *sharer, said *member.Metadata, around member.RequestContext) *protocol.Error {
 	var records []coordination.Record
-	joins, was := g.members[m.id] == nil, &m.Subscriber
+	joins, was := g.members[m.id] == nil, &m.Metadata
 	if joins {
 		was = nil
 	}
-	if joins || !m.Subscriber.Same(said) {
-		records = append(records, g.Key(memberType, m.id).Is(&subscriber{*said}))
+	if joins || !m.Metadata.Equal(said) {
+		records = append(records, g.Key(memberType, m.id).Record(&subscriber{*said}))
 	}
 	says := len(records) > 0
 	if !says && g.seen == around.Version {
 		return nil
 	}
-	if err := g.Stuck(around.Version, says); err != nil {
+	if err := g.CheckWriteBlocked(around.Version, says); err != nil {
 		return err
 	}
-	all := member.Everybody(m.id, said, g.members)
-	if err := member.TooMuch(all, &m.Subscriber, nil); err != nil {
+	all := member.CollectMetadata(m.id, said, g.members)
+	if err := member.CheckSubscriptionLimit(all, &m.Metadata, nil); err != nil {
 		return err
 	}
-	hash, _, needs := member.HashOf(all, nil, around.Topics)
-	if says && !member.Fits(g.Group, all, was, nil, around.Topics, needs) {
+	hash, _, needs := member.ComputeMetadataHash(all, nil, around.Topics)
+	if says && !member.FitsMemoryBudget(g.Group, all, was, nil, around.Topics, needs) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 	if joins || hash != g.Hash || !slices.Equal(m.Topics, said.Topics) {
-		records = append(records, g.Key(epochType, "").Is(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
+		records = append(records, g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
 	}
-	if err := g.Note(around.Version, says, records); err != nil {
+	if err := g.WriteUpdate(around.Version, says, records); err != nil {
 		return err
 	}
 	g.seen = around.Version
@@ -158,9 +158,9 @@ func (g *group) note(m *sharer, said *member.Subscriber, around member.Surroundi
 }
 
 // advance has targets decided if something has changed and it is time, and a member have its own.
-func (g *group) advance(now int64, m *sharer, around member.Surroundings) *kerr.Error {
+func (g *group) advance(now int64, m *sharer, around member.RequestContext) *kerr.Error {
 	last := g.targeted
-	if g.Epoch > last.Epoch && (last.Epoch == 0 || g.in.config.AssignmentInterval.Passed(g.ID, last.At, now)) {
+	if g.Epoch > last.Epoch && (last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now)) {
 		if err := g.assign(now, around.Topics); err != nil {
 			return err
 		}
@@ -168,11 +168,11 @@ func (g *group) advance(now int64, m *sharer, around member.Surroundings) *kerr.
 	if m.Epoch == g.targeted.Epoch {
 		return nil
 	}
-	next := holding{m.In(g.targeted.Epoch)}
+	next := holding{m.WithEpoch(g.targeted.Epoch)}
 	if next.Assigned = nil; g.targets[m.id] != nil {
 		next.Assigned = g.targets[m.id].Partitions
 	}
-	return g.Write([]coordination.Record{g.Key(currentType, m.id).Is(&next)})
+	return g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)})
 }
 
 // assign decides anew where each member is to read, and notes which partitions the group has begun
@@ -189,15 +189,15 @@ func (g *group) assign(now int64, topics offsets.TopicLookup) *kerr.Error {
 		for _, p := range gets {
 			has = append(has, member.Partition{Topic: all[p.Topic].ID, Index: p.Index})
 		}
-		next := &member.Target{Partitions: member.SetOf(has, nil)}
+		next := &member.TargetAssignment{Partitions: member.NewPartitions(has, nil)}
 		if before := g.targets[members[i]]; before == nil || !before.Partitions.Equal(next.Partitions) {
-			records = append(records, g.Key(targetType, members[i]).Is(next))
+			records = append(records, g.Key(targetType, members[i]).Record(next))
 		}
 	}
 	if began := g.begun.with(all, topics); !slices.EqualFunc(began, g.begun, BegunTopic.equal) {
-		records = append(records, g.Key(begunType, "").Is(&began))
+		records = append(records, g.Key(begunType, "").Record(&began))
 	}
-	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.Epoch, At: now}))
+	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
 // wishes are the topics that members read, which assignors know by number, and what each of them
@@ -261,12 +261,12 @@ func (v begun) with(more []BegunTopic, topics offsets.TopicLookup) begun {
 
 // answer tells a member its epoch and, if it is to know, its assignment. Who came after the last
 // one asks again sooner.
-func (g *group) answer(r *kmsg.ShareGroupHeartbeatRequest, m *sharer, around member.Surroundings, full bool) *kmsg.ShareGroupHeartbeatResponse {
+func (g *group) answer(r *kmsg.ShareGroupHeartbeatRequest, m *sharer, around member.RequestContext, full bool) *kmsg.ShareGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := m.id
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(around.HeartbeatIntervalMS)
 	if m.Epoch < g.Epoch {
-		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.SoonestBeatMS, int64(len(g.members)))))
+		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
 	if !full {
 		return out

@@ -16,12 +16,12 @@ import (
 // partitions: several may read the same one, whose leader gives each record to one of them. So
 // nobody has to give anything up before another one gets it, and a member has its target at once.
 type group struct {
-	member.Charged
+	member.BaseGroup
 	in *Groups
 	member.GroupEpoch
 	targeted member.TargetEpoch
 	members  map[string]*sharer
-	targets  map[string]*member.Target // by member id
+	targets  map[string]*member.TargetAssignment // by member id
 	begun    begun
 
 	// seen are the topics by which hash is right, as Surroundings.Version; 0 has them looked at
@@ -31,8 +31,8 @@ type group struct {
 // sharer is a member of such a group.
 type sharer struct {
 	id string
-	member.Subscriber
-	member.Holding
+	member.Metadata
+	member.CurrentAssignment
 	member.Session
 }
 
@@ -57,7 +57,7 @@ func New(all *offsets.Manager, config Config) *Groups { return &Groups{all, conf
 
 // turn makes a group one of this kind, without members.
 func (c *Groups) turn(in *offsets.Group) *group {
-	g := &group{Charged: member.Charged{Group: in}, in: c, members: make(map[string]*sharer), targets: make(map[string]*member.Target)}
+	g := &group{BaseGroup: member.BaseGroup{Group: in}, in: c, members: make(map[string]*sharer), targets: make(map[string]*member.TargetAssignment)}
 	in.SetMembership(g)
 	return g
 }
@@ -85,7 +85,7 @@ func (g *group) Type() string { return offsets.Share }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "share", Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: "share", Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targeted.Timestamp}
 }
 
 // IsEmpty implements offsets.Kind.
@@ -113,18 +113,18 @@ func (g *group) Tombstones() (records []coordination.Record) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		records = append(records, g.without(id)...)
 	}
-	return append(records, g.Gone("", targetEpochType, begunType, epochType)...)
+	return append(records, g.TombstonesFor("", targetEpochType, begunType, epochType)...)
 }
 
 func (g *group) without(member string) []coordination.Record {
-	return g.Gone(member, currentType, targetType, memberType)
+	return g.TombstonesFor(member, currentType, targetType, memberType)
 }
 
 // Deadline implements offsets.Kind.
 func (g *group) Deadline() (next int64) {
 	for _, m := range g.members {
-		if m.Unanswered == 0 {
-			next = coordination.EarlierDeadline(next, m.HeardBy)
+		if m.PendingResponses == 0 {
+			next = coordination.EarlierDeadline(next, m.ExpiresAt)
 		}
 	}
 	return next
@@ -134,7 +134,7 @@ func (g *group) Deadline() (next int64) {
 func (g *group) Expire(now int64) {
 	var gone []*sharer
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		if m := g.members[id]; m.Unanswered == 0 && m.HeardBy <= now {
+		if m := g.members[id]; m.PendingResponses == 0 && m.ExpiresAt <= now {
 			gone = append(gone, m)
 		}
 	}
@@ -142,7 +142,7 @@ func (g *group) Expire(now int64) {
 		return
 	}
 	for _, m := range gone {
-		member.Later(now, &m.HeardBy)
+		member.PostponeExpired(now, &m.ExpiresAt)
 	}
 }
 
@@ -152,7 +152,7 @@ func (g *group) remove(gone ...*sharer) *kerr.Error {
 	for _, m := range gone {
 		records = append(records, g.without(m.id)...)
 	}
-	err := g.WriteMemberRemovals(records, g.Key(epochType, "").Is(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
+	err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
 	if err == nil {
 		g.seen = 0
 	}
@@ -162,7 +162,7 @@ func (g *group) remove(gone ...*sharer) *kerr.Error {
 // ShiftDeadlines implements offsets.Kind.
 func (g *group) ShiftDeadlines(by int64) {
 	for _, m := range g.members {
-		m.HeardBy += by
+		m.ExpiresAt += by
 	}
 }
 
@@ -170,6 +170,6 @@ func (g *group) ShiftDeadlines(by int64) {
 func (g *group) OnLoaded(now int64) {
 	for _, m := range g.members {
 		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
-		m.HeardBy = now + m.SessionMS
+		m.ExpiresAt = now + m.SessionMS
 	}
 }

@@ -9,19 +9,19 @@ import (
 // Types of the records of a share group.
 var (
 	// what a member said
-	memberType = &member.Type{Number: 10, Each: true, New: member.Empty[subscriber]}
+	memberType = &member.RecordType{Number: 10, HasSubject: true, New: member.NewValue[subscriber]}
 	// the group's epoch
-	epochType = &member.Type{Number: 11, New: member.Empty[groupEpoch]}
+	epochType = &member.RecordType{Number: 11, New: member.NewValue[groupEpoch]}
 	// the epoch that targets are for
-	targetEpochType = &member.Type{Number: 12, New: member.Empty[member.TargetEpoch]}
+	targetEpochType = &member.RecordType{Number: 12, New: member.NewValue[member.TargetEpoch]}
 	// what a member is to have
-	targetType = &member.Type{Number: 13, Each: true, New: member.Empty[member.Target]}
+	targetType = &member.RecordType{Number: 13, HasSubject: true, New: member.NewValue[member.TargetAssignment]}
 	// what a member has
-	currentType = &member.Type{Number: 14, Each: true, New: member.Empty[holding]}
+	currentType = &member.RecordType{Number: 14, HasSubject: true, New: member.NewValue[holding]}
 	// the partitions that the group has begun to read
-	begunType = &member.Type{Number: 15, New: member.Empty[begun]}
+	begunType = &member.RecordType{Number: 15, New: member.NewValue[begun]}
 
-	types = []*member.Type{memberType, epochType, targetEpochType, targetType, currentType, begunType}
+	types = []*member.RecordType{memberType, epochType, targetEpochType, targetType, currentType, begunType}
 )
 
 // groupEpoch is the epoch of a group (ShareGroupMetadataValue).
@@ -29,7 +29,7 @@ type groupEpoch struct{ member.GroupEpoch }
 
 // AppendTo implements member.Value.
 func (v *groupEpoch) AppendTo(b []byte) []byte {
-	return member.Tagged(kbin.AppendInt64(kbin.AppendInt32(b, v.Epoch), v.Hash))
+	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, v.Epoch), v.Hash))
 }
 
 // ReadFrom implements member.Value.
@@ -39,12 +39,12 @@ func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
 }
 
 // subscriber is what a member said of itself (ShareGroupMemberMetadataValue).
-type subscriber struct{ member.Subscriber }
+type subscriber struct{ member.Metadata }
 
 // AppendTo implements member.Value.
 func (v *subscriber) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactString(kbin.AppendCompactNullableString(b, v.Rack), v.ClientID)
-	return member.Tagged(member.AppendStrings(kbin.AppendCompactString(b, v.ClientHost), v.Topics))
+	return member.AppendTags(member.AppendStrings(kbin.AppendCompactString(b, v.ClientHost), v.Topics))
 }
 
 // ReadFrom implements member.Value.
@@ -54,17 +54,17 @@ func (v *subscriber) ReadFrom(b *kbin.Reader) {
 }
 
 // holding is what a member has (ShareGroupCurrentMemberAssignmentValue).
-type holding struct{ member.Holding }
+type holding struct{ member.CurrentAssignment }
 
 // AppendTo implements member.Value.
 func (v *holding) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.Epoch), v.Previous), int8(v.Stage))
-	return member.Tagged(v.Assigned.AppendTo(b))
+	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.Epoch), v.PreviousEpoch), int8(v.State))
+	return member.AppendTags(v.Assigned.AppendTo(b))
 }
 
 // ReadFrom implements member.Value.
 func (v *holding) ReadFrom(b *kbin.Reader) {
-	v.Epoch, v.Previous, v.Stage, v.Assigned = b.Int32(), b.Int32(), member.Stage(b.Int8()), member.ReadPartitions(b)
+	v.Epoch, v.PreviousEpoch, v.State, v.Assigned = b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
 	member.ReadTags(b)
 }
 
@@ -91,15 +91,15 @@ const firstAddedTag = 1000
 func (v *begun) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*v))
 	for _, t := range *v {
-		b = member.AppendNumbers(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
+		b = member.AppendInt32s(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
 		if t.FirstAdded == 0 {
-			b = member.Tagged(b)
+			b = member.AppendTags(b)
 			continue
 		}
 		b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), firstAddedTag) // field count, tag
 		b = kbin.AppendInt32(kbin.AppendUvarint(b, 4), t.FirstAdded)    // size, value
 	}
-	return member.Tagged(kbin.AppendCompactArrayLen(b, 0))
+	return member.AppendTags(kbin.AppendCompactArrayLen(b, 0))
 }
 
 // ReadFrom implements member.Value.
@@ -108,7 +108,7 @@ func (v *begun) ReadFrom(b *kbin.Reader) {
 		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 			t := BegunTopic{ID: b.Uuid(), Name: b.CompactString()}
 			if numbers {
-				t.Partitions = member.ReadNumbers(b)
+				t.Partitions = member.ReadInt32s(b)
 			}
 			member.EachTag(b, func(tag uint32, field *kbin.Reader) {
 				if tag == firstAddedTag {
@@ -132,28 +132,28 @@ func (v begun) size() (n int64) {
 	return n
 }
 
-// Learn implements member.Learner: it takes what a record says.
-func (g *group) Learn(of string, v member.Value) {
+// ApplyRecord implements member.Learner: it takes what a record says.
+func (g *group) ApplyRecord(of string, v member.Value) {
 	switch v := v.(type) {
 	case *groupEpoch:
 		g.GroupEpoch = v.GroupEpoch
 	case *member.TargetEpoch:
 		g.targeted = *v
-	case *member.Target:
-		g.Lose(g.Key(targetType, of))
+	case *member.TargetAssignment:
+		g.ApplyTombstone(g.Key(targetType, of))
 		g.targets[of] = v
-		g.Settle(v.Partitions.Size())
+		g.AdjustMemory(v.Partitions.Size())
 	case *begun:
-		g.Settle(v.size() - g.begun.size())
+		g.AdjustMemory(v.size() - g.begun.size())
 		g.begun = *v
 	case *subscriber:
 		m := g.member(of)
-		g.Settle(v.Size() - m.Subscriber.Size())
-		m.Subscriber = v.Subscriber
+		g.AdjustMemory(v.Size() - m.Metadata.Size())
+		m.Metadata = v.Metadata
 	case *holding:
 		m := g.member(of)
-		g.Settle(v.Assigned.Size() - m.Assigned.Size())
-		m.Holding = v.Holding
+		g.AdjustMemory(v.Assigned.Size() - m.Assigned.Size())
+		m.CurrentAssignment = v.CurrentAssignment
 	}
 }
 
@@ -163,36 +163,36 @@ func (g *group) member(id string) *sharer {
 	if m == nil {
 		m = &sharer{id: id}
 		g.members[id] = m
-		g.Settle(int64(2*len(id)) + m.Subscriber.Size())
+		g.AdjustMemory(int64(2*len(id)) + m.Metadata.Size())
 	}
 	return m
 }
 
-// Lose implements member.Learner: it forgets what a key names. A member is forgotten with what it
+// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
 // said of itself.
-func (g *group) Lose(k member.Key) {
-	switch k.Type {
+func (g *group) ApplyTombstone(k member.Key) {
+	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case begunType:
-		g.Settle(-g.begun.size())
+		g.AdjustMemory(-g.begun.size())
 		g.begun = nil
 	case targetType:
-		if t := g.targets[k.Of]; t != nil {
-			delete(g.targets, k.Of)
-			g.Settle(-t.Partitions.Size())
+		if t := g.targets[k.Subject]; t != nil {
+			delete(g.targets, k.Subject)
+			g.AdjustMemory(-t.Partitions.Size())
 		}
 	case currentType:
-		if m := g.members[k.Of]; m != nil {
-			g.Settle(-m.Assigned.Size())
-			m.Holding = member.Holding{}
+		if m := g.members[k.Subject]; m != nil {
+			g.AdjustMemory(-m.Assigned.Size())
+			m.CurrentAssignment = member.CurrentAssignment{}
 		}
 	case memberType:
-		if m := g.members[k.Of]; m != nil {
-			g.Settle(-int64(2*len(m.id)) - m.Subscriber.Size() - m.Assigned.Size())
-			delete(g.members, k.Of)
+		if m := g.members[k.Subject]; m != nil {
+			g.AdjustMemory(-int64(2*len(m.id)) - m.Metadata.Size() - m.Assigned.Size())
+			delete(g.members, k.Subject)
 		}
 	}
 }

@@ -23,14 +23,14 @@ import (
 func (g *group) note(m *worker, said *streamer, joined []coordination.Record, shaped *topology.Topology, around Surroundings) *protocol.Error {
 	records, changed := joined, false
 	if joined != nil || !bytes.Equal(m.streamer.AppendTo(nil), said.AppendTo(nil)) {
-		records, changed = append(records, g.Key(memberType, m.id).Is(said)), true
+		records, changed = append(records, g.Key(memberType, m.id).Record(said)), true
 	}
 	does, err := g.reshaped(m, shaped)
 	if err != nil {
 		return err
 	}
 	if does != g.shape {
-		records, changed = append(records, g.Key(topologyType, "").Is(&shape{Topology: does})), true
+		records, changed = append(records, g.Key(topologyType, "").Record(&shape{Topology: does})), true
 	}
 	plan, next, err := g.planned(does, changed, around)
 	if err != nil {
@@ -41,9 +41,9 @@ func (g *group) note(m *worker, said *streamer, joined []coordination.Record, sh
 	}
 	if changed || next != g.groupEpoch || plan.Ready() && g.waits == 0 && g.epoch == g.targeted.Epoch && g.idle() {
 		next.epoch++
-		records = append(records, g.Key(epochType, "").Is(&next))
+		records = append(records, g.Key(epochType, "").Record(&next))
 	}
-	if err := g.Note(around.Version, changed, records); err != nil {
+	if err := g.WriteUpdate(around.Version, changed, records); err != nil {
 		return err
 	}
 	g.seen, g.plan = around.Version, plan
@@ -53,7 +53,7 @@ func (g *group) note(m *worker, said *streamer, joined []coordination.Record, sh
 // planned is what an application needs for what it does, as the topics are, and how the group's
 // epoch then says it.
 func (g *group) planned(does *topology.Topology, changed bool, around Surroundings) (plan topology.Planned, next groupEpoch, err *protocol.Error) {
-	if err := g.Stuck(around.Version, changed); err != nil {
+	if err := g.CheckWriteBlocked(around.Version, changed); err != nil {
 		return plan, next, err
 	}
 	plan, next = g.plan, g.groupEpoch
@@ -75,7 +75,7 @@ func (g *group) planned(does *topology.Topology, changed bool, around Surroundin
 func (g *group) fits(m *worker, said *streamer, does *topology.Topology, plan topology.Planned, standbys int) bool {
 	more := said.size()
 	if g.members[m.id] != nil || said.instance != nil && g.static[*said.instance] != "" {
-		more -= max(m.streamer.size(), member.Slightly)
+		more -= max(m.streamer.size(), member.GuaranteedMemberBytes)
 	}
 	if does != g.shape {
 		more += topology.Size(does) + (tasksOf(plan)-tasksOf(g.plan))*taskBytes*int64(1+standbys)
@@ -169,10 +169,10 @@ func (g *group) assign(now int64, around Surroundings) *kerr.Error {
 	var records []coordination.Record
 	for i, m := range members {
 		if before, known := g.targets[m.id]; !known || !before.equal(gets[i]) {
-			records = append(records, g.Key(targetType, m.id).Is(&workTarget{gets[i]}))
+			records = append(records, g.Key(targetType, m.id).Record(&workTarget{gets[i]}))
 		}
 	}
-	if err := g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: g.epoch, At: now})); err != nil {
+	if err := g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})); err != nil {
 		return err
 	}
 	g.by = around.Warmups

@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// Learn implements member.Learner: it takes what a record says.
-func (g *group) Learn(of string, v member.Value) {
+// ApplyRecord implements member.Learner: it takes what a record says.
+func (g *group) ApplyRecord(of string, v member.Value) {
 	g.where.fresh, g.stale = false, true
 	switch v := v.(type) {
 	case *groupEpoch:
@@ -16,18 +16,18 @@ func (g *group) Learn(of string, v member.Value) {
 	case *member.TargetEpoch:
 		g.targeted = *v
 	case *shape:
-		g.Lose(g.Key(topologyType, ""))
+		g.ApplyTombstone(g.Key(topologyType, ""))
 		g.shape, g.description, g.reads = v.Topology, v.description, topology.Readers(v.Topology)
 		g.digest = digestOf(g.shape)
-		g.Settle(topology.Size(g.shape) + topology.DescriptionSize(g.description))
+		g.AdjustMemory(topology.Size(g.shape) + topology.DescriptionSize(g.description))
 	case *workTarget:
-		g.Lose(g.Key(targetType, of))
+		g.ApplyTombstone(g.Key(targetType, of))
 		g.targets[of] = v.work
-		g.Settle(v.size())
+		g.AdjustMemory(v.size())
 	case *streamer:
 		m := g.member(of)
-		g.Settle(v.size() - m.streamer.size())
-		member.SetInstance(g.static, of, m.instance, v.instance)
+		g.AdjustMemory(v.size() - m.streamer.size())
+		member.UpdateInstanceID(g.static, of, m.instance, v.instance)
 		m.streamer = *v
 	case *working:
 		g.have(g.member(of), v)
@@ -40,7 +40,7 @@ func (g *group) member(id string) *worker {
 	if m == nil {
 		m = &worker{id: id}
 		g.members[id] = m
-		g.Settle(int64(2*len(id)) + m.streamer.size())
+		g.AdjustMemory(int64(2*len(id)) + m.streamer.size())
 	}
 	return m
 }
@@ -56,7 +56,7 @@ func (g *group) have(m *worker, v *working) {
 				g.release(t.task, m.id)
 			}
 		}
-		g.Settle(-4 * w.size())
+		g.AdjustMemory(-4 * w.size())
 	}
 	m.working = *v
 	for _, w := range []work{m.assigned, m.revoking} {
@@ -68,7 +68,7 @@ func (g *group) have(m *worker, v *working) {
 				g.holds[t.task] = append(g.holds[t.task], m.id)
 			}
 		}
-		g.Settle(4 * w.size())
+		g.AdjustMemory(4 * w.size())
 	}
 }
 
@@ -82,36 +82,36 @@ func (g *group) release(t task, id string) {
 	}
 }
 
-// Lose implements member.Learner: it forgets what a key names. A member is forgotten with what it
+// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
 // said of itself.
-func (g *group) Lose(k member.Key) {
+func (g *group) ApplyTombstone(k member.Key) {
 	g.where.fresh = false
-	switch k.Type {
+	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()
 	case targetEpochType:
 		g.targeted = member.TargetEpoch{}
 	case topologyType:
 		if g.shape != nil {
-			g.Settle(-topology.Size(g.shape) - topology.DescriptionSize(g.description))
+			g.AdjustMemory(-topology.Size(g.shape) - topology.DescriptionSize(g.description))
 			g.shape, g.description, g.reads, g.asking = nil, nil, nil, asking{}
 		}
 	case targetType:
-		g.Settle(-g.targets[k.Of].size())
-		delete(g.targets, k.Of)
+		g.AdjustMemory(-g.targets[k.Subject].size())
+		delete(g.targets, k.Subject)
 	case currentType:
-		if m := g.members[k.Of]; m != nil {
+		if m := g.members[k.Subject]; m != nil {
 			g.have(m, &working{})
 		}
 	case memberType:
-		if m := g.members[k.Of]; m != nil {
+		if m := g.members[k.Subject]; m != nil {
 			g.have(m, &working{})
 			g.remember(m, nil)
-			g.Settle(-int64(2*len(m.id)) - m.streamer.size())
-			g.Settle(-g.interim[k.Of].size())
-			delete(g.interim, k.Of)
-			delete(g.members, k.Of)
-			member.SetInstance(g.static, m.id, m.instance, nil)
+			g.AdjustMemory(-int64(2*len(m.id)) - m.streamer.size())
+			g.AdjustMemory(-g.interim[k.Subject].size())
+			delete(g.interim, k.Subject)
+			delete(g.members, k.Subject)
+			member.UpdateInstanceID(g.static, m.id, m.instance, nil)
 		}
 	}
 }

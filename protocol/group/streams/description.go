@@ -78,7 +78,7 @@ func (g *group) keep(d *topology.Description) *protocol.Error {
 		// not an error after which the client sends it again at once
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "Groups have no memory left for the description.")
 	}
-	if err := g.Write([]coordination.Record{g.Key(topologyType, "").Is(&shape{g.shape, d})}); err != nil {
+	if err := g.Write([]coordination.Record{g.Key(topologyType, "").Record(&shape{g.shape, d})}); err != nil {
 		return &protocol.Error{Kafka: err}
 	}
 	g.asking = asking{answered: true}

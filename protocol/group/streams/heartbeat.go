@@ -16,7 +16,7 @@ import (
 
 // Surroundings are what a streams group has to know beside what it holds itself.
 type Surroundings struct {
-	member.Surroundings
+	member.RequestContext
 	// Principal is who the client is.
 	Principal string
 	// Hidden reports whether the client may not know of a topic; nil if it may know of all.
@@ -78,12 +78,12 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	g.there(now, m, says, around.SessionTimeoutMS)
 	g.gather(now)
 	had := m.working
-	said := m.streamer.heard(client.Cut(), r)
+	said := m.streamer.heard(client.WithTruncatedID(), r)
 	if err := g.note(m, said, joined, r.Topology, around); err != nil {
 		return nil, false, err
 	}
 	m = g.members[m.id]
-	m.Seen(now, around.SessionTimeoutMS)
+	m.Touch(now, around.SessionTimeoutMS)
 	if makes, err = g.makes(m, r.Topology, around.Principal, client.Host); err != nil {
 		return nil, false, err
 	}
@@ -91,8 +91,8 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	if err := g.advance(now, m, says, around); err != nil {
 		return nil, false, &protocol.Error{Kafka: err}
 	}
-	m.Hear(now, g.Group, nil)
-	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeBy, m.HeardBy))
+	m.RenewThroughCommit(now, g.Group, nil)
+	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeBy, m.ExpiresAt))
 	if r.ShutdownApplication {
 		g.ends = m.id
 	}
@@ -105,7 +105,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 
 // gather has a group that its first member comes to wait for more, until that time is over.
 func (g *group) gather(now int64) {
-	if delay := g.in.config.InitialDelay.Of(g.ID); len(g.members) == 0 && delay > 0 {
+	if delay := g.in.config.InitialDelay.ForGroup(g.ID); len(g.members) == 0 && delay > 0 {
 		g.waits = now + delay
 	}
 	if now >= g.waits {
@@ -125,7 +125,7 @@ func (g *group) advance(now int64, m *worker, says *work, around Surroundings) *
 	if next.epoch == m.epoch && next.previous == m.previous && next.stage == m.stage && next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
 		return nil
 	}
-	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Is(&next)}); err != nil {
+	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
 	m.watch(now)
@@ -137,7 +137,7 @@ func (g *group) advance(now int64, m *worker, says *work, around Surroundings) *
 // is something to do.
 func (g *group) due(now int64) bool {
 	last := g.targeted
-	return last.Epoch == 0 || g.in.config.AssignmentInterval.Passed(g.ID, last.At, now) || g.shares() && g.idle()
+	return last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.shares() && g.idle()
 }
 
 // answer tells a member its epoch, how the group is and, if it is to know, which tasks it has. Who
@@ -145,8 +145,8 @@ func (g *group) due(now int64) bool {
 func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, around Surroundings, full bool) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(around.HeartbeatIntervalMS)
-	if g.waits != 0 || len(g.plan.Missing) > 0 || m.stage == member.Unreleased || m.epoch < g.epoch && m.stage == member.Settled {
-		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.SoonestBeatMS, int64(len(g.members)))))
+	if g.waits != 0 || len(g.plan.Missing) > 0 || m.stage == member.Unreleased || m.epoch < g.epoch && m.stage == member.Stable {
+		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
 	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = around.Warmups.Lag, int32(min(around.Warmups.Lag, math.MaxInt32))
 	out.TaskOffsetIntervalMillis = around.TaskOffsetsMS

@@ -18,7 +18,7 @@ import (
 // topics made that lie between them, and gives tasks to members as a consumer group does with
 // partitions, and the epochs are the same.
 type group struct {
-	member.Charged
+	member.BaseGroup
 	in *Groups
 	groupEpoch
 	targeted member.TargetEpoch
@@ -83,7 +83,7 @@ func New(all *offsets.Manager, config Config) *Groups { return &Groups{all, conf
 // turn makes a group one of this kind, without members.
 func (c *Groups) turn(in *offsets.Group) *group {
 	g := &group{
-		Charged: member.Charged{Group: in}, in: c, members: make(map[string]*worker), targets: make(map[string]work), static: make(map[string]string),
+		BaseGroup: member.BaseGroup{Group: in}, in: c, members: make(map[string]*worker), targets: make(map[string]work), static: make(map[string]string),
 		does: make(map[task]string), holds: make(map[task][]string),
 	}
 	in.SetMembership(g)
@@ -111,7 +111,7 @@ func (g *group) state() string {
 		return member.AssigningState
 	}
 	for _, m := range g.members {
-		if m.stage != member.Settled || m.epoch != g.targeted.Epoch {
+		if m.stage != member.Stable || m.epoch != g.targeted.Epoch {
 			return member.ReconcilingState
 		}
 	}
@@ -123,7 +123,7 @@ func (g *group) Type() string { return offsets.Streams }
 
 // Summary implements offsets.Kind.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "streams", Members: len(g.members), Epoch: g.epoch, AssignmentTime: g.targeted.At}
+	return offsets.Summary{State: g.state(), ProtocolType: "streams", Members: len(g.members), Epoch: g.epoch, AssignmentTime: g.targeted.Timestamp}
 }
 
 // IsEmpty implements offsets.Kind.
@@ -195,10 +195,10 @@ func (g *group) Tombstones() (records []coordination.Record) {
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		records = append(records, g.without(id)...)
 	}
-	return append(records, g.Gone("", targetEpochType, topologyType, epochType)...)
+	return append(records, g.TombstonesFor("", targetEpochType, topologyType, epochType)...)
 }
 
 // without are the records that say that somebody is no member any more.
 func (g *group) without(member string) []coordination.Record {
-	return g.Gone(member, currentType, targetType, memberType)
+	return g.TombstonesFor(member, currentType, targetType, memberType)
 }

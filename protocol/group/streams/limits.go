@@ -19,8 +19,8 @@ const (
 
 // refused tells why a heartbeat cannot be one, nil if it can.
 func refused(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Sender{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
-	if err := sender.Refused(); err != nil {
+	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
+	if err := sender.Validate(); err != nil {
 		return err
 	}
 	invalid := func(why string) *protocol.Error { return protocol.Errorf(kerr.InvalidRequest, "%s", why) }
@@ -39,7 +39,7 @@ func refused(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 			return invalid("ClientTags can't be longer than 255 bytes.")
 		}
 	}
-	if r.MemberEpoch == member.Joins {
+	if r.MemberEpoch == member.JoinEpoch {
 		return refusedFirst(r)
 	}
 	if r.Topology != nil {

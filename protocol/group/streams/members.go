@@ -19,7 +19,7 @@ func (c *Groups) groupFor(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*gro
 	if g := c.group(r.Group); g != nil {
 		return g, nil
 	}
-	if kind := c.all.Membership(r.Group); r.MemberEpoch != member.Joins || kind != nil && (!kind.IsEmpty() || kind.Type() == offsets.Share) {
+	if kind := c.all.Membership(r.Group); r.MemberEpoch != member.JoinEpoch || kind != nil && (!kind.IsEmpty() || kind.Type() == offsets.Share) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
 	in, err := c.all.ResetOrCreateGroup(now, r.Group)
@@ -37,13 +37,13 @@ func (g *group) welcome(r *kmsg.StreamsGroupHeartbeatRequest) (m *worker, joined
 	}
 	m = g.members[r.MemberID]
 	switch {
-	case m == nil && r.MemberEpoch != member.Joins:
+	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	case m == nil && len(g.members) >= g.in.config.MaxSize:
 		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", g.in.config.MaxSize)
 	case m == nil:
 		return &worker{id: r.MemberID}, []coordination.Record{}, nil
-	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.Joins, r.MemberEpoch == m.previous && m.epoch != member.LeavesAWhile && workOf(r).within(m.assigned):
+	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.JoinEpoch, r.MemberEpoch == m.previous && m.epoch != member.StaticLeaveEpoch && workOf(r).within(m.assigned):
 		return m, nil, nil
 	}
 	return nil, nil, protocol.Errorf(kerr.FencedMemberEpoch, "The streams group member has epoch %d, and the coordinator knows it by %d. "+
@@ -57,23 +57,23 @@ func (g *group) instance(r *kmsg.StreamsGroupHeartbeatRequest) (m *worker, joine
 		return nil, nil, nil
 	}
 	switch was := g.members[g.static[*r.InstanceID]]; {
-	case was == nil && r.MemberEpoch != member.Joins:
+	case was == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
 	case was == nil, was.id == r.MemberID:
 		return nil, nil, nil
-	case r.MemberEpoch != member.Joins:
+	case r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, was.id)
-	case was.epoch != member.LeavesAWhile:
+	case was.epoch != member.StaticLeaveEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is "+
 			"owned by member %s.", r.MemberID, *r.InstanceID, was.id)
 	default:
 		m = &worker{id: r.MemberID, streamer: was.streamer}
 		m.assigned = was.assigned
 		if next, ok := g.interim[was.id]; ok {
-			g.Settle(next.size() - g.interim[m.id].size())
+			g.AdjustMemory(next.size() - g.interim[m.id].size())
 			g.interim[m.id] = next
 		}
-		return m, append(g.without(was.id), g.Key(targetType, m.id).Is(&workTarget{g.targets[was.id]}), g.Key(currentType, m.id).Is(&m.working)), nil
+		return m, append(g.without(was.id), g.Key(targetType, m.id).Record(&workTarget{g.targets[was.id]}), g.Key(currentType, m.id).Record(&m.working)), nil
 	}
 }
 
@@ -85,7 +85,7 @@ func (g *group) remove(now int64, gone ...*worker) *kerr.Error {
 	}
 	after := g.groupEpoch
 	after.epoch++
-	if err := g.WriteMemberRemovals(records, g.Key(epochType, "").Is(&after)); err != nil {
+	if err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(&after)); err != nil {
 		return err
 	}
 	if g.EmptySince = now; len(g.members) == 0 {
@@ -106,10 +106,10 @@ func (g *group) left(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.Str
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	}
 	var err *kerr.Error
-	if r.MemberEpoch == member.LeavesAWhile && m.instance != nil {
+	if r.MemberEpoch == member.StaticLeaveEpoch && m.instance != nil {
 		away := m.working
-		away.epoch, away.stage, away.revoking = member.LeavesAWhile, member.Settled, work{}
-		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Is(&away)}); err == nil {
+		away.epoch, away.stage, away.revoking = member.StaticLeaveEpoch, member.Stable, work{}
+		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&away)}); err == nil {
 			m.revokeBy = 0
 		}
 	} else {

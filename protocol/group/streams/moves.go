@@ -138,7 +138,7 @@ func (g *group) warm(all []move, most int) {
 		var next *move
 		for i := range all {
 			v := &all[i]
-			if v.has == roles && v.to.tells == telling && v.to.epoch != member.LeavesAWhile && (next == nil || has[v.to] < has[next.to]) {
+			if v.has == roles && v.to.tells == telling && v.to.epoch != member.StaticLeaveEpoch && (next == nil || has[v.to] < has[next.to]) {
 				next = v
 			}
 		}

@@ -14,7 +14,7 @@ import (
 func (g *group) next(m *worker, says *work) working {
 	epoch := m.epoch
 	switch {
-	case m.stage == member.Settled && m.epoch == g.targeted.Epoch:
+	case m.stage == member.Stable && m.epoch == g.targeted.Epoch:
 		return m.working
 	case m.stage == member.Unrevoked && !says.free(m.revoking):
 		return m.working
@@ -38,7 +38,7 @@ func (g *group) next(m *worker, says *work) working {
 
 // takes is what a member has that keeps some tasks, and what is to turn into another role of them,
 // once it has taken what it can of the others that it is to have.
-func (g *group) takes(m *worker, keeps, turns, to work) (has work, stage member.Stage) {
+func (g *group) takes(m *worker, keeps, turns, to work) (has work, stage member.State) {
 	for role := range keeps {
 		has[role] = slices.Clone(keeps[role])
 	}

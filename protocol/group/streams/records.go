@@ -11,19 +11,19 @@ import (
 // Types of the records of a streams group.
 var (
 	// the group's epoch
-	epochType = &member.Type{Number: 17, New: member.Empty[groupEpoch]}
+	epochType = &member.RecordType{Number: 17, New: member.NewValue[groupEpoch]}
 	// what a member said
-	memberType = &member.Type{Number: 19, Each: true, New: member.Empty[streamer]}
+	memberType = &member.RecordType{Number: 19, HasSubject: true, New: member.NewValue[streamer]}
 	// the epoch that targets are for
-	targetEpochType = &member.Type{Number: 20, New: member.Empty[member.TargetEpoch]}
+	targetEpochType = &member.RecordType{Number: 20, New: member.NewValue[member.TargetEpoch]}
 	// what a member is to have
-	targetType = &member.Type{Number: 21, Each: true, New: member.Empty[workTarget]}
+	targetType = &member.RecordType{Number: 21, HasSubject: true, New: member.NewValue[workTarget]}
 	// what a member has
-	currentType = &member.Type{Number: 22, Each: true, New: member.Empty[working]}
+	currentType = &member.RecordType{Number: 22, HasSubject: true, New: member.NewValue[working]}
 	// what the application does
-	topologyType = &member.Type{Number: 23, New: member.Empty[shape]}
+	topologyType = &member.RecordType{Number: 23, New: member.NewValue[shape]}
 
-	types = []*member.Type{epochType, memberType, targetEpochType, targetType, currentType, topologyType}
+	types = []*member.RecordType{epochType, memberType, targetEpochType, targetType, currentType, topologyType}
 )
 
 // groupEpoch is the epoch of a streams group (StreamsGroupMetadataValue).
@@ -52,13 +52,13 @@ func (v *groupEpoch) AppendTo(b []byte) []byte {
 	for _, s := range [][2]string{{standbysSetting, v.standbys}, {tagsSetting, v.tags}} {
 		if s[1] != "" {
 			n++
-			settings = member.Tagged(kbin.AppendCompactString(kbin.AppendCompactString(settings, s[0]), s[1]))
+			settings = member.AppendTags(kbin.AppendCompactString(kbin.AppendCompactString(settings, s[0]), s[1]))
 		}
 	}
 	if n > 0 {
 		settings = append(kbin.AppendCompactArrayLen(nil, n), settings...)
 	}
-	return member.Tagged(kbin.AppendInt64(kbin.AppendInt32(b, v.epoch), v.hash), validated, settings)
+	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, v.epoch), v.hash), validated, settings)
 }
 
 // ReadFrom implements member.Value.
@@ -97,13 +97,13 @@ func (v *streamer) AppendTo(b []byte) []byte {
 	if v.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = member.Tagged(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host), v.endpoint.Port))
+		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host), v.endpoint.Port))
 	}
 	b = kbin.AppendCompactArrayLen(b, len(v.tags))
 	for _, t := range v.tags {
-		b = member.Tagged(kbin.AppendCompactString(kbin.AppendCompactString(b, t.Key), t.Value))
+		b = member.AppendTags(kbin.AppendCompactString(kbin.AppendCompactString(b, t.Key), t.Value))
 	}
-	return member.Tagged(b)
+	return member.AppendTags(b)
 }
 
 // ReadFrom implements member.Value.
@@ -129,7 +129,7 @@ func (v *streamer) size() int64 { return member.MemberOverhead + int64(len(v.App
 type workTarget struct{ work }
 
 // AppendTo implements member.Value.
-func (v *workTarget) AppendTo(b []byte) []byte { return member.Tagged(v.work.AppendTo(b)) }
+func (v *workTarget) AppendTo(b []byte) []byte { return member.AppendTags(v.work.AppendTo(b)) }
 
 // ReadFrom implements member.Value.
 func (v *workTarget) ReadFrom(b *kbin.Reader) {
@@ -141,7 +141,7 @@ func (v *workTarget) ReadFrom(b *kbin.Reader) {
 type working struct {
 	epoch    int32
 	previous int32
-	stage    member.Stage
+	stage    member.State
 	assigned work
 	revoking work
 }
@@ -149,12 +149,12 @@ type working struct {
 // AppendTo implements member.Value.
 func (v *working) AppendTo(b []byte) []byte {
 	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.epoch), v.previous), int8(v.stage))
-	return member.Tagged(v.revoking.AppendTo(v.assigned.AppendTo(b)))
+	return member.AppendTags(v.revoking.AppendTo(v.assigned.AppendTo(b)))
 }
 
 // ReadFrom implements member.Value.
 func (v *working) ReadFrom(b *kbin.Reader) {
-	v.epoch, v.previous, v.stage = b.Int32(), b.Int32(), member.Stage(b.Int8())
+	v.epoch, v.previous, v.stage = b.Int32(), b.Int32(), member.State(b.Int8())
 	v.assigned, v.revoking = readWork(b), readWork(b)
 	member.ReadTags(b)
 }

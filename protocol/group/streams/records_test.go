@@ -27,7 +27,7 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 		SubtopologyID: "0", Nodes: []topology.Node{{Name: "s", NodeType: 1, SourceTopics: []string{"a"}, Successors: []string{"p"}}},
 	}}}
 	for name, test := range map[string]struct {
-		kind  *member.Type
+		kind  *member.RecordType
 		of    string
 		value member.Value
 		wants [2]string
@@ -42,7 +42,7 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 		"static member": {memberType, "m", &static, [2]string{
 			"001300016700016d", "00000269000263032f680000000900000003027001026500500002026b02760000",
 		}},
-		"target epoch": {targetEpochType, "", &member.TargetEpoch{Epoch: 7, At: 258}, [2]string{"0014000167", "0000000000070100080000000000000102"}},
+		"target epoch": {targetEpochType, "", &member.TargetEpoch{Epoch: 7, Timestamp: 258}, [2]string{"0014000167", "0000000000070100080000000000000102"}},
 		"target": {targetType, "m", &workTarget{work{{in("0", 0, 0), in("0", 2, 0), in("1", 1, 0)}, {in("0", 1, 0)}}}, [2]string{
 			"001500016700016d", "00000302300300000000000000020002310200000001000202300200000001000100",
 		}},
@@ -63,8 +63,8 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 				"02020000010200000000" + "01904e13" + "02023002027301020261000102027000000100",
 		}},
 	} {
-		k := member.Key{Type: test.kind, Group: "g", Of: test.of}
-		r := k.Is(test.value)
+		k := member.Key{RecordType: test.kind, Group: "g", Subject: test.of}
+		r := k.Record(test.value)
 		if got := [2]string{hex.EncodeToString(r.Key), hex.EncodeToString(r.Value)}; got != test.wants {
 			t.Errorf("%s: %v, want %v", name, got, test.wants)
 		}
@@ -75,7 +75,7 @@ func TestStreamsRecordsAreKafkas(t *testing.T) {
 			t.Errorf("%s reads as %x", name, again.Value)
 		}
 		for n := range r.Value {
-			if _, err := k.Read(r.Value[:n]); err == nil {
+			if _, err := k.DecodeValue(r.Value[:n]); err == nil {
 				t.Errorf("%s: the first %d of %d bytes were taken for it", name, n, len(r.Value))
 			}
 		}

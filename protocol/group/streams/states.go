@@ -44,7 +44,7 @@ const firstTelling = 1
 
 // listen takes note of what a member says of its states. Members of old versions do when they join.
 func (g *group) listen(m *worker, r *kmsg.StreamsGroupHeartbeatRequest) {
-	joins := r.MemberEpoch == member.Joins
+	joins := r.MemberEpoch == member.JoinEpoch
 	if joins {
 		g.remember(m, nil)
 	}
@@ -115,7 +115,7 @@ func (g *group) remember(m *worker, states []state) int {
 	if more > 0 && !g.HasCapacity(more) {
 		more, states = int64(-len(m.states))*stateBytes, nil
 	}
-	g.Settle(more)
+	g.AdjustMemory(more)
 	m.states = states
 	return len(states)
 }

@@ -80,7 +80,7 @@ func (s tasks) AppendTo(b []byte) []byte {
 	parts := s.parts()
 	b = kbin.AppendCompactArrayLen(b, len(parts))
 	for _, p := range parts {
-		b = member.AppendNumbers(kbin.AppendCompactString(b, p[0].of), p.indexes())
+		b = member.AppendInt32s(kbin.AppendCompactString(b, p[0].of), p.indexes())
 		var epochs []byte
 		if p[0].since != 0 {
 			epochs = kbin.AppendCompactArrayLen(nil, len(p))
@@ -88,16 +88,16 @@ func (s tasks) AppendTo(b []byte) []byte {
 				epochs = kbin.AppendInt32(epochs, t.since)
 			}
 		}
-		b = member.Tagged(b, epochs)
+		b = member.AppendTags(b, epochs)
 	}
 	return b
 }
 
 func readTasks(b *kbin.Reader) (s tasks) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		of, indexes := b.CompactString(), member.ReadNumbers(b)
+		of, indexes := b.CompactString(), member.ReadInt32s(b)
 		var epochs []int32
-		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadNumbers(in) })
+		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadInt32s(in) })
 		for i, index := range indexes {
 			t := given{task: task{of, index}}
 			if i < len(epochs) {

@@ -9,8 +9,8 @@ import (
 func (g *group) Deadline() (next int64) {
 	for _, m := range g.members {
 		next = coordination.EarlierDeadline(next, m.revokeBy)
-		if m.Unanswered == 0 {
-			next = coordination.EarlierDeadline(next, m.HeardBy)
+		if m.PendingResponses == 0 {
+			next = coordination.EarlierDeadline(next, m.ExpiresAt)
 		}
 	}
 	return next
@@ -21,7 +21,7 @@ func (g *group) Deadline() (next int64) {
 func (g *group) Expire(now int64) {
 	var gone []*worker
 	for _, m := range g.inOrder() {
-		if m.revokeBy != 0 && m.revokeBy <= now || m.Unanswered == 0 && m.HeardBy <= now {
+		if m.revokeBy != 0 && m.revokeBy <= now || m.PendingResponses == 0 && m.ExpiresAt <= now {
 			gone = append(gone, m)
 		}
 	}
@@ -29,7 +29,7 @@ func (g *group) Expire(now int64) {
 		return
 	}
 	for _, m := range gone {
-		member.Later(now, &m.HeardBy, &m.revokeBy)
+		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeBy)
 	}
 }
 
@@ -45,7 +45,7 @@ func (g *group) ShiftDeadlines(by int64) {
 		g.unheardUntil += by
 	}
 	for _, m := range g.members {
-		m.HeardBy += by
+		m.ExpiresAt += by
 		if m.revokeBy != 0 {
 			m.revokeBy += by
 		}
@@ -58,7 +58,7 @@ func (g *group) OnLoaded(now int64) {
 	g.unheardUntil = now + g.in.config.SessionTimeoutMS(g.ID)
 	for _, m := range g.members {
 		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
-		m.HeardBy = now + m.SessionMS
+		m.ExpiresAt = now + m.SessionMS
 		m.watch(now)
 	}
 }
@@ -66,7 +66,7 @@ func (g *group) OnLoaded(now int64) {
 // there takes note that a member asks, whatever it is answered. While the log takes no writes it
 // has more time to give up what it has to: nobody can note that it did.
 func (g *group) there(now int64, m *worker, says *work, sessionMS int64) {
-	m.Seen(now, sessionMS)
+	m.Touch(now, sessionMS)
 	if !g.in.all.Writable() && says.free(m.revoking) {
 		m.watch(now)
 	}

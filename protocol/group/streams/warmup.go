@@ -42,10 +42,10 @@ func (g *group) aim(id string) work {
 // detour has members go for something else than their targets until they may have those.
 func (g *group) detour(interim map[string]work) {
 	for _, w := range g.interim {
-		g.Settle(-w.size())
+		g.AdjustMemory(-w.size())
 	}
 	for _, w := range interim {
-		g.Settle(w.size())
+		g.AdjustMemory(w.size())
 	}
 	g.interim, g.known, g.stale = interim, true, true
 }
@@ -79,8 +79,8 @@ func (g *group) onward(now int64, around Surroundings) {
 func (g *group) turnTo(now int64, interim map[string]work) {
 	after := g.groupEpoch
 	after.epoch++
-	epoch := []coordination.Record{g.Key(epochType, "").Is(&after)}
-	if g.WriteTargetAssignments(epoch, g.Key(targetEpochType, "").Is(&member.TargetEpoch{Epoch: after.epoch, At: now})) == nil {
+	epoch := []coordination.Record{g.Key(epochType, "").Record(&after)}
+	if g.WriteTargetAssignments(epoch, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})) == nil {
 		g.detour(interim)
 	}
 }
@@ -88,7 +88,7 @@ func (g *group) turnTo(now int64, interim map[string]work) {
 // rests reports whether everybody has done what it was told, as far as others let it.
 func (g *group) rests() bool {
 	for _, m := range g.members {
-		if m.epoch != member.LeavesAWhile && (m.epoch != g.targeted.Epoch || m.stage == member.Unrevoked) {
+		if m.epoch != member.StaticLeaveEpoch && (m.epoch != g.targeted.Epoch || m.stage == member.Unrevoked) {
 			return false
 		}
 	}
@@ -98,7 +98,7 @@ func (g *group) rests() bool {
 // strays reports whether somebody who waits for nothing has something else than it is to have.
 func (g *group) strays() bool {
 	for _, m := range g.members {
-		if m.epoch == g.targeted.Epoch && m.stage == member.Settled && !m.assigned.equal(g.aim(m.id)) {
+		if m.epoch == g.targeted.Epoch && m.stage == member.Stable && !m.assigned.equal(g.aim(m.id)) {
 			return true
 		}
 	}
