@@ -205,7 +205,7 @@ func TestAllDisksFill(t *testing.T) {
 	if got := readLog(t, c, "t"); int64(len(got)) != before {
 		t.Fatalf("read %d records, want %d", len(got), before)
 	}
-	completed := producers.Answered()
+	completed := producers.Completed()
 	alterTopicConfig(t, c, "t", map[string]string{"retention.bytes": strconv.Itoa(16 * mib)})
 	for _, n := range c.Nodes {
 		waitDisk(t, n, 90*time.Second, "ample")
@@ -214,8 +214,8 @@ func TestAllDisksFill(t *testing.T) {
 	if errs := producers.Stop(60 * time.Second); len(errs) > 0 {
 		t.Fatalf("%d writes failed despite retries; first error: %v", len(errs), errs[0])
 	}
-	if producers.Answered() <= completed {
-		t.Fatalf("got %d completed writes after freeing space, want more than %d", producers.Answered(), completed)
+	if producers.Completed() <= completed {
+		t.Fatalf("got %d completed writes after freeing space, want more than %d", producers.Completed(), completed)
 	}
 	checkTrimmed(t, c, rec)
 }

@@ -226,16 +226,16 @@ func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 		}
 	}
 	// Only responses that were already in flight may still arrive.
-	baseline := p.Answered()
+	baseline := p.Completed()
 	cluster.Eventually(t, 20*time.Second, "acknowledgements stop", func(context.Context) error {
-		if now := p.Answered(); now != baseline {
+		if now := p.Completed(); now != baseline {
 			baseline = now
 			return errors.New("acknowledgements are still arriving")
 		}
 		return nil
 	})
 	cluster.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
-		if now := p.Answered(); now > baseline+1 { // Allow for one response between samples.
+		if now := p.Completed(); now > baseline+1 { // Allow for one response between samples.
 			return fmt.Errorf("%d records completed without a quorum", now-baseline)
 		}
 		return nil

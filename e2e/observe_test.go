@@ -314,8 +314,8 @@ func traced(t *testing.T, c *cluster.Cluster, log string) {
 	got.Print(&tree)
 	root := got.Named("produce")[0]
 	t.Logf("the client waited %.3f ms; the collector got %d spans from nodes %v, %.1f %% of the request within them\n%s",
-		float64(took.Microseconds())/1000, len(got), got.Nodes(), 100*got.Covered(root), &tree)
-	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) || root.Parent != span || got.Covered(root) < 0.95 {
+		float64(took.Microseconds())/1000, len(got), got.Nodes(), 100*got.CoveredFraction(root), &tree)
+	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) || root.Parent != span || got.CoveredFraction(root) < 0.95 {
 		t.Errorf("want 8 spans at least from three nodes below %s, covering 95 %%", span)
 	}
 }

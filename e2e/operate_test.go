@@ -80,7 +80,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "rolled", Partitions: 3, Producers: 2})
-	plain := load.Start(t, c, rec, load.Config{Topic: "rolled.plain", Partitions: 3, Plain: true})
+	plain := load.Start(t, c, rec, load.Config{Topic: "rolled.plain", Partitions: 3, NonIdempotent: true})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "rolled", Topic: "rolled", Members: 2})
 	unwatch := load.Watch(t, c, rec, "rolled")
 	producers.Wait(100, 30*time.Second)

@@ -81,14 +81,14 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 		t.Errorf("the request lies below %s at node %s, want the producer's span %s at node 1", root.Parent, root.Node, span)
 	}
 	checkParents(t, got)
-	if share := got.Covered(root); share < 0.95 {
+	if share := got.CoveredFraction(root); share < 0.95 {
 		t.Errorf("%.1f %% of the request lie within named spans, want 95", 100*share)
 	}
 	// The client may have the answer before the node knows that it is written.
 	if total := got.Named("answer")[0].Begin.Sub(root.Begin); total > took {
 		t.Errorf("the answer was there after %s, the client waited %s", total, took)
 	}
-	if n := receiver.Traces(); n != 1 {
+	if n := receiver.TraceCount(); n != 1 {
 		t.Errorf("%d traces arrived, one was sampled", n)
 	}
 	w, counted, dropped := watch(t, c, "traced"), 0.0, 0.0
@@ -100,7 +100,7 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	}
 	for name, want := range map[string]int{"troupe_raft_commit_latency_ms": 3, "troupe_raft_current_term": 3, "troupe_requests_total": 3, "troupe_build_info": 3} {
 		cluster.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
-			if n := receiver.Metrics(name); n != want {
+			if n := receiver.NodesReporting(name); n != want {
 				return fmt.Errorf("by %d", n)
 			}
 			return nil
@@ -203,7 +203,7 @@ func TestOneTraceThroughAShareGroup(t *testing.T) {
 		})
 		t.Logf("to come %s:\n%s", value, &tree)
 	}
-	if n := receiver.Traces(); n != 2 {
+	if n := receiver.TraceCount(); n != 2 {
 		t.Errorf("%d traces arrived, two were sampled", n)
 	}
 }

@@ -72,9 +72,9 @@ func (r *Run) load(name string) *traffic {
 	}
 	c, rec := r.Cluster, r.rec
 	l.idempotent = load.Start(r.t, c, rec, load.Config{Topic: l.topics[0], Partitions: loaded, Producers: 2, Interval: 10 * time.Millisecond})
-	l.plain = load.Start(r.t, c, rec, load.Config{Topic: l.topics[1], Partitions: loaded, Interval: 20 * time.Millisecond, Plain: true})
+	l.plain = load.Start(r.t, c, rec, load.Config{Topic: l.topics[1], Partitions: loaded, Interval: 20 * time.Millisecond, NonIdempotent: true})
 	l.source = load.Start(r.t, c, rec, load.Config{Topic: l.topics[3], Partitions: 1, Interval: 20 * time.Millisecond})
-	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{From: l.topics[3], To: l.copies, Partitions: loaded, Programs: copiers, Options: copierOptions})
+	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{From: l.topics[3], To: l.copies, Partitions: loaded, Copiers: copiers, Options: copierOptions})
 	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: "group." + name, Topic: l.topics[0], Members: 2})
 	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]), load.Probe(r.t, c, rec, l.topics[2], probed))
 	return l
@@ -109,7 +109,7 @@ func (r *Run) settle(l *traffic) {
 		stop()
 	}
 	ended := l.copiers.Check(checkWithin)
-	if r.Transactions.Add(ended); !ended.Both() {
+	if r.Transactions.Add(ended); !ended.HasCommitsInBothVersions() {
 		r.t.Errorf("the load is to have transactions of both versions, and had %s", ended)
 	}
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)

@@ -70,14 +70,14 @@ func (r *Run) operate(op opsplan.Operation, l *traffic) {
 		r.decommission(op.Node)
 	case "kill":
 		r.node(op.Node).Kill()
-		<-time.After(op.For)
+		<-time.After(op.Duration)
 		r.node(op.Node).Restart()
 	case "restart":
 		r.mayStop(op.Node)
 		r.node(op.Node).Stop()
 		r.node(op.Node).Restart()
 	case "partition":
-		r.during(Fault{Kind: "split", Nodes: []int{op.Node}}, func() { <-time.After(op.For) })
+		r.during(Fault{Kind: "split", Nodes: []int{op.Node}}, func() { <-time.After(op.Duration) })
 	case "maintenance":
 		r.maintenance(op.Node)
 	case "reassign":

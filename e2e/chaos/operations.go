@@ -8,5 +8,5 @@ func (p Plan) Operations(number, n int) []opsplan.Operation {
 	for i := range p.Nodes {
 		c.Members = append(c.Members, i+1)
 	}
-	return opsplan.Plan(p.random(number), c, n, opsplan.OnProcesses())
+	return opsplan.Plan(p.random(number), c, n, opsplan.ProcessKindNames())
 }

@@ -17,7 +17,7 @@ import (
 type Run struct {
 	Cluster *cluster.Cluster
 	// Transactions are those of all episodes that were checked.
-	Transactions load.Tally
+	Transactions load.TxnCounts
 
 	t        testing.TB
 	lab      *hosts.Lab        // nil in a local run

@@ -39,12 +39,12 @@ func TestClientMetrics(t *testing.T) {
 	c.CreateTopic("sold", 1, 1)
 	j.fillOne(t, "sold", 10)
 	cluster.Eventually(t, 30*time.Second, "the producer's metrics arrive", func(context.Context) error {
-		for _, one := range receiver.Pushed() {
-			if strings.HasPrefix(one.Name, "org.apache.kafka.producer.") && one.Of["client_id"] == "console-producer" && one.Of["client_software_name"] == "apache-kafka-java" {
+		for _, one := range receiver.ClientMetrics() {
+			if strings.HasPrefix(one.Name, "org.apache.kafka.producer.") && one.Resource["client_id"] == "console-producer" && one.Resource["client_software_name"] == "apache-kafka-java" {
 				return nil
 			}
 		}
-		return fmt.Errorf("%v", receiver.Pushed())
+		return fmt.Errorf("%v", receiver.ClientMetrics())
 	})
 	j.says(t, j.tool(kafkaClientMetrics, "--delete", "--name", "shop"), "Deleted client metrics config for shop.")
 	if out := j.says(t, j.tool(kafkaClientMetrics, "--list")); strings.Contains(out, "shop") {

@@ -143,8 +143,8 @@ func deletes() (lines []string) {
 
 // masks cover the ids that members are given.
 var masks = []javatools.Mask{
-	{Found: regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`), Instead: "UUID"},
-	{Found: regexp.MustCompile(`\b[A-Za-z0-9+/_-]{22}==`), Instead: "ID"},
+	{Pattern: regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`), Replacement: "UUID"},
+	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9+/_-]{22}==`), Replacement: "ID"},
 }
 
 // own are the columns of tables whose numbers each broker has in its own way: epochs, and where
@@ -173,8 +173,8 @@ func withoutOwn(out string) string {
 }
 
 func (s *side) types(line string) string {
-	out, code := s.Type(line)
-	return javatools.Wording(withoutOwn(out), code, masks...)
+	out, code := s.Run(line)
+	return javatools.NormalizeOutput(withoutOwn(out), code, masks...)
 }
 
 // learns is how long what the tools see may take to be the same.

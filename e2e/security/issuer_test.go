@@ -46,7 +46,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	second := token()
 	soon(second)
 	works(t, at, kgo.SASL(second))
-	i.Down(true)
+	i.SetDown(true)
 	i.Rotate()
 	third := token()
 	if getsIn(third) {
@@ -55,6 +55,6 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	if !getsIn(first) || !getsIn(second) {
 		t.Error("while the issuer is down, those that it knows do not get in")
 	}
-	i.Down(false)
+	i.SetDown(false)
 	soon(third)
 }

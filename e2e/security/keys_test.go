@@ -70,8 +70,8 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 
 	tokens.Rotate()
 	bearers.goOn()
-	known(bearer)     // every node has seen the key: the writers may have met but two of them
-	tokens.Down(true) // who is known goes on
+	known(bearer)        // every node has seen the key: the writers may have met but two of them
+	tokens.SetDown(true) // who is known goes on
 	bearers.goOn()
 	t.Logf("%d, %d and %d records", before.written.Load(), after.written.Load(), bearers.written.Load())
 }

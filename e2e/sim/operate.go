@@ -15,7 +15,7 @@ import (
 // operating draws what an operator does in a world, and makes the machines that it will bring.
 // Without other troubles it is all there is.
 func (w *scene) operating() []Fault {
-	if w.Options.Nodes < opsplan.Fewest || w.Options.Nodes > opsplan.Most {
+	if w.Options.Nodes < opsplan.MinNodes || w.Options.Nodes > opsplan.MaxNodes {
 		return nil
 	}
 	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas}

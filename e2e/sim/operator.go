@@ -102,7 +102,7 @@ func (o *operator) perform(op opsplan.Operation) error {
 	case "decommission":
 		return o.decommission(m)
 	case "cancel":
-		return o.cancel(m, op.For)
+		return o.cancel(m, op.Duration)
 	case "lose":
 		o.world.Bury(m, "it dies for good")
 		return o.decommission(m)
@@ -110,14 +110,14 @@ func (o *operator) perform(op opsplan.Operation) error {
 		return o.replace(m)
 	case "kill":
 		o.world.Crash(m, world.KeepsSome, "it is killed")
-		o.Wait(op.For)
+		o.Wait(op.Duration)
 		o.world.Start(m)
 		return nil
 	case "restart":
 		return o.restart(m)
 	case "partition":
 		mend := o.world.Isolate(m.ID)
-		o.Wait(op.For)
+		o.Wait(op.Duration)
 		mend()
 		return nil
 	case "maintenance":

@@ -212,7 +212,7 @@ func (w *scene) converge() {
 		return
 	}
 	w.verify()
-	w.AllAnswered()
+	w.WaitForResponses()
 	w.GivenBack()
 	w.CleanedInTheEnd()
 }

@@ -205,11 +205,11 @@ var unlike = []string{
 
 // masks cover what differs from run to run, and from one program to the other by design.
 var masks = []javatools.Mask{
-	{Found: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}\b`), Instead: "ID"},
-	{Found: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Instead: `"${1}DIR`},
-	{Found: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Instead: "ADDRESS"},
+	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}\b`), Replacement: "ID"},
+	{Pattern: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Replacement: `"${1}DIR`},
+	{Pattern: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Replacement: "ADDRESS"},
 	// what each says more than the other
-	{Found: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`), Instead: ""},
+	{Pattern: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`), Replacement: ""},
 }
 
 // learns is how long what the tools see may take to be the same.
@@ -233,11 +233,11 @@ func TestToolsSayTheSame(t *testing.T) {
 		}
 	}
 	says := func(o javatools.Operator, line string) string {
-		out, code := o.Type(line)
-		return javatools.Wording(out, code, masks...)
+		out, code := o.Run(line)
+		return javatools.NormalizeOutput(out, code, masks...)
 	}
 	for _, line := range unlike {
-		if out, code := kafka.Type(line); code != 0 {
+		if out, code := kafka.Run(line); code != 0 {
 			t.Fatalf("%s: %s", line, out)
 		}
 	}

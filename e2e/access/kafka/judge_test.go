@@ -19,6 +19,6 @@ func newJudge(t *testing.T) judge {
 }
 
 func (j judge) ask(s set) (v verdict) {
-	j.Ask(s, &v)
+	j.Call(s, &v)
 	return v
 }

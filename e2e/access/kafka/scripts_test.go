@@ -40,7 +40,7 @@ func TestScriptsSayTheSame(t *testing.T) {
 			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).ListenerAddresses("SASL_PLAINTEXT")[0]
 	}
-	kafka, here := operator{Operator: javatools.Operator{Java: javatools.Start(t), Login: login, Server: start()}}, start()
+	kafka, here := operator{Operator: javatools.Operator{Java: javatools.Start(t), CommandConfig: login, Server: start()}}, start()
 	for _, server := range []string{kafka.Server, here} {
 		if out, failed := ours(t, server, login, "topics --create --topic orders"); failed {
 			t.Fatal(out)

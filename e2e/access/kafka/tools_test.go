@@ -108,12 +108,12 @@ var secrets = regexp.MustCompile(`[A-Za-z0-9+/]{86}==`)
 
 // masks cover what differs from run to run: secrets and ids of tokens, and times.
 var masks = []javatools.Mask{
-	{Found: secrets, Instead: "SECRET"},
-	{Found: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}(\s|$)`), Instead: "ID "},
-	{Found: regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d|1[78]\d{11}`), Instead: "TIME"},
-	{Found: regexp.MustCompile(`(salt|stored_key|server_key)=[^,]*`), Instead: "$1"},
+	{Pattern: secrets, Replacement: "SECRET"},
+	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}(\s|$)`), Replacement: "ID "},
+	{Pattern: regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d|1[78]\d{11}`), Replacement: "TIME"},
+	{Pattern: regexp.MustCompile(`(salt|stored_key|server_key)=[^,]*`), Replacement: "$1"},
 	// Kafka names a user's mechanisms in any order
-	{Found: regexp.MustCompile(`(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)`), Instead: "$2, $1"},
+	{Pattern: regexp.MustCompile(`(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)`), Replacement: "$2, $1"},
 }
 
 // looks is a command that changes nothing. A broker of Kafka learns only after the answer what its
@@ -130,14 +130,14 @@ type operator struct {
 
 // types returns what a command says, its lines in order, and how it ends.
 func (o *operator) types(line string) string {
-	out, code := o.Type(strings.ReplaceAll(line, "HMAC", o.hmac))
+	out, code := o.Run(strings.ReplaceAll(line, "HMAC", o.hmac))
 	if made := secrets.FindString(out); made != "" && strings.Contains(line, "--create") {
 		o.hmac = made
 	}
 	return wording(out, code)
 }
 
-func wording(out string, code int) string { return javatools.Wording(out, code, masks...) }
+func wording(out string, code int) string { return javatools.NormalizeOutput(out, code, masks...) }
 
 // loginOfAlice returns the file by which Kafka's tools log in as her, and the one by which a node
 // knows her.
@@ -167,8 +167,8 @@ func TestToolsSayTheSame(t *testing.T) {
 		here, there = append(here, troupetest.Setting(name, value)), append(there, cluster.Set(name, value))
 	}
 	process := javatools.Start(t)
-	kafka := operator{Operator: javatools.Operator{Java: process, Login: login, Server: real.SASLAddr(cluster.Start(t, 1, there...).Nodes[0])}}
-	troupe := operator{Operator: javatools.Operator{Java: process, Login: login, Server: troupetest.Start(t, here...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
+	kafka := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: real.SASLAddr(cluster.Start(t, 1, there...).Nodes[0])}}
+	troupe := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: troupetest.Start(t, here...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
 	typed, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {

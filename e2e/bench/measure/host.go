@@ -6,7 +6,7 @@ import "github.com/troupe-mq/troupe/e2e/internal/standalone"
 type Host = standalone.Host
 
 // Guarded runs f with a host and cleans up behind it, whatever happened.
-func Guarded(f func(*Host) error) error { return standalone.Guarded("bench", f) }
+func Guarded(f func(*Host) error) error { return standalone.Run("bench", f) }
 
 // Say tells whoever watches how the work goes.
-func Say(format string, args ...any) { standalone.Say(format, args...) }
+func Say(format string, args ...any) { standalone.Logf(format, args...) }

@@ -28,7 +28,7 @@ func main() {
 }
 
 func command() *cobra.Command {
-	p := apifuzz.Plan{Say: standalone.Say}
+	p := apifuzz.Plan{Say: standalone.Logf}
 	limits := apifuzz.Limits{Memory: apifuzz.Memory * 5 / 4, Settle: time.Minute}
 	c := &cobra.Command{
 		Use: "hostile", Short: "Send a node what no honest client would", Long: help, Args: cobra.NoArgs,
@@ -37,12 +37,12 @@ func command() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
-			return standalone.Guarded("hostile", func(h *standalone.Host) error {
+			return standalone.Run("hostile", func(h *standalone.Host) error {
 				target := apifuzz.Node(h)
 				report, err := apifuzz.Run(ctx, target, limits, p)
-				standalone.Say("%d requests, %d MiB of memory at most, another client waited %s at most while this was sent: %s",
+				standalone.Logf("%d requests, %d MiB of memory at most, another client waited %s at most while this was sent: %s",
 					report.Sent, report.Memory>>20, report.Longest.Round(time.Millisecond), report.LongestOf)
-				standalone.Say("%s", report.Honest)
+				standalone.Logf("%s", report.Honest)
 				return err
 			})
 		},

@@ -83,7 +83,7 @@ func faults() string {
 	}
 	b.WriteString("\nOperations:\n")
 	for _, k := range opsplan.Kinds {
-		if slices.Contains(opsplan.OnProcesses(), k.Name) {
+		if slices.Contains(opsplan.ProcessKindNames(), k.Name) {
 			fmt.Fprintf(&b, "  %-13s%s\n", k.Name, k.Help)
 		}
 	}

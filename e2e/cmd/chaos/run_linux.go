@@ -25,10 +25,10 @@ func run(o *options) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	standalone.Say("seed %d", o.Seed)
-	rounds, transactions := 0, load.Tally{}
+	standalone.Logf("seed %d", o.Seed)
+	rounds, transactions := 0, load.TxnCounts{}
 	began := time.Now()
-	err := standalone.Guarded("chaos", func(h *standalone.Host) error {
+	err := standalone.Run("chaos", func(h *standalone.Host) error {
 		r := chaos.Start(h, o.Config)
 		defer func() { transactions = r.Transactions }()
 		if o.Operations > 0 {
@@ -38,19 +38,19 @@ func run(o *options) error {
 		for i := 0; o.more(i, rounds, time.Since(began)); i++ {
 			list := o.episode(i, o.PowerLosses-rounds)
 			if !r.Episode(ctx, list) {
-				standalone.Say("ended by a signal in episode %d", i+1)
+				standalone.Logf("ended by a signal in episode %d", i+1)
 				return nil
 			}
 			rounds += len(list)
 		}
 		return nil
 	})
-	standalone.Say("transactions of %s", transactions)
+	standalone.Logf("transactions of %s", transactions)
 	if o.Operations > 0 {
-		standalone.Say("operated for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
+		standalone.Logf("operated for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
 		return err
 	}
-	standalone.Say("%d rounds in %s with seed %d", rounds, time.Since(began).Round(time.Second), o.Seed)
+	standalone.Logf("%d rounds in %s with seed %d", rounds, time.Since(began).Round(time.Second), o.Seed)
 	return err
 }
 

@@ -40,7 +40,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := standalone.Guarded("soak", func(h *standalone.Host) error { return soak(ctx, h, c) }); err != nil {
+	if err := standalone.Run("soak", func(h *standalone.Host) error { return soak(ctx, h, c) }); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -105,7 +105,7 @@ func (s *soaking) sample() {
 	live, err := s.live()
 	if err != nil {
 		s.missed++
-		standalone.Say("no sample: %v", err)
+		standalone.Logf("no sample: %v", err)
 		return
 	}
 	worst, line := 0.0, ""
@@ -115,7 +115,7 @@ func (s *soaking) sample() {
 		line += fmt.Sprintf(" node %d %d MiB", n.ID, used>>20)
 	}
 	sent := s.acked.Load() * int64(s.valueBytes)
-	standalone.Say("%d MiB acknowledged, %d MiB live,%s: %.2f times", sent>>20, live>>20, line, worst)
+	standalone.Logf("%d MiB acknowledged, %d MiB live,%s: %.2f times", sent>>20, live>>20, line, worst)
 	if sent > 2*int64(s.partitions)*s.retainMiB<<20 {
 		s.ratios = append(s.ratios, worst)
 	}
@@ -152,8 +152,8 @@ func (s *soaking) devices() (n int64) {
 func (s *soaking) report(took time.Duration, device int64) error {
 	records := s.acked.Load()
 	sent := float64(records * int64(s.valueBytes))
-	standalone.Say("%d records of %d bytes in %s: %.1f MiB/s acknowledged", records, s.valueBytes, took.Round(time.Second), sent/(1<<20)/took.Seconds())
-	standalone.Say("write amplification: %.2f bytes to the device for each that a replica was sent", float64(device)/(sent*float64(min(s.nodes, 3))))
+	standalone.Logf("%d records of %d bytes in %s: %.1f MiB/s acknowledged", records, s.valueBytes, took.Round(time.Second), sent/(1<<20)/took.Seconds())
+	standalone.Logf("write amplification: %.2f bytes to the device for each that a replica was sent", float64(device)/(sent*float64(min(s.nodes, 3))))
 	if len(s.ratios) == 0 {
 		return fmt.Errorf("what is kept (%d MiB) was not even written twice: soak longer or retain less", int64(s.partitions)*s.retainMiB)
 	}
@@ -162,7 +162,7 @@ func (s *soaking) report(took time.Duration, device int64) error {
 	}
 	slices.Sort(s.ratios)
 	most := s.ratios[len(s.ratios)-1]
-	standalone.Say("disk: at most %.2f times of what is live, %.2f in the middle of %d samples", most, s.ratios[len(s.ratios)/2], len(s.ratios))
+	standalone.Logf("disk: at most %.2f times of what is live, %.2f in the middle of %d samples", most, s.ratios[len(s.ratios)/2], len(s.ratios))
 	if most > s.most {
 		return fmt.Errorf("a disk took %.2f times of what is live, at most %.2f are allowed", most, s.most)
 	}

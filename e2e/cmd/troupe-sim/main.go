@@ -76,8 +76,8 @@ func (s *simulation) validate() error {
 		return fmt.Errorf("--everything is about worlds that are drawn: leave out --world and --operations, or add to the kind: --world plain%s", sim.Guests())
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
-	case s.Options.Operations < 0 || s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.Fewest:
-		return fmt.Errorf("--operations %d: operations need --nodes %d at least", s.Options.Operations, opsplan.Fewest)
+	case s.Options.Operations < 0 || s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes:
+		return fmt.Errorf("--operations %d: operations need --nodes %d at least", s.Options.Operations, opsplan.MinNodes)
 	}
 	return nil
 }

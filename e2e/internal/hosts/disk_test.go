@@ -20,7 +20,7 @@ type writer struct{ text string }
 func (w *writer) Write(b []byte) (int, error) { w.text += string(b); return len(b), nil }
 func (w *writer) has(s string) bool           { return strings.Contains(w.text, s) }
 
-func disk(t *testing.T, fs string) *Disk {
+func newTestDisk(t *testing.T, fs string) *Disk {
 	t.Helper()
 	Require(t)
 	if _, err := exec.LookPath("mkfs." + fs); err != nil {
@@ -29,40 +29,39 @@ func disk(t *testing.T, fs string) *Disk {
 	return New(t, Options{Hosts: 1, Disk: 512 << 20, FS: fs}).Host(1).Disk
 }
 
-// What the power loss must take and must leave: this is the proof that a run which finds nothing
-// lost says something.
-func TestCutLosesWhatWasNotSynced(t *testing.T) {
+// A power cut must preserve synced data and discard unsynced data. Durability tests depend on both.
+func TestCutPowerDiscardsUnsyncedData(t *testing.T) {
 	for _, fs := range []string{"ext4", "xfs"} {
 		t.Run(fs, func(t *testing.T) {
-			d := disk(t, fs)
+			d := newTestDisk(t, fs)
 			content := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 			synced, unsynced := filepath.Join(d.Dir, "synced"), filepath.Join(d.Dir, "unsynced")
-			write(t, synced, content, true)
-			write(t, unsynced, content, false)
+			writeFile(t, synced, content, true)
+			writeFile(t, unsynced, content, false)
 			if err := d.CutPower(); err != nil {
 				t.Fatal(err)
 			}
 			if err := os.WriteFile(filepath.Join(d.Dir, "after"), content, 0o600); err == nil {
-				t.Error("a disk without power took a file")
+				t.Error("write succeeded after the power cut")
 			}
 			if err := d.Restore(); err != nil {
 				t.Fatal(err)
 			}
 			if got, err := os.ReadFile(synced); err != nil || !bytes.Equal(got, content) {
-				t.Errorf("of the synced file %d bytes are left, want all %d: %v", len(got), len(content), err)
+				t.Errorf("synced file: got %d bytes, want %d: %v", len(got), len(content), err)
 			}
 			if got, _ := os.ReadFile(unsynced); bytes.Equal(got, content) {
-				t.Error("a file that nobody synced survived the power loss")
+				t.Error("unsynced file survived the power cut")
 			}
 		})
 	}
 }
 
-// A process that has a mount namespace of its own keeps a file system alive that was cut.
-func TestRestoreWhatAnotherNamespaceHolds(t *testing.T) {
+// Restore works even if another mount namespace keeps the failed file system alive.
+func TestRestoreWithMountHeldByOtherNamespace(t *testing.T) {
 	for _, fs := range []string{"ext4", "xfs"} {
 		t.Run(fs, func(t *testing.T) {
-			d := disk(t, fs)
+			d := newTestDisk(t, fs)
 			held := exec.Command("unshare", "--mount", "sh", "-c", "echo ready; exec sleep 600")
 			out, err := held.StdoutPipe()
 			if err := errors.Join(err, held.Start()); err != nil {
@@ -73,21 +72,21 @@ func TestRestoreWhatAnotherNamespaceHolds(t *testing.T) {
 				t.Fatal(err)
 			}
 			content := bytes.Repeat([]byte("0123456789abcdef"), 1<<14)
-			for round := range 2 { // the second one is of a disk that nobody else holds
+			for round := range 2 { // in the second round, no other namespace holds the mount
 				path := filepath.Join(d.Dir, "synced")
-				write(t, path, content, true)
+				writeFile(t, path, content, true)
 				if err := errors.Join(d.CutPower(), d.Restore()); err != nil {
 					t.Fatal(err)
 				}
 				if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, content) {
-					t.Fatalf("round %d: of the synced file %d bytes are left: %v", round, len(got), err)
+					t.Fatalf("round %d: synced file differs, got %d bytes: %v", round, len(got), err)
 				}
 			}
 		})
 	}
 }
 
-func write(t *testing.T, path string, content []byte, sync bool) {
+func writeFile(t *testing.T, path string, content []byte, sync bool) {
 	t.Helper()
 	f, err := os.Create(path)
 	if err != nil {
@@ -110,8 +109,8 @@ func syncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-func TestFrozenDiskMakesWritersWait(t *testing.T) {
-	d := disk(t, "ext4")
+func TestFreezeBlocksWrites(t *testing.T) {
+	d := newTestDisk(t, "ext4")
 	if err := d.Freeze(); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +130,7 @@ func TestFrozenDiskMakesWritersWait(t *testing.T) {
 }
 
 func TestFullDisk(t *testing.T) {
-	d := disk(t, "ext4")
+	d := newTestDisk(t, "ext4")
 	if err := d.Fill(0); err != nil {
 		t.Fatal(err)
 	}

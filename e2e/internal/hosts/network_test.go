@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// peer is a socket for datagrams on a host, or in this process if the host is 0.
+// peer is a UDP socket on a host, or in the test process for host 0.
 type peer struct {
 	t    *testing.T
 	conn net.PacketConn
@@ -48,7 +48,7 @@ func (p peer) receive(limit time.Duration) (string, error) {
 	return string(buffer[:n]), err
 }
 
-func (p peer) wants(text string) {
+func (p peer) expectMessage(text string) {
 	p.t.Helper()
 	if got, err := p.receive(10 * time.Second); err != nil || got != text {
 		p.t.Fatalf("received %q (%v), want %q", got, err, text)
@@ -58,19 +58,19 @@ func (p peer) wants(text string) {
 func TestLinks(t *testing.T) {
 	Require(t)
 	l := New(t, Options{Hosts: 2})
-	us, one, two := listen(t, l, Clients), listen(t, l, 1), listen(t, l, 2)
+	client, one, two := listen(t, l, Clients), listen(t, l, 1), listen(t, l, 2)
 
 	one.send(two, "a")
-	two.wants("a")
-	us.send(one, "b")
-	one.wants("b")
+	two.expectMessage("a")
+	client.send(one, "b")
+	one.expectMessage("b")
 
 	l.Network.Apply(map[Path]Link{{1, 2}: {Cut: true}})
 	one.send(two, "cut")
 	two.send(one, "the other way")
-	one.wants("the other way")
-	one.send(us, "c")
-	us.wants("c")
+	one.expectMessage("the other way")
+	one.send(client, "c")
+	client.expectMessage("c")
 	if got, err := two.receive(100 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("host 2 received %q (%v) over a link that is cut", got, err)
 	}
@@ -78,25 +78,25 @@ func TestLinks(t *testing.T) {
 		t.Errorf("%d packets lost, want 1", lost)
 	}
 
-	const late = 200 * time.Millisecond
-	l.Network.Apply(map[Path]Link{{1, 2}: {Delay: late}})
+	const delay = 200 * time.Millisecond
+	l.Network.Apply(map[Path]Link{{1, 2}: {Delay: delay}})
 	sent := time.Now()
 	one.send(two, "late")
-	two.wants("late")
-	if took := time.Since(sent); took < late {
-		t.Errorf("a packet took %s over a link with a delay of %s", took, late)
+	two.expectMessage("late")
+	if took := time.Since(sent); took < delay {
+		t.Errorf("a packet took %s over a link with a delay of %s", took, delay)
 	}
 	l.Network.Apply(nil)
 	one.send(two, "healed")
-	two.wants("healed")
+	two.expectMessage("healed")
 }
 
-func TestLossIsAPartOfThePackets(t *testing.T) {
+func TestPacketLossRate(t *testing.T) {
 	Require(t)
 	l := New(t, Options{Hosts: 2})
 	one, two := listen(t, l, 1), listen(t, l, 2)
 	l.Network.Apply(map[Path]Link{{1, 2}: {Loss: 0.5}})
-	const sent = 100 // few enough to wait in a socket together
+	const sent = 100 // fits in the socket receive buffer
 	for range sent {
 		one.send(two, "x")
 	}
@@ -111,8 +111,8 @@ func TestLossIsAPartOfThePackets(t *testing.T) {
 	}
 }
 
-// A process on a host has the host's address and no other way out.
-func TestProcessesLiveOnTheirHost(t *testing.T) {
+// A process on a host sees only that host's interfaces.
+func TestProcessRunsInHostNamespace(t *testing.T) {
 	Require(t)
 	l := New(t, Options{Hosts: 1})
 	cmd := exec.Command("cat", "/proc/self/net/dev")
@@ -122,6 +122,6 @@ func TestProcessesLiveOnTheirHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !out.has("eth0") || out.has("troupe") {
-		t.Errorf("the host's interfaces are %s", out.text)
+		t.Errorf("got interfaces %s, want eth0 and no troupe interface", out.text)
 	}
 }

@@ -1,3 +1,3 @@
-// Package javatools runs Kafka's own command line tools, all in one process of Java, because each start
-// of one takes seconds. Tests let them say the same thing of Troupe and of Apache Kafka.
+// Package javatools runs Kafka's command-line tools in a single JVM to avoid repeated startup
+// costs. Tests use it to compare tool output between Troupe and Apache Kafka.
 package javatools

@@ -12,10 +12,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Version is the Apache Kafka whose programs run.
+// Version is the Apache Kafka version of the tools.
 const Version = "4.4.0"
 
-// Java is a program beside Kafka's own, in a process that answers a line of JSON by another.
+// Java is a helper process with Kafka on its class path. It exchanges newline-delimited JSON
+// requests and responses.
 type Java struct {
 	t   testing.TB
 	in  *json.Encoder
@@ -33,7 +34,7 @@ func Jars(t testing.TB) string {
 	return dir
 }
 
-// StartJava starts the program in a file, which ends with the test.
+// StartJava runs a Java source file until test cleanup.
 func StartJava(t testing.TB, file string) *Java {
 	t.Helper()
 	cmd := exec.Command("java", "-Xmx256m", "-cp", filepath.Join(Jars(t), "*"), file)
@@ -58,15 +59,15 @@ func StartJava(t testing.TB, file string) *Java {
 	return j
 }
 
-// Ask sends a question, and reads the answer.
-func (j *Java) Ask(question, answer any) {
+// Call sends a request and decodes the response. It fails the test on error.
+func (j *Java) Call(request, response any) {
 	j.t.Helper()
-	if err := j.in.Encode(question); err != nil {
+	if err := j.in.Encode(request); err != nil {
 		j.t.Fatal(err)
 	}
 	line, err := j.out.ReadBytes('\n')
 	if err == nil {
-		err = json.Unmarshal(line, answer)
+		err = json.Unmarshal(line, response)
 	}
 	if err != nil {
 		j.t.Fatalf("%v: %s\n%s", err, line, &j.log)

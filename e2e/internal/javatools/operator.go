@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// classes are the tools, by the names that tests call them.
-var classes = map[string]string{
+// toolClasses maps tool names to Java main classes.
+var toolClasses = map[string]string{
 	"acls":            "org.apache.kafka.tools.AclCommand",
 	"client-metrics":  "org.apache.kafka.tools.ClientMetricsCommand",
 	"cluster":         "org.apache.kafka.tools.ClusterTool",
@@ -32,14 +32,14 @@ var classes = map[string]string{
 	"transactions":    "org.apache.kafka.tools.TransactionsCommand",
 }
 
-// Operator types at Kafka's tools, always about one server.
+// Operator runs Kafka's tools against one bootstrap server.
 type Operator struct {
-	Java   *Java  // of Start; operators of several servers may share it
-	Server string // its address
-	Login  string // the file of --command-config, if the server wants one
+	Java          *Java  // returned by Start; may be shared between operators
+	Server        string // bootstrap address
+	CommandConfig string // optional path for --command-config
 }
 
-// Start starts the process in which the tools run. It ends with the test.
+// Start starts the JVM that runs the tools. It exits at test cleanup.
 func Start(t testing.TB) *Java {
 	t.Helper()
 	root, err := cluster.Root()
@@ -49,38 +49,38 @@ func Start(t testing.TB) *Java {
 	return StartJava(t, filepath.Join(root, "e2e", "internal", "javatools", "testdata", "Tools.java"))
 }
 
-// Type runs a tool as if its name, without kafka-, and its arguments were typed. It returns what
-// the tool printed, with SERVER for the address, as wide as that because of tables, and its exit
-// code.
-func (o *Operator) Type(line string) (out string, code int) {
+// Run executes a command line that starts with a tool name without the "kafka-" prefix, and returns
+// the output and exit code. The server address in the output is replaced by SERVER, padded to
+// preserve table alignment.
+func (o *Operator) Run(line string) (out string, code int) {
 	words := strings.Fields(line)
-	command := []string{classes[words[0]]}
-	if words[0] == "cluster" { // whose servers come behind the verb
+	command := []string{toolClasses[words[0]]}
+	if words[0] == "cluster" { // this tool expects the subcommand before the flags
 		command, words = append(command, words[1]), words[1:]
 	}
 	command = append(command, "--bootstrap-server", o.Server)
-	if o.Login != "" {
-		command = append(command, "--command-config", o.Login)
+	if o.CommandConfig != "" {
+		command = append(command, "--command-config", o.CommandConfig)
 	}
-	var said struct {
+	var result struct {
 		Out  string
 		Code int
 	}
-	o.Java.Ask(append(command, words[1:]...), &said)
-	return strings.ReplaceAll(said.Out, o.Server, fmt.Sprintf("%-*s", len(o.Server), "SERVER")), said.Code
+	o.Java.Call(append(command, words[1:]...), &result)
+	return strings.ReplaceAll(result.Out, o.Server, fmt.Sprintf("%-*s", len(o.Server), "SERVER")), result.Code
 }
 
-// Mask is what differs from run to run, and what is put there instead.
+// Mask replaces output that varies between runs.
 type Mask struct {
-	Found   *regexp.Regexp
-	Instead string
+	Pattern     *regexp.Regexp
+	Replacement string
 }
 
-// Wording makes what a tool printed comparable: its lines sorted, with single spaces, under masks
-// and without traces of Java's stack; and how it ended.
-func Wording(out string, code int, masks ...Mask) string {
+// NormalizeOutput prepares tool output for comparison. It applies the masks, collapses whitespace,
+// removes stack traces, sorts the lines and appends the exit code.
+func NormalizeOutput(out string, code int, masks ...Mask) string {
 	for _, m := range masks {
-		out = m.Found.ReplaceAllString(out, m.Instead)
+		out = m.Pattern.ReplaceAllString(out, m.Replacement)
 	}
 	var lines []string
 	for l := range strings.Lines(out) {

@@ -14,28 +14,28 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
-// CopyConfig says how to copy a topic in transactions.
+// CopyConfig configures transactional copying between two topics.
 type CopyConfig struct {
-	From, To   string // topics; the first has one partition and nothing of transactions in it
-	Partitions int32  // of the second; records go to them in turn
-	Programs   int
-	// Options are more options of a program's clients, by its number.
-	Options func(program int) []kgo.Opt
+	From, To   string // the source must have one partition and no transactional records
+	Partitions int32  // destination partitions, written round-robin
+	Copiers    int
+	// Options returns additional client options for a copier.
+	Options func(index int) []kgo.Opt
 }
 
-// Copiers are programs that consume, transform and produce in transactions, until Stop. Each has a
-// transactional id and a group of its own, so that each copies all there is. Some of their
-// transactions they abort, and some of their lives end in the middle of one.
+// Copiers runs consume-transform-produce loops until Stop. Each copier has its own transactional ID
+// and group, so it copies the entire topic. Copiers periodically abort a transaction or restart in
+// the middle of it.
 type Copiers struct {
-	t      testing.TB
-	c      *cluster.Cluster
-	cfg    CopyConfig
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	seen   *history.Recorder  // what a committed reader was given on the way
-	spoken map[string]*speech // by program
-	mu     struct {
+	t                testing.TB
+	c                *cluster.Cluster
+	cfg              CopyConfig
+	ctx              context.Context
+	cancel           context.CancelFunc
+	done             sync.WaitGroup
+	seen             *history.Recorder              // records consumed with read_committed during the run
+	versionDetectors map[string]*txnVersionDetector // by copier name
+	mu               struct {
 		sync.Mutex
 		all       []history.Transaction
 		committed map[string]int
@@ -43,55 +43,56 @@ type Copiers struct {
 	}
 }
 
-// StartCopiers starts the programs.
+// StartCopiers starts the copiers and a read_committed consumer of the destination.
 func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	t.Helper()
-	p := &Copiers{t: t, c: c, cfg: cfg, seen: history.NewRecorder(), spoken: make(map[string]*speech)}
+	p := &Copiers{t: t, c: c, cfg: cfg, seen: history.NewRecorder(), versionDetectors: make(map[string]*txnVersionDetector)}
 	p.mu.committed, p.mu.last = make(map[string]int), make(map[string]error)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	t.Cleanup(p.cancel)
 	reader := c.Client(kgo.ConsumeTopics(cfg.To), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	p.done.Go(func() { consume(p.ctx, reader, p.seen); reader.Close() })
-	for i := range cfg.Programs {
-		one := &copier{Copiers: p, name: p.name(i)}
+	for i := range cfg.Copiers {
+		worker := &copier{Copiers: p, name: p.name(i)}
 		if cfg.Options != nil {
-			one.options = cfg.Options(i)
+			worker.options = cfg.Options(i)
 		}
-		p.spoken[one.name] = new(speech)
-		one.options = append(one.options, kgo.WithHooks(p.spoken[one.name]))
-		p.done.Go(one.run)
+		p.versionDetectors[worker.name] = new(txnVersionDetector)
+		worker.options = append(worker.options, kgo.WithHooks(p.versionDetectors[worker.name]))
+		p.done.Go(worker.run)
 	}
 	return p
 }
 
 func (p *Copiers) name(i int) string { return fmt.Sprintf("%s.%d", p.cfg.To, i) }
 
-// endWithin is how long the end of a transaction may take, whatever is broken.
-const endWithin = 2 * time.Minute
+// endTxnTimeout limits a commit or abort, including during faults.
+const endTxnTimeout = 2 * time.Minute
 
-// late is when a request may have been sent twice: by version 1 of transactions nothing tells the
-// first one, should it come later yet, from one of the next transaction.
-const late = time.Second
+// possibleRetryThreshold is the transaction duration after which a request may have been retried.
+// The session is then restarted, because transaction version 1 cannot distinguish a delayed
+// original from a request of the next transaction.
+const possibleRetryThreshold = time.Second
 
-// copier is one program.
+// copier is a single consume-transform-produce loop.
 type copier struct {
 	*Copiers
 	name    string
 	options []kgo.Opt
-	count   int // of its transactions, its former lives' included
+	count   int // transactions across all sessions
 }
 
 func (p *copier) run() {
 	for p.ctx.Err() == nil {
-		if err := p.live(); err != nil {
-			p.note(err)
+		if err := p.runSession(); err != nil {
+			p.recordError(err)
 			<-time.After(100 * time.Millisecond)
 		}
 	}
 }
 
-// live is one life of the program. An error ended it.
-func (p *copier) live() error {
+// runSession runs transactions on a new client until it fails, must restart or is stopped.
+func (p *copier) runSession() error {
 	s, err := p.c.Session(append([]kgo.Opt{
 		kgo.TransactionalID(p.name), kgo.TransactionTimeout(10 * time.Second),
 		kgo.ConsumerGroup(p.name), kgo.ConsumeTopics(p.cfg.From), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -102,20 +103,20 @@ func (p *copier) live() error {
 		return err
 	}
 	defer s.Close()
-	// this ends what the life before left open
+	// InitProducerId aborts any transaction left open by the previous session.
 	if _, _, err := s.Client().ProducerID(p.ctx); err != nil {
 		return err
 	}
 	for p.ctx.Err() == nil {
-		if alive, err := p.transaction(s); err != nil || !alive {
+		if alive, err := p.runTransaction(s); err != nil || !alive {
 			return err
 		}
 	}
 	return nil
 }
 
-// transaction copies some records; not alive, this life of the program is over.
-func (p *copier) transaction(s *kgo.GroupTransactSession) (alive bool, _ error) {
+// runTransaction copies a batch of records. It returns false if the session must restart.
+func (p *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ error) {
 	p.count++
 	records := s.PollRecords(p.ctx, 1+p.count%20).Records()
 	if len(records) == 0 {
@@ -132,62 +133,62 @@ func (p *copier) transaction(s *kgo.GroupTransactSession) (alive bool, _ error) 
 	copies := make([]*kgo.Record, len(records))
 	for i, r := range records {
 		to := history.Partition{Topic: p.cfg.To, Index: int32(r.Offset) % p.cfg.Partitions}
-		value := fmt.Sprintf("%s-%d of %s", p.name, p.count, see(r).Value)
+		value := fmt.Sprintf("%s-%d of %s", p.name, p.count, toConsumedRecord(r).Value)
 		work.Records[to] = append(work.Records[to], value)
 		copies[i] = &kgo.Record{Topic: to.Topic, Partition: to.Index, Value: []byte(value)}
 	}
-	number := p.begins(work)
+	number := p.recordBegin(work)
 	promise := kgo.AbortingFirstErrPromise(s.Client())
 	for _, r := range copies {
 		s.Produce(context.Background(), r, promise.Promise())
 	}
 	if p.count%31 == 30 {
-		return false, nil // it dies with records under way
+		return false, nil // simulate a crash with records in flight
 	}
 	commit := promise.Err() == nil && p.count%7 != 6
 	if commit {
-		p.ends(number, history.TxnUnknown)
+		p.recordOutcome(number, history.TxnUnknown)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), endWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), endTxnTimeout)
 	defer cancel()
 	committed, err := s.End(ctx, kgo.TransactionEndTry(commit))
 	switch {
 	case err != nil:
 		return false, err
 	case committed:
-		p.ends(number, history.TxnCommitted)
+		p.recordOutcome(number, history.TxnCommitted)
 	default:
-		p.ends(number, history.TxnAborted)
+		p.recordOutcome(number, history.TxnAborted)
 	}
-	return time.Since(began) < late, nil
+	return time.Since(began) < possibleRetryThreshold, nil
 }
 
-func (p *Copiers) begins(t history.Transaction) (number int) {
+func (p *Copiers) recordBegin(t history.Transaction) (number int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.all = append(p.mu.all, t)
 	return len(p.mu.all) - 1
 }
 
-func (p *Copiers) ends(number int, how history.TxnOutcome) {
+func (p *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.mu.all[number]
-	if t.Outcome = how; how == history.TxnCommitted {
+	if t.Outcome = outcome; outcome == history.TxnCommitted {
 		p.mu.committed[t.Producer]++
 	}
 }
 
-func (p *copier) note(err error) {
+func (p *copier) recordError(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.last[p.name] = err
 }
 
-// Wait waits until each program has committed n transactions more than now.
-func (p *Copiers) Wait(n int, limit time.Duration) {
+// Wait blocks until each copier has committed n more transactions.
+func (p *Copiers) Wait(n int, timeout time.Duration) {
 	p.t.Helper()
-	for i := range p.cfg.Programs {
+	for i := range p.cfg.Copiers {
 		name := p.name(i)
 		count := func() (int, error) {
 			p.mu.Lock()
@@ -195,16 +196,16 @@ func (p *Copiers) Wait(n int, limit time.Duration) {
 			return p.mu.committed[name], p.mu.last[name]
 		}
 		have, _ := count()
-		cluster.Eventually(p.t, limit, fmt.Sprintf("%d more transactions of %s", n, name), func(context.Context) error {
+		cluster.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name), func(context.Context) error {
 			if got, last := count(); got < have+n {
-				return fmt.Errorf("%d of %d; what ended a life of it last: %v", got-have, n, last)
+				return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)
 			}
 			return nil
 		})
 	}
 }
 
-// Stop ends the programs, and returns what they did.
+// Stop stops the copiers and returns their transactions.
 func (p *Copiers) Stop() []history.Transaction {
 	p.cancel()
 	p.done.Wait()

@@ -1,4 +1,4 @@
-// Package load keeps a cluster busy while a test breaks it, and records everything for the history
-// check: producers that number their records, a consumer that reads along, a watcher that asks for
-// high watermarks, programs that copy a topic in transactions, and the reading of the final log.
+// Package load generates client workloads during fault injection and records them for package
+// history. It provides producers, consumers, high watermark probes and transactional copiers, and
+// reads the final log for verification.
 package load

@@ -14,15 +14,15 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
-// GroupConfig says how to consume in a group.
+// GroupConfig configures a consumer group workload.
 type GroupConfig struct {
 	Group, Topic string
 	Members      int
-	Options      []kgo.Opt // more options of the clients
+	Options      []kgo.Opt // additional client options
 }
 
-// Group is a consumer group whose members commit what they have read, until Stop. A reader of its
-// committed offsets, which is no member, watches that they never go back.
+// Group runs consumers that commit their offsets until Stop. A separate admin client records the
+// committed offsets for the monotonicity check.
 type Group struct {
 	t       testing.TB
 	c       *cluster.Cluster
@@ -38,7 +38,7 @@ type Group struct {
 		n       int
 		commits int
 		last    error
-		errs    []error // that a poll brought: what the client's retries did not absorb
+		errs    []error // poll errors that the client did not retry
 	}
 }
 
@@ -52,8 +52,8 @@ func StartGroup(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Gro
 	for range cfg.Members {
 		g.Join()
 	}
-	asker := kadm.NewClient(c.Client())
-	g.done.Go(func() { g.ask(asker); asker.Close() })
+	admin := kadm.NewClient(c.Client())
+	g.done.Go(func() { g.pollCommittedOffsets(admin); admin.Close() })
 	return g
 }
 
@@ -66,25 +66,25 @@ func (g *Group) Join(options ...kgo.Opt) *kgo.Client {
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.Balancers(kgo.CooperativeStickyBalancer()),
 		kgo.DisableAutoCommit(),
-		kgo.BlockRebalanceOnPoll(), // a commit is of partitions that this member still has
+		kgo.BlockRebalanceOnPoll(), // commit only partitions that are still assigned
 		kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
 	}
 	cl := g.c.Client(append(append(o, g.cfg.Options...), options...)...)
 	g.Clients = append(g.Clients, cl)
-	g.done.Go(func() { g.member(cl) })
+	g.done.Go(func() { g.runMember(cl) })
 	return cl
 }
 
-func (g *Group) member(cl *kgo.Client) {
+func (g *Group) runMember(cl *kgo.Client) {
 	for g.ctx.Err() == nil {
 		fetches := cl.PollRecords(g.ctx, 500)
 		if fetches.IsClientClosed() {
 			return
 		}
-		g.failed(fetches)
+		g.recordFetchErrors(fetches)
 		records := fetches.Records()
-		g.saw(records)
+		g.recordConsumed(records)
 		if len(records) > 0 {
 			g.commit(cl, records)
 		}
@@ -92,7 +92,7 @@ func (g *Group) member(cl *kgo.Client) {
 	}
 }
 
-func (g *Group) failed(fetches kgo.Fetches) {
+func (g *Group) recordFetchErrors(fetches kgo.Fetches) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, e := range fetches.Errors() {
@@ -102,27 +102,26 @@ func (g *Group) failed(fetches kgo.Fetches) {
 	}
 }
 
-// Errs are the errors that members were told of, other than of commits that came too late for a
-// rebalance.
+// Errs returns the members' poll errors. Commit errors are not included.
 func (g *Group) Errs() []error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.mu.errs
 }
 
-func (g *Group) saw(records []*kgo.Record) {
+func (g *Group) recordConsumed(records []*kgo.Record) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range records {
-		s := see(r)
+		s := toConsumedRecord(r)
 		g.rec.RecordConsumed(s.Partition, s.Offset, s.Value)
 		g.mu.seen[s.Value] = true
 		g.mu.n++
 	}
 }
 
-// commit records only what was acknowledged. A commit that fails (the group rebalances, a
-// coordinator dies) is done again by whoever has the partition next.
+// commit commits the records' offsets and records them if acknowledged. After a failure, such as a
+// rebalance or coordinator crash, the partition's next owner commits again.
 func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(g.ctx, 5*time.Second)
 	defer cancel()
@@ -147,7 +146,7 @@ func (g *Group) key(partition int32) history.GroupPartition {
 	return history.GroupPartition{Group: g.cfg.Group, Partition: history.Partition{Topic: g.cfg.Topic, Index: partition}}
 }
 
-func (g *Group) ask(admin *kadm.Client) {
+func (g *Group) pollCommittedOffsets(admin *kadm.Client) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -171,28 +170,28 @@ func (g *Group) ask(admin *kadm.Client) {
 	}
 }
 
-// Wait waits until the members read n records more than now.
-func (g *Group) Wait(n int, limit time.Duration) {
+// Wait blocks until the members have consumed n more records.
+func (g *Group) Wait(n int, timeout time.Duration) {
 	g.t.Helper()
-	g.wait(limit, "records read", func() int { return g.mu.n }, n)
+	g.waitForCount(timeout, "records read", func() int { return g.mu.n }, n)
 }
 
 // WaitCommits waits until n more commits were acknowledged.
-func (g *Group) WaitCommits(n int, limit time.Duration) {
+func (g *Group) WaitCommits(n int, timeout time.Duration) {
 	g.t.Helper()
-	g.wait(limit, "commits acknowledged", func() int { return g.mu.commits }, n)
+	g.waitForCount(timeout, "commits acknowledged", func() int { return g.mu.commits }, n)
 }
 
-func (g *Group) wait(limit time.Duration, what string, count func() int, more int) {
+func (g *Group) waitForCount(timeout time.Duration, description string, count func() int, more int) {
 	g.t.Helper()
 	g.mu.Lock()
 	want := count() + more
 	g.mu.Unlock()
-	cluster.Eventually(g.t, limit, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, what), func(context.Context) error {
+	cluster.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description), func(context.Context) error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if got := count(); got < want {
-			return fmt.Errorf("%d of %d; the last commit's error: %v", got, want, g.mu.last)
+			return fmt.Errorf("got %d, want %d; last commit error: %v", got, want, g.mu.last)
 		}
 		return nil
 	})
@@ -200,10 +199,10 @@ func (g *Group) wait(limit time.Duration, what string, count func() int, more in
 
 // WaitAll waits until the group has read every acknowledged record and committed the end of every
 // partition.
-func (g *Group) WaitAll(rec *history.Recorder, limit time.Duration) {
+func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 	g.t.Helper()
 	h := rec.History()
-	cluster.Eventually(g.t, limit, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
+	cluster.Eventually(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, s := range h.Sends {
@@ -213,10 +212,10 @@ func (g *Group) WaitAll(rec *history.Recorder, limit time.Duration) {
 		}
 		return nil
 	})
-	cluster.Eventually(g.t, limit, "group "+g.cfg.Group+" commits everything", g.committedAll)
+	cluster.Eventually(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
 }
 
-func (g *Group) committedAll(ctx context.Context) error {
+func (g *Group) checkAllCommitted(ctx context.Context) error {
 	ends, err := g.c.Admin().ListEndOffsets(ctx, g.cfg.Topic)
 	if err != nil {
 		return err
@@ -234,7 +233,7 @@ func (g *Group) committedAll(ctx context.Context) error {
 	return nil
 }
 
-// Stop ends the members, who leave the group.
+// Stop stops the members and leaves the group.
 func (g *Group) Stop() {
 	g.cancel()
 	g.done.Wait()

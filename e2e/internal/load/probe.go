@@ -15,36 +15,34 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// probeEvery is the time between two requests of a kind to a node about a partition; probeWithin is
-// when a prober stops to wait for an answer.
+// Interval between probes of one type per node and partition, and the timeout of each probe.
 const (
-	probeEvery  = 100 * time.Millisecond
-	probeWithin = 3 * time.Second
+	probeInterval = 100 * time.Millisecond
+	probeTimeout  = 3 * time.Second
 )
 
-// Probe asks every node about every partition of a topic, as fast as a history for porcupine may
-// grow, until the returned function is called: to append one record, what the end is, and to read
-// up to there. Every node is asked as if it led, so that one that is cut off from the others, and
-// leads no more or should not, is asked too. Requests are sent once.
+// Probe sends Produce, ListOffsets and Fetch requests for every partition to every node until stop
+// is called. It ignores leadership, so it also reaches isolated and deposed leaders. Requests are
+// not retried, and the rate is low enough for a linearizability check.
 func Probe(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string, partitions int32) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	var done sync.WaitGroup
-	run := runs.Add(1)
+	run := runCounter.Add(1)
 	for _, n := range c.Nodes {
 		broker := n.Broker()
 		for i := range partitions {
-			p := prober{rec: rec, broker: broker, node: n.ID, where: history.Partition{Topic: topic, Index: i}, name: fmt.Sprintf("probe.%d.%d.%d", run, n.ID, i)}
-			done.Go(func() { every(ctx, probeEvery, p.append) })
-			done.Go(func() { every(ctx, probeEvery, p.read) })
+			p := prober{rec: rec, broker: broker, node: n.ID, partition: history.Partition{Topic: topic, Index: i}, name: fmt.Sprintf("probe.%d.%d.%d", run, n.ID, i)}
+			done.Go(func() { runPeriodically(ctx, probeInterval, p.append) })
+			done.Go(func() { runPeriodically(ctx, probeInterval, p.read) })
 		}
 	}
 	return func() { cancel(); done.Wait() }
 }
 
-// every calls f with its number, at most that often, until the context ends.
-func every(ctx context.Context, d time.Duration, f func(ctx context.Context, i int)) {
+// runPeriodically calls f with a sequence number at interval d until ctx is canceled.
+func runPeriodically(ctx context.Context, d time.Duration, f func(ctx context.Context, i int)) {
 	tick := time.NewTicker(d)
 	defer tick.Stop()
 	for i := 0; ; i++ {
@@ -53,32 +51,31 @@ func every(ctx context.Context, d time.Duration, f func(ctx context.Context, i i
 			return
 		case <-tick.C:
 		}
-		short, cancel := context.WithTimeout(ctx, probeWithin)
-		f(short, i)
+		requestCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+		f(requestCtx, i)
 		cancel()
 	}
 }
 
-// prober asks one node about one partition.
+// prober probes one partition on one node.
 type prober struct {
-	rec    *history.Recorder
-	broker *kgo.Broker
-	node   int32
-	where  history.Partition
-	name   string
+	rec       *history.Recorder
+	broker    *kgo.Broker
+	node      int32
+	partition history.Partition
+	name      string
 }
 
-// append sends one record as a batch of its own. Any answer but an offset leaves open what became
-// of it.
+// append produces a single-record batch. Any error leaves the outcome unknown.
 func (p prober) append(ctx context.Context, i int) {
 	value := fmt.Sprintf("%s-%d", p.name, i)
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = p.where.Index, batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}})
+	part.Partition, part.Records = p.partition.Index, batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}})
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.Partitions = p.where.Topic, append(topic.Partitions, part)
+	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis, req.Topics = -1, int32(probeWithin.Milliseconds()), append(req.Topics, topic)
-	id := p.rec.InvokeAt(p.node, p.name, p.where, value)
+	req.Acks, req.TimeoutMillis, req.Topics = -1, int32(probeTimeout.Milliseconds()), append(req.Topics, topic)
+	id := p.rec.InvokeAt(p.node, p.name, p.partition, value)
 	resp, err := p.broker.Request(ctx, req)
 	if err != nil {
 		return
@@ -92,13 +89,12 @@ func (p prober) append(ctx context.Context, i int) {
 	}
 }
 
-// read asks for the end of the partition, and then the same leader, if it still is one, for the
-// records just below it.
+// read queries the high watermark, then fetches the preceding records in the same leader epoch.
 func (p prober) read(ctx context.Context, _ int) {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.Timestamp = p.where.Index, -1
+	part.Partition, part.Timestamp = p.partition.Index, -1
 	topic := kmsg.NewListOffsetsRequestTopic()
-	topic.Topic, topic.Partitions = p.where.Topic, append(topic.Partitions, part)
+	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = append(req.Topics, topic)
 	invoked := time.Now()
@@ -109,19 +105,19 @@ func (p prober) read(ctx context.Context, _ int) {
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode == 0 {
-				p.rec.RecordWatermark(p.where, got.Offset, got.LeaderEpoch, invoked)
+				p.rec.RecordWatermark(p.partition, got.Offset, got.LeaderEpoch, invoked)
 				p.fetch(ctx, got.LeaderEpoch, max(0, got.Offset-10))
 			}
 		}
 	}
 }
 
-// fetch reads from the leader of that epoch: an answer tells the end of the partition as well.
+// fetch reads from the leader of the given epoch and records the batches and high watermark.
 func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.where.Index, from, 1<<16, epoch
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.partition.Index, from, 1<<16, epoch
 	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.Partitions = p.where.Topic, append(topic.Partitions, part)
+	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.SessionEpoch, req.Topics = 1<<16, -1, append(req.Topics, topic)
 	invoked := time.Now()
@@ -134,22 +130,22 @@ func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 			if got.ErrorCode != 0 {
 				continue
 			}
-			p.rec.RecordWatermark(p.where, got.HighWatermark, epoch, invoked)
-			p.see(got.RecordBatches)
+			p.rec.RecordWatermark(p.partition, got.HighWatermark, epoch, invoked)
+			p.recordBatches(got.RecordBatches)
 		}
 	}
 }
 
-func (p prober) see(batches []byte) {
+func (p prober) recordBatches(batches []byte) {
 	for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			// which nobody sent
-			p.rec.RecordConsumed(p.where, b.BaseOffset(), fmt.Sprintf("an unreadable batch: %v", err))
+			// Record a value that was never sent, so the history check fails.
+			p.rec.RecordConsumed(p.partition, b.BaseOffset(), fmt.Sprintf("an unreadable batch: %v", err))
 			continue
 		}
 		for i, r := range records {
-			p.rec.RecordConsumed(p.where, b.BaseOffset()+int64(i), string(r.Value))
+			p.rec.RecordConsumed(p.partition, b.BaseOffset()+int64(i), string(r.Value))
 		}
 	}
 }

@@ -15,37 +15,37 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
-// Config says how to produce.
+// Config configures a producer workload.
 type Config struct {
-	Topic      string
-	Partitions int32         // records go to them in turn
-	Producers  int           // clients, 1 if 0
-	Interval   time.Duration // between two records of a producer, 5 ms if 0
-	Limit      int           // records of a producer, no limit if 0
-	Size       int           // bytes of a value, at least; what the number needs if 0
-	Plain      bool          // not idempotent
-	Options    []kgo.Opt     // more options of the clients
+	Topic         string
+	Partitions    int32         // written round-robin
+	Producers     int           // number of clients; default 1
+	Interval      time.Duration // time between records per producer; default 5 ms
+	Limit         int           // records per producer; 0 is unlimited
+	Size          int           // minimum value size in bytes
+	NonIdempotent bool          // disables idempotent writes
+	Options       []kgo.Opt     // additional client options
 }
 
 // Producers run until Stop.
 type Producers struct {
-	t       testing.TB
-	rec     *history.Recorder
-	cfg     Config
-	cancel  context.CancelFunc
-	done    sync.WaitGroup // senders
-	clients []*kgo.Client
-	sent    sync.WaitGroup // records without an answer
-	mu      struct {
+	t        testing.TB
+	rec      *history.Recorder
+	cfg      Config
+	cancel   context.CancelFunc
+	done     sync.WaitGroup // senders
+	clients  []*kgo.Client
+	inFlight sync.WaitGroup // records awaiting a response
+	mu       struct {
 		sync.Mutex
-		errs []error
-		sent int
-		n    int // answered
+		errs     []error
+		inFlight int
+		n        int // completed sends
 	}
 }
 
-// runs keeps the values of different Producers apart.
-var runs atomic.Int64
+// runCounter makes values unique across workloads.
+var runCounter atomic.Int64
 
 // Start starts the producers.
 func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) *Producers {
@@ -59,7 +59,7 @@ func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) 
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Producers{t: t, rec: rec, cfg: cfg, cancel: cancel}
 	t.Cleanup(cancel)
-	run := runs.Add(1)
+	run := runCounter.Add(1)
 	for i := range cfg.Producers {
 		cl := c.Client(append(producerOptions(cfg), cfg.Options...)...)
 		p.clients = append(p.clients, cl)
@@ -68,8 +68,8 @@ func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) 
 	return p
 }
 
-// producerOptions: what would hide a loss from us is switched off. By default franz-go starts over
-// with a new producer id when the broker's and its own sequence numbers differ.
+// producerOptions disables client recovery that would hide data loss. By default, franz-go obtains
+// a new producer ID after a sequence number mismatch.
 func producerOptions(cfg Config) []kgo.Opt {
 	o := []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -78,7 +78,7 @@ func producerOptions(cfg Config) []kgo.Opt {
 		kgo.ProduceRequestTimeout(5 * time.Second),
 		kgo.MaxBufferedRecords(2000),
 	}
-	if cfg.Plain {
+	if cfg.NonIdempotent {
 		o = append(o, kgo.DisableIdempotentWrite())
 	}
 	return o
@@ -98,17 +98,17 @@ func (p *Producers) run(ctx context.Context, cl *kgo.Client, name string) {
 }
 
 func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int) {
-	where := history.Partition{Topic: p.cfg.Topic, Index: int32(i) % p.cfg.Partitions}
+	partition := history.Partition{Topic: p.cfg.Topic, Index: int32(i) % p.cfg.Partitions}
 	value := fmt.Sprintf("%s-%d", name, i)
-	id := p.rec.Invoke(name, !p.cfg.Plain, where, value)
+	id := p.rec.Invoke(name, !p.cfg.NonIdempotent, partition, value)
 	p.mu.Lock()
-	p.mu.sent++
+	p.mu.inFlight++
 	p.mu.Unlock()
-	p.sent.Add(1)
-	r := &kgo.Record{Topic: where.Topic, Partition: where.Index, Value: []byte(value + strings.Repeat(" ", max(0, p.cfg.Size-len(value))))}
-	// Not ctx: a record given up after it was sent would break the sequence of an idempotent producer.
+	p.inFlight.Add(1)
+	r := &kgo.Record{Topic: partition.Topic, Partition: partition.Index, Value: []byte(value + strings.Repeat(" ", max(0, p.cfg.Size-len(value))))}
+	// Do not use ctx: canceling an in-flight record would break the idempotent producer's sequence.
 	cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
-		defer p.sent.Done()
+		defer p.inFlight.Done()
 		p.mu.Lock()
 		p.mu.n++
 		if err != nil {
@@ -121,42 +121,42 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 	})
 }
 
-// Answered is the number of records that have their answer.
-func (p *Producers) Answered() int {
+// Completed returns the number of sends that have succeeded or failed.
+func (p *Producers) Completed() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.n
 }
 
-// Wait waits until n records more than now have their answer.
-func (p *Producers) Wait(n int, limit time.Duration) {
+// Wait blocks until n more sends have completed.
+func (p *Producers) Wait(n int, timeout time.Duration) {
 	p.t.Helper()
-	want := p.Answered() + n
-	cluster.Eventually(p.t, limit, fmt.Sprintf("%d more records answered", n), func(context.Context) error {
-		if got := p.Answered(); got < want {
-			return fmt.Errorf("%d of %d; errors so far: %w", got, want, p.firstErr())
+	want := p.Completed() + n
+	cluster.Eventually(p.t, timeout, fmt.Sprintf("wait for %d more sends to complete", n), func(context.Context) error {
+		if got := p.Completed(); got < want {
+			return fmt.Errorf("got %d completed sends, want %d; first error: %w", got, want, p.firstErr())
 		}
 		return nil
 	})
 }
 
-// Stop ends sending (a producer with a limit sends all of it first), waits until every record has
-// its answer and returns the errors.
-func (p *Producers) Stop(limit time.Duration) []error {
+// Stop stops producing, waits for in-flight sends and returns their errors. Producers with a Limit
+// send all their records first.
+func (p *Producers) Stop(timeout time.Duration) []error {
 	p.t.Helper()
 	if p.cfg.Limit == 0 {
 		p.cancel()
 	}
 	all := make(chan struct{})
-	go func() { p.done.Wait(); p.sent.Wait(); close(all) }()
-	after := time.NewTimer(limit)
+	go func() { p.done.Wait(); p.inFlight.Wait(); close(all) }()
+	after := time.NewTimer(timeout)
 	defer after.Stop()
 	select {
 	case <-all:
 	case <-after.C:
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.t.Fatalf("producers of %s: %d of %d records have an answer after %s; first error: %v", p.cfg.Topic, p.mu.n, p.mu.sent, limit, p.first())
+		p.t.Fatalf("producers of %s: only %d of %d sends completed after %s; first error: %v", p.cfg.Topic, p.mu.n, p.mu.inFlight, timeout, p.firstErrLocked())
 	}
 	for _, cl := range p.clients {
 		cl.Close()
@@ -166,10 +166,10 @@ func (p *Producers) Stop(limit time.Duration) []error {
 	return p.mu.errs
 }
 
-// StopClean is Stop for a producer that must not see an error.
-func (p *Producers) StopClean(limit time.Duration) {
+// StopClean calls Stop and fails the test if any send failed.
+func (p *Producers) StopClean(timeout time.Duration) {
 	p.t.Helper()
-	if errs := p.Stop(limit); len(errs) > 0 {
+	if errs := p.Stop(timeout); len(errs) > 0 {
 		p.t.Fatalf("producers of %s: %d records failed, the first: %v", p.cfg.Topic, len(errs), errs[0])
 	}
 }
@@ -177,10 +177,10 @@ func (p *Producers) StopClean(limit time.Duration) {
 func (p *Producers) firstErr() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.first()
+	return p.firstErrLocked()
 }
 
-func (p *Producers) first() error {
+func (p *Producers) firstErrLocked() error {
 	if len(p.mu.errs) == 0 {
 		return nil
 	}

@@ -14,38 +14,38 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
-// readWithin is how long a final log may take to read.
-const readWithin = 2 * time.Minute
+// readTimeout limits the time to read a final log.
+const readTimeout = 2 * time.Minute
 
-// ReadAll reads every record of a topic, each partition from its first offset to the end it has
-// now. Markers of transactions are left out.
+// ReadAll reads each partition of a topic up to its current end offset, omitting transaction
+// markers.
 func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt) []history.ConsumedRecord {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), readWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
-	starts := listed(t, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListStartOffsets(ctx, topic) })
-	ends := listed(t, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListEndOffsets(ctx, topic) })
-	from, left := map[int32]kgo.Offset{}, map[int32]int64{}
+	starts := listOffsetsWithRetry(t, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListStartOffsets(ctx, topic) })
+	ends := listOffsetsWithRetry(t, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListEndOffsets(ctx, topic) })
+	from, remaining := map[int32]kgo.Offset{}, map[int32]int64{}
 	for p, end := range ends[topic] {
 		start := starts[topic][p]
 		if start.Offset < end.Offset {
-			from[p], left[p] = kgo.NewOffset().At(start.Offset), end.Offset
+			from[p], remaining[p] = kgo.NewOffset().At(start.Offset), end.Offset
 		}
 	}
-	if len(left) == 0 {
+	if len(remaining) == 0 {
 		return nil
 	}
 	cl := c.Client(append([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
 	}, options...)...)
 	defer cl.Close()
-	return readTo(ctx, t, cl, topic, left)
+	return readTo(ctx, t, cl, topic, remaining)
 }
 
-// listed asks until all partitions have answered: some may be electing.
-func listed(t testing.TB, topic, what string, list func(context.Context) (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets) {
+// listOffsetsWithRetry retries until all partitions respond, since elections may be in progress.
+func listOffsetsWithRetry(t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets) {
 	t.Helper()
-	cluster.Eventually(t, readWithin, what+" of "+topic, func(ctx context.Context) (err error) {
+	cluster.Eventually(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
 		if offsets, err = list(ctx); err == nil {
 			err = offsets.Error()
 		}
@@ -54,7 +54,7 @@ func listed(t testing.TB, topic, what string, list func(context.Context) (kadm.L
 	return offsets
 }
 
-// readTo polls until every partition of ends was read up to there.
+// readTo polls until each partition reaches its offset in ends.
 func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, ends map[int32]int64) (seen []history.ConsumedRecord) {
 	t.Helper()
 	for len(ends) > 0 {
@@ -64,7 +64,7 @@ func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, end
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset < ends[r.Partition] && !r.Attrs.IsControl() {
-				seen = append(seen, see(r))
+				seen = append(seen, toConsumedRecord(r))
 			}
 			if r.Offset >= ends[r.Partition]-1 {
 				delete(ends, r.Partition)
@@ -74,7 +74,7 @@ func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, end
 	return seen
 }
 
-func see(r *kgo.Record) history.ConsumedRecord {
+func toConsumedRecord(r *kgo.Record) history.ConsumedRecord {
 	return history.ConsumedRecord{
 		Partition: history.Partition{Topic: r.Topic, Index: r.Partition},
 		Offset:    r.Offset,
@@ -83,25 +83,24 @@ func see(r *kgo.Record) history.ConsumedRecord {
 	}
 }
 
-// Check reads the final logs of the topics, which it returns, and fails the test with every broken
-// promise.
+// Check reads and returns the topics' final logs, and fails the test on any history violation.
 func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...string) (final []history.ConsumedRecord) {
 	t.Helper()
 	for _, topic := range topics {
 		final = append(final, ReadAll(t, c, topic)...)
 	}
 	h := rec.History()
-	broken := history.Check(h, final)
-	for i, v := range broken {
+	violations := history.Check(h, final)
+	for i, v := range violations {
 		if i == 20 {
-			t.Errorf("and %d more", len(broken)-i)
+			t.Errorf("and %d more", len(violations)-i)
 			break
 		}
 		t.Error(v)
 	}
-	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d seen on the way", len(h.Sends), h.Acked(), len(final), len(h.Consumed))
+	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d consumed during the run", len(h.Sends), h.Acked(), len(final), len(h.Consumed))
 	if len(h.Sends) > 0 && h.Acked() == 0 {
-		t.Error(fmt.Errorf("of %d records none was acknowledged: nothing was tested", len(h.Sends)))
+		t.Error(fmt.Errorf("test is inconclusive: 0 of %d records were acknowledged", len(h.Sends)))
 	}
 	return final
 }

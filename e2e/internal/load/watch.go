@@ -13,31 +13,30 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 )
 
-// Watch reads a topic along and asks for its high watermarks, until the returned function is
-// called.
+// Watch consumes a topic and polls its high watermarks until stop is called.
 func Watch(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	consumer := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	asker := kadm.NewClient(c.Client())
+	admin := kadm.NewClient(c.Client())
 	var done sync.WaitGroup
 	done.Go(func() { consume(ctx, consumer, rec) })
-	done.Go(func() { ask(ctx, asker, rec, topic) })
-	return func() { cancel(); done.Wait(); consumer.Close(); asker.Close() }
+	done.Go(func() { pollWatermarks(ctx, admin, rec, topic) })
+	return func() { cancel(); done.Wait(); consumer.Close(); admin.Close() }
 }
 
-// consume goes on over errors: whether what was seen stays is for the check to say.
+// consume records all consumed records for the history check. It ignores fetch errors.
 func consume(ctx context.Context, cl *kgo.Client, rec *history.Recorder) {
 	for ctx.Err() == nil {
 		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			s := see(r)
+			s := toConsumedRecord(r)
 			rec.RecordConsumed(s.Partition, s.Offset, s.Value)
 		})
 	}
 }
 
-func ask(ctx context.Context, admin *kadm.Client, rec *history.Recorder, topic string) {
+func pollWatermarks(ctx context.Context, admin *kadm.Client, rec *history.Recorder, topic string) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -47,8 +46,8 @@ func ask(ctx context.Context, admin *kadm.Client, rec *history.Recorder, topic s
 		case <-tick.C:
 		}
 		invoked := time.Now()
-		short, cancel := context.WithTimeout(ctx, 3*time.Second)
-		ends, _ := admin.ListEndOffsets(short, topic) // what failed has an error of its own
+		requestCtx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		ends, _ := admin.ListEndOffsets(requestCtx, topic) // errors are checked per partition
 		cancel()
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Err == nil {

@@ -1,6 +1,5 @@
-// Package oauthserver is an issuer of tokens inside a test, as brokers and clients know Keycloak and the
-// like: it signs them for whom it is asked by OAuth's client credentials, publishes its keys, takes
-// others, and is down when it is told to be.
+// Package oauthserver provides an in-process OAuth token issuer for tests. It supports the client
+// credentials grant, a JWKS endpoint, key rotation and simulated outages.
 package oauthserver
 
 import (
@@ -20,16 +19,16 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// Name is what tokens say who made them, and Audience for whom.
+// Name and Audience are the iss and aud claims of issued tokens.
 const (
 	Name     = "https://issuer.test"
 	Audience = "troupe"
 )
 
-// Secret is that of every client.
+// Secret is the client secret shared by all clients.
 const Secret = "secret of a client"
 
-// Issuer signs tokens by its newest key, and publishes all. Its methods are safe for any goroutine.
+// Issuer signs tokens with its newest key and publishes all keys. It is safe for concurrent use.
 type Issuer struct {
 	t      testing.TB
 	server *httptest.Server
@@ -39,20 +38,20 @@ type Issuer struct {
 	down bool
 }
 
-// Start starts an issuer with one key. It ends with the test.
+// Start starts an issuer with one key and stops it at test cleanup.
 func Start(t testing.TB) *Issuer {
 	t.Helper()
 	i := &Issuer{t: t}
 	i.Rotate()
-	pages := http.NewServeMux()
-	pages.HandleFunc("GET /keys", i.publish)
-	pages.HandleFunc("POST /token", i.hand)
-	i.server = httptest.NewServer(pages)
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /keys", i.handleKeys)
+	mux.HandleFunc("POST /token", i.handleToken)
+	i.server = httptest.NewServer(mux)
 	t.Cleanup(i.server.Close)
 	return i
 }
 
-// Settings are Kafka's of a broker that trusts the issuer.
+// Settings returns the broker settings required to trust the issuer.
 func (i *Issuer) Settings() map[string]string {
 	return map[string]string{
 		"sasl.oauthbearer.jwks.endpoint.url": i.server.URL + "/keys",
@@ -61,10 +60,10 @@ func (i *Issuer) Settings() map[string]string {
 	}
 }
 
-// TokenURL is where clients fetch their tokens.
+// TokenURL returns the token endpoint.
 func (i *Issuer) TokenURL() string { return i.server.URL + "/token" }
 
-// Rotate has the issuer sign by another key from now on.
+// Rotate generates a new signing key.
 func (i *Issuer) Rotate() {
 	i.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -76,14 +75,14 @@ func (i *Issuer) Rotate() {
 	i.keys = append(i.keys, key)
 }
 
-// Down has the issuer answer nobody, or everybody again.
-func (i *Issuer) Down(is bool) {
+// SetDown starts or ends an outage, during which requests fail with status 503.
+func (i *Issuer) SetDown(down bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.down = is
+	i.down = down
 }
 
-// Token makes a token of a user that holds for an hour.
+// Token returns a token for user that is valid for one hour.
 func (i *Issuer) Token(user string) string {
 	i.t.Helper()
 	token, err := i.sign(user)
@@ -93,12 +92,12 @@ func (i *Issuer) Token(user string) string {
 	return token
 }
 
-func nameOf(key int) string { return fmt.Sprint("key-", key) }
+func keyID(key int) string { return fmt.Sprint("key-", key) }
 
 func (i *Issuer) sign(user string) (string, error) {
 	i.mu.Lock()
 	newest := len(i.keys) - 1
-	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: nameOf(newest)}
+	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: keyID(newest)}
 	i.mu.Unlock()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, nil)
 	if err != nil {
@@ -110,31 +109,32 @@ func (i *Issuer) sign(user string) (string, error) {
 	}).Claims(map[string]any{"scope": "kafka"}).Serialize()
 }
 
-func (i *Issuer) publish(w http.ResponseWriter, _ *http.Request) {
+func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	var set jose.JSONWebKeySet
 	for id, k := range i.keys {
-		set.Keys = append(set.Keys, jose.JSONWebKey{Key: k.Public(), KeyID: nameOf(id), Algorithm: string(jose.ES256), Use: "sig"})
+		set.Keys = append(set.Keys, jose.JSONWebKey{Key: k.Public(), KeyID: keyID(id), Algorithm: string(jose.ES256), Use: "sig"})
 	}
-	i.answer(w, set, nil)
+	i.writeResponse(w, set, nil)
 }
 
-// hand gives a client a token of itself.
-func (i *Issuer) hand(w http.ResponseWriter, r *http.Request) {
+// handleToken implements the client credentials grant.
+func (i *Issuer) handleToken(w http.ResponseWriter, r *http.Request) {
 	user, secret, ok := r.BasicAuth()
 	if !ok || secret != Secret || r.FormValue("grant_type") != "client_credentials" {
-		http.Error(w, "no credentials of a client", http.StatusUnauthorized)
+		http.Error(w, "invalid client credentials", http.StatusUnauthorized)
 		return
 	}
 	token, err := i.sign(user)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.answer(w, map[string]any{"access_token": token, "token_type": "Bearer", "expires_in": 3600}, err)
+	i.writeResponse(w, map[string]any{"access_token": token, "token_type": "Bearer", "expires_in": 3600}, err)
 }
 
-// answer writes a page, unless the issuer is down.
-func (i *Issuer) answer(w http.ResponseWriter, page any, err error) {
+// writeResponse writes body as JSON, or status 503 on error or during an outage. The caller must
+// hold i.mu.
+func (i *Issuer) writeResponse(w http.ResponseWriter, body any, err error) {
 	if i.down {
 		err = errors.New("down")
 	}
@@ -143,5 +143,5 @@ func (i *Issuer) answer(w http.ResponseWriter, page any, err error) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(page) // who asks says if it cannot be read
+	_ = json.NewEncoder(w).Encode(body) // the client reports a truncated response
 }

@@ -8,121 +8,124 @@ import (
 	"time"
 )
 
-// Operation is one of them. When it is done, the cluster must be calm again.
+// Operation is one step of a plan. The cluster must stabilize after it.
 type Operation struct {
 	Kind string
-	Node int // whom
-	// how long a node is away, or how long something lasts until it is called off
-	For       time.Duration
-	Replicas  []int // of reassign: where to
-	Partition int32 // of reassign
-	Readers   int   // of readers: how many a partition shall have
+	Node int // target node
+	// Duration is the length of the outage, or the delay before cancellation.
+	Duration  time.Duration
+	Replicas  []int // reassign: target nodes
+	Partition int32 // reassign: partition index
+	Readers   int   // readers: read-only replicas per partition
 }
 
-// String tells all of it.
+// String describes the operation and its parameters.
 func (o Operation) String() string {
 	switch {
 	case o.Kind == "reassign":
 		return fmt.Sprintf("reassign partition %d to nodes %s", o.Partition, strings.Trim(fmt.Sprint(o.Replicas), "[]"))
 	case o.Kind == "readers":
-		return fmt.Sprintf("readers: %d a partition", o.Readers)
-	case o.For > 0:
-		return fmt.Sprintf("%s node %d for %s", o.Kind, o.Node, o.For.Round(time.Millisecond))
+		return fmt.Sprintf("readers: %d per partition", o.Readers)
+	case o.Duration > 0:
+		return fmt.Sprintf("%s node %d for %s", o.Kind, o.Node, o.Duration.Round(time.Millisecond))
 	}
 	return fmt.Sprintf("%s node %d", o.Kind, o.Node)
 }
 
-// Kind is a kind of operation.
+// Kind describes an operation type.
 type Kind struct {
-	Name, Help string
-	simulated  bool // in the simulator only
+	Name, Help    string
+	simulatorOnly bool // not supported on real processes
 }
 
-// Kinds are all of them.
+// Kinds lists all operation types.
 var Kinds = []Kind{
-	{Name: "join", Help: "a new node joins, up to five"},
-	{Name: "decommission", Help: "a node drains and leaves, down to three"},
-	{Name: "kill", Help: "SIGKILL, and a start after a while"},
-	{Name: "restart", Help: "what an operator does: ask whether the node can be stopped, SIGTERM, start"},
-	{Name: "partition", Help: "a node hears no node for a while and no node hears it"},
-	{Name: "maintenance", Help: "maintenance on and, with the next one, off again"},
-	{Name: "reassign", Help: "a partition is given other replicas, by Kafka's API"},
-	{Name: "cancel", Help: "a node drains, and a moment later is told to stay", simulated: true},
-	{Name: "lose", Help: "a node dies for good and is decommissioned", simulated: true},
-	{Name: "replace", Help: "a disk dies, is declared lost, and the node comes back with an empty one", simulated: true},
-	{Name: "readers", Help: "a topic gets read-only replicas and, with the next one, loses them", simulated: true},
+	{Name: "join", Help: "add a node, up to five nodes"},
+	{Name: "decommission", Help: "drain and remove a node, down to three nodes"},
+	{Name: "kill", Help: "send SIGKILL and restart after a delay"},
+	{Name: "restart", Help: "check that a node is safe to stop, send SIGTERM and restart it"},
+	{Name: "partition", Help: "temporarily isolate a node from all peers"},
+	{Name: "maintenance", Help: "toggle maintenance mode on a node"},
+	{Name: "reassign", Help: "reassign a partition through the Kafka API"},
+	{Name: "cancel", Help: "start draining a node, then cancel the drain", simulatorOnly: true},
+	{Name: "lose", Help: "fail a node permanently and decommission it", simulatorOnly: true},
+	{Name: "replace", Help: "declare a disk lost and restart the node with an empty disk", simulatorOnly: true},
+	{Name: "readers", Help: "toggle read-only replicas on a topic", simulatorOnly: true},
 }
 
-// Names are the names of all kinds.
-func Names() []string { return names(func(Kind) bool { return true }) }
+// Names returns the names of all operation types.
+func Names() []string { return filterKindNames(func(Kind) bool { return true }) }
 
-// OnProcesses are the names of those that can be done to processes.
-func OnProcesses() []string { return names(func(k Kind) bool { return !k.simulated }) }
+// ProcessKindNames returns the operation types supported on real processes.
+func ProcessKindNames() []string {
+	return filterKindNames(func(k Kind) bool { return !k.simulatorOnly })
+}
 
-func names(of func(Kind) bool) (names []string) {
+func filterKindNames(include func(Kind) bool) (names []string) {
 	for _, k := range Kinds {
-		if of(k) {
+		if include(k) {
 			names = append(names, k.Name)
 		}
 	}
 	return names
 }
 
-// Sizes of a cluster that is operated.
+// Limits on the cluster size during a plan.
 const (
-	Fewest = 3
-	Most   = 5
+	MinNodes = 3
+	MaxNodes = 5
 )
 
-// Cluster is what a plan knows of the cluster, which the operations before have made of it.
+// Cluster is the planner's model of the cluster after the preceding operations.
 type Cluster struct {
-	Members    []int // at least Fewest
-	Partitions int   // of the topic that is operated
-	Replicas   int   // of each partition that vote
+	Members    []int // at least MinNodes
+	Partitions int   // partition count of the test topic
+	Replicas   int   // voters per partition
 
-	next    int // id of the next that joins
-	resting int // who is in maintenance; -1 is nobody
-	readers int // of each partition
+	nextNodeID      int // assigned by the next join
+	maintenanceNode int // -1 if no node is in maintenance
+	readers         int // read-only replicas per partition
 }
 
-// Plan makes n operations, each possible when those before it are done.
+// Plan generates n operations, each valid after its predecessors complete.
 func Plan(r *rand.Rand, c Cluster, n int, kinds []string) (ops []Operation) {
-	c.Members, c.next, c.resting = slices.Clone(c.Members), slices.Max(c.Members)+1, -1
+	c.Members, c.nextNodeID, c.maintenanceNode = slices.Clone(c.Members), slices.Max(c.Members)+1, -1
 	for len(ops) < n {
-		if op, ok := c.step(r, kinds[r.IntN(len(kinds))]); ok {
+		if op, ok := c.tryOperation(r, kinds[r.IntN(len(kinds))]); ok {
 			ops = append(ops, op)
 		}
 	}
 	return ops
 }
 
-// step makes one operation of a kind, if it is possible now.
-func (c *Cluster) step(r *rand.Rand, kind string) (Operation, bool) {
+// tryOperation generates an operation and updates the model. It returns false if the operation is
+// currently invalid.
+func (c *Cluster) tryOperation(r *rand.Rand, kind string) (Operation, bool) {
 	op := Operation{Kind: kind, Node: c.Members[r.IntN(len(c.Members))]}
 	switch kind {
 	case "join":
-		if len(c.Members) >= Most {
+		if len(c.Members) >= MaxNodes {
 			return op, false
 		}
-		op.Node = c.next
-		c.Members = append(c.Members, c.next)
-		c.next++
+		op.Node = c.nextNodeID
+		c.Members = append(c.Members, c.nextNodeID)
+		c.nextNodeID++
 	case "decommission", "lose":
-		if !c.spares(op.Node) {
+		if !c.canRemove(op.Node) {
 			return op, false
 		}
 		c.Members = slices.DeleteFunc(c.Members, func(n int) bool { return n == op.Node })
 	case "cancel":
-		op.For = span(r, 0, 3*time.Second)
-		return op, c.spares(op.Node)
+		op.Duration = randomDuration(r, 0, 3*time.Second)
+		return op, c.canRemove(op.Node)
 	case "replace":
-		return op, op.Node != c.resting
+		return op, op.Node != c.maintenanceNode
 	case "maintenance":
-		if c.resting >= 0 {
-			op.Node, c.resting = c.resting, -1
+		if c.maintenanceNode >= 0 {
+			op.Node, c.maintenanceNode = c.maintenanceNode, -1
 			break
 		}
-		c.resting = op.Node
+		c.maintenanceNode = op.Node
 	case "readers":
 		if c.readers == 0 && len(c.Members) == c.Replicas {
 			return op, false
@@ -135,16 +138,16 @@ func (c *Cluster) step(r *rand.Rand, kind string) (Operation, bool) {
 			op.Replicas = append(op.Replicas, c.Members[i])
 		}
 	case "kill", "partition":
-		op.For = span(r, 500*time.Millisecond, 5*time.Second)
+		op.Duration = randomDuration(r, 500*time.Millisecond, 5*time.Second)
 	}
 	return op, true
 }
 
-// spares reports whether the cluster can do without a node.
-func (c *Cluster) spares(n int) bool {
-	return len(c.Members) > max(Fewest, c.Replicas+c.readers) && n != c.resting
+// canRemove reports whether node n is out of maintenance and enough nodes would remain without it.
+func (c *Cluster) canRemove(n int) bool {
+	return len(c.Members) > max(MinNodes, c.Replicas+c.readers) && n != c.maintenanceNode
 }
 
-func span(r *rand.Rand, least, most time.Duration) time.Duration {
-	return least + time.Duration(r.Int64N(int64(most-least)))
+func randomDuration(r *rand.Rand, lower, upper time.Duration) time.Duration {
+	return lower + time.Duration(r.Int64N(int64(upper-lower)))
 }

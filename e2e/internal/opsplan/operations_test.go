@@ -5,52 +5,52 @@ import (
 	"testing"
 )
 
-// Every operation of many plans is possible: it is about nodes that are there then, the cluster
-// keeps its size, and every replica finds a node.
+// Generated operations target existing nodes, respect the cluster size limits and leave enough
+// nodes for all replicas.
 func TestPlan(t *testing.T) {
 	kinds := Names()
 	seen := map[string]bool{}
 	for seed := range uint64(100) {
-		w := watch{t: t, seed: seed, members: map[int]bool{1: true, 2: true, 3: true}, resting: -1}
+		w := clusterModel{t: t, seed: seed, members: map[int]bool{1: true, 2: true, 3: true}, maintenanceNode: -1}
 		c := Cluster{Members: []int{1, 2, 3}, Partitions: 3, Replicas: 3}
 		for i, op := range Plan(rand.New(rand.NewPCG(seed, 1)), c, 50, kinds) {
 			seen[op.Kind] = true
-			w.at = i
-			w.follow(op)
+			w.opIndex = i
+			w.applyOperation(op)
 		}
 	}
 	if len(seen) != len(kinds) {
-		t.Errorf("only %v came up", seen)
+		t.Errorf("got operation types %v, want all types", seen)
 	}
 }
 
-// watch is a cluster that does what a plan says.
-type watch struct {
-	t        *testing.T
-	seed     uint64
-	at       int
-	members  map[int]bool
-	resting  int
-	readers  int
-	everyone int // ever
+// clusterModel applies and validates a plan.
+type clusterModel struct {
+	t               *testing.T
+	seed            uint64
+	opIndex         int
+	members         map[int]bool
+	maintenanceNode int
+	readers         int
+	lastJoinedID    int // node IDs must not be reused
 }
 
-func (w *watch) follow(op Operation) {
-	fail := func(why string) { w.t.Fatalf("seed %d, operation %d, %s: %s", w.seed, w.at, op, why) }
+func (w *clusterModel) applyOperation(op Operation) {
+	fail := func(reason string) { w.t.Fatalf("seed %d, operation %d, %s: %s", w.seed, w.opIndex, op, reason) }
 	switch op.Kind {
 	case "join":
-		if w.members[op.Node] || op.Node <= w.everyone {
-			fail("there is or was such a node already")
+		if w.members[op.Node] || op.Node <= w.lastJoinedID {
+			fail("node ID reused")
 		}
-		w.members[op.Node], w.everyone = true, op.Node
+		w.members[op.Node], w.lastJoinedID = true, op.Node
 	case "reassign":
 		for _, n := range op.Replicas {
 			if !w.members[n] {
-				fail("a replica on a node that is not there")
+				fail("replica assigned to an unknown node")
 			}
 		}
 		if len(op.Replicas) != 3 {
-			fail("not as many replicas as there were")
+			fail("replication factor changed")
 		}
 	case "readers":
 		w.readers = op.Readers
@@ -61,17 +61,17 @@ func (w *watch) follow(op Operation) {
 	}
 	switch op.Kind {
 	case "maintenance":
-		switch w.resting {
+		switch w.maintenanceNode {
 		case -1:
-			w.resting = op.Node
+			w.maintenanceNode = op.Node
 		case op.Node:
-			w.resting = -1
+			w.maintenanceNode = -1
 		default:
 			fail("a second node in maintenance")
 		}
 	case "decommission", "lose", "cancel", "replace":
-		if op.Node == w.resting {
-			fail("it is in maintenance")
+		if op.Node == w.maintenanceNode {
+			fail("target node is in maintenance")
 		}
 		if op.Kind != "replace" && len(w.members)-1 < 3+w.readers {
 			fail("too few nodes are left for the replicas")
@@ -80,7 +80,7 @@ func (w *watch) follow(op Operation) {
 			delete(w.members, op.Node)
 		}
 	}
-	if len(w.members) < max(Fewest, 3+w.readers) || len(w.members) > Most {
-		fail("a cluster of another size")
+	if len(w.members) < max(MinNodes, 3+w.readers) || len(w.members) > MaxNodes {
+		fail("cluster size out of range")
 	}
 }

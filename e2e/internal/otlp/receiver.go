@@ -1,5 +1,5 @@
-// Package otlp is an OpenTelemetry receiver for tests: it keeps the spans and the names of the
-// metrics that nodes send, and puts traces together as trees.
+// Package otlp provides an OpenTelemetry receiver for tests. It stores exported spans and metric
+// names and assembles spans into trace trees.
 package otlp
 
 import (
@@ -20,17 +20,17 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Span is a span that arrived.
+// Span is a received span.
 type Span struct {
-	Trace, ID, Parent string // hexadecimal; no parent is empty
+	Trace, ID, Parent string // hexadecimal; Parent is empty for a root span
 	Name              string
-	Node              string // that sent it
+	Node              string // ID of the exporting node
 	Begin, End        time.Time
 	Attributes        map[string]string
-	Failed            string
+	StatusMessage     string
 }
 
-// Receiver takes what nodes send.
+// Receiver is an OTLP gRPC server for traces and metrics.
 type Receiver struct {
 	metricscol.UnimplementedMetricsServiceServer
 	tracecol.UnimplementedTraceServiceServer
@@ -39,16 +39,16 @@ type Receiver struct {
 	mu      sync.Mutex
 	spans   []Span
 	metrics map[string]map[string]bool // name → nodes
-	clients []Pushed
+	clients []ClientMetric
 }
 
-// Pushed is a metric that a client pushed to a node, which has handed it on.
-type Pushed struct {
-	Name string
-	Of   map[string]string // the attributes of its resource
+// ClientMetric is a client metric forwarded by a node.
+type ClientMetric struct {
+	Name     string
+	Resource map[string]string // the attributes of its resource
 }
 
-// Listen starts a receiver that ends with the test.
+// Listen starts a receiver and stops it at test cleanup.
 func Listen(t testing.TB) *Receiver {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,13 +58,13 @@ func Listen(t testing.TB) *Receiver {
 	r := &Receiver{address: l.Addr().String(), metrics: make(map[string]map[string]bool)}
 	s := grpc.NewServer()
 	tracecol.RegisterTraceServiceServer(s, r)
-	metricscol.RegisterMetricsServiceServer(s, metrics{r: r})
+	metricscol.RegisterMetricsServiceServer(s, metricsService{r: r})
 	go s.Serve(l)
 	t.Cleanup(s.Stop)
 	return r
 }
 
-// URL is where nodes send to.
+// URL returns the OTLP endpoint.
 func (r *Receiver) URL() string { return "http://" + r.address }
 
 // Export implements the trace service.
@@ -78,7 +78,7 @@ func (r *Receiver) Export(_ context.Context, request *tracecol.ExportTraceServic
 				r.spans = append(r.spans, Span{
 					Trace: hex.EncodeToString(s.TraceId), ID: hex.EncodeToString(s.SpanId), Parent: hex.EncodeToString(s.ParentSpanId),
 					Name: s.Name, Node: node, Begin: time.Unix(0, int64(s.StartTimeUnixNano)), End: time.Unix(0, int64(s.EndTimeUnixNano)),
-					Attributes: attributes(s.Attributes), Failed: s.GetStatus().GetMessage(),
+					Attributes: attributes(s.Attributes), StatusMessage: s.GetStatus().GetMessage(),
 				})
 			}
 		}
@@ -86,29 +86,29 @@ func (r *Receiver) Export(_ context.Context, request *tracecol.ExportTraceServic
 	return &tracecol.ExportTraceServiceResponse{}, nil
 }
 
-// metrics is the receiver as the other service of the same method.
-type metrics struct {
+// metricsService is a separate type because both OTLP services have an Export method.
+type metricsService struct {
 	metricscol.UnimplementedMetricsServiceServer
 	r *Receiver
 }
 
 // Export implements the metrics service.
-func (m metrics) Export(_ context.Context, request *metricscol.ExportMetricsServiceRequest) (*metricscol.ExportMetricsServiceResponse, error) {
+func (m metricsService) Export(_ context.Context, request *metricscol.ExportMetricsServiceRequest) (*metricscol.ExportMetricsServiceResponse, error) {
 	m.r.mu.Lock()
 	defer m.r.mu.Unlock()
 	for _, from := range request.ResourceMetrics {
 		of := attributes(from.GetResource().GetAttributes())
 		node := of["troupe.node.id"]
 		for _, scope := range from.ScopeMetrics {
-			for _, one := range scope.Metrics {
+			for _, metric := range scope.Metrics {
 				if of["client_instance_id"] != "" {
-					m.r.clients = append(m.r.clients, Pushed{one.Name, of})
+					m.r.clients = append(m.r.clients, ClientMetric{metric.Name, of})
 					continue
 				}
-				if m.r.metrics[one.Name] == nil {
-					m.r.metrics[one.Name] = make(map[string]bool)
+				if m.r.metrics[metric.Name] == nil {
+					m.r.metrics[metric.Name] = make(map[string]bool)
 				}
-				m.r.metrics[one.Name][node] = true
+				m.r.metrics[metric.Name][node] = true
 			}
 		}
 	}
@@ -128,22 +128,22 @@ func attributes(all []*common.KeyValue) map[string]string {
 	return m
 }
 
-// Metrics is how many nodes sent a metric.
-func (r *Receiver) Metrics(name string) int {
+// NodesReporting returns the number of nodes that exported the named metric.
+func (r *Receiver) NodesReporting(name string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.metrics[name])
 }
 
-// Pushed are the metrics of clients.
-func (r *Receiver) Pushed() []Pushed {
+// ClientMetrics returns the received client metrics.
+func (r *Receiver) ClientMetrics() []ClientMetric {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.clients)
 }
 
-// Traces is how many traces arrived.
-func (r *Receiver) Traces() int {
+// TraceCount returns the number of distinct traces received.
+func (r *Receiver) TraceCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ids := make(map[string]bool)
@@ -153,7 +153,7 @@ func (r *Receiver) Traces() int {
 	return len(ids)
 }
 
-// Trace returns what arrived of a trace, in order of begin.
+// Trace returns the received spans with the given trace ID.
 func (r *Receiver) Trace(id string) Trace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -167,10 +167,10 @@ func (r *Receiver) Trace(id string) Trace {
 	return all
 }
 
-// Trace is the spans of one trace, in order of begin.
+// Trace contains the spans of one trace, sorted by start time.
 type Trace []Span
 
-// Named are the spans of a name.
+// Named returns the spans with the given name.
 func (t Trace) Named(name string) (all []Span) {
 	for _, s := range t {
 		if s.Name == name {
@@ -180,7 +180,7 @@ func (t Trace) Named(name string) (all []Span) {
 	return all
 }
 
-// Find returns a span by its id; the zero Span if it is not there.
+// Find returns the span with the given ID, or the zero Span.
 func (t Trace) Find(id string) Span {
 	for _, s := range t {
 		if s.ID == id {
@@ -190,7 +190,7 @@ func (t Trace) Find(id string) Span {
 	return Span{}
 }
 
-// Nodes are the nodes that spans came from, in order.
+// Nodes returns the sorted IDs of the nodes that exported spans.
 func (t Trace) Nodes() (nodes []string) {
 	for _, s := range t {
 		if !slices.Contains(nodes, s.Node) {
@@ -201,33 +201,33 @@ func (t Trace) Nodes() (nodes []string) {
 	return nodes
 }
 
-// Covered is which share of a span's time lies within the spans below it, those of all depths.
-func (t Trace) Covered(of Span) float64 {
-	below := map[string]bool{of.ID: true}
-	for range t { // as often as the tree can be deep
+// CoveredFraction returns the fraction of parent's duration that its descendants cover.
+func (t Trace) CoveredFraction(parent Span) float64 {
+	descendants := map[string]bool{parent.ID: true}
+	for range t { // the span count bounds the tree depth
 		for _, s := range t {
-			below[s.ID] = below[s.ID] || below[s.Parent]
+			descendants[s.ID] = descendants[s.ID] || descendants[s.Parent]
 		}
 	}
-	covered, at := time.Duration(0), of.Begin
-	for _, s := range t { // in order of begin
-		if s.ID == of.ID || !below[s.ID] || !s.End.After(at) || !s.Begin.Before(of.End) {
+	covered, at := time.Duration(0), parent.Begin
+	for _, s := range t { // sorted by start time
+		if s.ID == parent.ID || !descendants[s.ID] || !s.End.After(at) || !s.Begin.Before(parent.End) {
 			continue
 		}
 		begin, end := s.Begin, s.End
 		if begin.Before(at) {
 			begin = at
 		}
-		if end.After(of.End) {
-			end = of.End
+		if end.After(parent.End) {
+			end = parent.End
 		}
 		covered += end.Sub(begin)
 		at = end
 	}
-	return float64(covered) / float64(of.End.Sub(of.Begin))
+	return float64(covered) / float64(parent.End.Sub(parent.Begin))
 }
 
-// Print writes the tree, times from the trace's begin.
+// Print writes the span tree with times relative to the start of the trace.
 func (t Trace) Print(w io.Writer) {
 	if len(t) == 0 {
 		return
@@ -244,17 +244,17 @@ func (t Trace) Print(w io.Writer) {
 }
 
 func (t Trace) print(w io.Writer, s Span, depth int) {
-	where := ""
+	attrs := ""
 	for _, name := range []string{"messaging.destination.name", "troupe.shard", "troupe.term", "troupe.index", "messaging.kafka.offset"} {
 		if v, ok := s.Attributes[name]; ok {
-			where += fmt.Sprintf(" %s=%s", name[strings.LastIndex(name, ".")+1:], v)
+			attrs += fmt.Sprintf(" %s=%s", name[strings.LastIndex(name, ".")+1:], v)
 		}
 	}
 	node := "client"
 	if s.Node != "" {
 		node = "node " + s.Node
 	}
-	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node, strings.Repeat("  ", depth), s.Name, where)
+	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node, strings.Repeat("  ", depth), s.Name, attrs)
 	for _, child := range t {
 		if child.Parent == s.ID {
 			t.print(w, child, depth+1)

@@ -1,5 +1,5 @@
-// Package standalone runs what asks for a test, as e2e/internal/cluster does to hang its processes on, from a
-// program that is none.
+// Package standalone lets ordinary programs use helpers that require a testing.TB, such as
+// e2e/internal/cluster.
 package standalone
 
 import (
@@ -10,37 +10,36 @@ import (
 	"testing"
 )
 
-// Host stands in for a test. What fails ends the program's work by a panic that Guarded makes an
-// error of.
+// Host implements testing.TB outside a test. Fatal failures panic, and Run converts them to errors.
 type Host struct {
-	testing.TB // for the methods that nobody calls here
+	testing.TB // nil; unimplemented methods panic
 	name       string
 	cleanups   []func()
 	failed     bool
 }
 
-// failure is what a Host panics with.
+// failure is the panic value of a fatal failure.
 type failure struct{ error }
 
-var errFailed = errors.New("it failed, as told above")
+var errFailed = errors.New("run failed; see the errors above")
 
-// Guarded runs f with a Host and cleans up behind it, whatever happened. It is an error if anything
-// was.
-func Guarded(name string, f func(*Host) error) (err error) {
+// Run calls f with a new Host, then runs its cleanups. It returns an error if f or a cleanup
+// failed.
+func Run(name string, f func(*Host) error) (err error) {
 	h := &Host{name: name}
 	defer func() {
-		if e := h.clean(); err == nil {
+		if e := h.runCleanups(); err == nil {
 			err = e
 		}
 		if err == nil && h.failed {
 			err = errFailed
 		}
 	}()
-	return h.try(func() error { return f(h) })
+	return h.catchFailure(func() error { return f(h) })
 }
 
-// try makes an error of a failure.
-func (h *Host) try(f func() error) (err error) {
+// catchFailure calls f and converts a failure panic to an error.
+func (h *Host) catchFailure(f func() error) (err error) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
@@ -54,54 +53,54 @@ func (h *Host) try(f func() error) (err error) {
 	return f()
 }
 
-// clean runs what was registered, last first, each even if another failed.
-func (h *Host) clean() error {
+// runCleanups runs all cleanups in reverse order, even if some fail.
+func (h *Host) runCleanups() error {
 	var errs []error
 	for len(h.cleanups) > 0 {
 		last := h.cleanups[len(h.cleanups)-1]
 		h.cleanups = h.cleanups[:len(h.cleanups)-1]
-		errs = append(errs, h.try(func() error { last(); return nil }))
+		errs = append(errs, h.catchFailure(func() error { last(); return nil }))
 	}
 	return errors.Join(errs...)
 }
 
-// Helper and what follows are the methods of testing.TB that the packages of e2e use.
+// Helper implements testing.TB. Only the methods used by the e2e packages are implemented.
 func (h *Host) Helper()          {}
 func (h *Host) Name() string     { return h.name }
 func (h *Host) Failed() bool     { return h.failed }
 func (h *Host) Cleanup(f func()) { h.cleanups = append(h.cleanups, f) }
 
-// Logf is Say.
-func (h *Host) Logf(format string, args ...any) { Say(format, args...) }
+// Logf writes a formatted line to stderr.
+func (h *Host) Logf(format string, args ...any) { Logf(format, args...) }
 
-// Log is Say.
-func (h *Host) Log(args ...any) { Say("%s", line(args)) }
+// Log writes a line to stderr.
+func (h *Host) Log(args ...any) { Logf("%s", formatArgs(args)) }
 
-// Errorf tells what failed, and goes on.
+// Errorf logs a message and marks the run as failed.
 func (h *Host) Errorf(format string, args ...any) {
 	h.failed = true
-	Say(format, args...)
+	Logf(format, args...)
 }
 
-// Error is Errorf.
-func (h *Host) Error(args ...any) { h.Errorf("%s", line(args)) }
+// Error is like Errorf with default formatting.
+func (h *Host) Error(args ...any) { h.Errorf("%s", formatArgs(args)) }
 
-// Fatalf ends the program's work.
+// Fatalf aborts the run with a formatted error.
 func (h *Host) Fatalf(format string, args ...any) {
 	h.failed = true
 	panic(failure{fmt.Errorf(format, args...)})
 }
 
-// Fatal is Fatalf.
-func (h *Host) Fatal(args ...any) { h.Fatalf("%s", line(args)) }
+// Fatal is like Fatalf with default formatting.
+func (h *Host) Fatal(args ...any) { h.Fatalf("%s", formatArgs(args)) }
 
-// FailNow is Fatalf after something was told.
+// FailNow aborts the run without a message.
 func (h *Host) FailNow() {
 	h.failed = true
 	panic(failure{errFailed})
 }
 
-func line(args []any) string { return strings.TrimSuffix(fmt.Sprintln(args...), "\n") }
+func formatArgs(args []any) string { return strings.TrimSuffix(fmt.Sprintln(args...), "\n") }
 
-// Say tells whoever watches how the work goes.
-func Say(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
+// Logf writes a progress message to stderr.
+func Logf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }

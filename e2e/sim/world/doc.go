@@ -1,10 +1,10 @@
-// Package world is a simulated cluster in one goroutine: machines that run the production node, and
-// a network between them, under a virtual clock. After every event the invariants are checked.
+// Package world simulates a cluster of production nodes and their network on a single goroutine
+// with a virtual clock. It checks invariants after every event.
 //
-// Nouns: a [World] holds machines; a machine has a disk and, while it runs, a process (a
-// node.Node); a process has tasks, which are the node's goroutines run one at a time; an event is
-// one step at one moment; a [Violation] is an invariant that did not hold.
+// A [World] contains machines. Each machine has a disk and, while running, a process (a node.Node).
+// A process's goroutines run as tasks, one at a time. An event is one step at a virtual time, and a
+// [Violation] reports a failed invariant.
 //
-// Whatever is drawn is drawn from the world's chance (Chance, Pick, UpTo), and whatever happens
-// goes into its hash: the same seed does the same again.
+// All randomness comes from the World's seeded generator, and every event contributes to its hash,
+// so a seed reproduces the same run.
 package world

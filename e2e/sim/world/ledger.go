@@ -8,7 +8,7 @@ import (
 // GivenBack sees that nothing is in flight once every request is answered: what is, was taken and
 // forgotten.
 func (w *World) GivenBack() {
-	for until := w.Now.Plus(longest); !w.Over && w.inFlight() != "" && w.Now < until; {
+	for until := w.Now.Plus(maxResponseTime); !w.Over && w.inFlight() != "" && w.Now < until; {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if open := w.inFlight(); open != "" && !w.Over {
@@ -18,7 +18,7 @@ func (w *World) GivenBack() {
 
 // inFlight tells what the first node that has something in flight has, empty if none has.
 func (w *World) inFlight() string {
-	if w.owed() != nil {
+	if w.oldestPendingRequest() != nil {
 		return "" // clients go on as long as the world does
 	}
 	for _, m := range w.Up() {
