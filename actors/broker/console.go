@@ -70,7 +70,7 @@ func (b *Broker) newSchemaRegistry() *schema.Registry {
 	if o.URL == "" {
 		return nil
 	}
-	o.Timeout, o.Agent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
+	o.Timeout, o.UserAgent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
 	r, err := schema.New(o)
 	if err != nil {
 		b.config.Node.Logger.Warn("console schema decoding disabled: cannot create schema registry client", "error", err)

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// What is seen of a user that there is not is as what is seen of those that there are: salts of the
-// same lengths and letters and iterations as often as theirs. It is the same for the same secret.
-func TestDecoysLookAsUsers(t *testing.T) {
+// Decoys must match the salt formats and iteration counts of real users, and be deterministic for a
+// given secret.
+func TestDecoysMatchUserDistribution(t *testing.T) {
 	users := map[string]CredentialParams{}
 	add := func(kind string, n int, salt []byte, mechanism Scram, iterations int) {
 		for i := range n {
@@ -42,6 +42,6 @@ func TestDecoysLookAsUsers(t *testing.T) {
 		t.Errorf("a quarter is to look as Kafka's and the others as kadm's: %v", seen)
 	}
 	if plain[ScramSHA256] == 0 || plain[ScramSHA512] < plain[ScramSHA256] {
-		t.Errorf("passwords of PLAIN are held against %v", plain)
+		t.Errorf("got PLAIN decoy mechanisms %v, want both, mostly SHA-512", plain)
 	}
 }

@@ -13,7 +13,7 @@ func step(t *testing.T, e Exchange, token string) (string, *Identity, error) {
 	t.Helper()
 	response, identity, err := e.Step([]byte(token))
 	if err != nil && identity != nil {
-		t.Fatalf("an outcome beside the error %v", err)
+		t.Fatalf("Step returned an identity together with error %v", err)
 	}
 	return string(response), identity, err
 }
@@ -36,12 +36,12 @@ func TestPlain(t *testing.T) {
 	e := NewPlain(check)
 	_, _, _ = step(t, e, "\x00alice\x00wrong")
 	if _, identity, err := step(t, e, "\x00alice\x00secret"); identity != nil || err == nil {
-		t.Error("there was a second try")
+		t.Error("exchange accepted a second attempt")
 	}
 }
 
-// A client of the library's logs in with the right password, by both mechanisms, and cannot tell a
-// wrong password from a user that there is not.
+// A SCRAM client authenticates with both mechanisms and cannot distinguish a wrong password from an
+// unknown user.
 func TestScram(t *testing.T) {
 	for s, hash := range map[Scram]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512} {
 		salted, err := s.SaltPassword("secret", []byte("salt"), MinIterations)
@@ -50,7 +50,7 @@ func TestScram(t *testing.T) {
 		}
 		credential := s.NewCredential(salted, []byte("salt"), MinIterations)
 		if !s.VerifyPassword(credential, "secret") || s.VerifyPassword(credential, "Secret") {
-			t.Errorf("%s: the credential is not that of its password alone", s)
+			t.Errorf("%s: credential must verify only its own password", s)
 		}
 		lookup := func(user string, byToken bool) Credential {
 			if byToken {
@@ -71,22 +71,22 @@ func TestScram(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			talk, said := client.NewConversation(), ""
+			conversation, message := client.NewConversation(), ""
 			for {
-				said, err = talk.Step(said)
+				message, err = conversation.Step(message)
 				if err != nil {
 					t.Fatal(err)
 				}
-				response, identity, err := e.Step([]byte(said))
+				response, identity, err := e.Step([]byte(message))
 				if err != nil || identity != nil {
 					if identity != nil {
-						if _, err := talk.Step(string(response)); err != nil || !talk.Valid() {
-							t.Errorf("the client does not believe the server: %v", err)
+						if _, err := conversation.Step(string(response)); err != nil || !conversation.Valid() {
+							t.Errorf("client rejected the server signature: %v", err)
 						}
 					}
 					return identity, err
 				}
-				said = string(response)
+				message = string(response)
 			}
 		}
 		if o, err := login("al,ice", "secret"); err != nil || o.User != "al,ice" {
@@ -99,7 +99,7 @@ func TestScram(t *testing.T) {
 		}
 	}
 	if !hasTokenAuth([]byte("n,,n=id,r=x,tokenauth=true")) || hasTokenAuth([]byte("n,,n=tokenauth,r=true")) {
-		t.Error("delegation tokens are not told from users")
+		t.Error("hasTokenAuth misclassified a message")
 	}
 }
 
@@ -137,7 +137,7 @@ func TestBearer(t *testing.T) {
 	}
 }
 
-// Nobody logs in by chance, and nothing that is sent before login panics.
+// Arbitrary input must never authenticate or panic.
 func FuzzSteps(f *testing.F) {
 	f.Add([]byte("\x00alice\x00secret"), []byte(""))
 	f.Add([]byte("n,,n=alice,r=abc"), []byte("c=biws,r=abcn,p=AAAA"))
@@ -154,14 +154,15 @@ func FuzzSteps(f *testing.F) {
 		} {
 			for _, token := range [][]byte{one, two, two} {
 				if _, identity, _ := e.Step(token); identity != nil {
-					t.Fatalf("%T: %q and %q are %+v", e, one, two, identity)
+					t.Fatalf("%T: messages %q and %q authenticated as %+v", e, one, two, identity)
 				}
 			}
 		}
 	})
 }
 
-// Whoever a mechanism looks up is who the attempt is counted for, or guesses would be free.
+// ClaimedUser must match the user that the mechanism looks up; otherwise password guesses could
+// bypass rate limiting.
 func FuzzClaimed(f *testing.F) {
 	f.Add([]byte("\x00alice\x00secret"))
 	f.Add([]byte("bob\x00alice\x00secret"))
@@ -171,7 +172,7 @@ func FuzzClaimed(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first []byte) {
 		check := func(mechanism, user string) {
 			if claimed := ClaimedUser(mechanism, first); claimed != user && len(user) <= MaxUserNameBytes {
-				t.Errorf("%s %q looks up %q, and counts for %q", mechanism, first, user, claimed)
+				t.Errorf("%s %q: looked up user %q, but ClaimedUser returned %q", mechanism, first, user, claimed)
 			}
 		}
 		_, _, _ = NewPlain(func(user, _ string) bool { check(NamePlain, user); return false }).Step(first)
@@ -186,29 +187,28 @@ func FuzzClaimed(f *testing.F) {
 	})
 }
 
-// A name that is longer than any is not looked up, by any mechanism: what is made for it would take
-// the node much longer than it takes to send.
+// Oversized names are rejected before lookup because deriving a decoy for them is expensive.
 func TestLongNamesAreNotLookedUp(t *testing.T) {
-	looked := 0
+	lookups := 0
 	for size, want := range map[int]int{MaxUserNameBytes: 2, MaxUserNameBytes + 1: 0} {
 		name := strings.Repeat("x", size)
-		_, _, _ = NewPlain(func(string, string) bool { looked++; return false }).Step([]byte("\x00" + name + "\x00secret"))
+		_, _, _ = NewPlain(func(string, string) bool { lookups++; return false }).Step([]byte("\x00" + name + "\x00secret"))
 		s, err := NewScram(ScramSHA256, func(string, bool) Credential {
-			looked++
+			lookups++
 			return Credential{Salt: []byte("s"), Iterations: MinIterations}
 		}, func() string { return "n" })
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, _, err = s.Step([]byte("n,,n=" + name + ",r=abc"))
-		if looked != want || (err == nil) != (want > 0) || err != nil && err != errInvalidUserName {
-			t.Errorf("a name of %d bytes is looked up %d times, want %d: %v", size, looked, want, err)
+		if lookups != want || (err == nil) != (want > 0) || err != nil && err != errInvalidUserName {
+			t.Errorf("a name of %d bytes is looked up %d times, want %d: %v", size, lookups, want, err)
 		}
-		looked = 0
+		lookups = 0
 	}
 }
 
-// Who fails is counted as who it said that it was, which is who the mechanism then looks up.
+// Failed attempts are attributed to the claimed user name.
 func TestClaimed(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for _, test := range []struct{ mechanism, token, user string }{
@@ -217,7 +217,7 @@ func TestClaimed(t *testing.T) {
 		{NameScramSHA256, "n,,n=" + long + ",r=x", long[:MaxUserNameBytes]}, {NameOAuthBearer, "n,,\x01auth=Bearer x\x01\x01", ""},
 	} {
 		if got := ClaimedUser(test.mechanism, []byte(test.token)); got != test.user {
-			t.Errorf("%s %.50q says %.50q, want %.50q", test.mechanism, test.token, got, test.user)
+			t.Errorf("ClaimedUser(%s, %.50q) = %.50q, want %.50q", test.mechanism, test.token, got, test.user)
 		}
 	}
 }

@@ -12,56 +12,56 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroSchema decodes values of a schema of Avro's, one at a time.
+// avroSchema converts Avro values. Calls are serialized because they share one budget.
 type avroSchema struct {
 	schema *avro.Schema
 	mu     sync.Mutex
-	room   room
+	budget sizeBudget
 }
 
-// room is how many bytes a value may still become. Nulls take no bytes, and an element of an array
-// can be a record of a thousand nulls: some kilobytes may say that they are gigabytes.
-type room struct{ left int }
+// sizeBudget limits the decoded size of a value, in bytes. Avro nulls occupy no bytes, so a few
+// kilobytes of input can expand to gigabytes.
+type sizeBudget struct{ remaining int }
 
-// decodedBytes is what a value may become, about.
-const decodedBytes = 16 << 20
+// maxDecodedBytes is the approximate maximum size of a decoded value.
+const maxDecodedBytes = 16 << 20
 
-var errLargeValue = fmt.Errorf("decoded it has more than %d MiB", decodedBytes>>20)
+var errLargeValue = fmt.Errorf("decoded value exceeds %d MiB", maxDecodedBytes>>20)
 
-// take counts a value that was decoded, but for what is in it.
-func (r *room) take(v any, _ *avro.SchemaNode) (any, error) {
+// chargeAvroValue deducts the size of v, excluding nested values. It fails if the budget is
+// exhausted.
+func (r *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	switch v := v.(type) {
 	case map[string]any:
 		for name := range v {
-			r.left -= len(name) + 16
+			r.remaining -= len(name) + 16
 		}
-		r.left -= 16
+		r.remaining -= 16
 	case []any:
-		r.left -= 16 * (len(v) + 1)
+		r.remaining -= 16 * (len(v) + 1)
 	case string:
-		r.left -= len(v)
+		r.remaining -= len(v)
 	}
-	if r.left < 0 {
+	if r.remaining < 0 {
 		return nil, errLargeValue
 	}
 	return v, nil
 }
 
-// compileAvro makes a schema ready, with those that it refers to.
-func compileAvro(text string, parts []part) (Schema, error) {
+// compileAvro compiles an Avro schema and its references.
+func compileAvro(text string, parts []referencedSchema) (Schema, error) {
 	s := &avroSchema{}
 	var options []avro.SchemaOpt
 	for _, kind := range []string{"record", "array", "map", "enum"} {
-		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.room.take}))
+		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
 	}
-	// numbers and bytes are what they are, whatever they mean: a decimal of four bytes can have
-	// 65,536 digits
+	// Ignore logical types because a four-byte decimal can expand to 65,536 digits.
 	for _, kind := range []string{"int", "long", "bytes", "fixed"} {
 		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind}))
 	}
 	cache, seen := new(avro.SchemaCache), map[string]bool{}
 	parse := func(text string) (*avro.Schema, error) {
-		if err := shortScopes(text); err != nil {
+		if err := checkNamespaceLengths(text); err != nil {
 			return nil, err
 		}
 		return cache.Parse(text, options...)
@@ -72,7 +72,7 @@ func compileAvro(text string, parts []part) (Schema, error) {
 		}
 		seen[p.text] = true
 		if _, err := parse(p.text); err != nil {
-			return nil, fmt.Errorf("%s, which it refers to: %w", p.name, err)
+			return nil, fmt.Errorf("referenced schema %s: %w", p.name, err)
 		}
 	}
 	var err error
@@ -80,53 +80,54 @@ func compileAvro(text string, parts []part) (Schema, error) {
 	return s, err
 }
 
-// shortScopes is an error if a namespace is long: all that is named in it keeps a copy.
-func shortScopes(text string) error {
+// checkNamespaceLengths rejects long namespaces, because every named type stores a copy of its
+// namespace.
+func checkNamespaceLengths(text string) error {
 	var v any
 	if err := json.Unmarshal([]byte(text), &v); err != nil {
 		return err
 	}
-	if longScope(v) {
-		return fmt.Errorf("it has a namespace of more than %d letters", mostLetters)
+	if hasLongNamespace(v) {
+		return fmt.Errorf("namespace exceeds %d bytes", maxNameBytes)
 	}
 	return nil
 }
 
-func longScope(v any) bool {
+func hasLongNamespace(v any) bool {
 	switch v := v.(type) {
 	case []any:
-		return slices.ContainsFunc(v, longScope)
+		return slices.ContainsFunc(v, hasLongNamespace)
 	case map[string]any:
 		scope, _ := v["namespace"].(string)
 		name, _ := v["name"].(string)
-		return len(scope) > mostLetters || strings.LastIndexByte(name, '.') > mostLetters ||
-			slices.ContainsFunc(slices.Collect(maps.Values(v)), longScope)
+		return len(scope) > maxNameBytes || strings.LastIndexByte(name, '.') > maxNameBytes ||
+			slices.ContainsFunc(slices.Collect(maps.Values(v)), hasLongNamespace)
 	}
 	return false
 }
 
-// JSON implements Schema.
-func (s *avroSchema) JSON(data []byte) ([]byte, error) {
+// ToJSON implements Schema.
+func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.room.left = decodedBytes
+	s.budget.remaining = maxDecodedBytes
 	var v any
-	// what a union holds says what it is, so that nobody has to try all that it may be
+	// Tagged unions let the encoder select the branch without trying each type.
 	rest, err := s.schema.Decode(data, &v, avro.TaggedUnions())
 	if err != nil {
 		return nil, err
 	}
 	if len(rest) > 0 {
-		return nil, fmt.Errorf("%d bytes are left over", len(rest))
+		return nil, fmt.Errorf("%d trailing bytes after Avro value", len(rest))
 	}
 	return s.schema.EncodeJSON(v)
 }
 
-// Data implements Schema.
-func (s *avroSchema) Data(text []byte) ([]byte, error) {
+// FromJSON implements Schema.
+func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.room.left = decodedBytes
+	s.budget.remaining = maxDecodedBytes
 	var v any
 	if err := s.schema.DecodeJSON(text, &v, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
 		return nil, err
@@ -134,18 +135,18 @@ func (s *avroSchema) Data(text []byte) ([]byte, error) {
 	return s.schema.Encode(v)
 }
 
-// plain is the schema of what is JSON already.
-type plain struct{}
+// jsonSchema passes through data that is already JSON.
+type jsonSchema struct{}
 
-// JSON implements Schema.
-func (plain) JSON(data []byte) ([]byte, error) { return valid(data) }
+// ToJSON implements Schema.
+func (jsonSchema) ToJSON(data []byte) ([]byte, error) { return validateJSON(data) }
 
-// Data implements Schema. Whether it fits is for who reads it.
-func (plain) Data(text []byte) ([]byte, error) { return valid(text) }
+// FromJSON implements Schema. It checks JSON syntax only, not schema conformance.
+func (jsonSchema) FromJSON(text []byte) ([]byte, error) { return validateJSON(text) }
 
-func valid(data []byte) ([]byte, error) {
+func validateJSON(data []byte) ([]byte, error) {
 	if !json.Valid(data) {
-		return nil, errors.New("it is no JSON")
+		return nil, errors.New("invalid JSON")
 	}
 	return data, nil
 }

@@ -12,35 +12,36 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// Options are how a registry is reached.
+// Options configures the connection to a schema registry.
 type Options struct {
-	URL     string
-	Login   string        // name:password; "": as the URL has it, or nobody's
-	Token   string        // of a bearer, instead of a login
-	TLS     *tls.Config   // for https; nil: as this machine has it
-	Timeout time.Duration // of one question; 0: as its context has it
-	Agent   string        // who asks
+	URL       string
+	Login     string        // basic auth as name:password; if empty, the URL's credentials apply
+	Token     string        // bearer token, as an alternative to Login
+	TLS       *tls.Config   // nil uses the system defaults
+	Timeout   time.Duration // per request; 0 relies on the context
+	UserAgent string        // defaults to "troupe"
 }
 
-// Client asks a registry anything, and remembers nothing.
+// Client is a schema registry client without caching.
 type Client struct {
 	*sr.Client
-	links *http.Transport
+	transport *http.Transport
 }
 
-// NewClient makes a client to which an answer of more than so many bytes, or of more than
-// MostValues, is an http.MaxBytesError. It connects once it asks.
-func NewClient(o Options, answerBytes int64) (*Client, error) {
-	// sr knows schemes in small letters only, and takes HTTPS://a for a host without TLS
+// NewClient returns a client that connects lazily. A response that exceeds maxResponseBytes or
+// MaxJSONValues fails with http.MaxBytesError.
+func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
+	// Normalize the scheme: sr recognizes only lowercase and would treat HTTPS://a as a plaintext
+	// host.
 	at, err := url.Parse(o.URL)
 	if err != nil || at.Scheme != "http" && at.Scheme != "https" {
-		return nil, errors.New("a registry of schemas is at a URL such as http://localhost:8081")
+		return nil, errors.New("invalid schema registry address: use a URL such as http://localhost:8081")
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
-	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.Agent, "troupe")), sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
-		Transport: wary{transport, answerBytes}, Timeout: o.Timeout,
-		// it has one address: where it leads to may be anybody's
+	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")), sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
+		Transport: guardedTransport{transport, maxResponseBytes}, Timeout: o.Timeout,
+		// do not follow redirects to untrusted hosts
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	})}
 	if name, password, ok := strings.Cut(o.Login, ":"); ok {
@@ -50,5 +51,5 @@ func NewClient(o Options, answerBytes int64) (*Client, error) {
 	return &Client{client, transport}, err
 }
 
-// Close ends the connections that nobody uses.
-func (c *Client) Close() { c.links.CloseIdleConnections() }
+// Close closes idle connections.
+func (c *Client) Close() { c.transport.CloseIdleConnections() }

@@ -19,96 +19,97 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// included are the files that schemas may import without referring to them: Confluent's registry
-// has them built in, and its connectors use them.
+// builtinProtos holds files that schemas can import without a reference. Confluent's registry
+// includes them, and its connectors use them.
 //
 //go:embed confluent
-var included embed.FS
+var builtinProtos embed.FS
 
-// What the files of a schema may have.
+// Limits on schema files.
 const (
-	mostDepth   = 100
-	mostLetters = 255 // of a name: JSON repeats it with each value
-	mostPackage = 511 // letters, as protoc has it
-	mostMade    = 32 << 20
-	bytesOfFile = 32 << 10 // besides its declarations, or if it is one of Google's, which are there
+	maxDepth            = 100
+	maxNameBytes        = 255 // JSON repeats the name for each value
+	maxPackageNameBytes = 511 // same limit as protoc
+	maxCompiledBytes    = 32 << 20
+	fileOverheadBytes   = 32 << 10 // excludes declarations; the entire cost of a standard Google import
 )
 
-// files makes what a schema and those that it refers to declare. All of it has ended when it
-// answers, unlike protocompile's own compiler. That is used for the grammar only: custom options,
-// which its linker resolves, say nothing of how data is read.
-type files struct {
-	texts map[string]string // by path, of those that are not made yet
-	made  protoregistry.Files
-	paths []string // of what is made
-	bytes int      // about what that takes
+// fileCompiler compiles a Protobuf schema and its imports. Unlike protocompile's compiler, it
+// leaves no work running after it returns. It uses only protocompile's parser, because the custom
+// options that the linker resolves do not affect decoding.
+type fileCompiler struct {
+	texts    map[string]string // uncompiled sources by path
+	registry protoregistry.Files
+	paths    []string // compiled files
+	bytes    int      // estimated memory of the compiled files
 }
 
-// add makes a file, after those that it imports.
-func (f *files) add(path string) error {
-	if _, err := f.made.FindFileByPath(path); err == nil {
+// compileFile compiles and registers a file after its imports.
+func (f *fileCompiler) compileFile(path string) error {
+	if _, err := f.registry.FindFileByPath(path); err == nil {
 		return nil
 	}
-	all := protocompile.WithStandardImports(protocompile.ResolverFunc(f.open))
+	all := protocompile.WithStandardImports(protocompile.ResolverFunc(f.resolveFile))
 	found, err := all.FindFileByPath(path)
 	if err != nil {
 		return err
 	}
 	one := found.Desc
-	if f.bytes += bytesOfFile; one == nil {
-		if one, err = f.link(found.Proto); err != nil {
+	if f.bytes += fileOverheadBytes; one == nil {
+		if one, err = f.linkFile(found.Proto); err != nil {
 			return err
 		}
 	}
 	f.paths = append(f.paths, path)
-	return f.made.RegisterFile(one)
+	return f.registry.RegisterFile(one)
 }
 
-// open describes a file that the schema came with, once: files that import each other are none.
-func (f *files) open(path string) (found protocompile.SearchResult, err error) {
+// resolveFile loads a file's descriptor. Each source resolves only once, so import cycles fail.
+func (f *fileCompiler) resolveFile(path string) (found protocompile.SearchResult, err error) {
 	text, ok := f.texts[path]
 	if delete(f.texts, path); !ok {
-		b, err := included.ReadFile(path)
+		b, err := builtinProtos.ReadFile(path)
 		if err != nil {
-			return found, fmt.Errorf("it imports %q, which is not there", path)
+			return found, fmt.Errorf("import %q not found", path)
 		}
 		text = string(b)
 	}
-	found.Proto, err = f.describe(path, text)
+	found.Proto, err = f.loadDescriptor(path, text)
 	return found, err
 }
 
-// link makes a file of its description.
-func (f *files) link(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
+// linkFile compiles the imports of d and builds its file descriptor.
+func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
 	for _, path := range d.Dependency {
-		if err := f.add(path); err != nil {
+		if err := f.compileFile(path); err != nil {
 			return nil, err
 		}
 	}
-	// It sees all that is made. What files import for others (import public) would be followed along
-	// each way that leads there, and there can be more ways than anybody has time for.
+	// Import all compiled files directly. Following every path through public imports can take
+	// exponential time.
 	d.Dependency, d.PublicDependency, d.WeakDependency, d.OptionDependency = f.paths, nil, nil, nil
-	return protodesc.NewFile(d, &f.made)
+	return protodesc.NewFile(d, &f.registry)
 }
 
-// describe reads a file: Confluent's clients write descriptors, in base64, and people write text.
-func (f *files) describe(path, text string) (d *descriptorpb.FileDescriptorProto, err error) {
+// loadDescriptor parses either a base64 descriptor, as Confluent's clients register, or .proto
+// source.
+func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDescriptorProto, err error) {
 	described, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(described) == 0 {
 		return f.parse(path, text)
 	}
 	d = new(descriptorpb.FileDescriptorProto)
-	err = proto.UnmarshalOptions{RecursionLimit: mostDepth}.Unmarshal(described, d)
+	err = proto.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(described, d)
 	if err != nil {
 		return nil, err
 	}
 	d.Name, d.SourceCodeInfo = &path, nil
-	return d, f.weigh(d)
+	return d, f.checkSize(d)
 }
 
-func (f *files) parse(path, text string) (*descriptorpb.FileDescriptorProto, error) {
-	if depth(text) > mostDepth {
-		return nil, errors.New("its messages lie too deep within others")
+func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorProto, error) {
+	if nestingDepth(text) > maxDepth {
+		return nil, errors.New("schema nesting is too deep")
 	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(path, strings.NewReader(text), handler)
@@ -119,57 +120,57 @@ func (f *files) parse(path, text string) (*descriptorpb.FileDescriptorProto, err
 	if err != nil {
 		return nil, err
 	}
-	if err := f.weigh(parsed.FileDescriptorProto()); err != nil {
+	if err := f.checkSize(parsed.FileDescriptorProto()); err != nil {
 		return nil, err
 	}
 	_, err = options.InterpretUnlinkedOptions(parsed)
 	return parsed.FileDescriptorProto(), err
 }
 
-// unnested is what brackets mean nothing in: comments and strings.
-var unnested = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|` +
+// commentsAndStrings matches source text in which brackets do not affect nesting.
+var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|` +
 	`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'`)
 
-// depth is how many brackets of any kind are open at most.
-func depth(text string) (most int) {
+// nestingDepth returns the maximum bracket nesting depth of .proto source.
+func nestingDepth(text string) (deepest int) {
 	open := 0
-	for _, c := range unnested.ReplaceAllString(text, " ") {
+	for _, c := range commentsAndStrings.ReplaceAllString(text, " ") {
 		switch c {
 		case '{', '<', '[', '(':
 			open++
 		case '}', '>', ']', ')':
 			open--
 		}
-		most = max(most, open)
+		deepest = max(deepest, open)
 	}
-	return most
+	return deepest
 }
 
-// weigh counts what a file takes, before any of it is made.
-func (f *files) weigh(d *descriptorpb.FileDescriptorProto) error {
-	if len(d.GetPackage()) > mostPackage {
-		return fmt.Errorf("its package has more than %d letters", mostPackage)
+// checkSize enforces name lengths and adds d to the memory estimate before it is linked.
+func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
+	if len(d.GetPackage()) > maxPackageNameBytes {
+		return fmt.Errorf("package name exceeds %d bytes", maxPackageNameBytes)
 	}
-	w := weight{}
+	w := sizeEstimate{}
 	w.add(d.ProtoReflect(), len(d.GetPackage()))
-	if w.longest > mostLetters {
-		return fmt.Errorf("it has a name of more than %d letters", mostLetters)
+	if w.maxNameLen > maxNameBytes {
+		return fmt.Errorf("name exceeds %d bytes", maxNameBytes)
 	}
-	if f.bytes += w.bytes; f.bytes > mostMade {
-		return fmt.Errorf("with all that it refers to it takes more than %d MiB", mostMade>>20)
+	if f.bytes += w.bytes; f.bytes > maxCompiledBytes {
+		return fmt.Errorf("compiled schema and its references exceed %d MiB", maxCompiledBytes>>20)
 	}
 	return nil
 }
 
-// weight is what declarations take once they are made, and the letters of the longest name.
-type weight struct{ bytes, longest int }
+// sizeEstimate tracks the estimated compiled size of declarations and their maximum name length.
+type sizeEstimate struct{ bytes, maxNameLen int }
 
-// add counts a declaration with all that is in it. Each keeps its whole name, with those of all
-// that it lies in.
-func (w *weight) add(m protoreflect.Message, scope int) {
+// add accounts for a declaration and its children. Each stores its fully qualified name; scope is
+// the length of the enclosing name.
+func (w *sizeEstimate) add(m protoreflect.Message, scope int) {
 	if f := m.Descriptor().Fields().ByName("name"); f != nil && f.Kind() == protoreflect.StringKind {
 		name := len(m.Get(f).String())
-		w.longest = max(w.longest, name)
+		w.maxNameLen = max(w.maxNameLen, name)
 		scope += name + 1
 	}
 	w.bytes += scope + 1000

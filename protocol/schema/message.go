@@ -21,89 +21,89 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// types are those that a message may hold without saying so in its schema.
-type types interface {
+// typeResolver resolves the types of Any values and extensions.
+type typeResolver interface {
 	protoregistry.MessageTypeResolver
 	protoregistry.ExtensionTypeResolver
 }
 
-// message is a message of Protobuf's, as the schema of data.
-type message struct {
+// messageSchema is the Schema of a single Protobuf message type.
+type messageSchema struct {
 	protoreflect.MessageDescriptor
-	types types
+	types typeResolver
 }
 
-// few finds the types of a few values that may be anything (google.protobuf.Any). Each of them is
-// decoded once more with all that is in it.
-type few struct {
-	types
-	left int
+// limitedResolver limits the number of google.protobuf.Any lookups, because each one decodes its
+// nested contents again.
+type limitedResolver struct {
+	typeResolver
+	remaining int
 }
 
 // FindMessageByURL implements protoregistry.MessageTypeResolver.
-func (f *few) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	if f.left--; f.left < 0 {
+func (f *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	if f.remaining--; f.remaining < 0 {
 		return nil, errLargeValue
 	}
-	return f.types.FindMessageByURL(url)
+	return f.typeResolver.FindMessageByURL(url)
 }
 
-// JSON implements Schema.
-func (m message) JSON(data []byte) ([]byte, error) {
-	known := &few{m.types, 100}
+// ToJSON implements Schema.
+func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
+	resolver := &limitedResolver{m.types, 100}
 	v := dynamicpb.NewMessage(m.MessageDescriptor)
-	if err := (proto.UnmarshalOptions{RecursionLimit: mostDepth, Resolver: known}).Unmarshal(data, v); err != nil {
+	if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver}).Unmarshal(data, v); err != nil {
 		return nil, err
 	}
-	left := room{decodedBytes}
-	if left.message(v, &few{m.types, 100}); left.left < 0 {
+	budget := sizeBudget{maxDecodedBytes}
+	if budget.chargeMessage(v, &limitedResolver{m.types, 100}); budget.remaining < 0 {
 		return nil, errLargeValue
 	}
-	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: known}.Marshal(v)
+	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: resolver}.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
-	var b bytes.Buffer // protojson sets blanks as it likes
+	var b bytes.Buffer // protojson emits unstable whitespace
 	err = json.Compact(&b, text)
 	return b.Bytes(), err
 }
 
-// Data implements Schema.
-func (m message) Data(text []byte) ([]byte, error) {
+// FromJSON implements Schema.
+func (m messageSchema) FromJSON(text []byte) ([]byte, error) {
 	v := dynamicpb.NewMessage(m.MessageDescriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: &few{m.types, 100}}).Unmarshal(text, v); err != nil {
+	if err := (protojson.UnmarshalOptions{Resolver: &limitedResolver{m.types, 100}}).Unmarshal(text, v); err != nil {
 		return nil, err
 	}
 	return proto.Marshal(v)
 }
 
-// Message returns a message of a file: a .proto, which finds what it imports beside itself, or a
-// descriptor set as protoc writes it with --include_imports.
-func Message(ctx context.Context, file, name string) (Schema, error) {
-	find := findIn
+// LoadMessage returns the schema of a fully qualified message type. file is either a .proto file,
+// whose imports are relative to its directory, or a descriptor set from protoc --include_imports.
+func LoadMessage(ctx context.Context, file, name string) (Schema, error) {
+	find := loadDescriptorSet
 	if strings.HasSuffix(file, ".proto") {
-		find = findInSource
+		find = loadProtoSource
 	}
-	all, known, err := find(ctx, file)
+	all, resolver, err := find(ctx, file)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	d, err := all.FindDescriptorByName(protoreflect.FullName(name))
 	m, ok := d.(protoreflect.MessageDescriptor)
 	if err != nil || !ok {
-		return nil, fmt.Errorf("%s has no message %q: its name begins with that of its package", file, name)
+		return nil, fmt.Errorf("%s has no message %q: use the full name, including the package", file, name)
 	}
-	return message{m, known}, nil
+	return messageSchema{m, resolver}, nil
 }
 
-// finder finds what has a name in some files.
-type finder interface {
+// descriptorFinder looks up descriptors by full name.
+type descriptorFinder interface {
 	FindDescriptorByName(protoreflect.FullName) (protoreflect.Descriptor, error)
 }
 
-func findInSource(ctx context.Context, file string) (finder, types, error) {
-	beside := &protocompile.SourceResolver{ImportPaths: []string{filepath.Dir(file)}}
-	c := protocompile.Compiler{Resolver: protocompile.WithStandardImports(beside), MaxParallelism: 1}
+func loadProtoSource(ctx context.Context, file string) (descriptorFinder, typeResolver, error) {
+	sources := &protocompile.SourceResolver{ImportPaths: []string{filepath.Dir(file)}}
+	c := protocompile.Compiler{Resolver: protocompile.WithStandardImports(sources), MaxParallelism: 1}
 	all, err := c.Compile(ctx, filepath.Base(file))
 	if err != nil {
 		return nil, nil, err
@@ -112,14 +112,14 @@ func findInSource(ctx context.Context, file string) (finder, types, error) {
 	return found, found, nil
 }
 
-func findIn(_ context.Context, file string) (finder, types, error) {
+func loadDescriptorSet(_ context.Context, file string) (descriptorFinder, typeResolver, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, nil, err
 	}
 	var set descriptorpb.FileDescriptorSet
 	if err := proto.Unmarshal(b, &set); err != nil || len(set.File) == 0 {
-		return nil, nil, errors.New("it is no descriptor set: `protoc --include_imports --descriptor_set_out=FILE` writes one")
+		return nil, nil, errors.New("invalid descriptor set: generate one with `protoc --include_imports --descriptor_set_out=FILE`")
 	}
 	files, err := protodesc.NewFiles(&set)
 	if err != nil {

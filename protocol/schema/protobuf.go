@@ -9,36 +9,37 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// protobufSchema is a file with messages. Data begins with which one it is.
+// protobufSchema is a compiled Protobuf file. Encoded data starts with the index of its message
+// type.
 type protobufSchema struct {
 	protoreflect.FileDescriptor
 	types *dynamicpb.Types
-	bytes int // about what it takes in memory
+	bytes int // estimated memory use
 }
 
-// own is the path of the schema itself.
-const own = "schema"
+// rootSchemaPath is the file path assigned to the schema being compiled.
+const rootSchemaPath = "schema"
 
-// compileProtobuf makes a schema ready, with those that it refers to.
-func compileProtobuf(text string, parts []part) (Schema, error) {
-	all := files{texts: map[string]string{}}
+// compileProtobuf compiles a Protobuf schema and its references.
+func compileProtobuf(text string, parts []referencedSchema) (Schema, error) {
+	all := fileCompiler{texts: map[string]string{}}
 	for _, p := range parts {
 		all.texts[p.name] = p.text
 	}
-	all.texts[own] = text
-	if err := all.add(own); err != nil {
+	all.texts[rootSchemaPath] = text
+	if err := all.compileFile(rootSchemaPath); err != nil {
 		return nil, err
 	}
-	f, err := all.made.FindFileByPath(own)
-	return protobufSchema{f, dynamicpb.NewTypes(&all.made), all.bytes}, err
+	f, err := all.registry.FindFileByPath(rootSchemaPath)
+	return protobufSchema{f, dynamicpb.NewTypes(&all.registry), all.bytes}, err
 }
 
-// at is the message that numbers lead to, each within the one before.
-func (s protobufSchema) at(index []int) (m protoreflect.MessageDescriptor, err error) {
+// messageAtIndex returns the message type at a path of nested declaration indexes.
+func (s protobufSchema) messageAtIndex(index []int) (m protoreflect.MessageDescriptor, err error) {
 	all := s.Messages()
 	for _, i := range index {
 		if i < 0 || i >= all.Len() {
-			return nil, fmt.Errorf("there is no message %v in it", index)
+			return nil, fmt.Errorf("schema has no message at index %v", index)
 		}
 		m = all.Get(i)
 		all = m.Messages()
@@ -46,25 +47,25 @@ func (s protobufSchema) at(index []int) (m protoreflect.MessageDescriptor, err e
 	return m, nil
 }
 
-// JSON implements Schema.
-func (s protobufSchema) JSON(data []byte) ([]byte, error) {
-	index, data, err := new(sr.ConfluentHeader).DecodeIndex(data, mostDepth)
+// ToJSON implements Schema.
+func (s protobufSchema) ToJSON(data []byte) ([]byte, error) {
+	index, data, err := new(sr.ConfluentHeader).DecodeIndex(data, maxDepth)
 	if err != nil {
 		return nil, err
 	}
-	m, err := s.at(index)
+	m, err := s.messageAtIndex(index)
 	if err != nil {
 		return nil, err
 	}
-	return message{m, s.types}.JSON(data)
+	return messageSchema{m, s.types}.ToJSON(data)
 }
 
-// Data implements Schema. JSON is of the first message.
-func (s protobufSchema) Data(text []byte) ([]byte, error) {
-	m, err := s.at([]int{0})
+// FromJSON implements Schema. It encodes the file's first message type.
+func (s protobufSchema) FromJSON(text []byte) ([]byte, error) {
+	m, err := s.messageAtIndex([]int{0})
 	if err != nil {
 		return nil, err
 	}
-	data, err := message{m, s.types}.Data(text)
+	data, err := messageSchema{m, s.types}.FromJSON(text)
 	return slices.Concat([]byte{0}, data), err
 }

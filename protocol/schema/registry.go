@@ -1,7 +1,7 @@
-// Package schema makes JSON of records whose schema is kept elsewhere, and such records of JSON. A
-// record names its schema as Confluent's serializers have it: a zero byte, the id that a registry
-// gave the schema, and for Protobuf which of its messages it is. Whoever may write to a topic
-// chooses the bytes, and often the schema too: what either may cost is bounded here.
+// Package schema converts schema-encoded records to and from JSON. Records use Confluent's wire
+// format: a zero byte, the registry's schema ID and, for Protobuf, a message index. Producers
+// control the data and often the schema, so the package limits the resources that either can
+// consume.
 package schema
 
 import (
@@ -15,189 +15,191 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// Schema makes JSON of data and data of JSON. All methods are safe for any goroutine.
+// Schema converts between encoded data and JSON. It is safe for concurrent use.
 type Schema interface {
-	JSON(data []byte) ([]byte, error)
-	Data(json []byte) ([]byte, error)
+	ToJSON(data []byte) ([]byte, error)
+	FromJSON(json []byte) ([]byte, error)
 }
 
-// What is kept of a registry.
+// Cache limits.
 const (
-	mostKnown = 1000
-	// of all schemas, about, as they are in memory
-	mostBytes = 64 << 20
-	// an answer that was none counts for so long, and is not asked for again
-	failureKept = 10 * time.Second
+	maxCachedSchemas = 1000
+	// estimated total memory of cached schemas
+	maxCacheBytes = 64 << 20
+	// time for which a failed lookup is cached
+	failureTTL = 10 * time.Second
 )
 
-// Registry knows the schemas of a registry that it has asked for. All methods are safe for any
-// goroutine.
+// Registry fetches, compiles and caches schemas from a schema registry. It is safe for concurrent
+// use.
 type Registry struct {
 	client   *Client
-	working  chan struct{} // a place for who compiles or decodes: it may take much memory
-	compiler func(sr.Schema, []part) (Schema, error)
+	workSlot chan struct{} // semaphore that serializes memory-intensive compilation and decoding
+	compiler func(sr.Schema, []referencedSchema) (Schema, error)
 
-	mu    sync.Mutex
-	known map[int]answer
-	bytes int    // of what is known
-	down  answer // the registry did not answer
+	mu     sync.Mutex
+	cache  map[int]cacheEntry
+	bytes  int        // estimated cache size
+	outage cacheEntry // last registry-wide failure
 }
 
-// answer is a schema, or why there is none and until when nobody asks again.
-type answer struct {
-	schema Schema
-	err    error
-	until  time.Time
+// cacheEntry holds a compiled schema, or an error that is cached until retryAt.
+type cacheEntry struct {
+	schema  Schema
+	err     error
+	retryAt time.Time
 }
 
-// New makes a registry. It is asked once a record needs it.
+// New returns a Registry that fetches schemas on demand.
 func New(o Options) (*Registry, error) {
-	client, err := NewClient(o, 2*schemaBytes) // as JSON a schema is longer
-	return &Registry{client: client, working: make(chan struct{}, 1), compiler: compile, known: map[int]answer{}}, err
+	client, err := NewClient(o, 2*maxSchemaBytes) // allow for JSON escaping
+	return &Registry{client: client, workSlot: make(chan struct{}, 1), compiler: compile, cache: map[int]cacheEntry{}}, err
 }
 
-// Close ends the connections that nobody uses.
+// Close closes idle connections.
 func (r *Registry) Close() { r.client.Close() }
 
-// Names reports whether data may be of a schema in a registry, and which. Whole numbers of eight
-// bytes begin with a zero too, but no registry gives the id 0.
-func Names(data []byte) (id int, ok bool) {
+// ParseID returns the schema ID in the header of data. It rejects ID 0, which registries never
+// assign, so that small 64-bit integers are not mistaken for headers.
+func ParseID(data []byte) (id int, ok bool) {
 	id, _, err := new(sr.ConfluentHeader).DecodeID(data)
 	return id, err == nil && id > 0
 }
 
-// JSON decodes data that names its schema.
-func (r *Registry) JSON(ctx context.Context, data []byte) ([]byte, error) {
-	id, ok := Names(data)
+// DecodeToJSON converts data to JSON using the schema identified in its header.
+func (r *Registry) DecodeToJSON(ctx context.Context, data []byte) ([]byte, error) {
+	id, ok := ParseID(data)
 	if !ok {
-		return nil, errors.New("it names no schema")
+		return nil, errors.New("data has no schema ID")
 	}
-	s, err := r.schema(ctx, id)
+	s, err := r.schemaByID(ctx, id)
 	if err != nil {
 		return nil, fmt.Errorf("schema %d: %w", id, err)
 	}
-	done, err := r.work(ctx)
+	done, err := r.acquireWorkSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	text, err := s.JSON(data[5:])
+	text, err := s.ToJSON(data[5:])
 	if err != nil {
-		return nil, fmt.Errorf("it does not fit schema %d: %.300v", id, err)
+		return nil, fmt.Errorf("data does not match schema %d: %.300v", id, err)
 	}
 	return text, nil
 }
 
-var errLate = errors.New("there was no time left")
+var errTimeout = errors.New("schema operation timed out or was canceled")
 
-// work waits for the place of who compiles or decodes, and returns what gives it back.
-func (r *Registry) work(ctx context.Context) (done func(), err error) {
+// acquireWorkSlot waits for the compile and decode semaphore. The caller must call done to release
+// it.
+func (r *Registry) acquireWorkSlot(ctx context.Context) (done func(), err error) {
 	if ctx.Err() != nil {
-		return nil, errLate
+		return nil, errTimeout
 	}
 	select {
-	case r.working <- struct{}{}:
-		return func() { <-r.working }, nil
+	case r.workSlot <- struct{}{}:
+		return func() { <-r.workSlot }, nil
 	case <-ctx.Done():
-		return nil, errors.New("others decode records at the moment: try again")
+		return nil, errors.New("schema decoder is busy: try again")
 	}
 }
 
-// schema is what is known of an id, or what the registry says.
-func (r *Registry) schema(ctx context.Context, id int) (Schema, error) {
-	if a, ok := r.remembered(id); ok {
+// schemaByID returns a cached schema, or fetches and compiles it.
+func (r *Registry) schemaByID(ctx context.Context, id int) (Schema, error) {
+	if a, ok := r.lookupCache(id); ok {
 		return a.schema, a.err
 	}
-	g := gathering{Registry: r}
-	s, err := g.whole(ctx, func(ctx context.Context) (sr.Schema, error) { return r.client.SchemaByID(ctx, id) })
+	g := schemaFetcher{Registry: r}
+	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) { return r.client.SchemaByID(ctx, id) })
 	if ctx.Err() != nil {
-		return nil, errLate // that says nothing of the schema
+		return nil, errTimeout // do not cache cancellations
 	}
 	if err != nil {
-		a := answer{err: inWords(err), until: time.Now().Add(failureKept)}
-		r.remember(id, a, g.size, err)
+		a := cacheEntry{err: userFacingError(err), retryAt: time.Now().Add(failureTTL)}
+		r.storeResult(id, a, g.size, err)
 		return nil, a.err
 	}
 	return r.compile(ctx, id, s, &g)
 }
 
-// compile makes a schema ready, unless somebody else just did. Nothing stops that once it has
-// begun: who asked may leave, but the place is taken until it has ended, and what came of it is
-// known then.
-func (r *Registry) compile(ctx context.Context, id int, s sr.Schema, g *gathering) (Schema, error) {
-	done, err := r.work(ctx)
+// compile compiles and caches a schema unless it is already cached. Compilation cannot be
+// interrupted: if ctx ends, it continues in the background, holding the work slot, and caches its
+// result.
+func (r *Registry) compile(ctx context.Context, id int, s sr.Schema, g *schemaFetcher) (Schema, error) {
+	done, err := r.acquireWorkSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if a, ok := r.remembered(id); ok {
+	if a, ok := r.lookupCache(id); ok {
 		done()
 		return a.schema, a.err
 	}
-	ended := make(chan answer, 1)
+	ended := make(chan cacheEntry, 1)
 	go func() {
 		defer done()
 		from := time.Now()
-		made, err := r.compiler(s, g.parts)
-		a := answer{schema: made, err: inWords(err)}
+		compiled, err := r.compiler(s, g.parts)
+		a := cacheEntry{schema: compiled, err: userFacingError(err)}
 		if err != nil {
-			// to try again takes a hundredth of the time at most
-			a.until = time.Now().Add(failureKept + 100*time.Since(from))
+			// limit retries to 1% of elapsed time
+			a.retryAt = time.Now().Add(failureTTL + 100*time.Since(from))
 		}
-		r.remember(id, a, size(made, g.size), nil)
+		r.storeResult(id, a, estimateSize(compiled, g.size), nil)
 		ended <- a
 	}()
 	select {
 	case a := <-ended:
 		return a.schema, a.err
 	case <-ctx.Done():
-		return nil, errLate
+		return nil, errTimeout
 	}
 }
 
-func (r *Registry) remembered(id int) (answer, bool) {
+func (r *Registry) lookupCache(id int) (cacheEntry, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	if a, ok := r.known[id]; ok && (a.err == nil || now.Before(a.until)) {
+	if a, ok := r.cache[id]; ok && (a.err == nil || now.Before(a.retryAt)) {
 		return a, true
 	}
-	return r.down, now.Before(r.down.until)
+	return r.outage, now.Before(r.outage.retryAt)
 }
 
-func (r *Registry) remember(id int, a answer, size int, err error) {
+func (r *Registry) storeResult(id int, a cacheEntry, size int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if silent(err) {
-		r.down = a
+	if isRegistryUnavailable(err) {
+		r.outage = a
 		return
 	}
-	if r.bytes += size; r.bytes > mostBytes || len(r.known) >= mostKnown {
-		clear(r.known)
+	if r.bytes += size; r.bytes > maxCacheBytes || len(r.cache) >= maxCachedSchemas {
+		clear(r.cache)
 		r.bytes = size
 	}
-	r.known[id] = a
+	r.cache[id] = a
 }
 
-// size is what a schema takes in memory, about, of which so much text was read.
-func size(s Schema, text int) int {
+// estimateSize approximates the memory used by s, given its source length in bytes.
+func estimateSize(s Schema, text int) int {
 	if s, ok := s.(protobufSchema); ok {
 		return s.bytes
 	}
 	return 16 * text
 }
 
-// silent reports whether the registry itself did not answer, or not as one does.
-func silent(err error) bool {
-	var said *sr.ResponseError
-	var sent *unasked
-	return errors.As(err, &said) && said.StatusCode >= http.StatusInternalServerError || errors.As(err, &sent)
+// isRegistryUnavailable reports whether err is a transport error or an HTTP 5xx response.
+func isRegistryUnavailable(err error) bool {
+	var respErr *sr.ResponseError
+	var sent *transportError
+	return errors.As(err, &respErr) && respErr.StatusCode >= http.StatusInternalServerError || errors.As(err, &sent)
 }
 
-// Named returns the schema with an id, or the newest one of a subject, and its id.
-func (r *Registry) Named(ctx context.Context, subject string) (Schema, int, error) {
-	g := gathering{Registry: r}
+// Lookup returns a schema and its ID. subject is either a decimal schema ID or a subject name,
+// which selects its latest version.
+func (r *Registry) Lookup(ctx context.Context, subject string) (Schema, int, error) {
+	g := schemaFetcher{Registry: r}
 	var id int
-	s, err := g.whole(ctx, func(ctx context.Context) (sr.Schema, error) {
+	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) {
 		if _, err := fmt.Sscanf(subject, "%d", &id); err == nil && fmt.Sprint(id) == subject {
 			return r.client.SchemaByID(ctx, id)
 		}
@@ -206,13 +208,13 @@ func (r *Registry) Named(ctx context.Context, subject string) (Schema, int, erro
 		return newest.Schema, err
 	})
 	if err != nil {
-		return nil, 0, fmt.Errorf("schema %s: %w", subject, inWords(err))
+		return nil, 0, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
 	}
-	made, err := r.compile(ctx, id, s, &g)
-	return made, id, err
+	compiled, err := r.compile(ctx, id, s, &g)
+	return compiled, id, err
 }
 
-// Header is what data begins with that is of a schema.
+// Header returns the Confluent wire format prefix for a schema ID.
 func Header(id int) []byte {
 	b, _ := new(sr.ConfluentHeader).AppendEncode(nil, id, nil) // never fails
 	return b

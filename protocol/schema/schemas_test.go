@@ -20,14 +20,14 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// golden are records as Confluent's client for Python writes them (2.16, with fastavro and Google's
-// protobuf), and the schemas that it registered for them.
+// golden holds records and schemas written by Confluent's Python client 2.16, with fastavro and
+// Google's protobuf.
 type golden struct {
 	Subjects map[string][]sr.SubjectSchema
 	Records  map[string][]byte
 }
 
-func readGolden(t *testing.T) (g golden, of *srfake.Registry) {
+func readGolden(t *testing.T) (g golden, server *srfake.Registry) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/confluent.json")
 	if err == nil {
@@ -36,8 +36,8 @@ func readGolden(t *testing.T) (g golden, of *srfake.Registry) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	of = srfake.New()
-	t.Cleanup(of.Close)
+	server = srfake.New()
+	t.Cleanup(server.Close)
 	var all []sr.SubjectSchema
 	for subject, versions := range g.Subjects {
 		for _, v := range versions {
@@ -45,15 +45,15 @@ func readGolden(t *testing.T) (g golden, of *srfake.Registry) {
 			all = append(all, v)
 		}
 	}
-	// what is referred to was registered before
+	// Register referenced schemas first.
 	slices.SortFunc(all, func(a, b sr.SubjectSchema) int { return cmp.Compare(a.ID, b.ID) })
 	for _, v := range all {
-		of.SeedSchema(v.Subject, v.Version, v.ID, v.Schema)
+		server.SeedSchema(v.Subject, v.Version, v.ID, v.Schema)
 	}
-	return g, of
+	return g, server
 }
 
-func open(t *testing.T, url string) *Registry {
+func newTestRegistry(t *testing.T, url string) *Registry {
 	t.Helper()
 	r, err := New(Options{URL: url, Timeout: 10 * time.Second})
 	if err != nil {
@@ -62,7 +62,7 @@ func open(t *testing.T, url string) *Registry {
 	return r
 }
 
-var wanted = map[string]string{
+var wantJSON = map[string]string{
 	"avro": `{"order_id":9007199254740993,"total":{"currency":"EUR","cents":1999},"state":"PAID","note":"für Ä","at":1769860800000,` +
 		`"price":"\u0007\u00cf","labels":{"shop":"north"},"payment":{"number":"DE1"},"raw":"\u0000\u00ff"}`,
 	"avro key": `"k1"`,
@@ -73,82 +73,82 @@ var wanted = map[string]string{
 	"json":            `{"a":1}`,
 }
 
-func TestRecordsOfConfluentsClients(t *testing.T) {
-	g, of := readGolden(t)
-	r := open(t, of.URL())
-	for name, want := range wanted {
-		if got, err := r.JSON(t.Context(), g.Records[name]); err != nil || string(got) != want {
+func TestDecodeConfluentRecords(t *testing.T) {
+	g, server := readGolden(t)
+	r := newTestRegistry(t, server.URL())
+	for name, want := range wantJSON {
+		if got, err := r.DecodeToJSON(t.Context(), g.Records[name]); err != nil || string(got) != want {
 			t.Errorf("%s: %v\n%s, want\n%s", name, err, got, want)
 		}
 	}
-	if len(g.Records) != len(wanted) {
+	if len(g.Records) != len(wantJSON) {
 		t.Errorf("%d records", len(g.Records))
 	}
 }
 
-// What is written by a schema is what Confluent's clients write.
-func TestRecordsAreWritten(t *testing.T) {
-	g, of := readGolden(t)
-	r := open(t, of.URL())
+// Encoded records must match the output of Confluent's clients.
+func TestEncodeMatchesConfluent(t *testing.T) {
+	g, server := readGolden(t)
+	r := newTestRegistry(t, server.URL())
 	for subject, name := range map[string]string{"orders-value": "avro", "3": "avro key", "porders-value": "protobuf first", "jorders-value": "json"} {
-		s, id, err := r.Named(t.Context(), subject)
+		s, id, err := r.Lookup(t.Context(), subject)
 		if err != nil {
 			t.Fatal(err)
 		}
-		// a transfer looks like a card
-		text := strings.Replace(wanted[name], `{"number":"DE1"}`, `{"shop.Transfer":{"number":"DE1"}}`, 1)
-		if got, err := s.Data([]byte(text)); err != nil || string(Header(id))+string(got) != string(g.Records[name]) {
+		// Tag the union because Transfer and Card have the same fields.
+		text := strings.Replace(wantJSON[name], `{"number":"DE1"}`, `{"shop.Transfer":{"number":"DE1"}}`, 1)
+		if got, err := s.FromJSON([]byte(text)); err != nil || string(Header(id))+string(got) != string(g.Records[name]) {
 			t.Errorf("%s: %v\n%x, want\n%x", subject, err, got, g.Records[name])
 		}
 	}
-	s, _, err := r.Named(t.Context(), "money")
+	s, _, err := r.Lookup(t.Context(), "money")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, wrong := range []string{`{"currency": "EUR"}`, `{"currency": "EUR", "cents": 1, "sense": 2}`, `{`} {
-		if data, err := s.Data([]byte(wrong)); err == nil {
-			t.Errorf("%s is %x", wrong, data)
+		if data, err := s.FromJSON([]byte(wrong)); err == nil {
+			t.Errorf("invalid input %s was encoded as %x", wrong, data)
 		}
 	}
-	if _, _, err := r.Named(t.Context(), "nothing"); err == nil || !strings.Contains(err.Error(), "the registry says 404") {
+	if _, _, err := r.Lookup(t.Context(), "nothing"); err == nil || !strings.Contains(err.Error(), "registry returned HTTP 404") {
 		t.Error(err)
 	}
 }
 
-// Without a registry the user says what records are.
-func TestMessagesOfAFile(t *testing.T) {
+// Message types can be loaded from files without a registry.
+func TestLoadMessage(t *testing.T) {
 	for _, file := range []string{"testdata/order.desc", "testdata/order.proto"} {
-		s, err := Message(t.Context(), file, "shop.Order")
+		s, err := LoadMessage(t.Context(), file, "shop.Order")
 		if err != nil {
 			t.Fatal(err)
 		}
-		data, err := s.Data([]byte(wanted["protobuf"]))
+		data, err := s.FromJSON([]byte(wantJSON["protobuf"]))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := s.JSON(data); err != nil || string(got) != wanted["protobuf"] {
+		if got, err := s.ToJSON(data); err != nil || string(got) != wantJSON["protobuf"] {
 			t.Errorf("%s: %s, %v", file, got, err)
 		}
-		if _, err := Message(t.Context(), file, "Order"); err == nil || !strings.Contains(err.Error(), "package") {
+		if _, err := LoadMessage(t.Context(), file, "Order"); err == nil || !strings.Contains(err.Error(), "package") {
 			t.Error(err)
 		}
 	}
 	for _, file := range []string{"testdata/nothing.proto", "testdata/nothing", "testdata/confluent.json"} {
-		if _, err := Message(t.Context(), file, "shop.Order"); err == nil {
-			t.Errorf("%s was taken", file)
+		if _, err := LoadMessage(t.Context(), file, "shop.Order"); err == nil {
+			t.Errorf("invalid file %s was accepted", file)
 		}
 	}
 }
 
-// serve is a registry with one schema, under every id.
-func serve(t *testing.T, s sr.Schema) *Registry {
+// serveSchema returns a registry that serves s for every ID.
+func serveSchema(t *testing.T, s sr.Schema) *Registry {
 	t.Helper()
-	of := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
-	t.Cleanup(of.Close)
-	return open(t, of.URL)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
+	t.Cleanup(server.Close)
+	return newTestRegistry(t, server.URL)
 }
 
-// What a few bytes may say that they are is bounded, whatever their schema says.
+// Decoding cost must be bounded for adversarial schemas and data.
 func TestHostileSchemas(t *testing.T) {
 	nulls := func(n int) string {
 		var fields []string
@@ -157,7 +157,7 @@ func TestHostileSchemas(t *testing.T) {
 		}
 		return strings.Join(fields, ",")
 	}
-	// each record has ten of the one before, and none takes a byte
+	// Each level nests ten records of the previous level, and all encode to zero bytes.
 	tower := `{"type":"record","name":"r0","fields":[` + nulls(10) + `]}`
 	for i := 1; i < 12; i++ {
 		fields := []string{`{"name":"f0","type":` + tower + `}`}
@@ -187,36 +187,36 @@ func TestHostileSchemas(t *testing.T) {
 		records = append(records, `{"name":"f`+jsonNumber(i)+`","type":{"type":"record","name":"r`+jsonNumber(i)+`","fields":[]}}`)
 	}
 	for what, c := range map[string]struct {
-		schema sr.Schema
-		data   string
-		says   string
+		schema  sr.Schema
+		data    string
+		wantErr string
 	}{
-		"records of nothing":     {sr.Schema{Schema: tower}, "", "MiB"},
-		"an array of such":       {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"b","type":"boolean"},` + nulls(5000) + `]}}`}, array, "MiB"},
-		"a long name":            {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long + `","type":"boolean"}]}}`}, array, "MiB"},
-		"a long symbol":          {sr.Schema{Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long + `"]}}`}, array, "MiB"},
-		"itself":                 {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":"r"}]}`}, "", ""},
-		"a list without end":     {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":["null","r"]}]}`}, strings.Repeat("\x02", 100_000), ""},
-		"too much text":          {sr.Schema{Schema: `"` + strings.Repeat("x", 2<<20) + `"`}, "", "KiB"},
-		"references to itself":   {sr.Schema{Schema: `"r"`, References: []sr.SchemaReference{{Name: "r", Subject: "s", Version: 1}}}, "", ""},
-		"messages in messages":   {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; ` + name}, "\x00", "too deep"},
-		"a long name in a proto": {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long + ` = 1; }`}, "\x00", "letters"},
-		"options in options":     {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a<", ">")}, "\x00", "too deep"},
-		"ends that are none":     {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a{/*}*/", "")}, "\x00", "too deep"},
-		"a name with dashes":     {described(t, "", &descriptorpb.DescriptorProto{Name: new("m"), Field: []*descriptorpb.FieldDescriptorProto{{Name: &dashes}}}), "\x00", "letters"},
-		"a long package":         {described(t, strings.Repeat("a.", 40_000)+"a", &descriptorpb.DescriptorProto{Name: new("m"), Field: many}), "\x00", "letters"},
-		"long names in long":     {described(t, "", deep), "\x00", "MiB"},
-		"names again and again":  {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long[:255] + ` = 1; }`}, "\x00" + strings.Repeat("\x0a\x02\x0a\x00", 100_000), "MiB"},
-		"symbols again":          {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated e f = 1; } enum e { ` + long[:255] + ` = 0; }`}, "\x00\x0a\xa0\x8d\x06" + strings.Repeat("\x00", 100_000), "MiB"},
-		"a long namespace":       {sr.Schema{Schema: `{"type":"record","name":"r","namespace":"` + long[:200<<10] + `","fields":[` + strings.Join(records, ",") + `]}`}, "", "letters"},
-		"a proto that is none":   {sr.Schema{Type: sr.TypeProtobuf, Schema: `message {`}, "\x00", ""},
-		"no such message":        {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m {}`}, "\x02\x08", "no message"},
-		"a recursive message":    {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { m f = 1; }`}, "\x00" + nested(1000), "recursion"},
+		"nested zero-size records":     {sr.Schema{Schema: tower}, "", "MiB"},
+		"array of null records":        {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"b","type":"boolean"},` + nulls(5000) + `]}}`}, array, "MiB"},
+		"a long name":                  {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long + `","type":"boolean"}]}}`}, array, "MiB"},
+		"a long symbol":                {sr.Schema{Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long + `"]}}`}, array, "MiB"},
+		"itself":                       {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":"r"}]}`}, "", ""},
+		"a list without end":           {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":["null","r"]}]}`}, strings.Repeat("\x02", 100_000), ""},
+		"too much text":                {sr.Schema{Schema: `"` + strings.Repeat("x", 2<<20) + `"`}, "", "KiB"},
+		"references to itself":         {sr.Schema{Schema: `"r"`, References: []sr.SchemaReference{{Name: "r", Subject: "s", Version: 1}}}, "", ""},
+		"messages in messages":         {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; ` + name}, "\x00", "too deep"},
+		"a long name in a proto":       {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long + ` = 1; }`}, "\x00", "bytes"},
+		"options in options":           {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a<", ">")}, "\x00", "too deep"},
+		"closing brackets in comments": {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a{/*}*/", "")}, "\x00", "too deep"},
+		"a name with dashes":           {descriptorSchema(t, "", &descriptorpb.DescriptorProto{Name: new("m"), Field: []*descriptorpb.FieldDescriptorProto{{Name: &dashes}}}), "\x00", "bytes"},
+		"a long package":               {descriptorSchema(t, strings.Repeat("a.", 40_000)+"a", &descriptorpb.DescriptorProto{Name: new("m"), Field: many}), "\x00", "bytes"},
+		"long names in long":           {descriptorSchema(t, "", deep), "\x00", "MiB"},
+		"names again and again":        {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long[:255] + ` = 1; }`}, "\x00" + strings.Repeat("\x0a\x02\x0a\x00", 100_000), "MiB"},
+		"symbols again":                {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated e f = 1; } enum e { ` + long[:255] + ` = 0; }`}, "\x00\x0a\xa0\x8d\x06" + strings.Repeat("\x00", 100_000), "MiB"},
+		"a long namespace":             {sr.Schema{Schema: `{"type":"record","name":"r","namespace":"` + long[:200<<10] + `","fields":[` + strings.Join(records, ",") + `]}`}, "", "bytes"},
+		"invalid proto syntax":         {sr.Schema{Type: sr.TypeProtobuf, Schema: `message {`}, "\x00", ""},
+		"no such message":              {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m {}`}, "\x02\x08", "no message"},
+		"a recursive message":          {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { m f = 1; }`}, "\x00" + nestedMessage(1000), "recursion"},
 	} {
 		from := time.Now()
-		got, err := serve(t, c.schema).JSON(t.Context(), append(Header(1), c.data...))
-		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.says)
+		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), append(Header(1), c.data...))
+		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
+			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.wantErr)
 		}
 		if took := time.Since(from); took > 30*time.Second {
 			t.Errorf("%s took %v", what, took)
@@ -224,8 +224,8 @@ func TestHostileSchemas(t *testing.T) {
 	}
 }
 
-// described is a schema as descriptors have it, which say nothing that a grammar would refuse.
-func described(t *testing.T, scope string, m *descriptorpb.DescriptorProto) sr.Schema {
+// descriptorSchema returns a base64 descriptor schema, which bypasses the source parser's checks.
+func descriptorSchema(t *testing.T, scope string, m *descriptorpb.DescriptorProto) sr.Schema {
 	t.Helper()
 	b, err := proto.Marshal(&descriptorpb.FileDescriptorProto{Package: &scope, MessageType: []*descriptorpb.DescriptorProto{m}})
 	if err != nil {
@@ -234,27 +234,27 @@ func described(t *testing.T, scope string, m *descriptorpb.DescriptorProto) sr.S
 	return sr.Schema{Type: sr.TypeProtobuf, Schema: base64.StdEncoding.EncodeToString(b)}
 }
 
-// Files that import others for those who import them can do so in more ways than can be counted.
-func TestWaysThroughImports(t *testing.T) {
-	var parts []part
+// Public imports can form exponentially many paths.
+func TestCompilePublicAndCyclicImports(t *testing.T) {
+	var parts []referencedSchema
 	for i := range 50 {
 		text := `syntax="proto3"; message m` + jsonNumber(i) + `{}`
 		for j := max(0, i-2); j < i; j++ {
 			text += `import public "` + jsonNumber(j) + `";`
 		}
-		parts = append(parts, part{jsonNumber(i), text})
+		parts = append(parts, referencedSchema{jsonNumber(i), text})
 	}
 	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "49"; message m { m0 f = 1; }`}, parts); err != nil {
 		t.Error(err)
 	}
-	around := []part{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
+	around := []referencedSchema{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
 	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "a";`}, around); err == nil {
-		t.Error("files import each other")
+		t.Error("import cycle was accepted")
 	}
 }
 
-// What people write in schemas, and what says nothing of the data.
-func TestSchemasInText(t *testing.T) {
+// Common .proto features compile, including options that do not affect the encoding.
+func TestCompileProtoSource(t *testing.T) {
 	for text, want := range map[string]string{
 		`syntax = "proto2"; package a.b; import "confluent/meta.proto"; import "google/protobuf/descriptor.proto";
 			extend google.protobuf.FieldOptions { optional string says = 50001; }
@@ -273,49 +273,48 @@ func TestSchemasInText(t *testing.T) {
 			t.Errorf("%s: %v", want, err)
 			continue
 		}
-		data, err := s.Data([]byte(want))
+		data, err := s.FromJSON([]byte(want))
 		if err != nil {
 			t.Errorf("%s: %v", want, err)
 			continue
 		}
-		if got, err := s.JSON(data); err != nil || string(got) != want {
+		if got, err := s.ToJSON(data); err != nil || string(got) != want {
 			t.Errorf("%s, %v, want %s", got, err, want)
 		}
 	}
 }
 
-// Nobody stops a schema that is being compiled, so that the next one waits for it, and what comes
-// of it is known to who asks later.
-func TestASlowSchema(t *testing.T) {
-	r := serve(t, sr.Schema{Schema: `"long"`})
-	var begun atomic.Int32
+// Compilation continues after cancellation. Later callers wait for it and reuse its result.
+func TestCompileContinuesAfterCancel(t *testing.T) {
+	r := serveSchema(t, sr.Schema{Schema: `"long"`})
+	var compilations atomic.Int32
 	end := make(chan struct{})
-	r.compiler = func(s sr.Schema, parts []part) (Schema, error) {
-		begun.Add(1)
+	r.compiler = func(s sr.Schema, parts []referencedSchema) (Schema, error) {
+		compilations.Add(1)
 		<-end
 		return compile(s, parts)
 	}
 	data := append(Header(1), 2)
 	for range 3 {
-		hasty, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if got, err := r.JSON(hasty, data); err == nil {
-			t.Errorf("%s came from nowhere", got)
+		shortCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if got, err := r.DecodeToJSON(shortCtx, data); err == nil {
+			t.Errorf("got %s before compilation finished, want an error", got)
 		}
 		cancel()
 	}
 	close(end)
-	if got, err := r.JSON(t.Context(), data); err != nil || string(got) != "1" {
+	if got, err := r.DecodeToJSON(t.Context(), data); err != nil || string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
-	if n := begun.Load(); n != 1 {
-		t.Errorf("it was compiled %d times", n)
+	if n := compilations.Load(); n != 1 {
+		t.Errorf("got %d compilations, want 1", n)
 	}
 }
 
 func jsonNumber(n int) string { b, _ := json.Marshal(n); return string(b) }
 
-// nested is a message with itself in field 1, so many times.
-func nested(n int) string {
+// nestedMessage encodes a message nested n levels deep in field 1.
+func nestedMessage(n int) string {
 	b := ""
 	for range n {
 		size := len(b)
@@ -328,48 +327,47 @@ func nested(n int) string {
 	return b
 }
 
-// A registry that is down, slow or somewhere else is not asked again for a while, and who has no
-// patience left spoils nothing for others.
-func TestARegistryThatDoesNotAnswer(t *testing.T) {
-	var asked atomic.Int32
-	hasty, leave := context.WithCancel(t.Context())
-	defer leave()
-	of := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1) == 1 { // who asks first leaves while it waits
-			leave()
+// Cached schemas survive a registry outage, and a canceled request does not affect later callers.
+func TestRegistryUnavailable(t *testing.T) {
+	var requests atomic.Int32
+	shortCtx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if requests.Add(1) == 1 { // cancel the first request in flight
+			cancel()
 			<-r.Context().Done()
 			return
 		}
 		_ = json.NewEncoder(w).Encode(sr.Schema{Schema: `"long"`})
 	}))
-	defer of.Close()
-	r := open(t, of.URL)
-	if _, err := r.JSON(hasty, []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
-		t.Error("an answer came from nowhere")
+	defer server.Close()
+	r := newTestRegistry(t, server.URL)
+	if _, err := r.DecodeToJSON(shortCtx, []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
+		t.Error("canceled request succeeded")
 	}
-	if got, err := r.JSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
+	if got, err := r.DecodeToJSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
-	of.Close()
+	server.Close()
 	for id := byte(2); id < 10; id++ {
-		if _, err := r.JSON(t.Context(), []byte{0, 0, 0, 0, id, 2}); err == nil || !strings.Contains(err.Error(), "does not answer") {
+		if _, err := r.DecodeToJSON(t.Context(), []byte{0, 0, 0, 0, id, 2}); err == nil || !strings.Contains(err.Error(), "is unreachable") {
 			t.Error(err)
 		}
 	}
-	if got, err := r.JSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
-		t.Errorf("what is known was forgotten: %s, %v", got, err)
+	if got, err := r.DecodeToJSON(t.Context(), []byte("\x00\x00\x00\x00\x01\x02")); err != nil || string(got) != "1" {
+		t.Errorf("cached schema unavailable during outage: %s, %v", got, err)
 	}
-	if n := asked.Load(); n != 2 {
-		t.Errorf("%d questions", n)
+	if n := requests.Load(); n != 2 {
+		t.Errorf("got %d requests, want 2", n)
 	}
 }
 
-func TestWhatNamesASchema(t *testing.T) {
+func TestParseID(t *testing.T) {
 	for data, want := range map[string]int{
 		"": 0, "{}": 0, "\x00\x00\x00\x00": 0, "\x00\x00\x00\x00\x07": 7, "\x01\x00\x00\x00\x07": 0,
 		"\x00\x00\x00\x00\x00\x00\x00\x2a": 0, // the number 42
 	} {
-		if id, ok := Names([]byte(data)); ok != (want > 0) || ok && id != want {
+		if id, ok := ParseID([]byte(data)); ok != (want > 0) || ok && id != want {
 			t.Errorf("%q: %d, %v", data, id, ok)
 		}
 	}

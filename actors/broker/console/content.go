@@ -101,7 +101,7 @@ func formatContent(b []byte, maxSize int, format string) content {
 	default:
 		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
 	}
-	if _, hasSchemaID := schema.Names(b); hasSchemaID && format == formatAuto && !c.Truncated {
+	if _, hasSchemaID := schema.ParseID(b); hasSchemaID && format == formatAuto && !c.Truncated {
 		c.encoded = bytes.Clone(b)
 	}
 	return c

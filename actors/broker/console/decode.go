@@ -39,7 +39,7 @@ func (c *content) decodeWithSchema(ctx context.Context, registry *schema.Registr
 	if c.encoded = nil; data == nil {
 		return nil
 	}
-	text, err := registry.JSON(ctx, data)
+	text, err := registry.DecodeToJSON(ctx, data)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
 )
 
-// aclsRun is what the flags of kafka-acls say.
-type aclsRun struct {
+// aclsOptions holds the kafka-acls flags.
+type aclsOptions struct {
 	list, add, remove                            bool
 	allow, deny, allowFrom, denyFrom, operations []string
 	topics, groups, txns, users, tokens          []string
@@ -25,35 +25,35 @@ type aclsRun struct {
 	pattern                                      string
 }
 
-func aclsScript(s *script) *cobra.Command {
-	o := &aclsRun{}
+func newACLsCommand(s *script) *cobra.Command {
+	o := &aclsOptions{}
 	c := &cobra.Command{
-		Use: "kafka-acls", Short: "Kafka's script for who may do what",
+		Use: "kafka-acls", Short: "Manage ACLs (compatible with kafka-acls.sh)",
 		Example: "  troupe kafka-acls --list --topic orders\n  troupe kafka-acls --add --allow-principal User:alice --operation Read --topic orders",
 		RunE:    s.ask(o.run),
 	}
 	f := c.Flags()
 	f.BoolVar(&o.list, "list", false, "print ACLs")
-	f.BoolVar(&o.add, "add", false, "make ACLs")
-	f.BoolVar(&o.remove, "remove", false, "delete ACLs; takes --force, as there is nobody to ask")
+	f.BoolVar(&o.add, "add", false, "create ACLs")
+	f.BoolVar(&o.remove, "remove", false, "delete ACLs; requires --force")
 	actions(c, "list", "add", "remove")
-	f.StringArrayVar(&o.allow, "allow-principal", nil, "who may, as User:alice")
-	f.StringArrayVar(&o.deny, "deny-principal", nil, "who may not")
-	f.StringArrayVar(&o.allowFrom, "allow-host", nil, "from where (default: anywhere)")
-	f.StringArrayVar(&o.denyFrom, "deny-host", nil, "from where not (default: anywhere)")
-	f.StringArrayVar(&o.operations, "operation", nil, "Read, Write, Describe, … (default: All)")
-	f.StringArrayVar(&o.topics, "topic", nil, "a topic")
-	f.StringArrayVar(&o.groups, "group", nil, "a consumer group")
-	f.StringArrayVar(&o.txns, "transactional-id", nil, "a transactional id")
-	f.StringArrayVar(&o.users, "user-principal", nil, "a user as User:alice, for whom tokens are made and shown (CreateTokens, DescribeTokens)")
-	f.StringArrayVar(&o.tokens, "delegation-token", nil, "the id of a delegation token")
-	f.BoolVar(&o.cluster, "cluster", false, "the cluster itself")
-	f.StringVar(&o.pattern, "resource-pattern-type", "literal", "literal or prefixed; to --list and --remove also any and match")
-	f.StringArrayVar(&o.principals, "principal", nil, "--list: only whose ACLs")
-	f.BoolVar(&o.producer, "producer", false, "what a producer needs of --topic")
-	f.BoolVar(&o.idempotent, "idempotent", false, "--producer: also IdempotentWrite, which producers needed before Kafka 3.0")
-	f.BoolVar(&o.consumer, "consumer", false, "what a consumer needs of --topic and --group")
-	f.BoolVar(&o.force, "force", false, "ask nothing")
+	f.StringArrayVar(&o.allow, "allow-principal", nil, "principal to allow, such as User:alice")
+	f.StringArrayVar(&o.deny, "deny-principal", nil, "principal to deny")
+	f.StringArrayVar(&o.allowFrom, "allow-host", nil, "client host to allow (default: all hosts)")
+	f.StringArrayVar(&o.denyFrom, "deny-host", nil, "client host to deny (default: all hosts)")
+	f.StringArrayVar(&o.operations, "operation", nil, "operation, such as Read, Write or Describe (default: All)")
+	f.StringArrayVar(&o.topics, "topic", nil, "topic to which the ACLs apply")
+	f.StringArrayVar(&o.groups, "group", nil, "consumer group to which the ACLs apply")
+	f.StringArrayVar(&o.txns, "transactional-id", nil, "transactional ID to which the ACLs apply")
+	f.StringArrayVar(&o.users, "user-principal", nil, "user resource for CreateTokens and DescribeTokens, such as User:alice")
+	f.StringArrayVar(&o.tokens, "delegation-token", nil, "delegation token ID to which the ACLs apply")
+	f.BoolVar(&o.cluster, "cluster", false, "apply the ACLs to the cluster resource")
+	f.StringVar(&o.pattern, "resource-pattern-type", "literal", "literal or prefixed; --list and --remove also accept any and match")
+	f.StringArrayVar(&o.principals, "principal", nil, "with --list, show only this principal's ACLs")
+	f.BoolVar(&o.producer, "producer", false, "use the standard producer permissions for --topic")
+	f.BoolVar(&o.idempotent, "idempotent", false, "with --producer, include IdempotentWrite (required before Kafka 3.0)")
+	f.BoolVar(&o.consumer, "consumer", false, "use the standard consumer permissions for --topic and --group")
+	f.BoolVar(&o.force, "force", false, "proceed without confirmation")
 	return c
 }
 
@@ -61,8 +61,8 @@ var patterns = map[string]kmsg.ACLResourcePatternType{
 	"literal": kmsg.ACLResourcePatternTypeLiteral, "prefixed": kmsg.ACLResourcePatternTypePrefixed, "any": kmsg.ACLResourcePatternTypeAny, "match": kmsg.ACLResourcePatternTypeMatch,
 }
 
-// resources are all that the flags name.
-func (o *aclsRun) resources() []acls.Resource {
+// resources returns the resources selected by the flags.
+func (o *aclsOptions) resources() []acls.Resource {
 	all := slices.Concat(
 		acls.Resources(kmsg.ACLResourceTypeTopic, o.topics), acls.Resources(kmsg.ACLResourceTypeGroup, o.groups),
 		acls.Resources(kmsg.ACLResourceTypeTransactionalId, o.txns), acls.Resources(kmsg.ACLResourceTypeDelegationToken, o.tokens),
@@ -74,45 +74,46 @@ func (o *aclsRun) resources() []acls.Resource {
 	return all
 }
 
-// check tells what is wrong with how the flags go together.
-func (o *aclsRun) check() error {
-	nowhere := !o.list && len(o.resources()) == 0
+// validate rejects invalid flag combinations.
+func (o *aclsOptions) validate() error {
+	missingResource := !o.list && len(o.resources()) == 0
 	switch {
 	case o.consumer && (len(o.topics) == 0 || len(o.groups) == 0):
-		return errors.New("--consumer takes --topic and --group")
+		return errors.New("--consumer requires --topic and --group")
 	case o.producer && len(o.topics) == 0:
-		return errors.New("--producer takes --topic")
+		return errors.New("--producer requires --topic")
 	case o.idempotent && !o.producer:
-		return errors.New("--idempotent belongs to --producer")
-	case nowhere:
-		return errors.New("say on what: --topic, --group, --transactional-id, --user-principal, --delegation-token or --cluster")
+		return errors.New("--idempotent requires --producer")
+	case missingResource:
+		return errors.New("specify a resource: --topic, --group, --transactional-id, --user-principal, " +
+			"--delegation-token or --cluster")
 	case o.remove && !o.force:
-		return errors.New("--remove takes --force: `troupe acl delete` shows first what would go")
+		return errors.New("--remove requires --force; use `troupe acl delete` to preview the deletion")
 	case o.add && len(o.allow)+len(o.deny) == 0:
-		return errors.New("say who: --allow-principal or --deny-principal")
+		return errors.New("specify a principal: --allow-principal or --deny-principal")
 	}
 	return o.checkNames()
 }
 
-// checkNames looks how resources and principals are named.
-func (o *aclsRun) checkNames() error {
+// checkNames validates resource names, principals and the pattern type.
+func (o *aclsOptions) checkNames() error {
 	if err := acls.CheckNonEmpty(o.allow, o.deny, o.allowFrom, o.denyFrom, o.topics, o.groups, o.txns, o.users, o.tokens, o.principals); err != nil {
 		return err
 	}
 	if _, known := patterns[o.pattern]; !known || o.add && o.pattern != "literal" && o.pattern != "prefixed" {
-		return fmt.Errorf("--resource-pattern-type is not %q here", o.pattern)
+		return fmt.Errorf("invalid --resource-pattern-type %q for this action", o.pattern)
 	}
 	for _, p := range slices.Concat(o.allow, o.deny, o.principals, o.users) {
 		if !strings.Contains(p, ":") && p != "*" {
-			return fmt.Errorf("%q is no principal: write User:%[1]s", p)
+			return fmt.Errorf("invalid principal %q: use User:%[1]s", p)
 		}
 	}
 	return nil
 }
 
-// sets are the ACLs that the flags mean.
-func (o *aclsRun) sets() (all []acls.Set, err error) {
-	if err := o.check(); err != nil {
+// buildSets validates the flags and converts them to ACL sets.
+func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
+	if err := o.validate(); err != nil {
 		return nil, err
 	}
 	on := func(kind kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) {
@@ -129,29 +130,29 @@ func (o *aclsRun) sets() (all []acls.Set, err error) {
 		on(kmsg.ACLResourceTypeGroup, o.groups, kmsg.ACLOperationRead)
 	}
 	if !o.producer && !o.consumer {
-		s, err := o.named()
+		s, err := o.explicitSet()
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)
 	}
-	if err := o.fit(all); err != nil {
+	if err := o.checkOperations(all); err != nil {
 		return nil, err
 	}
 	for i := range all {
-		all[i].Subjects, all[i].Pattern = o.who(), patterns[o.pattern]
+		all[i].Subjects, all[i].Pattern = o.subjects(), patterns[o.pattern]
 		if len(all[i].Resources) == 0 { // --list
 			all[i].Pattern = kmsg.ACLResourcePatternTypeAny
 		}
 	}
-	if o.idempotent { // the cluster has no other names, whatever the pattern
-		all = append(all, acls.Set{Resources: []acls.Resource{acls.ClusterResource}, Pattern: kmsg.ACLResourcePatternTypeLiteral, Subjects: o.who(), Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite}})
+	if o.idempotent { // the cluster resource is always literal
+		all = append(all, acls.Set{Resources: []acls.Resource{acls.ClusterResource}, Pattern: kmsg.ACLResourcePatternTypeLiteral, Subjects: o.subjects(), Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite}})
 	}
 	return all, nil
 }
 
-// supported are the operations that there are on a kind of resource, besides all.
-var supported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+// supportedOperations lists the valid operations for each resource type, in addition to All.
+var supportedOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeTopic: {
 		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
@@ -168,65 +169,65 @@ var supported = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
 }
 
-// fit looks whether there are the operations on the resources, as Kafka's script does: its brokers
-// take any.
-func (o *aclsRun) fit(all []acls.Set) error {
-	if !o.exact() {
+// checkOperations rejects operations that do not apply to the resource type. Kafka checks this in
+// the script, not in the broker.
+func (o *aclsOptions) checkOperations(all []acls.Set) error {
+	if !o.isExactMatch() {
 		return nil
 	}
 	for _, s := range all {
 		for _, a := range s.ACLs() {
-			if a.Operation != kmsg.ACLOperationAll && !slices.Contains(supported[a.Kind], a.Operation) {
-				return fmt.Errorf("--operation: there is no %s on a %s", a.Operation, a.Kind)
+			if a.Operation != kmsg.ACLOperationAll && !slices.Contains(supportedOperations[a.Kind], a.Operation) {
+				return fmt.Errorf("--operation: %s is not supported on resource type %s", a.Operation, a.Kind)
 			}
 		}
 	}
 	return nil
 }
 
-// named are the ACLs of the operations that the flags name.
-func (o *aclsRun) named() (acls.Set, error) {
+// explicitSet returns the ACL set for the --operation flags.
+func (o *aclsOptions) explicitSet() (acls.Set, error) {
 	s := acls.Set{Resources: o.resources()}
 	for _, name := range o.operations {
 		op, err := kmsg.ParseACLOperation(name)
 		if err != nil {
-			return s, fmt.Errorf("--operation: there is no %q", name)
+			return s, fmt.Errorf("--operation: unknown operation %q", name)
 		}
 		s.Operations = append(s.Operations, op)
 	}
-	if s.Operations == nil && o.exact() {
+	if s.Operations == nil && o.isExactMatch() {
 		s.Operations = []kmsg.ACLOperation{kmsg.ACLOperationAll}
 	}
 	return s, nil
 }
 
-// exact reports whether ACLs are named, and not looked for: one that is to go is named as it was
-// when it was made, so that no others go with it.
-func (o *aclsRun) exact() bool { return o.add || o.remove && len(o.allow)+len(o.deny) > 0 }
+// isExactMatch reports whether the flags specify exact ACLs instead of filters. Removal by
+// principal uses the same defaults as creation so that it deletes no other ACLs.
+func (o *aclsOptions) isExactMatch() bool { return o.add || o.remove && len(o.allow)+len(o.deny) > 0 }
 
-// who are those whom the flags name; anybody if ACLs are looked for.
-func (o *aclsRun) who() (all []acls.Subject) {
-	if !o.exact() {
+// subjects returns the selected principals and hosts, or nil to match all.
+func (o *aclsOptions) subjects() (all []acls.Subject) {
+	if !o.isExactMatch() {
 		return nil
 	}
 	if len(o.allow) > 0 {
-		all = acls.Subjects(kmsg.ACLPermissionTypeAllow, o.allow, orAnywhere(o.allowFrom))
+		all = acls.Subjects(kmsg.ACLPermissionTypeAllow, o.allow, hostsOrWildcard(o.allowFrom))
 	}
 	if len(o.deny) > 0 {
-		all = append(all, acls.Subjects(kmsg.ACLPermissionTypeDeny, o.deny, orAnywhere(o.denyFrom))...)
+		all = append(all, acls.Subjects(kmsg.ACLPermissionTypeDeny, o.deny, hostsOrWildcard(o.denyFrom))...)
 	}
 	return all
 }
 
-func orAnywhere(hosts []string) []string {
+func hostsOrWildcard(hosts []string) []string {
 	if len(hosts) == 0 {
 		return []string{"*"}
 	}
 	return hosts
 }
 
-func (o *aclsRun) run(ctx context.Context, r *run) error {
-	sets, err := o.sets()
+func (o *aclsOptions) run(ctx context.Context, r *run) error {
+	sets, err := o.buildSets()
 	if err != nil {
 		return cli.UsageError(err)
 	}
@@ -238,93 +239,93 @@ func (o *aclsRun) run(ctx context.Context, r *run) error {
 	case o.add:
 		return o.create(ctx, r, all)
 	case o.remove:
-		gone, err := acls.Delete(ctx, r.client, all)
-		return errors.Join(err, failures(gone))
+		deleted, err := acls.Delete(ctx, r.client, all)
+		return errors.Join(err, aclErrors(deleted))
 	}
-	return o.tell(ctx, r, all)
+	return o.listACLs(ctx, r, all)
 }
 
-// failures names whose ACLs something went wrong with.
-func failures(done []acls.Result) error {
+// aclErrors reports the failed results by principal.
+func aclErrors(done []acls.Result) error {
 	return each(done, func(d acls.Result) (string, string, error) { return d.Principal, "", d.Err })
 }
 
-func (o *aclsRun) create(ctx context.Context, r *run, all []acls.ACL) error {
-	there, err := acls.Find(ctx, r.client, all)
+func (o *aclsOptions) create(ctx context.Context, r *run, all []acls.ACL) error {
+	existing, err := acls.Find(ctx, r.client, all)
 	if err != nil {
 		return err
 	}
-	for _, a := range there {
-		r.print("Acl (pattern=%s, entry=%s) already exists.\n", resourceOf(a), entryOf(a))
+	for _, a := range existing {
+		r.print("Acl (pattern=%s, entry=%s) already exists.\n", formatResource(a), formatEntry(a))
 	}
-	all = slices.DeleteFunc(all, func(a acls.ACL) bool { return slices.Contains(there, a) })
+	all = slices.DeleteFunc(all, func(a acls.ACL) bool { return slices.Contains(existing, a) })
 	if len(all) == 0 {
 		return nil
 	}
-	made, err := acls.Create(ctx, r.client, all)
+	created, err := acls.Create(ctx, r.client, all)
 	if err != nil {
 		return err
 	}
-	list := listing{"Adding ACLs for resource", nil, map[string][]string{}}
-	for _, a := range made {
+	list := aclListing{"Adding ACLs for resource", nil, map[string][]string{}}
+	for _, a := range created {
 		if a.Err == nil {
 			list.add(a.ACL)
 		}
 	}
 	list.print(r)
-	return failures(made)
+	return aclErrors(created)
 }
 
-func (o *aclsRun) tell(ctx context.Context, r *run, filters []acls.ACL) error {
+func (o *aclsOptions) listACLs(ctx context.Context, r *run, filters []acls.ACL) error {
 	found, err := acls.Find(ctx, r.client, filters)
 	if err != nil {
 		return err
 	}
 	if o.principals == nil {
-		current(found).print(r)
+		currentACLListing(found).print(r)
 	}
 	for _, p := range o.principals {
 		r.print("ACLs for principal `%s`\n", p)
-		current(slices.DeleteFunc(slices.Clone(found), func(a acls.ACL) bool { return a.Principal != p })).print(r)
+		currentACLListing(slices.DeleteFunc(slices.Clone(found), func(a acls.ACL) bool { return a.Principal != p })).print(r)
 	}
 	return nil
 }
 
-func current(all []acls.ACL) *listing {
-	list := &listing{"Current ACLs for resource", nil, map[string][]string{}}
+func currentACLListing(all []acls.ACL) *aclListing {
+	list := &aclListing{"Current ACLs for resource", nil, map[string][]string{}}
 	for _, a := range all {
 		list.add(a)
 	}
 	return list
 }
 
-// listing is ACLs below their resources, each once.
-type listing struct {
+// aclListing groups distinct ACL entries by resource for printing.
+type aclListing struct {
 	head      string
 	resources []string
-	of        map[string][]string
+	entries   map[string][]string
 }
 
-func resourceOf(a acls.ACL) string {
+func formatResource(a acls.ACL) string {
 	return cli.EscapeNonPrintable(fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)", a.Kind, a.Name, a.Pattern))
 }
 
-func entryOf(a acls.ACL) string {
+func formatEntry(a acls.ACL) string {
 	return cli.EscapeNonPrintable(fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", a.Principal, a.Host, a.Operation, a.Permission))
 }
 
-func (l *listing) add(a acls.ACL) {
-	resource, one := resourceOf(a), entryOf(a)
-	if l.of[resource] == nil {
+func (l *aclListing) add(a acls.ACL) {
+	resource, one := formatResource(a), formatEntry(a)
+	if l.entries[resource] == nil {
 		l.resources = append(l.resources, resource)
 	}
-	if !slices.Contains(l.of[resource], one) {
-		l.of[resource] = append(l.of[resource], one)
+	if !slices.Contains(l.entries[resource], one) {
+		l.entries[resource] = append(l.entries[resource], one)
 	}
 }
 
-func (l *listing) print(r *run) {
+func (l *aclListing) print(r *run) {
 	for _, resource := range l.resources {
-		fmt.Fprintf(r.out, "%s `%s`: \n \t%s \n\n", l.head, resource, strings.Join(l.of[resource], "\n\t"))
+		fmt.Fprintf(r.out, "%s `%s`: \n \t%s \n\n", l.head, resource, strings.Join(l.entries[resource], "\n\t"))
 	}
 }

@@ -17,26 +17,26 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// configsRun is what the flags of kafka-configs say.
-type configsRun struct {
+// configsOptions holds the kafka-configs flags.
+type configsOptions struct {
 	describe, alter, all bool
-	// Whose settings, in the order of the command line. A name that is "" stands for all that have
-	// no settings of their own; there may be fewer names than kinds, which are then all of a kind.
+	// Entity types and names in command-line order. An empty name selects the default entity. A
+	// type without a name selects all entities of that type.
 	kinds, names []string
 	add, file    string
 	remove       []string
 }
 
-// entity is a kind of what has settings.
-type entity struct {
-	kind     string // as --entity-type names it
+// entityType describes a type of configurable entity.
+type entityType struct {
+	kind     string // value of --entity-type
 	resource kmsg.ConfigResourceType
-	source   kmsg.ConfigSource // of the settings that were given to it
-	quota    string            // what quotas call it, if that is what is set for it
+	source   kmsg.ConfigSource // source of explicitly set values
+	quota    string            // quota entity type; empty for config resources
 }
 
-// entities are in the order in which Kafka's script takes their own flags.
-var entities = []entity{
+// entityTypes is in the order in which Kafka's script processes the shorthand flags.
+var entityTypes = []entityType{
 	{kind: "topics", resource: kmsg.ConfigResourceTypeTopic, source: kmsg.ConfigSourceDynamicTopicConfig},
 	{kind: "clients", quota: "client-id"},
 	{kind: "users", quota: "user"},
@@ -47,30 +47,31 @@ var entities = []entity{
 	{kind: "groups", resource: kmsg.ConfigResourceTypeGroupConfig, source: kmsg.ConfigSourceGroupConfig},
 }
 
-// entityOf returns the entity of a kind; nil if there is none.
-func entityOf(kind string) *entity {
-	if at := slices.IndexFunc(entities, func(e entity) bool { return e.kind == kind }); at >= 0 {
-		return &entities[at]
+// findEntityType returns the named entity type, or nil if it is unknown.
+func findEntityType(kind string) *entityType {
+	if at := slices.IndexFunc(entityTypes, func(e entityType) bool { return e.kind == kind }); at >= 0 {
+		return &entityTypes[at]
 	}
 	return nil
 }
 
-// hasDefault reports whether something can be set for all that have no settings of their own.
-func (e *entity) hasDefault() bool { return e.quota != "" || e.kind == "brokers" }
+// hasDefault reports whether the type supports --entity-default.
+func (e *entityType) hasDefault() bool { return e.quota != "" || e.kind == "brokers" }
 
-// flag is the flag that names one of the kind.
-func (e *entity) flag() string {
+// flagName returns the type's shorthand flag, such as "topic".
+func (e *entityType) flagName() string {
 	if e.kind == "client-metrics" {
 		return e.kind
 	}
 	return strings.TrimSuffix(e.kind, "s")
 }
 
-func configs(s *script) *cobra.Command {
-	o := &configsRun{}
+func newConfigsCommand(s *script) *cobra.Command {
+	o := &configsOptions{}
 	c := &cobra.Command{
-		Use: "kafka-configs", Short: "Kafka's script for settings, quotas and passwords",
-		Long: "Shows and changes settings of topics, brokers and groups, quotas of users, clients and addresses, and passwords of users (SCRAM).",
+		Use: "kafka-configs", Short: "Manage settings, quotas and passwords (compatible with kafka-configs.sh)",
+		Long: "Describe or alter topic, broker and group settings; user, client and IP quotas; and " +
+			"SCRAM credentials.",
 		Example: `  troupe kafka-configs --describe --entity-type topics --entity-name orders
   troupe kafka-configs --alter --topic orders --add-config retention.ms=3600000
   troupe kafka-configs --alter --entity-type users --entity-name alice --add-config 'SCRAM-SHA-512=[password=secret]'
@@ -81,22 +82,22 @@ func configs(s *script) *cobra.Command {
 	f.BoolVar(&o.alter, "alter", false, "change settings")
 	actions(c, "describe", "alter")
 	f.StringArrayVar(&o.kinds, "entity-type", nil, "topics, brokers, broker-loggers, groups, users, clients, ips or client-metrics; users and clients may be given together")
-	f.Func("entity-name", "`name` of a topic, a group, a user, …, or the id of a broker", func(name string) error {
+	f.Func("entity-name", "entity `name` or broker ID", func(name string) error {
 		o.names = append(o.names, name)
 		return nil
 	})
-	f.BoolFunc("entity-default", "what counts for all users, clients, ips or brokers that have no setting of their own", func(string) error {
+	f.BoolFunc("entity-default", "select the default entity for users, clients, ips or brokers", func(string) error {
 		o.names = append(o.names, "")
 		return nil
 	})
-	shortFlags(f)
-	f.BoolVar(&o.all, "all", false, "--describe: also settings that nobody has set")
+	addShorthandFlags(f)
+	f.BoolVar(&o.all, "all", false, "with --describe, include default values")
 	f.StringVar(&o.add, "add-config", "", "name=value,name=[value,value]")
-	f.StringVar(&o.file, "add-config-file", "", "a properties file with what to set")
+	f.StringVar(&o.file, "add-config-file", "", "properties file containing the settings to apply")
 	c.MarkFlagsMutuallyExclusive("add-config", "add-config-file")
-	f.StringSliceVar(&o.remove, "delete-config", nil, "names, whose defaults count again")
+	f.StringSliceVar(&o.remove, "delete-config", nil, "settings to reset to their defaults")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := errors.Join(o.take(c.Flags()), o.check()); err != nil {
+		if err := errors.Join(o.applyShorthandFlags(c.Flags()), o.validate()); err != nil {
 			return cli.UsageError(err)
 		}
 		return s.ask(o.run)(c, args)
@@ -104,28 +105,28 @@ func configs(s *script) *cobra.Command {
 	return c
 }
 
-// shortFlags are those that say kind and name at once.
-func shortFlags(f *pflag.FlagSet) {
-	for _, e := range entities {
-		f.String(e.flag(), "", "the same as --entity-type "+e.kind+" --entity-name")
+// addShorthandFlags registers flags such as --topic that specify both entity type and name.
+func addShorthandFlags(f *pflag.FlagSet) {
+	for _, e := range entityTypes {
+		f.String(e.flagName(), "", "the same as --entity-type "+e.kind+" --entity-name")
 	}
-	for _, e := range entities {
+	for _, e := range entityTypes {
 		if e.hasDefault() {
-			f.Bool(e.flag()+"-defaults", false, "the same as --entity-type "+e.kind+" --entity-default")
+			f.Bool(e.flagName()+"-defaults", false, "the same as --entity-type "+e.kind+" --entity-default")
 		}
 	}
 }
 
-// take reads the short flags, in place of the long ones.
-func (o *configsRun) take(f *pflag.FlagSet) error {
+// applyShorthandFlags converts the shorthand flags to entity types and names.
+func (o *configsOptions) applyShorthandFlags(f *pflag.FlagSet) error {
 	var kinds, names []string
-	for _, e := range entities {
-		if name, _ := f.GetString(e.flag()); name != "" { // the flag is there
+	for _, e := range entityTypes {
+		if name, _ := f.GetString(e.flagName()); name != "" { // the flag is always registered
 			kinds, names = append(kinds, e.kind), append(names, name)
 		}
 	}
-	for _, e := range entities {
-		if every, _ := f.GetBool(e.flag() + "-defaults"); every { // false where there is no such flag
+	for _, e := range entityTypes {
+		if every, _ := f.GetBool(e.flagName() + "-defaults"); every { // false for unregistered flags
 			kinds, names = append(kinds, e.kind), append(names, "")
 		}
 	}
@@ -133,17 +134,17 @@ func (o *configsRun) take(f *pflag.FlagSet) error {
 	case kinds == nil:
 		return nil
 	case len(o.kinds)+len(o.names) > 0:
-		return errors.New("say whose settings by --entity-type and --entity-name, or by a flag of the kind: not by both")
+		return errors.New("use either --entity-type with --entity-name or a shorthand flag such as --topic, not both")
 	}
 	o.kinds, o.names = kinds, names
 	return nil
 }
 
-// check tells what is wrong with whose settings are meant, and what is to be done with them.
-func (o *configsRun) check() error {
+// validate checks the entity selection and the action's required flags.
+func (o *configsOptions) validate() error {
 	for _, kind := range o.kinds {
-		if entityOf(kind) == nil {
-			return fmt.Errorf("--entity-type: there is no %q", kind)
+		if findEntityType(kind) == nil {
+			return fmt.Errorf("--entity-type: unknown type %q", kind)
 		}
 	}
 	pair := len(o.kinds) == 2 && slices.Contains(o.kinds, "users") && slices.Contains(o.kinds, "clients")
@@ -155,38 +156,38 @@ func (o *configsRun) check() error {
 	case len(o.names) > len(o.kinds), o.alter && len(o.names) < len(o.kinds):
 		return errors.New("--entity-name or --entity-default is needed once for each --entity-type")
 	case o.alter && o.add == "" && o.file == "" && len(o.remove) == 0:
-		return errors.New("say what: --add-config, --add-config-file or --delete-config")
+		return errors.New("--alter requires --add-config, --add-config-file or --delete-config")
 	}
 	return o.checkName()
 }
 
-// checkName tells what is wrong with a name by itself.
-func (o *configsRun) checkName() error {
-	e := entityOf(o.kinds[0])
+// checkName validates the first entity name for its type.
+func (o *configsOptions) checkName() error {
+	e := findEntityType(o.kinds[0])
 	switch {
 	case len(o.names) == 0 && e.kind == "broker-loggers":
-		return errors.New("--entity-name is needed: the id of a broker")
+		return errors.New("broker-loggers requires --entity-name with a broker ID")
 	case len(o.names) == 0, o.names[0] == "" && e.hasDefault():
 		return nil
 	case o.names[0] == "":
-		return fmt.Errorf("--entity-default: there is none for %s", e.kind)
+		return fmt.Errorf("--entity-default is not supported for %s", e.kind)
 	case strings.HasPrefix(e.kind, "broker"):
 		if _, err := strconv.ParseInt(o.names[0], 10, 32); err != nil {
-			return fmt.Errorf("--entity-name: %q is no broker's id", o.names[0])
+			return fmt.Errorf("--entity-name: invalid broker ID %q", o.names[0])
 		}
 	}
 	return nil
 }
 
-func (o *configsRun) run(ctx context.Context, r *run) error {
-	of := entityOf(o.kinds[0])
+func (o *configsOptions) run(ctx context.Context, r *run) error {
+	of := findEntityType(o.kinds[0])
 	if o.describe && of.quota != "" {
 		return o.tellClients(ctx, r)
 	}
 	if o.describe {
 		return o.tell(ctx, r, of)
 	}
-	changes, err := o.changes()
+	changes, err := o.parseChanges()
 	if err != nil {
 		return cli.UsageError(err)
 	}
@@ -206,8 +207,8 @@ func (o *configsRun) run(ctx context.Context, r *run) error {
 	return nil
 }
 
-// changes are what is to be set and taken away.
-func (o *configsRun) changes() (all []kadm.AlterConfig, err error) {
+// parseChanges returns the set and delete operations specified by the flags.
+func (o *configsOptions) parseChanges() (all []kadm.AlterConfig, err error) {
 	if o.file != "" {
 		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(o.file)
 		if err != nil {
@@ -216,7 +217,7 @@ func (o *configsRun) changes() (all []kadm.AlterConfig, err error) {
 		for _, name := range p.Keys() {
 			all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: new(p.GetString(name, ""))})
 		}
-	} else if all, err = added(o.add); err != nil {
+	} else if all, err = parseAddConfig(o.add); err != nil {
 		return nil, err
 	}
 	for _, name := range o.remove {
@@ -225,8 +226,8 @@ func (o *configsRun) changes() (all []kadm.AlterConfig, err error) {
 	return all, nil
 }
 
-// added reads name=value,name=[value,value].
-func added(text string) (all []kadm.AlterConfig, err error) {
+// parseAddConfig parses name=value,name=[value,value].
+func parseAddConfig(text string) (all []kadm.AlterConfig, err error) {
 	for text != "" {
 		name, rest, ok := strings.Cut(text, "=")
 		if name = strings.TrimSpace(name); !ok || name == "" {
@@ -235,7 +236,7 @@ func added(text string) (all []kadm.AlterConfig, err error) {
 		var v string
 		if list, ok := strings.CutPrefix(rest, "["); ok {
 			if v, rest, ok = strings.Cut(list, "]"); !ok {
-				return nil, fmt.Errorf("--add-config: the list of %s has no end", name)
+				return nil, fmt.Errorf("--add-config: missing ] in the value of %s", name)
 			}
 			rest = strings.TrimPrefix(rest, ",")
 		} else {
@@ -246,8 +247,8 @@ func added(text string) (all []kadm.AlterConfig, err error) {
 	return all, nil
 }
 
-// absent is an error if something is to be taken away that is not there, as Kafka's script has it.
-func absent(changes []kadm.AlterConfig, has func(name string) bool) error {
+// checkDeletedKeysExist rejects the deletion of unset keys, as Kafka's script does.
+func checkDeletedKeysExist(changes []kadm.AlterConfig, has func(name string) bool) error {
 	var missing []string
 	for _, c := range changes {
 		if c.Op == kadm.DeleteConfig && !has(c.Name) {
@@ -257,5 +258,5 @@ func absent(changes []kadm.AlterConfig, has func(name string) bool) error {
 	if missing == nil {
 		return nil
 	}
-	return cli.Failf("Invalid config(s): %s (nobody has set that here)", cli.Sanitize(strings.Join(missing, ",")))
+	return cli.Failf("Invalid config(s): %s (not set on this entity)", cli.Sanitize(strings.Join(missing, ",")))
 }

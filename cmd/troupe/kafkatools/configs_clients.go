@@ -27,7 +27,7 @@ var (
 
 var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
 
-func (o *configsRun) tellClients(ctx context.Context, r *run) error {
+func (o *configsOptions) tellClients(ctx context.Context, r *run) error {
 	all, err := o.quotasNow(ctx, r)
 	if err != nil {
 		return err
@@ -61,10 +61,10 @@ func (o *configsRun) tellClients(ctx context.Context, r *run) error {
 }
 
 // quotasNow are the quotas of those whom the flags name, and of no others.
-func (o *configsRun) quotasNow(ctx context.Context, r *run) (kadm.DescribedClientQuotas, error) {
+func (o *configsOptions) quotasNow(ctx context.Context, r *run) (kadm.DescribedClientQuotas, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for i, kind := range o.kinds {
-		f := kadm.DescribeClientQuotaComponent{Type: entityOf(kind).quota, MatchType: kmsg.QuotasMatchTypeAny}
+		f := kadm.DescribeClientQuotaComponent{Type: findEntityType(kind).quota, MatchType: kmsg.QuotasMatchTypeAny}
 		if i < len(o.names) && o.names[i] == "" {
 			f.MatchType = kmsg.QuotasMatchTypeDefault
 		} else if i < len(o.names) {
@@ -91,7 +91,7 @@ func whose(parts kadm.ClientQuotaEntity) string {
 	return strings.Join(all, ", ")
 }
 
-func (o *configsRun) changeClients(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
+func (o *configsOptions) changeClients(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
 	known, passwords := quotas, 0
 	if o.kinds[0] == "ips" {
 		known = addressQuotas
@@ -115,10 +115,10 @@ func (o *configsRun) changeClients(ctx context.Context, r *run, changes []kadm.A
 }
 
 // limit changes quotas.
-func (o *configsRun) limit(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
+func (o *configsOptions) limit(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
 	var entry kadm.AlterClientQuotaEntry
 	for i, kind := range o.kinds {
-		part := kadm.ClientQuotaEntityComponent{Type: entityOf(kind).quota}
+		part := kadm.ClientQuotaEntityComponent{Type: findEntityType(kind).quota}
 		if o.names[i] != "" {
 			part.Name = &o.names[i]
 		}
@@ -139,7 +139,7 @@ func (o *configsRun) limit(ctx context.Context, r *run, changes []kadm.AlterConf
 		if err != nil {
 			return err
 		}
-		err = absent(changes, func(name string) bool {
+		err = checkDeletedKeysExist(changes, func(name string) bool {
 			return len(now) > 0 && slices.ContainsFunc(now[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == name })
 		})
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 // Settings of topics, brokers, loggers, groups and client metrics.
 
 // tell prints the settings of one, or of all of a kind.
-func (o *configsRun) tell(ctx context.Context, r *run, of *entity) (err error) {
+func (o *configsOptions) tell(ctx context.Context, r *run, of *entityType) (err error) {
 	names := o.names
 	if len(names) == 0 {
 		if names, err = every(ctx, r, of); err != nil {
@@ -43,7 +43,7 @@ func (o *configsRun) tell(ctx context.Context, r *run, of *entity) (err error) {
 }
 
 // every names all of a kind that have settings, and last what counts for all brokers.
-func every(ctx context.Context, r *run, of *entity) (names []string, err error) {
+func every(ctx context.Context, r *run, of *entityType) (names []string, err error) {
 	switch of.kind {
 	case "topics":
 		all, err := r.admin.ListTopicsWithInternal(ctx)
@@ -77,7 +77,7 @@ func every(ctx context.Context, r *run, of *entity) (names []string, err error) 
 }
 
 // set are the settings that somebody gave to one of a kind, or all that count for it, by name.
-func set(ctx context.Context, r *run, of *entity, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func set(ctx context.Context, r *run, of *entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	q, one := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = of.resource, name
 	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
@@ -117,7 +117,7 @@ func synonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) str
 	return strings.Join(parts, ", ")
 }
 
-func (o *configsRun) change(ctx context.Context, r *run, of *entity, changes []kadm.AlterConfig) error {
+func (o *configsOptions) change(ctx context.Context, r *run, of *entityType, changes []kadm.AlterConfig) error {
 	q, one := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 	one.ResourceType, one.ResourceName = of.resource, o.names[0]
 	for _, c := range changes {

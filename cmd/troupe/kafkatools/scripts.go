@@ -30,7 +30,7 @@ type script struct {
 func Commands(version string) []*cobra.Command {
 	var all []*cobra.Command
 	for _, make := range []func(*script) *cobra.Command{
-		topics, consumerGroups, configs, aclsScript, getOffsets, consoleProducer, consoleConsumer,
+		topics, consumerGroups, newConfigsCommand, newACLsCommand, getOffsets, consoleProducer, consoleConsumer,
 		below(streams.Reset), below(perftest.Producer), below(perftest.Consumer), below(perftest.ShareConsumer), below(perftest.Latency),
 		below(verifiable.Producer), below(verifiable.Consumer),
 	} {

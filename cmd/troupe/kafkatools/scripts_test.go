@@ -14,12 +14,12 @@ import (
 )
 
 func TestConfigsToAdd(t *testing.T) {
-	got, err := added("retention.ms=1,cleanup.policy=[compact,delete],segment.ms=")
+	got, err := parseAddConfig("retention.ms=1,cleanup.policy=[compact,delete],segment.ms=")
 	if err != nil || len(got) != 3 || *got[1].Value != "compact,delete" || got[1].Name != "cleanup.policy" || *got[2].Value != "" {
 		t.Errorf("%+v %v", got, err)
 	}
 	for _, wrong := range []string{"retention.ms", "=1", "a=[b,c"} {
-		if got, err := added(wrong); err == nil {
+		if got, err := parseAddConfig(wrong); err == nil {
 			t.Errorf("%q is %+v", wrong, got)
 		}
 	}
@@ -107,17 +107,17 @@ func TestCalledByAnotherName(t *testing.T) {
 
 // What --remove takes away is what it names, as with Kafka's script, and never all there is.
 func TestACLsToRemove(t *testing.T) {
-	for _, wrong := range []aclsRun{
+	for _, wrong := range []aclsOptions{
 		{}, {allow: []string{"User:a"}}, {operations: []string{"Read"}}, {consumer: true, topics: []string{"t"}}, {consumer: true, groups: []string{"g"}}, {producer: true, txns: []string{"x"}},
 		{topics: []string{"t"}, allow: []string{"a"}}, {topics: []string{"t"}, idempotent: true},
 	} {
 		wrong.remove, wrong.force, wrong.pattern = true, true, "literal"
-		if got, err := wrong.sets(); err == nil {
+		if got, err := wrong.buildSets(); err == nil {
 			t.Errorf("%+v removes %+v", wrong, got)
 		}
 	}
-	named := aclsRun{remove: true, force: true, pattern: "literal", topics: []string{"t"}, allow: []string{"User:a"}}
-	sets, err := named.sets()
+	named := aclsOptions{remove: true, force: true, pattern: "literal", topics: []string{"t"}, allow: []string{"User:a"}}
+	sets, err := named.buildSets()
 	if err != nil || len(sets) != 1 {
 		t.Fatal(sets, err)
 	}
@@ -137,7 +137,7 @@ func TestNamesAreNoCommands(t *testing.T) {
 	r := &run{out: &out}
 	r.print("%s\n", evil)
 	row(&out, evil, 1)
-	list := listing{"ACLs", nil, map[string][]string{}}
+	list := aclListing{"ACLs", nil, map[string][]string{}}
 	list.add(acls.ACL{Resource: acls.Resource{Name: evil}, Subject: acls.Subject{Principal: evil, Host: evil}})
 	list.print(r)
 	if got := out.String(); strings.ContainsAny(got, "\x1b\a") || strings.Contains(got, "\nc") {

@@ -31,7 +31,7 @@ func (d decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 		if i < 0 {
 			return nil, cli.Usagef("--proto must be FILE:MESSAGE, such as order.proto:shop.Order")
 		}
-		if value, err = schema.Message(ctx, d.message[:i], d.message[i+1:]); err != nil {
+		if value, err = schema.LoadMessage(ctx, d.message[:i], d.message[i+1:]); err != nil {
 			return nil, fmt.Errorf("--proto: %w", err)
 		}
 	}
@@ -41,10 +41,10 @@ func (d decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 	var reported []string
 	decoded := func(data []byte, fallback schema.Schema) []byte {
 		text, err := data, error(nil)
-		if _, hasSchemaID := schema.Names(data); hasSchemaID && registry != nil {
-			text, err = registry.JSON(ctx, data)
+		if _, hasSchemaID := schema.ParseID(data); hasSchemaID && registry != nil {
+			text, err = registry.DecodeToJSON(ctx, data)
 		} else if fallback != nil && data != nil {
-			text, err = fallback.JSON(data)
+			text, err = fallback.ToJSON(data)
 		}
 		if err == nil {
 			return text
@@ -101,7 +101,7 @@ func newFieldEncoder(ctx context.Context, registry *schema.Registry, name string
 	if name == "" {
 		return func(b []byte) ([]byte, error) { return b, nil }, nil
 	}
-	s, id, err := registry.Named(ctx, name)
+	s, id, err := registry.Lookup(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func newFieldEncoder(ctx context.Context, registry *schema.Registry, name string
 		if text == nil {
 			return nil, nil
 		}
-		data, err := s.Data(text)
+		data, err := s.FromJSON(text)
 		if err != nil {
 			return nil, schemaMismatchError{fmt.Errorf("data does not match schema %s: %w", name, err)}
 		}

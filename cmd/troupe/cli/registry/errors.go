@@ -54,7 +54,7 @@ func describeError(err error) string {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, new(*http.MaxBytesError)):
-		return fmt.Sprintf("registry response exceeds %d MiB or contains more than %d values", maxResponseBytes>>20, schema.MostValues(maxResponseBytes))
+		return fmt.Sprintf("registry response exceeds %d MiB or contains more than %d values", maxResponseBytes>>20, schema.MaxJSONValues(maxResponseBytes))
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
 		return errInvalidResponse.Error()
 	case isURLErr:

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestASchemeInCapitals(t *testing.T) {
+func TestClientAcceptsUppercaseScheme(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "[]") }))
 	defer server.Close()
 	c, err := NewClient(Options{URL: strings.ToUpper(server.URL), TLS: &tls.Config{InsecureSkipVerify: true}}, 1<<10)
@@ -24,16 +24,16 @@ func TestASchemeInCapitals(t *testing.T) {
 	}
 }
 
-// The console shows what the registry says to people who do not know the node's login.
-func TestRefusalsRepeatNoSecret(t *testing.T) {
+// The console displays registry errors to users who must not see the node's credentials.
+func TestErrorResponsesAreRedacted(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, password, _ := r.BasicAuth()
-		said := "who is " + r.Header.Get("Authorization") + " " + name + " " + password
+		respErr := "who is " + r.Header.Get("Authorization") + " " + name + " " + password
 		w.WriteHeader(http.StatusUnauthorized)
 		if strings.HasSuffix(r.URL.Path, "/1") {
-			json.NewEncoder(w).Encode(map[string]any{"error_code": 401, "message": said})
+			json.NewEncoder(w).Encode(map[string]any{"error_code": 401, "message": respErr})
 		} else {
-			io.WriteString(w, said)
+			io.WriteString(w, respErr)
 		}
 	}))
 	defer server.Close()
@@ -48,7 +48,7 @@ func TestRefusalsRepeatNoSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id, want := range map[int]string{1: want, 2: "Unauthorized"} {
-			if _, err := r.JSON(t.Context(), Header(id)); err == nil || !strings.HasSuffix(err.Error(), "401: "+want) {
+			if _, err := r.DecodeToJSON(t.Context(), Header(id)); err == nil || !strings.HasSuffix(err.Error(), "401: "+want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
@@ -56,19 +56,19 @@ func TestRefusalsRepeatNoSecret(t *testing.T) {
 	}
 }
 
-func TestAnswersOfManyValues(t *testing.T) {
-	for answer, refused := range map[string]bool{
+func TestClientLimitsJSONValues(t *testing.T) {
+	for body, rejected := range map[string]bool{
 		`{"schema": "\\", "ruleSet": {"domainRules": [` + strings.Repeat("{},", 100) + `{}]}}`: true,
 		`{"references": [` + strings.Repeat("0,", 100) + `0]}`:                                 true,
 		`{"schema": "\"` + strings.Repeat(",", 900) + `"}`:                                     false,
 	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) }))
 		c, err := NewClient(Options{URL: server.URL}, 1<<10)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.SchemaByID(t.Context(), 1); errors.As(err, new(*http.MaxBytesError)) != refused || !refused && err != nil {
-			t.Errorf("%.40s: %v", answer, err)
+		if _, err := c.SchemaByID(t.Context(), 1); errors.As(err, new(*http.MaxBytesError)) != rejected || !rejected && err != nil {
+			t.Errorf("%.40s: %v", body, err)
 		}
 		c.Close()
 		server.Close()

@@ -1,0 +1,124 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// Limits on a schema including its transitive references.
+const (
+	maxSchemaBytes = 512 << 10
+	maxReferences  = 50
+)
+
+// referencedSchema is the name and source of a schema dependency.
+type referencedSchema struct{ name, text string }
+
+// schemaFetcher downloads one schema and its transitive references.
+type schemaFetcher struct {
+	*Registry
+	seen  map[sr.SchemaReference]bool
+	parts []referencedSchema // in dependency order
+	size  int
+}
+
+// transportError wraps the error of a request that received no response.
+type transportError struct{ error }
+
+// Unwrap returns the underlying error.
+func (u *transportError) Unwrap() error { return u.error }
+
+// fetchOne performs one registry request and enforces maxSchemaBytes on the running total.
+func (g *schemaFetcher) fetchOne(ctx context.Context, request func(context.Context) (sr.Schema, error)) (sr.Schema, error) {
+	s, err := request(ctx)
+	var respErr *sr.ResponseError
+	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
+		return s, &transportError{err}
+	}
+	if g.size += len(s.Schema); g.size > maxSchemaBytes {
+		return s, errSchemaTooLarge
+	}
+	return s, err
+}
+
+var errSchemaTooLarge = fmt.Errorf("schema and its references exceed %d KiB", maxSchemaBytes>>10)
+
+// fetchWithReferences fetches a schema and stores its transitive references in g.parts.
+func (g *schemaFetcher) fetchWithReferences(ctx context.Context, request func(context.Context) (sr.Schema, error)) (sr.Schema, error) {
+	s, err := g.fetchOne(ctx, request)
+	if err == nil {
+		g.seen = map[sr.SchemaReference]bool{}
+		err = g.fetchReferences(ctx, s.References)
+	}
+	return s, err
+}
+
+func (g *schemaFetcher) fetchReferences(ctx context.Context, all []sr.SchemaReference) error {
+	for _, one := range all {
+		if g.seen[one] {
+			continue
+		}
+		if g.seen[one] = true; len(g.seen) > maxReferences {
+			return fmt.Errorf("schema has more than %d references", maxReferences)
+		}
+		s, err := g.fetchOne(ctx, func(ctx context.Context) (sr.Schema, error) {
+			found, err := g.client.SchemaByVersion(ctx, one.Subject, one.Version)
+			return found.Schema, err
+		})
+		if err == nil {
+			err = g.fetchReferences(ctx, s.References)
+		}
+		if err != nil {
+			return fmt.Errorf("referenced schema %s: %w", one.Subject, err)
+		}
+		g.parts = append(g.parts, referencedSchema{one.Name, s.Schema})
+	}
+	return nil
+}
+
+// compile compiles a schema. It recovers from parser panics so that a malformed schema cannot crash
+// the node.
+func compile(s sr.Schema, parts []referencedSchema) (compiled Schema, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			compiled, err = nil, fmt.Errorf("schema compiler panicked: %v", p)
+		}
+	}()
+	switch s.Type {
+	case sr.TypeAvro:
+		return compileAvro(s.Schema, parts)
+	case sr.TypeProtobuf:
+		return compileProtobuf(s.Schema, parts)
+	case sr.TypeJSON:
+		return jsonSchema{}, nil
+	}
+	return nil, fmt.Errorf("unknown schema type %v", s.Type)
+}
+
+// userFacingError converts a registry or compiler error to a short message for display.
+func userFacingError(err error) error {
+	var respErr *sr.ResponseError
+	var sent *transportError
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		return errSchemaTooLarge
+	case errors.As(err, &respErr) && respErr.StatusCode >= 300 && respErr.StatusCode < 400:
+		return errors.New("schema registry returned a redirect; configure its final URL")
+	case errors.As(err, &respErr):
+		return fmt.Errorf("schema registry returned HTTP %d: %.200s", respErr.StatusCode, respErr.Error())
+	case errors.As(err, &sent):
+		if at := new(url.Error); errors.As(err, &at) {
+			err = at.Err // omit the configured URL
+		}
+		// Do not wrap the cause: callers would mistake it for a cluster connection error.
+		return fmt.Errorf("schema registry is unreachable: %v", err)
+	case err != nil:
+		return fmt.Errorf("%.300v", err) // it may quote the schema
+	}
+	return nil
+}
