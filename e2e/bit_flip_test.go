@@ -40,7 +40,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	outcomes := map[string]int{}
 	for i, patterns := range rounds {
 		r.victim = r.c.Nodes[random.IntN(len(r.c.Nodes))]
-		waitMayStop(t, r.victim, r.victim) // The ISR may still include a newly quarantined replica.
+		waitSafeToRestart(t, r.victim, r.victim) // The ISR may still include a newly quarantined replica.
 		begin := time.Now()
 		locations, outcome := r.flipBitsAndRecover(random, patterns)
 		outcomes[outcome]++
@@ -80,7 +80,7 @@ func (r *rejoin) flipBitsAndRecover(random *rand.Rand, patterns []string) (locat
 	}
 	r.victim.Restart()
 	r.healed()
-	out, code := operator(r.t, r.victim, "storage", "verify") // Detect corruption in unread data.
+	out, code := runAdminCommand(r.t, r.victim, "storage", "verify") // Detect corruption in unread data.
 	after := r.countCorruptionEvents()
 	switch {
 	case after.quarantined > before.quarantined:
@@ -129,7 +129,7 @@ func (r *rejoin) countCorruptionEvents() (f corruptionEvents) {
 // checkQuarantineStatus checks that the cluster status reports the victim's quarantined store.
 func (r *rejoin) checkQuarantineStatus() {
 	r.t.Helper()
-	out, _ := operator(r.t, r.victim, "cluster", "status")
+	out, _ := runAdminCommand(r.t, r.victim, "cluster", "status")
 	if !strings.Contains(strings.Join(strings.Fields(out), " "), fmt.Sprintf("set-aside %d ", r.victim.ID)) {
 		r.t.Errorf("troupe cluster status does not report the quarantined store:\n%s", out)
 	}

@@ -65,21 +65,21 @@ func TestDecommissionDeadNode(t *testing.T) {
 	c := cluster.Start(t, 4)
 	onlyTroupe(t, c)
 	w := startWorkload(t, c, "buried")
-	waitSpread(t, c.Node(1), 1, 2, 3, 4)
+	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 
 	dead := c.Node(4)
 	dead.Kill()
 	// Retry, because the dead node may have been the metadata leader.
 	cluster.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
-		if out, code := operator(t, c.Node(1), "cluster", "decommission", "4"); code != 0 {
+		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
 		return nil
 	})
-	t.Logf("observed partition counts while node 4 drained: %v", watchLeaving(t, c.Node(1), 4))
-	waitSpread(t, c.Node(1), 1, 2, 3)
+	t.Logf("observed partition counts while node 4 drained: %v", watchDecommission(t, c.Node(1), 4))
+	waitBalanced(t, c.Node(1), 1, 2, 3)
 	waitHealthy(t, c.Node(1))
-	for _, n := range healthAt(t, c.Node(1)).Nodes {
+	for _, n := range clusterHealth(t, c.Node(1)).Nodes {
 		if n.Replicas < 6 || !n.MetadataVoter {
 			t.Errorf("after removing node 4: got %+v, want a metadata voter with at least 6 replicas", n)
 		}
@@ -99,21 +99,21 @@ func TestDecommissionCancelled(t *testing.T) {
 	onlyTroupe(t, c)
 	w := startWorkload(t, c, "kept")
 	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
-	waitSpread(t, c.Node(1), 1, 2, 3, 4)
-	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 || !strings.Contains(out, "is not being decommissioned") {
+	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 || !strings.Contains(out, "is not being decommissioned") {
 		t.Errorf("cancel without a decommission: got exit code %d, want 1: %s", code, out)
 	}
 
 	before := c.Node(2).Pid()
-	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
 	remaining, initial := waitPartlyDrained(t, c.Node(1), 2)
-	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 0 {
 		t.Fatalf("cancel: %s", out)
 	}
 	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
-	waitSpread(t, c.Node(1), 1, 2, 3, 4)
+	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 	cluster.Eventually(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
 		if err != nil {

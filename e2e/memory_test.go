@@ -23,67 +23,66 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
-// memory is what each node may use in these tests, and tolerance how much more: Go holds its limit
-// only as far as it is given the processor to collect garbage with, and here everything competes
-// for it.
+// Per-node memory limit and allowed excess, in bytes. Go's limit is soft and depends on CPU time
+// for garbage collection, which is scarce in these tests.
 const (
-	memory    = 256 << 20
-	tolerance = memory / 2
+	memoryLimit     = 256 << 20
+	memoryTolerance = memoryLimit / 2
 )
 
-// frugal starts three nodes with little memory and watches that each stays within it for as long as
-// the test runs. What counts is memory that is the process's own: pages of mapped files are the
-// kernel's to take back at any time.
-func frugal(t *testing.T) *cluster.Cluster {
+// startMemoryLimitedCluster starts three nodes and fails the test if one exceeds its memory limit.
+// Only anonymous memory counts, because the kernel can reclaim mapped file pages.
+func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
-		t.Skipf("this system does not tell what a process uses: %v", err)
+		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
 	c := cluster.New(t, 3)
 	onlyTroupe(t, c)
 	for _, n := range c.Nodes {
-		n.Args(fmt.Sprintf("--memory=%d", memory))
+		n.Args(fmt.Sprintf("--memory=%d", memoryLimit))
 		n.Start()
 	}
 	c.WaitReady()
 	ctx, cancel := context.WithCancel(context.Background())
-	most := make([]int64, len(c.Nodes))
+	peak := make([]int64, len(c.Nodes))
 	var watching sync.WaitGroup
 	for i, n := range c.Nodes {
 		pid := n.Pid()
-		watching.Go(func() { most[i] = mostOf(ctx, pid) })
+		watching.Go(func() { peak[i] = peakMemory(ctx, pid) })
 	}
 	t.Cleanup(func() {
 		cancel()
 		watching.Wait()
 		for i, n := range c.Nodes {
-			t.Logf("node %d used %d MiB of memory at most", n.ID, most[i]/mib)
-			if most[i] > memory+tolerance {
-				t.Errorf("node %d used %d MiB of memory, its budget is %d MiB and %d more", n.ID, most[i]/mib, memory/mib, tolerance/mib)
+			t.Logf("node %d peak memory: %d MiB", n.ID, peak[i]/mib)
+			if peak[i] > memoryLimit+memoryTolerance {
+				t.Errorf("node %d used %d MiB, want at most %d MiB plus a tolerance of %d MiB", n.ID, peak[i]/mib, memoryLimit/mib, memoryTolerance/mib)
 			}
 		}
 	})
 	return c
 }
 
-// mostOf samples what a process uses until the context ends.
-func mostOf(ctx context.Context, pid int) (most int64) {
+// peakMemory samples a process's anonymous memory until ctx is done and returns the maximum in
+// bytes.
+func peakMemory(ctx context.Context, pid int) (peak int64) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		if n, err := cluster.AnonymousMemory(pid); err == nil {
-			most = max(most, n)
+			peak = max(peak, n)
 		}
 		select {
 		case <-ctx.Done():
-			return most
+			return peak
 		case <-tick.C:
 		}
 	}
 }
 
-// torrent is clients that produce more than any disk takes, and what was acknowledged to them.
-type torrent struct {
+// saturatingLoad produces faster than the disks can write and tracks acknowledgements.
+type saturatingLoad struct {
 	t       *testing.T
 	topic   string
 	clients []*kgo.Client
@@ -92,19 +91,19 @@ type torrent struct {
 	acked   atomic.Int64
 
 	mu   sync.Mutex
-	ends map[int32]int64 // behind the last acknowledged record
+	ends map[int32]int64 // offset after the last acknowledged record, by partition
 	errs []error
 }
 
-const torrentRecord = 16 << 10
+const saturatingRecordBytes = 16 << 10
 
-// pour starts as many clients, each with 16 MiB of records under way.
-func pour(t *testing.T, c *cluster.Cluster, topic string, clients int) *torrent {
+// startSaturatingLoad starts producers that each buffer up to 16 MiB.
+func startSaturatingLoad(t *testing.T, c *cluster.Cluster, topic string, clients int) *saturatingLoad {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	f := &torrent{t: t, topic: topic, stop: cancel, ends: make(map[int32]int64)}
+	f := &saturatingLoad{t: t, topic: topic, stop: cancel, ends: make(map[int32]int64)}
 	t.Cleanup(cancel)
-	value := make([]byte, torrentRecord)
+	value := make([]byte, saturatingRecordBytes)
 	rand.Read(value)
 	for range clients {
 		cl := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -112,15 +111,15 @@ func pour(t *testing.T, c *cluster.Cluster, topic string, clients int) *torrent 
 		f.clients = append(f.clients, cl)
 		f.done.Go(func() {
 			for ctx.Err() == nil {
-				// blocks while too much is under way
-				cl.Produce(context.Background(), &kgo.Record{Value: value}, f.answered)
+				// Produce blocks while the buffer is full.
+				cl.Produce(context.Background(), &kgo.Record{Value: value}, f.onProduced)
 			}
 		})
 	}
 	return f
 }
 
-func (f *torrent) answered(r *kgo.Record, err error) {
+func (f *saturatingLoad) onProduced(r *kgo.Record, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
@@ -132,7 +131,7 @@ func (f *torrent) answered(r *kgo.Record, err error) {
 }
 
 // wait waits until n more records are acknowledged.
-func (f *torrent) wait(n int64, limit time.Duration) {
+func (f *saturatingLoad) wait(n int64, limit time.Duration) {
 	f.t.Helper()
 	want := f.acked.Load() + n
 	cluster.Eventually(f.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
@@ -143,15 +142,15 @@ func (f *torrent) wait(n int64, limit time.Duration) {
 	})
 }
 
-// end waits for all answers and holds the log against them: records are sent once each, so as many
-// as were acknowledged are there.
-func (f *torrent) end(c *cluster.Cluster) {
+// stopAndVerify flushes the producers and checks that the topic's record count equals the
+// acknowledged count.
+func (f *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 	f.t.Helper()
 	f.stop()
 	f.done.Wait()
 	for _, cl := range f.clients {
 		if err := cl.Flush(within(f.t, 2*time.Minute)); err != nil {
-			f.t.Fatalf("records of %s without an answer: %v", f.topic, err)
+			f.t.Fatalf("flush records for %s: %v", f.topic, err)
 		}
 	}
 	f.mu.Lock()
@@ -160,7 +159,7 @@ func (f *torrent) end(c *cluster.Cluster) {
 		f.t.Fatalf("%d records of %s failed, the first: %v", len(f.errs), f.topic, f.errs[0])
 	}
 	var ends kadm.ListedOffsets
-	cluster.Eventually(f.t, time.Minute, "the ends of "+f.topic, func(ctx context.Context) (err error) {
+	cluster.Eventually(f.t, time.Minute, "end offsets of "+f.topic, func(ctx context.Context) (err error) {
 		if ends, err = c.Admin().ListEndOffsets(ctx, f.topic); err == nil {
 			err = ends.Error()
 		}
@@ -176,50 +175,50 @@ func (f *torrent) end(c *cluster.Cluster) {
 	if all != f.acked.Load() {
 		f.t.Errorf("%s holds %d records, %d were acknowledged", f.topic, all, f.acked.Load())
 	}
-	f.t.Logf("%d MiB were acknowledged", f.acked.Load()*torrentRecord/mib)
+	f.t.Logf("%d MiB were acknowledged", f.acked.Load()*saturatingRecordBytes/mib)
 }
 
-// Lengths of each part, in the full length and in CI's.
+// Duration of each load phase, with and without E2E_LONG.
 const (
-	pourFor      = 60 * time.Second
-	pourForShort = 2 * time.Second
+	saturationDuration      = 60 * time.Second
+	saturationShortDuration = 2 * time.Second
 )
 
-// poured lets the flood go on for its time and sees that records are acknowledged all the while.
-func (f *torrent) poured() {
+// requireProgress checks that acknowledgements continue throughout one load phase.
+func (f *saturatingLoad) requireProgress() {
 	f.t.Helper()
-	for end := time.Now().Add(testDuration(pourFor, pourForShort)); time.Now().Before(end); {
+	for end := time.Now().Add(testDuration(saturationDuration, saturationShortDuration)); time.Now().Before(end); {
 		f.wait(50, 30*time.Second)
 	}
 }
 
-// Producers that bring more than the disks take, and a node that stands still for a while in the
-// middle of it: all nodes stay within their memory, everything is acknowledged in the end and is
-// there. Those who write to partitions that it only follows go on meanwhile. Those who write to
-// its own go on before and after: a client was seen to wait half a minute for a paused leader.
-func TestMemoryUnderFlood(t *testing.T) {
+// Nodes stay within their memory limit under saturating load, including while one is paused, and
+// every record is eventually stored. Partitions that the paused node follows must make progress
+// throughout. Partitions that it leads are checked only before and after the pause, because a
+// client can wait 30 seconds for a paused leader.
+func TestMemoryUnderSaturatingLoad(t *testing.T) {
 	longtest.Require(t)
-	c := frugal(t)
+	c := startMemoryLimitedCluster(t)
 	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
 	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
-	f, own := pour(t, c, "t", 3), pour(t, c, "own", 1)
-	f.poured()
+	f, own := startSaturatingLoad(t, c, "t", 3), startSaturatingLoad(t, c, "own", 1)
+	f.requireProgress()
 	own.wait(50, 30*time.Second)
 	slow := c.Node(3)
 	slow.Pause()
-	f.poured()
+	f.requireProgress()
 	slow.Resume()
-	f.poured()
+	f.requireProgress()
 	own.wait(50, 30*time.Second)
 	own.stop()
-	for _, f := range []*torrent{f, own} {
-		f.end(c)
+	for _, f := range []*saturatingLoad{f, own} {
+		f.stopAndVerify(c)
 		c.WaitInSync(f.topic)
 	}
 }
 
-// ask writes a request to a connection of a node.
-func ask(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
+// writeRequest writes r to nc with the given API version.
+func writeRequest(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 	t.Helper()
 	r.SetVersion(version)
 	nc.SetWriteDeadline(time.Now().Add(30 * time.Second))
@@ -228,8 +227,8 @@ func ask(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 	}
 }
 
-// answer reads the next answer whole and returns its size.
-func answer(t *testing.T, nc net.Conn) int {
+// discardResponse reads the next response and returns its size in bytes.
+func discardResponse(t *testing.T, nc net.Conn) int {
 	t.Helper()
 	nc.SetReadDeadline(time.Now().Add(30 * time.Second))
 	var size [4]byte
@@ -243,9 +242,9 @@ func answer(t *testing.T, nc net.Conn) int {
 	return int(n)
 }
 
-func connect(t *testing.T, n *cluster.Node, many int) []net.Conn {
+func openConnections(t *testing.T, n *cluster.Node, count int) []net.Conn {
 	t.Helper()
-	all := make([]net.Conn, many)
+	all := make([]net.Conn, count)
 	for i := range all {
 		nc, err := net.DialTimeout("tcp", n.Addr(), 30*time.Second)
 		if err != nil {
@@ -257,66 +256,66 @@ func connect(t *testing.T, n *cluster.Node, many int) []net.Conn {
 	return all
 }
 
-// 5,000 clients of one node, silent at first, then each with a request: the node stays within its
-// memory, all are answered, and others go on.
+// A node with 5,000 connections, first idle and then active, stays within its memory limit and
+// serves every client.
 func TestMemoryWithManyConnections(t *testing.T) {
 	longtest.Require(t)
-	c := frugal(t)
+	c := startMemoryLimitedCluster(t)
 	c.CreateTopic("t", 16, 3)
-	all := connect(t, c.Node(1), 5000)
-	f := pour(t, c, "t", 1)
+	all := openConnections(t, c.Node(1), 5000)
+	f := startSaturatingLoad(t, c, "t", 1)
 	f.wait(50, 30*time.Second)
 	for range 3 {
 		for _, nc := range all {
-			ask(t, nc, kmsg.NewPtrMetadataRequest(), 12)
+			writeRequest(t, nc, kmsg.NewPtrMetadataRequest(), 12)
 		}
 		for i, nc := range all {
-			if n := answer(t, nc); n < 500 {
-				t.Fatalf("the answer to client %d has %d bytes", i, n)
+			if n := discardResponse(t, nc); n < 500 {
+				t.Fatalf("response to client %d has %d bytes, want at least 500", i, n)
 			}
 		}
 	}
 	f.wait(50, 30*time.Second)
-	f.end(c)
+	f.stopAndVerify(c)
 }
 
-// wholeTopic asks for as much of a topic as a node gives.
-func wholeTopic(topic string, partitions int32) kmsg.Request {
+// largeFetchRequest returns a 50 MiB Fetch request for all partitions from offset 0.
+func largeFetchRequest(topic string, partitions int32) kmsg.Request {
 	r := kmsg.NewPtrFetchRequest()
 	r.MaxBytes, r.SessionEpoch = 50*mib, -1
-	of := kmsg.NewFetchRequestTopic()
-	of.Topic = topic
+	fetchTopic := kmsg.NewFetchRequestTopic()
+	fetchTopic.Topic = topic
 	for p := range partitions {
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p, 50*mib, -1
-		of.Partitions = append(of.Partitions, part)
+		fetchTopic.Partitions = append(fetchTopic.Partitions, part)
 	}
-	r.Topics = append(r.Topics, of)
+	r.Topics = append(r.Topics, fetchTopic)
 	return r
 }
 
-// Consumers that ask for all there is, many times over, and never read an answer: the nodes stay
-// within their memory, and a consumer that reads gets everything.
-func TestMemoryWithDeafConsumers(t *testing.T) {
+// Consumers that pipeline large fetches without reading the responses neither exhaust memory nor
+// block a normal consumer.
+func TestMemoryWithStalledConsumers(t *testing.T) {
 	longtest.Require(t)
-	c := frugal(t)
+	c := startMemoryLimitedCluster(t)
 	c.CreateTopic("t", 16, 3)
-	f := pour(t, c, "t", 2)
+	f := startSaturatingLoad(t, c, "t", 2)
 	f.wait(3000, 60*time.Second)
-	f.end(c)
+	f.stopAndVerify(c)
 	for _, n := range c.Nodes {
-		for _, nc := range connect(t, n, 100) {
+		for _, nc := range openConnections(t, n, 100) {
 			for range 16 {
-				ask(t, nc, wholeTopic("t", 16), 11)
+				writeRequest(t, nc, largeFetchRequest("t", 16), 11)
 			}
 		}
 	}
 	readAll(t, c, "t", f.acked.Load())
-	more := pour(t, c, "t", 1)
+	more := startSaturatingLoad(t, c, "t", 1)
 	more.wait(50, 30*time.Second)
 }
 
-// readAll has an ordinary consumer read a topic from the start.
+// readAll consumes the given number of records from the start of a topic.
 func readAll(t *testing.T, c *cluster.Cluster, topic string, records int64) {
 	t.Helper()
 	cl := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

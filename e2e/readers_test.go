@@ -24,16 +24,16 @@ import (
 // nothing, votes for nothing, and votes once it is promoted.
 func TestReadReplicas(t *testing.T) {
 	longtest.Require(t)
-	c := inRacks(t, 1)
+	c := startRackCluster(t, 1)
 	c.CreateTopicAt("read", []int32{1, 2, 3})
 	waitPreferred(t, c, "read", 1)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
 	p.Wait(100, 30*time.Second)
-	if out, code := operator(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
+	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
 		t.Errorf("two readers on one node: %d, %s", code, out)
 	}
-	if out, code := operator(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitReplica(t, c, 4, "reader")
@@ -49,7 +49,7 @@ func TestReadReplicas(t *testing.T) {
 	load.Check(t, c, rec, "read")
 	votesForNothing(t, c)
 
-	if out, code := operator(t, c.Node(1), "topic", "promote", "read", "0", "4"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "topic", "promote", "read", "0", "4"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitReplica(t, c, 4, "voter")
@@ -69,7 +69,7 @@ func replicasAre(want string) func(kmsg.MetadataResponseTopic) error {
 func waitReplica(t *testing.T, c *cluster.Cluster, at int32, role string) {
 	t.Helper()
 	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", at, role), func(context.Context) error {
-		out, _ := operator(t, c.Node(2), "topic", "describe", "read", "--json")
+		out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
 		var all []node.ReplicaStatus
 		if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -85,18 +85,18 @@ func waitReplica(t *testing.T, c *cluster.Cluster, at int32, role string) {
 
 func servesItsRack(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	var from fetchedFrom
+	var from fetchByteCounter
 	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"), kgo.WithHooks(&from))
 	defer consumer.Close()
 	ctx := within(t, 60*time.Second)
-	for n := 0; n < 100 || from.node(4) == 0; {
+	for n := 0; n < 100 || from.bytesFrom(4) == 0; {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			t.Fatalf("%v after %d records, %d bytes from the reader", err, n, from.node(4))
+			t.Fatalf("%v after %d records, %d bytes from the reader", err, n, from.bytesFrom(4))
 		}
 		n += fetches.NumRecords()
 	}
-	if others := from.node(2) + from.node(3); others > 0 {
+	if others := from.bytesFrom(2) + from.bytesFrom(3); others > 0 {
 		t.Errorf("%d bytes came from replicas in other racks", others)
 	}
 }

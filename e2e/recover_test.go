@@ -34,7 +34,7 @@ func TestTwoNodesLostForGood(t *testing.T) {
 		c.WaitReplicas("kept", partition, 100)
 	}
 	left := c.Node(1)
-	out, code := operator(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss")
+	out, code := runAdminCommand(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss")
 	if code == 0 || !strings.Contains(out, "node 2 is up") {
 		t.Errorf("nodes that are up can be recovered without: %d, %s", code, out)
 	}
@@ -45,19 +45,19 @@ func TestTwoNodesLostForGood(t *testing.T) {
 		}
 	}
 	cluster.Eventually(t, 20*time.Second, "the node that is left has no leader", func(context.Context) error {
-		if h := healthAt(t, left); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 {
+		if h := clusterHealth(t, left); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
 	cluster.Consistently(t, 4*time.Second, "nothing happens by itself", func(context.Context) error {
-		if h := healthAt(t, left); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 || len(h.Recoveries) > 0 {
+		if h := clusterHealth(t, left); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 || len(h.Recoveries) > 0 {
 			return errors.New("it did")
 		}
 		return nil
 	})
 
-	out, code = operator(t, left, "cluster", "recover", "--lost=2,3") // nobody types anything
+	out, code = runAdminCommand(t, left, "cluster", "recover", "--lost=2,3") // nobody types anything
 	if code == 0 || !strings.Contains(out, "aborted") {
 		t.Errorf("it did not ask: %d, %s", code, out)
 	}
@@ -66,11 +66,11 @@ func TestTwoNodesLostForGood(t *testing.T) {
 			t.Errorf("the plan does not say %q:\n%s", word, out)
 		}
 	}
-	if out, code = operator(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code != 0 {
+	if out, code = runAdminCommand(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	goesOn(t, c, rec, left)
-	if out, code = operator(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code == 0 || !strings.Contains(out, "nothing to recover") {
+	if out, code = runAdminCommand(t, left, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code == 0 || !strings.Contains(out, "nothing to recover") {
 		t.Errorf("it acts twice: %d, %s", code, out)
 	}
 	comeBack(t, c, rec, left)
@@ -81,7 +81,7 @@ func goesOn(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clust
 	t.Helper()
 	cluster.Eventually(t, 20*time.Second, "the partitions are led again", func(context.Context) error {
 		// gone-0 stays so
-		if h := healthAt(t, left); h.MetaLeader != metadata.NodeID(left.ID) || h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
+		if h := clusterHealth(t, left); h.MetaLeader != metadata.NodeID(left.ID) || h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
@@ -96,7 +96,7 @@ func goesOn(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clust
 	if id := producerID(t, left); id < 1<<32 {
 		t.Errorf("producer id %d may have been given out by a node that is lost", id)
 	}
-	h := healthAt(t, left)
+	h := clusterHealth(t, left)
 	if len(h.Recoveries) != 1 || fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].RaftGroups)) != "[2 3] [gone-0] 4" {
 		t.Errorf("the record is %+v", h.Recoveries)
 	}
@@ -142,7 +142,7 @@ func comeBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clu
 		n.Start()
 	}
 	c.WaitReady()
-	waitSpread(t, left, 1, 2, 3)
+	waitBalanced(t, left, 1, 2, 3)
 	c.WaitTopic("kept", "three replicas in sync", func(topic kmsg.MetadataResponseTopic) error {
 		for _, p := range topic.Partitions {
 			if len(p.Replicas) != 3 || len(p.ISR) != 3 {
@@ -160,7 +160,7 @@ func comeBack(t *testing.T, c *cluster.Cluster, rec *history.Recorder, left *clu
 	p.StopClean(60 * time.Second)
 	load.Check(t, c, rec, "kept")
 	c.Verify()
-	if h := healthAt(t, c.Node(3)); len(h.Recoveries) != 1 {
+	if h := clusterHealth(t, c.Node(3)); len(h.Recoveries) != 1 {
 		t.Errorf("node 3 knows the record as %+v", h.Recoveries)
 	}
 }

@@ -178,7 +178,7 @@ func (r *rejoin) healed() {
 func (r *rejoin) whole() {
 	r.t.Helper()
 	cluster.Eventually(r.t, healsWithin, "troupe storage verify finds all whole", func(context.Context) error {
-		if out, code := operator(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": OK") < 4 {
+		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
 		}
 		return nil
@@ -193,7 +193,7 @@ func TestRejoinWithAnEmptyDisk(t *testing.T) {
 	r.begin()
 	r.follow()
 	r.away(r.victim.Wipe)
-	if out, code := operator(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID)); code != 0 {
+	if out, code := runAdminCommand(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID)); code != 0 {
 		t.Fatalf("troupe cluster replace: exit code %d\n%s", code, out)
 	}
 	r.victim.Restart()

@@ -91,9 +91,9 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	if n := receiver.TraceCount(); n != 1 {
 		t.Errorf("%d traces arrived, one was sampled", n)
 	}
-	w, counted, dropped := watch(t, c, "traced"), 0.0, 0.0
+	w, counted, dropped := newPartitionMetrics(t, c, "traced"), 0.0, 0.0
 	for _, n := range c.Nodes {
-		counted, dropped = counted+w.of(n).Value("troupe_spans_total"), dropped+w.of(n).Value("troupe_spans_dropped_total")
+		counted, dropped = counted+w.scrape(n).Value("troupe_spans_total"), dropped+w.scrape(n).Value("troupe_spans_dropped_total")
 	}
 	if counted != float64(len(got)) || dropped != 0 {
 		t.Errorf("the nodes counted %g spans and %g that were dropped, %d arrived", counted, dropped, len(got))

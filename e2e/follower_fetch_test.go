@@ -16,14 +16,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/longtest"
 )
 
-// fetchedFrom counts by node what a client is sent in answers to fetches.
-type fetchedFrom struct {
+// fetchByteCounter counts a client's Fetch response bytes per broker.
+type fetchByteCounter struct {
 	mu    sync.Mutex
 	bytes map[int32]int
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (f *fetchedFrom) OnBrokerRead(n kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
+func (f *fetchByteCounter) OnBrokerRead(n kgo.BrokerMetadata, key int16, bytes int, _, _ time.Duration, _ error) {
 	if key != 1 {
 		return
 	}
@@ -35,16 +35,16 @@ func (f *fetchedFrom) OnBrokerRead(n kgo.BrokerMetadata, key int16, bytes int, _
 	f.bytes[n.NodeID] += bytes
 }
 
-func (f *fetchedFrom) node(n int32) int {
+func (f *fetchByteCounter) bytesFrom(n int32) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.bytes[n]
 }
 
-// inRacks is a cluster of three in the racks a, b and c.
-func inRacks(t *testing.T, more int) *cluster.Cluster {
+// startRackCluster starts 3+extraNodes nodes in racks a, b, c and so on.
+func startRackCluster(t *testing.T, extraNodes int) *cluster.Cluster {
 	t.Helper()
-	c := cluster.New(t, 3+more)
+	c := cluster.New(t, 3+extraNodes)
 	onlyTroupe(t, c)
 	for i, n := range c.Nodes {
 		n.Args("--broker.rack=" + string(rune('a'+i)))
@@ -54,22 +54,22 @@ func inRacks(t *testing.T, more int) *cluster.Cluster {
 	return c
 }
 
-// KIP-392: a consumer reads from the replica in its rack, and sees there what it would see at the
-// leader.
+// A consumer fetches from the replica in its rack and receives the same records as from the leader
+// (KIP-392).
 func TestConsumersReadInTheirRack(t *testing.T) {
 	longtest.Require(t)
-	c := inRacks(t, 0)
+	c := startRackCluster(t, 0)
 	c.CreateTopicAt("near", []int32{1, 2, 3})
 	waitPreferred(t, c, "near", 1)
 	const n, size = 400, 2000
-	// what is counted is what is sent
-	asItIs := []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+	// Disable compression so that byte counts are predictable.
+	uncompressed := []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
 	rec := history.NewRecorder()
-	p := load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: time.Millisecond, Options: asItIs})
+	p := load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: time.Millisecond, Options: uncompressed})
 	p.StopClean(60 * time.Second)
 	c.WaitReplicas("near", 0, n)
 
-	var from fetchedFrom
+	var from fetchByteCounter
 	consumer := c.Client(kgo.ConsumeTopics("near"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"), kgo.WithHooks(&from))
 	var seen []string
 	read := func(upto int) {
@@ -84,17 +84,17 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 		}
 	}
 	read(n)
-	if near, far := from.node(2), from.node(1)+from.node(3); near < n*size || far > near/4 {
-		t.Errorf("%d bytes came from the node in the rack, %d from others", near, far)
+	if near, far := from.bytesFrom(2), from.bytesFrom(1)+from.bytesFrom(3); near < n*size || far > near/4 {
+		t.Errorf("fetched %d bytes from the local rack and %d from remote racks, want mostly local", near, far)
 	}
-	// While it goes on reading there it is never told of less than it knows, and what is written
-	// meanwhile arrives.
-	p = load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: 3 * time.Millisecond, Options: asItIs})
-	before := from.node(2)
+	// The consumer must also receive new records from the follower, without offsets going
+	// backwards.
+	p = load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: 3 * time.Millisecond, Options: uncompressed})
+	before := from.bytesFrom(2)
 	read(2 * n)
 	p.StopClean(60 * time.Second)
-	if more := from.node(2) - before; more < n*size {
-		t.Errorf("%d bytes of what was written while it read came from the node in its rack", more)
+	if more := from.bytesFrom(2) - before; more < n*size {
+		t.Errorf("fetched only %d bytes of new records from the local rack", more)
 	}
 	for i, offset := range seen {
 		if offset != fmt.Sprint(i) {
@@ -104,26 +104,26 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	load.Check(t, c, rec, "near")
 }
 
-// A consumer whose replica is gone asks the leader again, in its own time, and is not sent back to
-// where nobody is.
-func TestConsumersOutliveTheirReplica(t *testing.T) {
+// When its preferred read replica dies, a consumer returns to the leader and is not redirected to
+// the dead node.
+func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	longtest.Require(t)
-	c := inRacks(t, 0)
+	c := startRackCluster(t, 0)
 	c.CreateTopicAt("outlived", []int32{1, 2, 3})
 	waitPreferred(t, c, "outlived", 1)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "outlived", Partitions: 1, Interval: 3 * time.Millisecond})
-	var from fetchedFrom
+	var from fetchByteCounter
 	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
 		kgo.RecheckPreferredReplicaInterval(2*time.Second), kgo.WithHooks(&from))
 	ctx := within(t, 90*time.Second)
 	next := int64(0)
-	until := func(done func() bool) {
+	pollUntil := func(done func() bool) {
 		t.Helper()
 		for !done() {
 			fetches := consumer.PollFetches(ctx)
 			if ctx.Err() != nil {
-				t.Fatalf("nothing more after %d records; bytes by node: %d, %d, %d", next, from.node(1), from.node(2), from.node(3))
+				t.Fatalf("consumer stalled after %d records; bytes by node: %d, %d, %d", next, from.bytesFrom(1), from.bytesFrom(2), from.bytesFrom(3))
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
 				if r.Offset != next {
@@ -133,19 +133,20 @@ func TestConsumersOutliveTheirReplica(t *testing.T) {
 			})
 		}
 	}
-	until(func() bool { return next >= 100 && from.node(2) > 100 })
+	pollUntil(func() bool { return next >= 100 && from.bytesFrom(2) > 100 })
 	c.Node(2).Kill()
 	killed := next
-	until(func() bool { return next >= killed+300 })
+	pollUntil(func() bool { return next >= killed+300 })
 	p.StopClean(30 * time.Second)
 	c.Node(2).Restart()
 	load.Check(t, c, rec, "outlived")
 }
 
-// A follower serves what is committed, says so of what is not there, and sends nobody anywhere.
-func TestFollowersServeWhatIsCommitted(t *testing.T) {
+// A follower serves committed records, rejects offsets beyond the log end and never redirects the
+// consumer.
+func TestFollowersServeCommittedRecords(t *testing.T) {
 	longtest.Require(t)
-	c := inRacks(t, 0)
+	c := startRackCluster(t, 0)
 	c.CreateTopicAt("followed", []int32{1, 2, 3})
 	waitPreferred(t, c, "followed", 1)
 	records, want := numbered("followed", 0, "record", 10)
@@ -160,7 +161,7 @@ func TestFollowersServeWhatIsCommitted(t *testing.T) {
 			return err
 		})
 		if _, err := n.Fetch(within(t, 10*time.Second), "followed", 0, 11); err == nil {
-			t.Errorf("node %d has something at offset 11", n.ID)
+			t.Errorf("node %d: fetch at offset 11 succeeded, want an error", n.ID)
 		}
 	}
 	wantExactly(t, c, "followed", 0, slices.Clone(want))

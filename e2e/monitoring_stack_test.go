@@ -30,8 +30,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 )
 
-// deployed is where the dashboards, rules and configurations are.
-func deployed(t *testing.T, name string) (path, text string) {
+// readDeployFile returns the path and contents of a file in deploy/observability.
+func readDeployFile(t *testing.T, name string) (path, text string) {
 	t.Helper()
 	root, err := cluster.Root()
 	if err != nil {
@@ -45,8 +45,8 @@ func deployed(t *testing.T, name string) (path, text string) {
 	return path, string(b)
 }
 
-// tool is a program that task observe:tools built.
-func tool(t *testing.T, name string) string {
+// toolPath returns the path of a program built by `task observe:tools`.
+func toolPath(t *testing.T, name string) string {
 	t.Helper()
 	root, err := cluster.Root()
 	if err != nil {
@@ -55,8 +55,8 @@ func tool(t *testing.T, name string) string {
 	return filepath.Join(root, ".task", "bin", name)
 }
 
-// beside runs a program until the test ends, its output in a file that it returns.
-func beside(t *testing.T, dir, name string, args ...string) (log string) {
+// startBackground runs a program until the test finishes and returns the path of its log.
+func startBackground(t *testing.T, dir, name string, args ...string) (log string) {
 	t.Helper()
 	log = filepath.Join(dir, filepath.Base(name)+".log")
 	f, err := os.Create(log)
@@ -85,16 +85,16 @@ func freeAddress(t *testing.T) string {
 // prometheus is a running Prometheus.
 type prometheus struct{ address string }
 
-// startPrometheus scrapes the cluster every second by the configuration and the rules that are
-// shipped.
+// startPrometheus starts Prometheus with the shipped configuration and rules, scraping every
+// second.
 func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
 	t.Helper()
 	var targets []string
 	for _, n := range c.Nodes {
 		targets = append(targets, "'"+n.MetricsAddr()+"'")
 	}
-	_, config := deployed(t, "prometheus.yml")
-	rules, _ := deployed(t, "rules.yml")
+	_, config := readDeployFile(t, "prometheus.yml")
+	rules, _ := readDeployFile(t, "rules.yml")
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config, "targets: ["+strings.Join(targets, ", ")+"]")
 	config = strings.NewReplacer("5s", "1s", "rules.yml", rules).Replace(config)
 	file := filepath.Join(dir, "prometheus.yml")
@@ -102,18 +102,18 @@ func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
 		t.Fatal(err)
 	}
 	for _, check := range [][]string{{"check", "config", file}, {"check", "rules", rules}} {
-		out, err := exec.Command(tool(t, "promtool"), check...).CombinedOutput()
+		out, err := exec.Command(toolPath(t, "promtool"), check...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("promtool %v: %v\n%s", check, err, out)
 		}
 		t.Logf("promtool %s: %s", strings.Join(check[:2], " "), strings.TrimSpace(string(out)))
 	}
 	p := &prometheus{freeAddress(t)}
-	beside(t, dir, tool(t, "prometheus"), "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
+	startBackground(t, dir, toolPath(t, "prometheus"), "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
 	return p
 }
 
-// query returns how many series an expression has now.
+// query returns the number of series that expr currently yields.
 func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.address+"/api/v1/query?"+url.Values{"query": {expr}}.Encode(), nil)
 	if err != nil {
@@ -124,32 +124,32 @@ func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	var answer struct {
+	var body struct {
 		Status, Error string
 		Data          struct{ Result []json.RawMessage }
 	}
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
 		return 0, err
 	}
-	if answer.Status != "success" {
-		return 0, fmt.Errorf("%s: %s", expr, answer.Error)
+	if body.Status != "success" {
+		return 0, fmt.Errorf("%s: %s", expr, body.Error)
 	}
-	return len(answer.Data.Result), nil
+	return len(body.Data.Result), nil
 }
 
-// queries are the expressions of all panels and their variables, rules and alerts, alerts without
-// what they compare with.
-func queries(t *testing.T) map[string]string {
+// shippedQueries returns the expressions of all panels, variables, rules and alerts, with alert
+// thresholds removed.
+func shippedQueries(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	dir, _ := deployed(t, "rules.yml")
+	dir, _ := readDeployFile(t, "rules.yml")
 	files, _ := filepath.Glob(filepath.Join(filepath.Dir(dir), "dashboards", "*.json"))
 	if len(files) != 6 {
 		t.Fatalf("%d dashboards, want 6", len(files))
 	}
 	values := regexp.MustCompile(`label_values\((\w+), (\w+)\)`)
 	for _, f := range files {
-		_, text := deployed(t, "dashboards/"+filepath.Base(f))
+		_, text := readDeployFile(t, "dashboards/"+filepath.Base(f))
 		var board struct {
 			Title  string
 			Panels []struct {
@@ -177,7 +177,7 @@ func queries(t *testing.T) map[string]string {
 			}
 		}
 	}
-	_, text := deployed(t, "rules.yml")
+	_, text := readDeployFile(t, "rules.yml")
 	var rules struct {
 		Groups []struct {
 			Rules []struct{ Record, Alert, Expr string }
@@ -195,22 +195,22 @@ func queries(t *testing.T) map[string]string {
 	return all
 }
 
-// TestObserve runs what an operator would run: Prometheus, a collector, a cluster under load; then
-// a node dies and comes back.
+// TestObserve runs Prometheus and an OpenTelemetry Collector against a loaded cluster, and checks
+// queries, traces and the node-down alert.
 func TestObserve(t *testing.T) {
 	dir := t.TempDir()
 	receiver := freeAddress(t)
-	_, config := deployed(t, "collector.yaml")
+	_, config := readDeployFile(t, "collector.yaml")
 	config = strings.NewReplacer("127.0.0.1:4317", receiver, "127.0.0.1:4318", freeAddress(t)).Replace(config)
 	file := filepath.Join(dir, "collector.yaml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	collected := beside(t, dir, tool(t, "collector"), "--config", file)
+	collected := startBackground(t, dir, toolPath(t, "collector"), "--config", file)
 	c := cluster.New(t, 3)
-	own, by := peerPapers(t, dir)
+	certFile, caFile := writePeerCertificates(t, dir)
 	for _, n := range c.Nodes {
-		n.Args("--otlp.endpoint", "http://"+receiver, "--otlp.metrics.interval", "2s", "--peer.tls.certificate", own, "--peer.tls.ca", by)
+		n.Args("--otlp.endpoint", "http://"+receiver, "--otlp.metrics.interval", "2s", "--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
 		n.Start()
 	}
 	c.WaitReady()
@@ -228,10 +228,10 @@ func TestObserve(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{Topic: "observed", Partitions: 3})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "observers", Topic: "observed", Members: 2})
 	group.Wait(50, 60*time.Second)
-	for range 4 { // more than a snapshot's distance
+	for range 4 { // Write enough to trigger a snapshot.
 		produce(t, c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())), &kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
 	}
-	all := queries(t)
+	all := shippedQueries(t)
 	for name, q := range all {
 		cluster.Eventually(t, 60*time.Second, name, func(ctx context.Context) error {
 			n, err := p.query(ctx, q)
@@ -242,10 +242,10 @@ func TestObserve(t *testing.T) {
 		})
 	}
 	t.Logf("all %d queries of panels, rules and alerts return data", len(all))
-	traced(t, c, collected)
+	checkCollectedTrace(t, c, collected)
 
 	alert := `ALERTS{alertname="TroupeNodeDown", alertstate="firing"}`
-	fires := func(want int) {
+	waitFiring := func(want int) {
 		t.Helper()
 		cluster.Eventually(t, 90*time.Second, alert, func(ctx context.Context) error {
 			n, err := p.query(ctx, alert)
@@ -255,23 +255,24 @@ func TestObserve(t *testing.T) {
 			return err
 		})
 	}
-	fires(0)
+	waitFiring(0)
 	c.Node(3).Kill()
 	killed := time.Now()
-	fires(1)
+	waitFiring(1)
 	t.Logf("TroupeNodeDown fires %s after the kill", time.Since(killed).Round(time.Second))
 	screenshot(t, c.Node(1), "statusz-dead-node.png")
 	c.Node(3).Restart()
-	back := time.Now()
-	fires(0)
-	t.Logf("it clears %s after the return", time.Since(back).Round(time.Second))
+	restarted := time.Now()
+	waitFiring(0)
+	t.Logf("alert resolved %s after the restart", time.Since(restarted).Round(time.Second))
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
 }
 
-// peerPapers writes a certificate that nodes share, with its key, and its authority.
-func peerPapers(t *testing.T, dir string) (own, by string) {
+// writePeerCertificates writes a shared peer certificate with its key, and the CA certificate. It
+// returns both paths.
+func writePeerCertificates(t *testing.T, dir string) (certFile, caFile string) {
 	t.Helper()
 	authority, err := certs.NewAuthority("observed")
 	if err != nil {
@@ -282,16 +283,16 @@ func peerPapers(t *testing.T, dir string) (own, by string) {
 		t.Fatal(err)
 	}
 	public, _ := authority.PEM()
-	own, by = filepath.Join(dir, "peers.pem"), filepath.Join(dir, "ca.pem")
-	if err := errors.Join(os.WriteFile(own, append(key, certificate...), 0o600), os.WriteFile(by, public, 0o600)); err != nil {
+	certFile, caFile = filepath.Join(dir, "peers.pem"), filepath.Join(dir, "ca.pem")
+	if err := errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600), os.WriteFile(caFile, public, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	return own, by
+	return certFile, caFile
 }
 
-// traced sends one traced record, fetches it, and finds the whole trace in what the collector
-// wrote.
-func traced(t *testing.T, c *cluster.Cluster, log string) {
+// checkCollectedTrace produces and fetches a traced record and checks that the collector logs the
+// complete trace.
+func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	t.Helper()
 	c.CreateTopicAt("single", []int32{1, 2, 3})
 	trace, span, header := traceparent(true)
@@ -330,7 +331,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 	defer f.Close()
 	var node string
 	var s otlp.Span
-	keep := func() {
+	flushSpan := func() {
 		if s.Trace == id {
 			all = append(all, s)
 		}
@@ -343,7 +344,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 		line := strings.TrimSpace(lines.Text())
 		if m := attribute.FindStringSubmatch(line); m != nil {
 			if m[1] == "troupe.node.id" {
-				keep()
+				flushSpan()
 				node = m[2]
 			} else if s.Attributes != nil {
 				s.Attributes[m[1]] = m[2]
@@ -356,7 +357,7 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 		}
 		switch strings.TrimSpace(name) {
 		case "Trace ID":
-			keep()
+			flushSpan()
 			s.Trace, s.Node = value, node
 		case "Parent ID":
 			s.Parent = value
@@ -370,12 +371,12 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 			s.End, _ = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", value)
 		}
 	}
-	keep()
+	flushSpan()
 	slices.SortFunc(all, func(a, b otlp.Span) int { return a.Begin.Compare(b.Begin) })
 	return all
 }
 
-// screenshot shows /statusz in a real browser, if SHOTS names a directory for pictures.
+// screenshot saves a Chromium rendering of /statusz in the directory SHOTS, if set.
 func screenshot(t *testing.T, n *cluster.Node, name string) {
 	t.Helper()
 	dir := os.Getenv("SHOTS")

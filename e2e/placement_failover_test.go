@@ -15,7 +15,7 @@ import (
 )
 
 // A topic created at any node is listed at every node within a second.
-func TestTopicsAreListedEverywhereWithinASecond(t *testing.T) {
+func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 	c := cluster.Start(t, 3)
 	var created []string
 	for round := range 3 {
@@ -24,7 +24,7 @@ func TestTopicsAreListedEverywhereWithinASecond(t *testing.T) {
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
 			for _, n := range c.Nodes {
-				cluster.Eventually(t, time.Second, fmt.Sprintf("%s made at node %d is listed at node %d", topic, at.ID, n.ID),
+				cluster.Eventually(t, time.Second, fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
 					func(ctx context.Context) error { _, err := n.Topic(ctx, topic); return err })
 			}
 		}
@@ -41,13 +41,13 @@ func TestTopicsAreListedEverywhereWithinASecond(t *testing.T) {
 	}
 }
 
-// createAt asks that very node, whoever leads.
+// createAt sends CreateTopics directly to n, even if it is not the metadata leader.
 func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 	t.Helper()
-	one := kmsg.NewCreateTopicsRequestTopic()
-	one.Topic, one.NumPartitions, one.ReplicationFactor = topic, 1, replicas
+	spec := kmsg.NewCreateTopicsRequestTopic()
+	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, 1, replicas
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, one)
+	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, spec)
 	resp, err := req.RequestWith(within(t, 15*time.Second), n.Broker())
 	if err != nil {
 		t.Fatalf("create %s at node %d: %v", topic, n.ID, err)
@@ -57,13 +57,12 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 	}
 }
 
-// Nine partitions are spread evenly, and again after a node was away, without an
-// operator.
-func TestNinePartitionsAreEven(t *testing.T) {
+// Nine partitions are distributed evenly, and leadership rebalances automatically after a restart.
+func TestPartitionsBalancedAfterRestart(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	c.CreateTopic("nine", 9, 3)
-	waitEven(t, c)
+	waitNinePartitionsBalanced(t, c)
 	for _, kill := range []bool{false, true} {
 		n := c.Node(2)
 		if kill {
@@ -73,11 +72,11 @@ func TestNinePartitionsAreEven(t *testing.T) {
 		}
 		c.WaitLeaders("nine")
 		n.Restart()
-		waitEven(t, c)
+		waitNinePartitionsBalanced(t, c)
 	}
 }
 
-func waitEven(t *testing.T, c *cluster.Cluster) {
+func waitNinePartitionsBalanced(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.WaitTopic("nine", "3/3/3 leaders, 9/9/9 replicas", func(topic kmsg.MetadataResponseTopic) error {
 		leaders, replicas, synced := map[int32]int{}, map[int32]int{}, map[int32]int{}
@@ -99,7 +98,8 @@ func waitEven(t *testing.T, c *cluster.Cluster) {
 	})
 }
 
-// One of three killed, the leader of __meta killed: everything goes on.
+// Produce, consume, offset commits and topic creation survive the loss of any one node, including
+// the metadata leader.
 func TestOneNodeKilled(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
@@ -111,11 +111,11 @@ func TestOneNodeKilled(t *testing.T) {
 		{"a node that does not lead __meta", func() *cluster.Node { return c.Node(c.Controller().ID%3 + 1) }},
 		{"the leader of __meta", c.Controller},
 	} {
-		lifeGoesOn(t, c, victim.name, victim.pick())
+		checkAvailableAfterKill(t, c, victim.name, victim.pick())
 	}
 }
 
-func lifeGoesOn(t *testing.T, c *cluster.Cluster, name string, victim *cluster.Node) {
+func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, victim *cluster.Node) {
 	t.Helper()
 	t.Logf("killed: %s, node %d", name, victim.ID)
 	rec := history.NewRecorder()
@@ -130,7 +130,7 @@ func lifeGoesOn(t *testing.T, c *cluster.Cluster, name string, victim *cluster.N
 	victim.Kill()
 	replicas := int16(3)
 	if c.Flavor() == "kafka" {
-		replicas = 2 // it creates no topic on nodes that are down
+		replicas = 2 // Kafka does not assign replicas to offline brokers.
 	}
 	for _, n := range c.Running() {
 		cluster.Eventually(t, 20*time.Second, "a topic is created", func(context.Context) error {
@@ -150,12 +150,12 @@ func lifeGoesOn(t *testing.T, c *cluster.Cluster, name string, victim *cluster.N
 	load.Check(t, c, rec, topic)
 }
 
-// tryCreate is createAt while a new leader may not be known yet.
+// tryCreate is a retriable form of createAt. It returns errors and accepts an existing topic.
 func tryCreate(n *cluster.Node, topic string, replicas int16) error {
-	one := kmsg.NewCreateTopicsRequestTopic()
-	one.Topic, one.NumPartitions, one.ReplicationFactor = topic, 1, replicas
+	spec := kmsg.NewCreateTopicsRequestTopic()
+	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, 1, replicas
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 5_000, append(req.Topics, one)
+	req.TimeoutMillis, req.Topics = 5_000, append(req.Topics, spec)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	resp, err := req.RequestWith(ctx, n.Broker())

@@ -19,22 +19,22 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// movesAt is `troupe cluster moves --json` at a node.
-func movesAt(t *testing.T, n *cluster.Node) (s node.ClusterStatus, err error) {
+// clusterMoves returns the output of `troupe cluster moves --json` for n.
+func clusterMoves(t *testing.T, n *cluster.Node) (s node.ClusterStatus, err error) {
 	t.Helper()
-	out, code := operator(t, n, "cluster", "moves", "--json")
+	out, code := runAdminCommand(t, n, "cluster", "moves", "--json")
 	if code != 0 {
 		return s, fmt.Errorf("%s", out)
 	}
 	return s, json.Unmarshal([]byte(out), &s)
 }
 
-// waitSpread waits until nothing moves and the nodes have as many replicas and preferred leaders as
-// one another, give or take one.
-func waitSpread(t *testing.T, asked *cluster.Node, nodes ...int32) {
+// waitBalanced waits until no reassignments are active or planned, and the nodes' replica and
+// preferred leader counts differ by at most one.
+func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
 	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes), func(context.Context) error {
-		s, err := movesAt(t, asked)
+		s, err := clusterMoves(t, observer)
 		if err != nil {
 			return err
 		}
@@ -50,10 +50,9 @@ func waitSpread(t *testing.T, asked *cluster.Node, nodes ...int32) {
 	})
 }
 
-// A fourth node gets its share and another one leaves, while producers and a group work;
-// both are seen in progress. The node that left ends by itself and is not let in again with what is
-// on its disk.
-func TestNodesComeAndGo(t *testing.T) {
+// Under client load, a fourth node joins and receives replicas, and another node is decommissioned
+// with visible progress. The removed node exits and cannot rejoin with its old data.
+func TestAddAndDecommissionNodes(t *testing.T) {
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)
@@ -67,25 +66,25 @@ func TestNodesComeAndGo(t *testing.T) {
 	fourth.Join(c.Node(1))
 	fourth.Start()
 	c.WaitReady()
-	waitSpread(t, c.Node(1), 1, 2, 3, 4)
+	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 
 	leaving := c.Node(2)
-	if out, code := operator(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
-	seen := watchLeaving(t, c.Node(1), 2)
-	t.Logf("node 2 was seen leaving with so many partitions left: %v", seen)
+	seen := watchDecommission(t, c.Node(1), 2)
+	t.Logf("observed partition counts while node 2 drained: %v", seen)
 	if len(seen) < 2 || seen[0] < 2 {
-		t.Errorf("the progress of a node that leaves was not to be seen: %v", seen)
+		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
 	if code, out := leaving.WaitExit(30 * time.Second); code != 0 || !strings.Contains(out, "removed from the cluster") {
-		t.Fatalf("node 2 ended with code %d:\n%s", code, out)
+		t.Fatalf("node 2 exited with code %d, want 0 and a removal message:\n%s", code, out)
 	}
-	waitSpread(t, c.Node(1), 1, 3, 4)
+	waitBalanced(t, c.Node(1), 1, 3, 4)
 
 	leaving.Start()
 	if code, out := leaving.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
-		t.Errorf("node 2 came back with code %d:\n%s", code, out)
+		t.Errorf("removed node 2 exited with code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
@@ -96,11 +95,12 @@ func TestNodesComeAndGo(t *testing.T) {
 	load.Check(t, c, rec, "moved")
 }
 
-// watchLeaving returns how many partitions a node had left as it was emptied, until it is removed.
-func watchLeaving(t *testing.T, asked *cluster.Node, id int32) (left []int) {
+// watchDecommission waits until node id is removed and returns the observed sequence of its
+// remaining partition counts.
+func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
 	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(context.Context) error {
-		s, err := movesAt(t, asked)
+		s, err := clusterMoves(t, observer)
 		if err != nil {
 			return err
 		}
@@ -116,9 +116,9 @@ func watchLeaving(t *testing.T, asked *cluster.Node, id int32) (left []int) {
 	return left
 }
 
-// A node whose disk is lost comes back with an empty one once the operator has said so, and holds
-// all again. What cannot be is refused with a message that says what to do, and changes nothing.
-func TestALostDiskIsReplaced(t *testing.T) {
+// After `troupe cluster replace`, a node rejoins with an empty disk and rebuilds its replicas.
+// Invalid membership operations have no effect and report a remedy.
+func TestReplaceNodeWithLostDisk(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
@@ -127,15 +127,15 @@ func TestALostDiskIsReplaced(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
 	producers.Wait(200, 30*time.Second)
 
-	if out, code := operator(t, c.Node(1), "cluster", "decommission", "3"); code != 1 || !strings.Contains(out, "add a node first") {
-		t.Errorf("the last home of a replica is decommissioned with code %d: %s", code, out)
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3"); code != 1 || !strings.Contains(out, "add a node first") {
+		t.Errorf("decommission below the replication factor: got exit code %d, want 1: %s", code, out)
 	}
-	used := c.Add()
-	used.Join(c.Node(1))
-	used.Args("--node.id=2")
-	used.Start()
-	if code, out := used.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "node id 2 is taken") {
-		t.Errorf("a node with an id that is taken ended with code %d:\n%s", code, out)
+	duplicate := c.Add()
+	duplicate.Join(c.Node(1))
+	duplicate.Args("--node.id=2")
+	duplicate.Start()
+	if code, out := duplicate.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "node id 2 is taken") {
+		t.Errorf("node with a duplicate ID: got exit code %d, want 1:\n%s", code, out)
 	}
 
 	third := c.Node(3)
@@ -145,27 +145,27 @@ func TestALostDiskIsReplaced(t *testing.T) {
 	}
 	third.Start()
 	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "troupe cluster replace 3") {
-		t.Fatalf("a node with an empty disk ended with code %d:\n%s", code, out)
+		t.Fatalf("node with an empty disk: got exit code %d, want 1:\n%s", code, out)
 	}
-	if out, code := operator(t, c.Node(1), "cluster", "replace", "3"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3"); code != 0 {
 		t.Fatalf("replace: %s", out)
 	}
 	third.Start()
 	c.WaitReady()
-	waitSpread(t, c.Node(1), 1, 2, 3)
+	waitBalanced(t, c.Node(1), 1, 2, 3)
 	producers.StopClean(60 * time.Second)
 	load.Check(t, c, rec, "kept")
 }
 
-// A node that belongs to a cluster does not join another one.
-func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
-	here, other := cluster.Start(t, 1), cluster.Start(t, 1, cluster.NoVerify())
-	onlyTroupe(t, here)
-	stray := other.Node(1)
-	stray.Stop()
-	stray.Join(here.Node(1))
-	stray.Start()
-	if code, out := stray.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "belongs to another cluster") {
-		t.Fatalf("it ended with code %d:\n%s", code, out)
+// A node with data from one cluster cannot join a different cluster.
+func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
+	target, other := cluster.Start(t, 1), cluster.Start(t, 1, cluster.NoVerify())
+	onlyTroupe(t, target)
+	foreignNode := other.Node(1)
+	foreignNode.Stop()
+	foreignNode.Join(target.Node(1))
+	foreignNode.Start()
+	if code, out := foreignNode.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "belongs to another cluster") {
+		t.Fatalf("got exit code %d, want 1 and a cluster mismatch error:\n%s", code, out)
 	}
 }

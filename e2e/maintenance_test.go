@@ -22,8 +22,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// operator runs the binary's command against a node and returns what it prints and its exit code.
-func operator(t *testing.T, n *cluster.Node, args ...string) (string, int) {
+// runAdminCommand runs troupe against a node's HTTP API and returns the combined output and exit
+// code.
+func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int) {
 	t.Helper()
 	bin, err := cluster.Binary()
 	if err != nil {
@@ -37,10 +38,10 @@ func operator(t *testing.T, n *cluster.Node, args ...string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// healthAt is `troupe cluster status --json` at a node.
-func healthAt(t *testing.T, n *cluster.Node) health.Cluster {
+// clusterHealth returns the output of `troupe cluster status --json` for n.
+func clusterHealth(t *testing.T, n *cluster.Node) health.Cluster {
 	t.Helper()
-	out, _ := operator(t, n, "cluster", "status", "--json")
+	out, _ := runAdminCommand(t, n, "cluster", "status", "--json")
 	var c health.Cluster
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&c); err != nil {
 		t.Fatalf("%v in %s", err, out)
@@ -51,27 +52,26 @@ func healthAt(t *testing.T, n *cluster.Node) health.Cluster {
 func waitHealthy(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	cluster.Eventually(t, 45*time.Second, "a healthy cluster", func(context.Context) error {
-		if c := healthAt(t, n); !c.Healthy {
+		if c := clusterHealth(t, n); !c.Healthy {
 			return fmt.Errorf("%+v", c.Problems)
 		}
 		return nil
 	})
 }
 
-// waitMayStop asks one node until it says that another can be stopped.
-func waitMayStop(t *testing.T, asked, n *cluster.Node) {
+// waitSafeToRestart polls observer until `troupe cluster can-restart` succeeds for n.
+func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 	t.Helper()
 	cluster.Eventually(t, 45*time.Second, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
-		if out, code := operator(t, asked, "cluster", "can-restart", fmt.Sprint(n.ID)); code != 0 {
+		if out, code := runAdminCommand(t, observer, "cluster", "can-restart", fmt.Sprint(n.ID)); code != 0 {
 			return fmt.Errorf("%s", out)
 		}
 		return nil
 	})
 }
 
-// Every node is restarted, one after the other, as an operator does it who asks whether
-// it is safe, while producers and a group work: nobody sees an error that the clients' retries do
-// not absorb.
+// A rolling restart gated by can-restart causes no producer or consumer errors after client
+// retries.
 func TestRollingRestart(t *testing.T) {
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
@@ -87,9 +87,9 @@ func TestRollingRestart(t *testing.T) {
 	group.Wait(100, 30*time.Second)
 
 	for _, n := range c.Nodes {
-		waitMayStop(t, c.Node(n.ID%3+1), n)
+		waitSafeToRestart(t, c.Node(n.ID%3+1), n)
 		n.Stop()
-		handsOver(t, n)
+		checkLeadershipDrain(t, n)
 		n.Restart()
 		producers.Wait(50, 30*time.Second)
 	}
@@ -100,7 +100,7 @@ func TestRollingRestart(t *testing.T) {
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
 	for _, err := range group.Errs() {
-		t.Errorf("a consumer saw %v", err)
+		t.Errorf("consumer error: %v", err)
 	}
 	unwatch()
 	gap, from := rec.History().LongestAckGap()
@@ -108,19 +108,19 @@ func TestRollingRestart(t *testing.T) {
 	load.Check(t, c, rec, "rolled", "rolled.plain")
 }
 
-var handedOver = regexp.MustCompile(`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
+var drainSummaryPattern = regexp.MustCompile(`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
 
-// handsOver: a node that has stopped says how it handed its leaderships over. On a calm machine
-// each takes far less than 100 ms; on any, none is left behind, and none takes an election's time
-// more than once.
-func handsOver(t *testing.T, n *cluster.Node) {
+// checkLeadershipDrain checks the drain summary of a stopped node. Every leadership must be
+// transferred. A transfer normally takes well under 100 ms; the limits allow one election timeout
+// on a loaded machine.
+func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	found := n.LastLogMatch(handedOver)
+	found := n.LastLogMatch(drainSummaryPattern)
 	if found == nil {
-		t.Errorf("node %d does not say how it handed its leaderships over:\n%s", n.ID, n.Tail(20))
+		t.Errorf("node %d logged no leadership drain summary:\n%s", n.ID, n.Tail(20))
 		return
 	}
-	t.Logf("node %d handed %s leaderships over in %s, each within %s", n.ID, found[1], found[3], found[2])
+	t.Logf("node %d transferred %s leaderships in %s (slowest %s)", n.ID, found[1], found[3], found[2])
 	longest, err := time.ParseDuration(found[2])
 	took, err2 := time.ParseDuration(found[3])
 	if err := errors.Join(err, err2); err != nil || longest > 5*time.Second || took > 7500*time.Millisecond || found[1] == "0" || found[4] != "0" {
@@ -128,85 +128,87 @@ func handsOver(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// An operator looks at the cluster, takes a node out of the lead for as long as it needs, and is
-// told what is wrong when something is.
-func TestOperator(t *testing.T) {
+// TestClusterStatusAndMaintenance checks the status of a healthy cluster, maintenance mode and the
+// diagnosis of quorum loss.
+func TestClusterStatusAndMaintenance(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3)
 	onlyTroupe(t, c)
 	c.CreateTopic("nine", 9, 3)
-	waitEven(t, c)
+	waitNinePartitionsBalanced(t, c)
 	waitHealthy(t, c.Node(1))
-	out, code := operator(t, c.Node(2), "cluster", "status")
+	out, code := runAdminCommand(t, c.Node(2), "cluster", "status")
 	if code != 0 || !strings.Contains(out, ": healthy;") || strings.Count(out, "  active  ") != 3 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
-	maintain(t, c)
-	twoOfThreeDown(t, c)
+	testMaintenanceMode(t, c)
+	testStatusWithoutQuorum(t, c)
 }
 
-// maintain: leaderships leave the node, stay away over its restart, and return.
-func maintain(t *testing.T, c *cluster.Cluster) {
+// testMaintenanceMode checks that a node leads no partitions during maintenance, even after a
+// restart, and regains leadership afterwards.
+func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	n := c.Node(2)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "nine", Partitions: 9})
 	producers.Wait(100, 30*time.Second)
-	if out, code := operator(t, c.Node(3), "cluster", "maintenance", "on", "2"); code != 0 {
+	if out, code := runAdminCommand(t, c.Node(3), "cluster", "maintenance", "on", "2"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
-	leadsNothing := func(context.Context) error {
-		for _, at := range healthAt(t, c.Node(1)).Nodes {
+	checkNoLeaders := func(context.Context) error {
+		for _, at := range clusterHealth(t, c.Node(1)).Nodes {
 			if at.ID == metadata.NodeID(n.ID) && (at.Leaders != 0 || at.State != "maintenance" || at.Replicas != 9) {
 				return fmt.Errorf("%+v", at)
 			}
 		}
 		return nil
 	}
-	cluster.Eventually(t, 20*time.Second, "the node leads nothing", leadsNothing)
-	waitMayStop(t, c.Node(3), n)
+	cluster.Eventually(t, 20*time.Second, "node leads no partitions", checkNoLeaders)
+	waitSafeToRestart(t, c.Node(3), n)
 	n.Stop()
 	n.Restart()
 	c.WaitInSync("nine")
-	cluster.Consistently(t, 4*time.Second, "it goes on to lead nothing", leadsNothing)
-	cluster.Eventually(t, 20*time.Second, "a node in maintenance is told of, and no fault", func(context.Context) error {
-		if out, code := operator(t, c.Node(1), "cluster", "status"); code != 0 || !strings.Contains(out, "maintenance") {
+	cluster.Consistently(t, 4*time.Second, "node leads no partitions after the restart", checkNoLeaders)
+	cluster.Eventually(t, 20*time.Second, "status is healthy and reports maintenance", func(context.Context) error {
+		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 || !strings.Contains(out, "maintenance") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)
 		}
 		return nil
 	})
-	if out, code := operator(t, n, "cluster", "maintenance", "off", "2"); code != 0 {
+	if out, code := runAdminCommand(t, n, "cluster", "maintenance", "off", "2"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
-	waitEven(t, c)
+	waitNinePartitionsBalanced(t, c)
 	producers.StopClean(30 * time.Second)
 	load.Check(t, c, rec, "nine")
 }
 
-// twoOfThreeDown: what is wrong is named, with the reason, by the node that is left.
-func twoOfThreeDown(t *testing.T, c *cluster.Cluster) {
+// testStatusWithoutQuorum checks that the surviving node reports the unavailable partitions and the
+// cause.
+func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	waitHealthy(t, c.Node(1))
 	c.Node(3).Kill()
-	cluster.Eventually(t, 20*time.Second, "a second node is not to be stopped", func(context.Context) error {
-		out, code := operator(t, c.Node(1), "cluster", "can-restart", "2")
+	cluster.Eventually(t, 20*time.Second, "can-restart rejects a second node", func(context.Context) error {
+		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
 		if code != 1 || !strings.Contains(out, "__meta: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)") || strings.Count(out, "nine-") != 9 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
 		return nil
 	})
 	c.Node(2).Kill()
-	cluster.Eventually(t, 30*time.Second, "what waits names itself", func(context.Context) error {
-		h := healthAt(t, c.Node(1))
-		named := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
+	cluster.Eventually(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
+		h := clusterHealth(t, c.Node(1))
+		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
 			return p.Kind == health.Waiting && p.Partition == "nine-4" && p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
 		})
-		if !named || h.Healthy || h.Partitions.Leaderless != 10 {
+		if !reported || h.Healthy || h.Partitions.Leaderless != 10 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
-	if out, code := operator(t, c.Node(1), "cluster", "status"); code != 1 || !strings.Contains(out, "NOT healthy; metadata leader: unknown") {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 1 || !strings.Contains(out, "NOT healthy; metadata leader: unknown") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	c.Node(2).Restart()

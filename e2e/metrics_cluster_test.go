@@ -1,0 +1,246 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+// waitSameValue waits until n and other report the same value for a partition metric.
+func (w *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
+	w.t.Helper()
+	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
+		if got, want := w.value(n, name), w.value(other, name); got != want {
+			return fmt.Errorf("got %g, but node %d reports %g", got, other.ID, want)
+		}
+		return nil
+	})
+}
+
+// nodesByLeaderCount sorts the nodes by ascending preferred leader count. Using this order for a
+// new topic avoids a rebalance, which could move the monitored partition's leadership off node 1.
+func (w *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
+	t.Helper()
+	all, err := w.c.Admin().ListTopicsWithInternal(within(t, 10*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	preferred := map[int32]int{}
+	all.EachPartition(func(p kadm.PartitionDetail) { preferred[p.Replicas[0]]++ })
+	return slices.SortedFunc(slices.Values([]int32{3, 2, 1}), func(a, b int32) int { return preferred[a] - preferred[b] })
+}
+
+// testStorageMetrics writes 4 MiB to a new topic, fetches the first and last records, and deletes
+// the topic.
+func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
+	const sent, slack = 8 * 512 << 10, 128 << 10
+	live := func(n *cluster.Node, minBytes, maxBytes float64) {
+		t.Helper()
+		cluster.Eventually(t, 30*time.Second, "live bytes at node "+id(n), func(ctx context.Context) error {
+			m, err := n.Metrics(ctx)
+			if err != nil {
+				return err
+			}
+			if got := m.Value("troupe_storage_live_bytes"); got < minBytes || got > maxBytes {
+				return fmt.Errorf("%g, want from %g to %g", got, minBytes, maxBytes)
+			}
+			return nil
+		})
+	}
+	w.c.CreateTopicAt("stored", w.nodesByLeaderCount(t))
+	before := map[int32]cluster.Metrics{}
+	for _, n := range w.c.Nodes {
+		before[n.ID] = w.scrape(n)
+	}
+	cl := w.c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 8 {
+		produce(t, cl, &kgo.Record{Topic: "stored", Value: make([]byte, 512<<10)})
+	}
+	for _, n := range w.c.Nodes {
+		baseline := before[n.ID].Value("troupe_storage_live_bytes")
+		live(n, baseline+sent, baseline+sent+slack)
+		m := w.scrape(n)
+		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent || m.Value("troupe_storage_free_bytes") <= 0 {
+			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent", disk, n.ID, m.Value("troupe_storage_free_bytes"), sent)
+		}
+		// Each of the two topics caches at most 2 MiB.
+		if cached := m.Value("troupe_storage_cache_bytes"); cached < 512<<10 || cached > 4<<20 {
+			t.Errorf("got %g cached bytes on node %d, want between one record and 4 MiB", cached, n.ID)
+		}
+	}
+	leader := w.c.Leader("stored", 0)
+	reads := func(description string, offset int64, memory, store float64) {
+		t.Helper()
+		valueOf := func(source string) float64 {
+			return w.scrape(leader).Value("troupe_storage_reads_total", "source", source)
+		}
+		m, s := valueOf("memory"), valueOf("store")
+		w.fetchBatch(t, leader, "stored", offset, 512<<10)
+		want(t, description+" in memory", valueOf("memory")-m, memory)
+		want(t, description+" in the store", valueOf("store")-s, store)
+	}
+	reads("the first record", 0, 0, 1)
+	reads("the last record", 7, 1, 0)
+	if _, err := w.c.Admin().DeleteTopics(within(t, 20*time.Second), "stored"); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range w.c.Nodes {
+		baseline := before[n.ID].Value("troupe_storage_live_bytes")
+		live(n, baseline-slack, baseline+slack)
+	}
+}
+
+// fetchBatch fetches one batch and requires at least size bytes.
+func (w *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic string, offset int64, size int) {
+	t.Helper()
+	known, err := n.Topic(within(t, 10*time.Second), topic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.FetchOffset, p.PartitionMaxBytes = offset, 1
+	reqTopic := kmsg.NewFetchRequestTopic()
+	reqTopic.Topic, reqTopic.TopicID, reqTopic.Partitions = topic, known.TopicID, append(reqTopic.Partitions, p)
+	req := kmsg.NewPtrFetchRequest()
+	req.MinBytes, req.MaxBytes, req.Topics = 1, 1, append(req.Topics, reqTopic)
+	resp, err := req.RequestWith(within(t, 10*time.Second), n.Broker())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := resp.Topics[0].Partitions[0]; r.ErrorCode != 0 || len(r.RecordBatches) < size {
+		t.Fatalf("offset %d: error %d and %d bytes", offset, r.ErrorCode, len(r.RecordBatches))
+	}
+}
+
+// testReassignmentMetrics replaces one of two replicas. This requires three configuration changes:
+// add a learner, enter joint consensus and leave it.
+func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
+	at := w.nodesByLeaderCount(t)
+	w.c.CreateTopicAt("moved", at[:2])
+	leader, removed, added := w.c.Node(at[0]), w.c.Node(at[1]), w.c.Node(at[2])
+	m := newPartitionMetrics(t, w.c, "moved")
+	m.waitValue(leader, 1, "troupe_raft_node_state", "node_id", id(leader))
+	want(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
+	var req kadm.AlterPartitionAssignmentsReq
+	req.Assign("moved", 0, []int32{leader.ID, added.ID})
+	resp, err := w.c.Admin().AlterPartitionAssignments(within(t, 30*time.Second), req)
+	if err = errors.Join(err, resp.Error()); err != nil {
+		t.Fatal(err)
+	}
+	cluster.Eventually(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
+		at, err := removed.Metrics(ctx)
+		if err == nil && at.Has("troupe_raft_cluster_size", m.labels...) {
+			err = fmt.Errorf("node %d still exports its metrics", removed.ID)
+		}
+		return err
+	})
+	// The learner has been promoted to follower.
+	m.waitValue(added, 3, "troupe_raft_node_state", "node_id", id(added))
+	want(t, "configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 3)
+	for _, n := range []*cluster.Node{leader, added} {
+		m.waitValue(n, 2, "troupe_raft_cluster_size")
+		m.waitValue(n, 2, "troupe_raft_quorum_size")
+	}
+	m.waitValue(leader, 2, "troupe_raft_isr_size")
+}
+
+// testRPCTimeoutMetrics creates a topic while the metadata leader is paused. This must count one
+// call and one error for that node, and no error for the third node.
+func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
+	paused := w.c.Controller()
+	caller, other := w.c.Node(paused.ID%3+1), w.c.Node((paused.ID+1)%3+1)
+	valueOf := func(m cluster.Metrics, name string, n *cluster.Node) float64 {
+		return m.Value(name, "rpc_type", "submit", "target_node", id(n))
+	}
+	before := w.scrape(caller)
+	paused.Pause()
+	reqTopic := kmsg.NewCreateTopicsRequestTopic()
+	reqTopic.Topic, reqTopic.NumPartitions, reqTopic.ReplicationFactor = "unanswered", 1, 2
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, reqTopic)
+	resp, err := req.RequestWith(within(t, 15*time.Second), caller.Broker())
+	if err != nil {
+		t.Error(err)
+	} else {
+		want(t, "CreateTopics error", kerr.ErrorForCode(resp.Topics[0].ErrorCode), error(kerr.RequestTimedOut))
+	}
+	after := w.scrape(caller)
+	paused.Resume()
+	want(t, "calls", valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
+	want(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before, "troupe_raft_rpc_errors_total", paused), 1)
+	want(t, "errors for the third node", valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
+	w.c.WaitReady()
+	w.c.WaitInSync(w.topic)
+}
+
+// The default /metrics of a node with thousands of replicas stays small and quick.
+func TestMetricsOfThreeThousandPartitions(t *testing.T) {
+	if os.Getenv("E2E_LONG") == "" {
+		t.Skip("9,000 replicas take minutes; E2E_LONG=1 runs it")
+	}
+	t.Run("one node", func(t *testing.T) { testScrapeAtScale(t, 1) })
+	t.Run("three nodes", func(t *testing.T) { testScrapeAtScale(t, 3) })
+}
+
+// testScrapeAtScale creates 3,000 partitions replicated on every node and checks the size and
+// latency of /metrics.
+func testScrapeAtScale(t *testing.T, nodes int) {
+	c := cluster.Start(t, nodes, cluster.NoVerify())
+	onlyTroupe(t, c)
+	begin := time.Now()
+	for i := range 30 {
+		topic := fmt.Sprintf("many-%d", i)
+		cluster.Eventually(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
+			r, err := c.Admin().CreateTopic(ctx, 100, int16(nodes), nil, topic)
+			// An earlier attempt may have succeeded after timing out.
+			if err = errors.Join(err, r.Err); errors.Is(err, kerr.TopicAlreadyExists) {
+				return nil
+			}
+			return err
+		})
+	}
+	cluster.Eventually(t, 5*time.Minute, "every partition has its leader and followers", func(ctx context.Context) error {
+		leaders, followers := 0.0, 0.0
+		for _, n := range c.Nodes {
+			m, err := n.Metrics(ctx)
+			if err != nil {
+				return err
+			}
+			leaders, followers = leaders+m.Value("troupe_raft_leader_count"), followers+m.Value("troupe_raft_follower_count")
+		}
+		if leaders != 3001 || followers != 3001*float64(nodes-1) { // including the metadata Raft group
+			return fmt.Errorf("%g leaders and %g followers", leaders, followers)
+		}
+		return nil
+	})
+	t.Logf("3,000 partitions with %d replicas were led after %s", nodes, time.Since(begin))
+	for _, n := range c.Nodes {
+		fastest := time.Hour // Use the best of five to reduce noise from other processes.
+		for range 5 {
+			begin := time.Now()
+			text, err := n.Get(within(t, 20*time.Second), "/metrics")
+			took := time.Since(begin)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Logf("node %d: %d bytes in %s", n.ID, len(text), took)
+			if fastest = min(fastest, took); len(text) > 5<<20 {
+				t.Errorf("node %d: /metrics is %d bytes, want at most 5 MiB", n.ID, len(text))
+			}
+		}
+		if fastest > time.Second {
+			t.Errorf("node %d: fastest scrape took %s, want at most 1s", n.ID, fastest)
+		}
+	}
+}

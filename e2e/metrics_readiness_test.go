@@ -1,0 +1,436 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+)
+
+// bootstrapIndex is the initial log index of every Raft group.
+const bootstrapIndex = 10
+
+// partitionMetrics reads the metrics for partition 0 of a topic from any node.
+type partitionMetrics struct {
+	t      *testing.T
+	c      *cluster.Cluster
+	topic  string
+	labels []string
+}
+
+func newPartitionMetrics(t *testing.T, c *cluster.Cluster, topic string) *partitionMetrics {
+	return &partitionMetrics{t, c, topic, []string{"topic", topic, "partition", "0"}}
+}
+
+// scrape returns a node's metrics or fails the test.
+func (w *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
+	w.t.Helper()
+	m, err := n.Metrics(within(w.t, 5*time.Second))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return m
+}
+
+// value returns a partition metric from n and fails the test if it is missing.
+func (w *partitionMetrics) value(n *cluster.Node, name string, labels ...string) float64 {
+	w.t.Helper()
+	m := w.scrape(n)
+	if labels = append(labels, w.labels...); !m.Has(name, labels...) {
+		w.t.Fatalf("node %d does not export %s %v", n.ID, name, labels)
+	}
+	return m.Value(name, labels...)
+}
+
+// sumOverNodes sums a partition metric over all running nodes.
+func (w *partitionMetrics) sumOverNodes(name string, labels ...string) (sum float64) {
+	w.t.Helper()
+	for _, n := range w.c.Running() {
+		sum += w.scrape(n).Value(name, append(labels, w.labels...)...)
+	}
+	return sum
+}
+
+// waitValue waits until a partition metric on n equals want.
+func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
+	w.t.Helper()
+	labels = append(labels, w.labels...)
+	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID), func(ctx context.Context) error {
+		m, err := n.Metrics(ctx)
+		if err != nil {
+			return err
+		}
+		if got := m.Value(name, labels...); got != want || !m.Has(name, labels...) {
+			return fmt.Errorf("got %g, want %g", got, want)
+		}
+		return nil
+	})
+}
+
+// TestMetricsMatchWorkload checks metric values against a known sequence of operations.
+func TestMetricsMatchWorkload(t *testing.T) {
+	c := cluster.Start(t, 3)
+	onlyTroupe(t, c)
+	c.CreateTopicAt("told", []int32{1, 2, 3})
+	w := newPartitionMetrics(t, c, "told")
+	cluster.Eventually(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
+		if l := c.Leader("told", 0); l.ID != 1 {
+			return fmt.Errorf("leader is node %d", l.ID)
+		}
+		return nil
+	})
+	t.Run("produce", w.testProduceMetrics)
+	t.Run("state", w.testSteadyStateMetrics)
+	t.Run("groups", w.testGroupLagMetrics)
+	t.Run("snapshots", w.testSnapshotMetrics)
+	t.Run("storage", w.testStorageMetrics)
+	t.Run("nodes", w.testNodeMetrics)
+	t.Run("a replica is replaced", w.testReassignmentMetrics)
+	t.Run("a paused follower and an election", w.testLagAndElectionMetrics)
+	t.Run("RPC timeout", w.testRPCTimeoutMetrics)
+	t.Run("metadata by snapshot", w.testMetadataSnapshotMetrics)
+}
+
+// testProduceMetrics sends ten sequential requests, each of which causes one proposal, entry and
+// commit.
+func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
+	leader := w.c.Node(1)
+	cl := leader.Client(manual(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
+	before := map[int32]cluster.Metrics{}
+	for _, n := range w.c.Nodes {
+		w.waitSameValue(n, leader, "troupe_raft_commit_index")
+		before[n.ID] = w.scrape(n)
+	}
+	records, _ := numbered(w.topic, 0, "r", 10)
+	begin := time.Now()
+	produce(t, cl, records...)
+	took := time.Since(begin)
+	delta := func(name string, labels ...string) float64 {
+		return w.scrape(leader).Value(name, labels...) - before[leader.ID].Value(name, labels...)
+	}
+	want(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
+	want(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
+	samples := w.scrape(leader).Count("troupe_raft_commit_latency_ms") - before[leader.ID].Count("troupe_raft_commit_latency_ms")
+	ms := delta("troupe_raft_commit_latency_ms")
+	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 || float64(samples) > 10+metadataCommits {
+		t.Errorf("got %d commit latency samples, want 10 plus at most %g for metadata commands", samples, metadataCommits)
+	}
+	if ms <= 0 || samples == 10 && ms > float64(took.Microseconds())/1000 {
+		t.Errorf("ten commits took %g ms, the client waited for them %s", ms, took)
+	}
+	// A request is counted after its response is sent.
+	w.waitEqual(leader, "produce requests", func(m cluster.Metrics) (got, want float64) {
+		successLabels := []string{"api", "Produce", "error", "NONE"}
+		return m.Value("troupe_requests_total", successLabels...), before[leader.ID].Value("troupe_requests_total", successLabels...) + 10
+	})
+	if all := delta("troupe_request_latency_ms", "api", "Produce"); samples == 10 && all <= ms || all > float64(took.Microseconds())/1000 {
+		t.Errorf("ten requests took %g ms with their commits, the client waited %s", all, took)
+	}
+	// Both metrics are totals over all Raft groups since startup.
+	w.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
+		return m.Value("troupe_raft_commit_batch_size"), m.Value("troupe_raft_commits_total")
+	})
+	want(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", w.labels...), 0)
+	// Each entry is sent before the next is proposed, but appends to a slow follower may be
+	// batched.
+	withEntries := float64(w.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count("troupe_raft_append_entries_size_bytes"))
+	if sent := delta("troupe_raft_append_entries_sent_total"); withEntries < 10 || sent < withEntries {
+		t.Errorf("%g appends were sent, %g with entries, want ten at least", sent, withEntries)
+	}
+	// An entry is the record batch and 24 bytes; each went to two followers.
+	bytes := 2 * (delta("troupe_produce_bytes_total", w.labels...) + 10*24)
+	cluster.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
+		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes || withEntries == 20 && samples == 10 && got != bytes {
+			return fmt.Errorf("%g bytes of appends, want %g", got, bytes)
+		}
+		return nil
+	})
+	cluster.Eventually(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
+		sent := delta("troupe_raft_append_entries_sent_total", w.labels...)
+		received := 0.0
+		for _, n := range w.c.Nodes[1:] {
+			received += w.scrape(n).Value("troupe_raft_append_entries_received_total", w.labels...) - before[n.ID].Value("troupe_raft_append_entries_received_total", w.labels...)
+		}
+		// One message per peer may have been in flight at the baseline.
+		if off := sent - received; off < -2 || off > 2 {
+			return fmt.Errorf("%g of %g", received, sent)
+		}
+		return nil
+	})
+	for _, n := range w.c.Nodes[1:] {
+		w.waitValue(n, before[n.ID].Value("troupe_raft_commits_total", w.labels...)+10, "troupe_raft_commits_total")
+	}
+}
+
+// testSteadyStateMetrics compares an idle partition's metrics across its three replicas.
+func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
+	leader := w.c.Node(1)
+	commit := w.value(leader, "troupe_raft_commit_index")
+	states := map[int32]float64{1: 1, 2: 3, 3: 3}
+	for _, n := range w.c.Nodes {
+		w.waitValue(n, commit, "troupe_raft_commit_index")
+		w.waitValue(n, commit, "troupe_raft_last_applied")
+		want(t, "term", w.value(n, "troupe_raft_current_term"), w.value(leader, "troupe_raft_current_term"))
+		want(t, "state of node "+id(n), w.value(n, "troupe_raft_node_state", "node_id", id(n)), states[n.ID])
+		want(t, "entries", w.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
+		want(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"), w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
+		want(t, "members", w.value(n, "troupe_raft_cluster_size"), 3)
+		want(t, "quorum", w.value(n, "troupe_raft_quorum_size"), 2)
+		want(t, "high watermark", w.value(n, "troupe_partition_high_watermark"), 10)
+		want(t, "configuration changes", w.value(n, "troupe_raft_config_changes_total"), 0)
+		m := w.scrape(n)
+		// Each node hosts the partition and the metadata Raft group.
+		want(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
+		want(t, "leaders", m.Value("troupe_raft_leader_count"), m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
+		want(t, "nodes", m.Value("troupe_nodes_up"), 3)
+	}
+	w.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
+	for _, n := range w.c.Nodes[1:] {
+		w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", id(n))
+		w.waitValue(leader, 0, "troupe_raft_follower_lag_ms", "follower_id", id(n))
+		if w.scrape(n).Has("troupe_raft_isr_size", w.labels...) {
+			t.Errorf("follower node %d exports the ISR size", n.ID)
+		}
+	}
+	// Each RPC is counted once. Creating a topic on a metadata follower requires two: one to catch
+	// up and one to create the topic.
+	caller := w.c.Node(w.c.Controller().ID%3 + 1)
+	controller := id(w.c.Controller())
+	before := w.scrape(caller)
+	createAt(t, caller, "asked", 3)
+	after := w.scrape(caller)
+	for _, rpc := range []string{"submit", "place"} {
+		labels := []string{"rpc_type", rpc, "target_node", controller}
+		increase := func(name string) float64 { return after.Value(name, labels...) - before.Value(name, labels...) }
+		want(t, rpc+" calls", increase("troupe_raft_rpc_calls_total"), 1)
+		want(t, rpc+" errors", increase("troupe_raft_rpc_errors_total"), 0)
+		const latency = "troupe_raft_rpc_latency_ms"
+		want(t, rpc+" latencies", after.Count(latency, labels...)-before.Count(latency, labels...), 1)
+	}
+}
+
+// testGroupLagMetrics commits offset 4 of 10 and checks the lag in records and seconds.
+func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
+	admin := w.c.Admin()
+	ctx := within(t, 30*time.Second)
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: 4, LeaderEpoch: -1})
+	cluster.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
+		_, err := admin.CommitOffsets(ctx, "slow", offsets)
+		return err
+	})
+	consumer := w.c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: {0: kgo.NewOffset().At(4)}}))
+	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
+	consumer.Close() // Later subtests count fetched bytes.
+	labels := append([]string{"group", "slow"}, w.labels...)
+	cluster.Eventually(t, 10*time.Second, "the group's coordinator shows its lag", func(ctx context.Context) error {
+		exporters := 0
+		for _, n := range w.c.Nodes {
+			m, err := n.Metrics(ctx)
+			if err != nil {
+				return err
+			}
+			if !m.Has("troupe_group_lag_records", labels...) {
+				continue
+			}
+			exporters++
+			want(t, "lag in records", m.Value("troupe_group_lag_records", labels...), 6)
+			age := time.Since(timestamp).Seconds()
+			if lag := m.Value("troupe_group_lag_seconds", labels...); lag > age || lag < age-5.1 {
+				t.Errorf("got lag %g s, but the oldest unconsumed record is %g s old", lag, age)
+			}
+		}
+		if exporters != 1 {
+			return fmt.Errorf("%d nodes export the lag, want 1", exporters)
+		}
+		return nil
+	})
+}
+
+// testSnapshotMetrics produces 2 MiB to trigger a snapshot on every replica.
+func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
+	large := make([]byte, 512<<10)
+	cl := w.c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 4 {
+		produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: large})
+	}
+	for _, n := range w.c.Nodes {
+		cluster.Eventually(t, 20*time.Second, "a snapshot is taken at node "+id(n), func(context.Context) error {
+			taken := w.value(n, "troupe_raft_snapshot_count")
+			// A snapshot is persisted with the next write. A follower that received all entries in
+			// one batch needs another record.
+			if taken == 0 {
+				produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: []byte("next")})
+				return fmt.Errorf("no snapshot yet")
+			}
+			m := w.scrape(n)
+			if created := m.Count("troupe_raft_snapshot_create_latency_ms"); float64(created) < taken || m.Value("troupe_raft_snapshot_create_latency_ms") <= 0 {
+				return fmt.Errorf("%g taken, %d durable", taken, created)
+			}
+			last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
+			if last <= bootstrapIndex || last > applied || w.value(n, "troupe_raft_snapshot_size_bytes") <= 0 {
+				t.Errorf("invalid snapshot metrics: last index %g, applied index %g", last, applied)
+			}
+			return nil
+		})
+	}
+}
+
+// testLagAndElectionMetrics pauses a follower and appends seven entries, expecting a lag of 7 and
+// an ISR of 2. It then kills the leader and resumes the follower. The third node must win one
+// election with two votes and see a rejected append.
+func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
+	leader, successor, follower := w.c.Node(1), w.c.Node(2), w.c.Node(3)
+	w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", id(follower))
+	follower.Pause()
+	records, _ := numbered(w.topic, 0, "lag", 7)
+	cl := leader.Client(manual(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
+	begin := time.Now()
+	produce(t, cl, records[0])
+	first := time.Now()
+	produce(t, cl, records[1:]...)
+	w.waitValue(leader, 2, "troupe_raft_isr_size")
+	minLag := time.Since(first)
+	m := w.scrape(leader)
+	maxLag := time.Since(begin)
+	labels := append([]string{"follower_id", id(follower)}, w.labels...)
+	want(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
+	if lag := m.Value("troupe_raft_follower_lag_ms", labels...); lag < float64(minLag.Milliseconds()) || lag > float64(maxLag.Milliseconds())+15 {
+		t.Errorf("the lag is %g ms, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
+	}
+	want(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
+
+	term := w.value(successor, "troupe_raft_current_term")
+	won := w.value(successor, "troupe_raft_election_count", "result", "won")
+	elected := w.scrape(successor).Count("troupe_raft_election_latency_ms")
+	leader.Kill()
+	follower.Resume()
+	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", id(successor))
+	w.waitValue(successor, 2, "troupe_raft_isr_size")
+	want(t, "elections won by the successor", w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
+	want(t, "elections won by the follower", w.value(follower, "troupe_raft_election_count", "result", "won"), 0)
+	want(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
+	if now := w.value(successor, "troupe_raft_current_term"); now <= term {
+		t.Errorf("the term is %g after the election, it was %g", now, term)
+	}
+	m = w.scrape(successor)
+	if n := m.Count("troupe_raft_election_latency_ms"); n <= elected {
+		t.Errorf("got %d election latency samples, want more than %d", n, elected)
+	}
+	if n := w.value(successor, "troupe_raft_append_entries_rejected_total"); n < 1 {
+		t.Error("lagging follower rejected no appends")
+	}
+	for _, n := range []*cluster.Node{successor, follower} {
+		want(t, "nodes up", w.scrape(n).Value("troupe_nodes_up"), 2)
+	}
+	leader.Restart()
+	w.c.WaitInSync(w.topic)
+	// The preferred leader regains leadership.
+	w.waitValue(leader, 1, "troupe_raft_node_state", "node_id", id(leader))
+	w.waitValue(leader, 3, "troupe_raft_isr_size")
+}
+
+// testMetadataSnapshotMetrics trims the metadata log while a node is down, so that the node needs a
+// snapshot.
+func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
+	offline := w.c.Node(w.c.Controller().ID%3 + 1)
+	meta := &partitionMetrics{t, w.c, "__meta", []string{"topic", "__meta", "partition", "0"}}
+	offline.Stop()
+	cl := w.c.Controller().Client()
+	var all sync.WaitGroup
+	for range 32 {
+		all.Go(func() {
+			for range 70 {
+				value := "1000"
+				req := kadm.AlterConfig{Op: kadm.SetConfig, Name: "segment.ms", Value: &value}
+				if _, err := kadm.NewClient(cl).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{req}, w.topic); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+	leader := w.c.Controller()
+	if n := meta.value(leader, "troupe_raft_log_compactions_total"); n < 1 {
+		t.Errorf("%g compactions of __meta after 2,240 changes", n)
+	}
+	entries, commit := meta.value(leader, "troupe_raft_log_size_entries"), meta.value(leader, "troupe_raft_commit_index")
+	if entries >= commit-bootstrapIndex {
+		t.Errorf("metadata log retains %g of %g entries, want it trimmed", entries, commit-bootstrapIndex)
+	}
+	offline.Restart()
+	meta.waitSameValue(offline, leader, "troupe_raft_commit_index")
+	if n := meta.value(offline, "troupe_raft_snapshot_transfers_total", "direction", "received"); n < 1 {
+		t.Error("restarted node received no snapshot")
+	}
+	if n := meta.sumOverNodes("troupe_raft_snapshot_transfers_total", "direction", "sent"); n < 1 {
+		t.Error("no node sent a snapshot")
+	}
+	m := meta.scrape(offline)
+	if m.Count("troupe_raft_snapshot_apply_latency_ms") < 1 || m.Value("troupe_raft_snapshot_apply_latency_ms") <= 0 {
+		t.Error("snapshot apply latency was not recorded")
+	}
+	if last := meta.value(offline, "troupe_raft_snapshot_last_index"); last <= bootstrapIndex || last > commit {
+		t.Errorf("invalid snapshot index %g for commit index %g", last, commit)
+	}
+	w.c.WaitInSync(w.topic)
+}
+
+// A node is live but not ready before it joins a cluster, and becomes unready while draining.
+func TestReadiness(t *testing.T) {
+	c := cluster.New(t, 3, cluster.NoVerify())
+	onlyTroupe(t, c)
+	alone := c.Node(1)
+	alone.Start()
+	cluster.Eventually(t, 20*time.Second, "node without peers is healthy but not ready", func(ctx context.Context) error {
+		if _, err := alone.Get(ctx, "/healthz"); err != nil {
+			return err
+		}
+		if err := alone.Ready(ctx); err == nil {
+			t.Fatal("node is ready without a cluster")
+		}
+		return nil
+	})
+	c.Node(2).Start()
+	c.Node(3).Start()
+	c.WaitReady()
+	c.CreateTopicAt("ready", []int32{1, 2, 3})
+	stopped := make(chan struct{})
+	unready := make(chan bool, 1)
+	go func() {
+		seen := false
+		for {
+			select {
+			case <-stopped:
+				unready <- seen
+				return
+			default:
+			}
+			r, err := http.Get("http://" + alone.MetricsAddr() + "/readyz")
+			if err == nil {
+				seen = seen || r.StatusCode == http.StatusServiceUnavailable
+				r.Body.Close()
+			}
+		}
+	}()
+	begin := time.Now()
+	alone.Stop()
+	close(stopped)
+	if took := time.Since(begin); took > 10*time.Second {
+		t.Errorf("stopping took %s, at most 10 s are allowed", took)
+	}
+	if !<-unready {
+		t.Error("node remained ready while draining")
+	}
+	if leaders := c.WaitLeaders("ready"); leaders[0] == 1 {
+		t.Error("leadership was not transferred")
+	}
+}
