@@ -14,28 +14,29 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-const ofMetrics = kmsg.ConfigResourceTypeClientMetrics
+const metricsResource = kmsg.ConfigResourceTypeClientMetrics
 
-// subscription tells the settings of a subscription that somebody has set.
-func subscription(t *testing.T, c Cluster, name string) string {
+// subscriptionOverrides returns a subscription's explicit settings as space-separated name=value
+// pairs.
+func subscriptionOverrides(t *testing.T, c Cluster, name string) string {
 	t.Helper()
-	var own []string
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(ofMetrics, name)).Resources[0]
-	for _, one := range got.Configs {
-		if one.Source == kmsg.ConfigSourceClientMetricsConfig {
-			own = append(own, one.Name+"="+*one.Value)
+	var overrides []string
+	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(metricsResource, name)).Resources[0]
+	for _, tc := range got.Configs {
+		if tc.Source == kmsg.ConfigSourceClientMetricsConfig {
+			overrides = append(overrides, tc.Name+"="+*tc.Value)
 		}
 	}
 	if len(got.Configs) != 3 {
-		t.Errorf("%d settings of %q: %v", len(got.Configs), name, told(got.ErrorCode, got.ErrorMessage))
+		t.Errorf("got %d settings for %q (error %v), want 3", len(got.Configs), name, told(got.ErrorCode, got.ErrorMessage))
 	}
-	return strings.Join(own, " ")
+	return strings.Join(overrides, " ")
 }
 
-func TestSubscriptionsAreSettings(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+func TestClientMetricsIncrementalAlter(t *testing.T) {
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	const set, remove, add, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete, kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract
-	for i, one := range []struct {
+	for i, tc := range []struct {
 		name, setting, value string
 		op                   kmsg.IncrementalAlterConfigOp
 		want                 *kerr.Error
@@ -54,81 +55,83 @@ func TestSubscriptionsAreSettings(t *testing.T) {
 		{"s", "metrics", "", remove, nil, "", ""},
 	} {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-		r.Version, resource.ResourceType, resource.ResourceName = 1, ofMetrics, one.name
-		resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: one.setting, Op: one.op, Value: &one.value}}
+		r.Version, resource.ResourceType, resource.ResourceName = 1, metricsResource, tc.name
+		resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.setting, Op: tc.op, Value: &tc.value}}
 		r.Resources = append(r.Resources, resource)
 		got := answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-		says(t, fmt.Sprint("change ", i+1), told(got.ErrorCode, got.ErrorMessage), one.want, one.text)
-		if after := subscription(t, c, "s"); one.name != "" && after != one.after {
-			t.Errorf("after change %d it is %s", i+1, after)
+		assertKafkaError(t, fmt.Sprint("change ", i+1), told(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
+		if after := subscriptionOverrides(t, c, "s"); tc.name != "" && after != tc.after {
+			t.Errorf("unexpected settings after change %d: %s", i+1, after)
 		}
 	}
 	if len(c.Image().ClientMetrics) != 0 {
-		t.Error("a subscription without settings is still there")
+		t.Error("subscription still exists after its last setting was deleted")
 	}
 }
 
-func TestSubscriptionsAreReplacedAndListed(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+func TestClientMetricsReplaceAndList(t *testing.T) {
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, setting := range []string{"metrics", "match", "metrics"} {
 		r, value := kmsg.NewPtrAlterConfigsRequest(), "client_id=x"
-		r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: ofMetrics, ResourceName: "s", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &value}}}}
-		if code := answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 || subscription(t, c, "s") != setting+"=client_id=x" {
-			t.Errorf("%v: %s", kerr.ErrorForCode(code), subscription(t, c, "s"))
+		r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &value}}}}
+		if code := answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 || subscriptionOverrides(t, c, "s") != setting+"=client_id=x" {
+			t.Errorf("%v: %s", kerr.ErrorForCode(code), subscriptionOverrides(t, c, "s"))
 		}
 	}
-	r := kmsg.NewPtrListConfigResourcesRequest() // of version 0, as kafka-client-metrics.sh before 4.1
+	r := kmsg.NewPtrListConfigResourcesRequest() // Version 0, as sent by kafka-client-metrics.sh before 4.1.
 	if got := answer[*kmsg.ListConfigResourcesResponse](t, c, listConfigResources, r).ConfigResources; len(got) != 1 || got[0].Name != "s" {
-		t.Errorf("listed are %v", got)
+		t.Errorf("got resources %v, want only s", got)
 	}
 }
 
-// They belong to the cluster, as in Kafka.
-func TestSubscriptionsNeedRightsOnTheCluster(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
-	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Cluster })
-	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(ofMetrics, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
-		t.Errorf("described: %v", kerr.ErrorForCode(code))
+// As in Kafka, subscriptions are authorized on the cluster resource.
+func TestClientMetricsRequireClusterACL(t *testing.T) {
+	c := &bounded{newFakeCluster(t, 3), 1000}
+	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Cluster })
+	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+		t.Errorf("DescribeConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 	r := kmsg.NewPtrAlterConfigsRequest()
-	r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: ofMetrics, ResourceName: "s"}}
+	r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s"}}
 	if code := answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
-		t.Errorf("altered: %v", kerr.ErrorForCode(code))
+		t.Errorf("AlterConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 }
 
-// untold is a cluster in which nobody wants metrics of clients.
-type untold struct{ *operated }
+// noTelemetryCluster is a cluster without a client metrics receiver.
+type noTelemetryCluster struct{ *fakeCluster }
 
-func (u untold) ClientMetrics() *clientmetrics.Keeper { return clientmetrics.NewKeeper(nil, nil) }
+func (u noTelemetryCluster) ClientMetrics() *clientmetrics.Keeper {
+	return clientmetrics.NewKeeper(nil, nil)
+}
 
-// As Kafka's brokers without a plugin for it.
-func TestClientsAreAskedOnlyWhereSomebodyWantsToKnow(t *testing.T) {
-	table := NewTable(untold{&operated{}}, nil, nil, nil, slog.New(slog.DiscardHandler))
+// This matches a Kafka broker without a client telemetry plugin.
+func TestTelemetryAPIsNotAdvertisedWithoutReceiver(t *testing.T) {
+	table := NewTable(noTelemetryCluster{&fakeCluster{}}, nil, nil, nil, slog.New(slog.DiscardHandler))
 	if len(table.versions) != len(apis)-2 || !table.Supports(int16(kmsg.PushTelemetry), 0) {
-		t.Errorf("%d of %d are advertised", len(table.versions), len(apis))
+		t.Errorf("%d of %d APIs are advertised, want the two telemetry APIs served but not advertised", len(table.versions), len(apis))
 	}
 }
 
-// What a part of the cluster's nodes would not understand is refused, also when it is only tried.
-func TestSettingsWaitForTheLevel(t *testing.T) {
+// Settings that older nodes cannot read are rejected, even in validate-only requests.
+func TestAlterConfigsRequiresFeatureLevel(t *testing.T) {
 	c := newGuarding(t, map[string]int16{metadata.ClusterVersion: metadata.Level4 - 1})
-	for _, one := range []struct {
+	for _, tc := range []struct {
 		kind        kmsg.ConfigResourceType
 		name, value string
 		want        *kerr.Error
 	}{
-		{ofMetrics, "metrics", "a.", kerr.UnsupportedVersion},
+		{metricsResource, "metrics", "a.", kerr.UnsupportedVersion},
 		{kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "by_duration:P7D", kerr.UnsupportedVersion},
 		{kmsg.ConfigResourceTypeGroupConfig, "share.auto.offset.reset", "earliest", nil},
 	} {
-		for _, only := range []bool{true, false} {
+		for _, validateOnly := range []bool{true, false} {
 			r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-			r.Version, r.ValidateOnly, resource.ResourceType, resource.ResourceName = 1, only, one.kind, "s"
-			resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: one.name, Value: &one.value}}
+			r.Version, r.ValidateOnly, resource.ResourceType, resource.ResourceName = 1, validateOnly, tc.kind, "s"
+			resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.name, Value: &tc.value}}
 			r.Resources = append(r.Resources, resource)
 			got := answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-			says(t, one.name+"="+one.value, told(got.ErrorCode, got.ErrorMessage), one.want, "")
+			assertKafkaError(t, tc.name+"="+tc.value, told(got.ErrorCode, got.ErrorMessage), tc.want, "")
 		}
 	}
 }

@@ -16,15 +16,15 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// A client that has used more than it may writes nothing more before it has been silent, though it
-// has sent the next request ahead.
-func TestWhatIsSentAheadWaitsForTheQuota(t *testing.T) {
+// A pipelined Produce request is not processed until the previous request's throttle time has
+// elapsed.
+func TestProduceQuotaDelaysPipelinedRequests(t *testing.T) {
 	c := newCluster(t, map[string]string{"message.timestamp.type": "LogAppendTime"})
 	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	id, first, second := "greedy", batch.Build(values(1000)), batch.Build(values(1))
-	rate := math.Round(float64(len(first)) / 10.5) // ten seconds' worth are saved up
+	rate := math.Round(float64(len(first)) / 10.5) // The burst allowance is ten seconds of quota.
 	set, err := kadm.NewClient(c.Client).AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
 	}})
@@ -37,35 +37,35 @@ func TestWhatIsSentAheadWaitsForTheQuota(t *testing.T) {
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(30 * time.Second))
-	var ahead []byte
+	var pipelined []byte
 	for _, records := range [][]byte{first, second} {
 		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 		topic.Topic, partition.Records = c.topic, records
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Version, r.Acks, r.TimeoutMillis, r.Topics = 8, -1, 10_000, append(r.Topics, topic)
-		ahead = append(ahead, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)).AppendRequest(nil, r, 0)...)
+		pipelined = append(pipelined, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)).AppendRequest(nil, r, 0)...)
 	}
-	if _, err := conn.Write(ahead); err != nil {
+	if _, err := conn.Write(pipelined); err != nil {
 		t.Fatal(err)
 	}
-	one, two := produced(t, conn), produced(t, conn)
-	apart := two.Topics[0].Partitions[0].LogAppendTime - one.Topics[0].Partitions[0].LogAppendTime
-	if apart < int64(one.ThrottleMillis)-2 { // both are rounded
-		t.Errorf("the client is told to be silent for %d ms, and writes again after %d", one.ThrottleMillis, apart)
+	one, two := readProduceResponse(t, conn), readProduceResponse(t, conn)
+	gapMS := two.Topics[0].Partitions[0].LogAppendTime - one.Topics[0].Partitions[0].LogAppendTime
+	if gapMS < int64(one.ThrottleMillis)-2 { // both are rounded
+		t.Errorf("throttle time is %d ms, but the next append followed after %d ms", one.ThrottleMillis, gapMS)
 	}
 }
 
-// produced reads the answer to a produce request of version 8.
-func produced(t *testing.T, conn net.Conn) *kmsg.ProduceResponse {
+// readProduceResponse reads a version 8 Produce response and requires it to be successful.
+func readProduceResponse(t *testing.T, conn net.Conn) *kmsg.ProduceResponse {
 	t.Helper()
-	head, answer := make([]byte, 8), kmsg.NewPtrProduceResponse()
-	answer.Version = 8
+	head, response := make([]byte, 8), kmsg.NewPtrProduceResponse()
+	response.Version = 8
 	if _, err := io.ReadFull(conn, head); err != nil {
 		t.Fatal(err)
 	}
 	body := make([]byte, binary.BigEndian.Uint32(head)-4)
-	if _, err := io.ReadFull(conn, body); err != nil || answer.ReadFrom(body) != nil || answer.Topics[0].Partitions[0].ErrorCode != 0 {
-		t.Fatalf("%+v %v", answer, err)
+	if _, err := io.ReadFull(conn, body); err != nil || response.ReadFrom(body) != nil || response.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatalf("%+v %v", response, err)
 	}
-	return answer
+	return response
 }

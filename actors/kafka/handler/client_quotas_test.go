@@ -16,8 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// entry asks for a quota of a client id; nil is every other.
-func entry(kind string, name *string, key string, value float64) kmsg.AlterClientQuotasRequestEntry {
+// quotaEntry returns a request entry that sets one quota. A nil name selects the default entity.
+func quotaEntry(kind string, name *string, key string, value float64) kmsg.AlterClientQuotasRequestEntry {
 	return kmsg.AlterClientQuotasRequestEntry{
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: name}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}},
 	}
@@ -27,8 +27,8 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 	c, id := newGuarding(t, metadata.LatestLevels()), "c"
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
-		entry("client-id", &id, "producer_byte_rate", 100), entry("client-id", &id, "consumer_byte_rate", 100), entry("user", nil, "request_percentage", 0.5),
-		entry("user", &id, "connection_creation_rate", 1), entry("ip", &id, "connection_creation_rate", 1), entry("group", &id, "x", 1),
+		quotaEntry("client-id", &id, "producer_byte_rate", 100), quotaEntry("client-id", &id, "consumer_byte_rate", 100), quotaEntry("user", nil, "request_percentage", 0.5),
+		quotaEntry("user", &id, "connection_creation_rate", 1), quotaEntry("ip", &id, "connection_creation_rate", 1), quotaEntry("group", &id, "x", 1),
 	}
 	r.ValidateOnly = true
 	for range 2 {
@@ -40,7 +40,7 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 		if r.ValidateOnly && c.Image().Quotas != nil {
-			t.Error("a request that only validates changes quotas")
+			t.Error("validate-only request changed the quotas")
 		}
 		r.ValidateOnly = false
 	}
@@ -65,19 +65,20 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 	}
 }
 
-// quoted is a cluster that counts what clients use.
-type quoted struct {
+// quotaCluster is a fake cluster that tracks quota usage.
+type quotaCluster struct {
 	guarding
-	keeper *quota.Keeper
+	tracker *quota.Keeper
 }
 
-func (q quoted) Quotas() *quota.Keeper { return q.keeper }
+func (q quotaCluster) Quotas() *quota.Keeper { return q.tracker }
 
-// KIP-599: who creates too many partitions is refused if the client knows of that, else it waits.
-func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+// Requests over the mutation quota are rejected if their version supports KIP-599, and are
+// otherwise throttled.
+func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
-	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "controller_mutation_rate", 1)}
+	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	create := func(version int16) (*kmsg.CreateTopicsResponse, error) {
 		p := server.NewPending()
@@ -92,21 +93,20 @@ func TestChangesOfTheMetadataAreThrottled(t *testing.T) {
 		})
 		return p.Response().(*kmsg.CreateTopicsResponse), err
 	}
-	for at, version := range []int16{6, 6, 5, 5} {
+	for i, version := range []int16{6, 6, 5, 5} {
 		got, err := create(version)
 		wait := time.Duration(got.ThrottleMillis) * time.Millisecond
-		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (at == 1) || wait < 4*time.Second {
-			t.Errorf("request %d: %v, to be silent for %v", at, err, wait)
+		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (i == 1) || wait < 4*time.Second {
+			t.Errorf("request %d: unexpected error %v or throttle time %v", i, err, wait)
 		}
 	}
 }
 
-// Before login everybody has the same name: what one of them uses must not keep the others from
-// logging in.
-func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+// Unauthenticated clients share one principal, so a quota would let one client block all logins.
+func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
-	r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "request_percentage", 1)}
+	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "request_percentage", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	security, err := authn.New(authn.Options{Listeners: []string{"SASL_PLAINTEXT"}})
 	if err != nil {
@@ -125,13 +125,13 @@ func TestWhoHasNotLoggedInHasNoQuota(t *testing.T) {
 	}
 }
 
-// A fetch waits for as long as its client likes. If it went by the quotas of its arrival, each of
-// its looks would have the meter forgive what is owed by a lower one.
-func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
-	c := quoted{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+// A fetch can wait indefinitely. If it used the quotas from its arrival time, each retry would
+// erase the debt accrued under a newer, lower quota.
+func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
 	alter := func(rate float64, remove bool) {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
-		r.Entries = []kmsg.AlterClientQuotasRequestEntry{entry("user", nil, "consumer_byte_rate", rate)}
+		r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "consumer_byte_rate", rate)}
 		r.Entries[0].Ops[0].Remove = remove
 		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	}
@@ -140,29 +140,30 @@ func TestAWaitingFetchGoesByTheQuotaOfNow(t *testing.T) {
 	waiting.From.Principal.Name = "u"
 	waiting.handleWithQuotas(c.Image().Quotas, func(*Call) {})
 	alter(100, false)
-	c.keeper.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
-	if overdrawn, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); !overdrawn || limit != 1000 {
-		t.Errorf("overdrawn %v, may have %d bytes", overdrawn, limit)
+	c.tracker.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
+	if overQuota, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); !overQuota || limit != 1000 {
+		t.Errorf("got over quota %v and limit %d bytes, want true and 1000", overQuota, limit)
 	}
-	if !c.keeper.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
-		t.Error("the debt is forgiven")
+	if !c.tracker.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
+		t.Error("the waiting fetch erased the quota debt")
 	}
 	alter(0, true)
-	if overdrawn, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); overdrawn || limit != 1<<20 {
-		t.Errorf("without any quota: overdrawn %v, may have %d bytes", overdrawn, limit)
+	if overQuota, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); overQuota || limit != 1<<20 {
+		t.Errorf("without quotas: got over quota %v and limit %d bytes, want false and 1 MiB", overQuota, limit)
 	}
 }
 
-// kafka-configs describes an entity before it removes a quota, and Java writes addresses in full.
-func TestAnAddressIsFoundAsItWasGiven(t *testing.T) {
+// kafka-configs describes an entity before removing its quota, and Java sends IPv6 addresses in
+// expanded form.
+func TestDescribeClientQuotasNormalizesIP(t *testing.T) {
 	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
 		c := newGuarding(t, metadata.LatestLevels())
-		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("ip", &ip, "connection_creation_rate", 1)}}
+		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("ip", &ip, "connection_creation_rate", 1)}}
 		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
 		for requested, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
 			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(requested)}}}
 			if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
-				t.Errorf("a quota of %s, asked for as %s: %+v", ip, requested, got)
+				t.Errorf("quota on %s, filter %s: unexpected response %+v", ip, requested, got)
 			}
 		}
 	}

@@ -10,18 +10,19 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 )
 
-// A client's name for itself stays for as long as its connection: a stranger may send megabytes.
-func TestSoftwareIsRememberedByAShortName(t *testing.T) {
+// The software name is retained until the connection closes, and an unauthenticated client could
+// send megabytes.
+func TestClientSoftwareNameTruncated(t *testing.T) {
 	r := kmsg.NewPtrApiVersionsRequest()
 	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 4, strings.Repeat("x", 1<<20), strings.Repeat("1", 1<<20)
 	p, connection := server.NewPending(), &server.Connection{}
-	(&Table{}).apiVersions(&Call{Request: &server.Request{Body: r, Connection: connection}, Cluster: &bounded{operate(t, 3), 1000}, pending: p})
+	(&Table{}).apiVersions(&Call{Request: &server.Request{Body: r, Connection: connection}, Cluster: &bounded{newFakeCluster(t, 3), 1000}, pending: p})
 	select {
 	case <-p.Ready():
 	case <-time.After(time.Minute):
-		t.Fatal("it is not answered")
+		t.Fatal("timed out waiting for the response")
 	}
 	if n := len(connection.SoftwareName) + len(connection.SoftwareVersion); n > 510 || n == 0 {
-		t.Errorf("%d bytes are kept", n)
+		t.Errorf("retained %d bytes, want 1 to 510", n)
 	}
 }

@@ -24,60 +24,61 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// operated is a cluster of which only what administrators' requests look at is there. A command is
-// applied at once.
-type operated struct {
+// fakeCluster implements the subset of Cluster that admin handlers use. It applies metadata
+// commands synchronously.
+type fakeCluster struct {
 	Cluster
-	mu      sync.Mutex // machine's
-	machine *metadata.Machine
-	placer  supervisor.Placer // guarded by mu
-	ledger  inflight.Counters
-	down    []metadata.NodeID
-	leads   map[storage.RaftGroupID]clusterinfo.LeaderAndISR
-	asked   []metadata.NodeID // whom leaderships were handed to
-	rights  authz.Authorizer  // nil: everybody may do everything
-	audit   *audit.Log
+	mu         sync.Mutex // guards machine
+	machine    *metadata.Machine
+	placer     supervisor.Placer // guarded by mu
+	counters   inflight.Counters
+	down       []metadata.NodeID
+	leaders    map[storage.RaftGroupID]clusterinfo.LeaderAndISR
+	transfers  []metadata.NodeID // targets of leadership transfers
+	authorizer authz.Authorizer  // nil allows all operations
+	audit      *audit.Log
 }
 
-func (o *operated) Audit() *audit.Log { return o.audit }
+func (o *fakeCluster) Audit() *audit.Log { return o.audit }
 
-func (o *operated) Authorizer() authz.Authorizer {
-	if o.rights == nil {
+func (o *fakeCluster) Authorizer() authz.Authorizer {
+	if o.authorizer == nil {
 		return authz.Open{}
 	}
-	return o.rights
+	return o.authorizer
 }
 
-func (o *operated) Image() *metadata.Image {
+func (o *fakeCluster) Image() *metadata.Image {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.machine.Image()
 }
 
-func (o *operated) Alive(n metadata.NodeID) bool                              { return !slices.Contains(o.down, n) }
-func (o *operated) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return o.leads[s] }
+func (o *fakeCluster) Alive(n metadata.NodeID) bool                              { return !slices.Contains(o.down, n) }
+func (o *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR { return o.leaders[s] }
 
-// ClientMetrics are wanted by nobody, and asked for nevertheless.
-func (o *operated) ClientMetrics() *clientmetrics.Keeper {
-	return clientmetrics.NewKeeper(unwanted{}, &o.ledger)
+// ClientMetrics returns a receiver that discards all metrics, so that the telemetry APIs are
+// advertised.
+func (o *fakeCluster) ClientMetrics() *clientmetrics.Keeper {
+	return clientmetrics.NewKeeper(discardMetrics{}, &o.counters)
 }
 
-type unwanted struct{}
+type discardMetrics struct{}
 
-func (unwanted) Take(*clientmetrics.Client, []byte) error { return nil }
+func (discardMetrics) Take(*clientmetrics.Client, []byte) error { return nil }
 
-func (o *operated) InFlight() *inflight.Counters { return &o.ledger }
+func (o *fakeCluster) InFlight() *inflight.Counters { return &o.counters }
 
-func (o *operated) MaxReplicasPerNode() int { return 1000 }
+func (o *fakeCluster) MaxReplicasPerNode() int { return 1000 }
 
-func (o *operated) Runtime() actors.Runtime { return actors.Goroutines{} }
+func (o *fakeCluster) Runtime() actors.Runtime { return actors.Goroutines{} }
 
-func (o *operated) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (o *fakeCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return o.placeAndSubmit(ctx, o, r)
 }
 
 // placeAndSubmit places r and submits the command through c, which may be a wrapper that overrides Submit.
-func (o *operated) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.Request) (metadata.Result, error) {
+func (o *fakeCluster) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.Request) (metadata.Result, error) {
 	o.mu.Lock()
 	command, err := o.placer.Place(o.machine.Image(), o.Alive, r)
 	o.mu.Unlock()
@@ -92,7 +93,7 @@ func (o *operated) placeAndSubmit(ctx context.Context, c Cluster, r supervisor.R
 	return c.Submit(ctx, *command)
 }
 
-func (o *operated) AwaitBootstrap(ctx context.Context) error {
+func (o *fakeCluster) AwaitBootstrap(ctx context.Context) error {
 	if len(o.Image().UnregisteredInitialNodes()) == 0 {
 		return nil
 	}
@@ -100,23 +101,23 @@ func (o *operated) AwaitBootstrap(ctx context.Context) error {
 	return protocol.Errorf(kerr.RequestTimedOut, "forming")
 }
 
-func (o *operated) Setting(name string) configdef.Value {
+func (o *fakeCluster) Setting(name string) configdef.Value {
 	return configdef.Broker(name).DefaultValue()
 }
 
-func (o *operated) AwaitLeaderships(_ context.Context, ok func() bool) error {
+func (o *fakeCluster) AwaitLeaderships(_ context.Context, ok func() bool) error {
 	if !ok() {
 		return context.DeadlineExceeded
 	}
 	return nil
 }
 
-func (o *operated) TransferLeadership(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
-	o.asked = append(o.asked, to)
+func (o *fakeCluster) TransferLeadership(_ context.Context, _ storage.RaftGroupID, to metadata.NodeID) error {
+	o.transfers = append(o.transfers, to)
 	return nil
 }
 
-func (o *operated) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
+func (o *fakeCluster) Submit(_ context.Context, c metadata.Command) (metadata.Result, error) {
 	data, err := c.Encode()
 	if err != nil {
 		return metadata.Result{}, err
@@ -130,11 +131,11 @@ func (o *operated) Submit(_ context.Context, c metadata.Command) (metadata.Resul
 	return r.(metadata.Result), nil
 }
 
-// operate makes a cluster of n nodes, founded by the first three, with a topic of one partition on
-// nodes 1, 2 and 3 that node 2 leads.
-func operate(t *testing.T, n int) *operated {
+// newFakeCluster creates a cluster of n nodes with initial members 1 to 3. Topic "t" has one
+// partition on those members, led by node 2.
+func newFakeCluster(t *testing.T, n int) *fakeCluster {
 	t.Helper()
-	o := &operated{machine: metadata.NewMachine()}
+	o := &fakeCluster{machine: metadata.NewMachine()}
 	must := func(c metadata.Command) {
 		t.Helper()
 		if r, err := o.Submit(context.Background(), c); err != nil || r.Err != nil {
@@ -146,54 +147,55 @@ func operate(t *testing.T, n int) *operated {
 		must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features}}})
 	}
 	must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
-	o.leads = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
+	o.leaders = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
 	return o
 }
 
-// says wants an error of a kind that says something; no kind wants none.
-func says(t *testing.T, what string, err error, kind *kerr.Error, text string) {
+// assertKafkaError checks that err has the code of kind and contains text, or that err is nil if
+// kind is nil.
+func assertKafkaError(t *testing.T, name string, err error, kind *kerr.Error, text string) {
 	t.Helper()
 	switch {
 	case kind == nil && err == nil:
 	case kind == nil:
-		t.Errorf("%s: %v", what, err)
+		t.Errorf("%s: %v", name, err)
 	case err == nil || protocol.Code(err) != kind.Code || !strings.Contains(err.Error(), text):
-		t.Errorf("%s: %v, want %s that says %q", what, err, kind.Message, text)
+		t.Errorf("%s: got %v, want %s containing %q", name, err, kind.Message, text)
 	}
 }
 
 func TestReassign(t *testing.T) {
-	o := operate(t, 4)
+	o := newFakeCluster(t, 4)
 	move := func(resize bool, nodes ...int32) error {
 		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		p.Replicas = nodes
 		return submitReassignment(context.Background(), o, "t", p, resize)
 	}
 	replicas := func() string { return fmt.Sprint(o.Image().Partition("t", 0).Reassignment()) }
-	says(t, "calling off nothing", move(true), kerr.NoReassignmentInProgress, "not being reassigned")
-	says(t, "to no node", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "needs one")
-	says(t, "to a node that is not there", move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
-	says(t, "twice to one", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
-	says(t, "below 0", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "below 0")
-	says(t, "resizing where that is forbidden", move(false, 1, 2), kerr.InvalidReplicationFactor, "forbids")
-	says(t, "an unknown topic", submitReassignment(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
-	says(t, "an unknown partition", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
+	assertKafkaError(t, "cancel without reassignment", move(true), kerr.NoReassignmentInProgress, "not being reassigned")
+	assertKafkaError(t, "empty replica list", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "at least one replica")
+	assertKafkaError(t, "unknown node", move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
+	assertKafkaError(t, "duplicate node", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
+	assertKafkaError(t, "negative node ID", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "negative node ID")
+	assertKafkaError(t, "disallowed replication factor change", move(false, 1, 2), kerr.InvalidReplicationFactor, "disallows")
+	assertKafkaError(t, "an unknown topic", submitReassignment(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
+	assertKafkaError(t, "an unknown partition", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
 	if got := replicas(); got != "{[1 2 3] [] []}" {
-		t.Fatalf("what was refused changed something: %s", got)
+		t.Fatalf("rejected requests changed the assignment to %s", got)
 	}
-	says(t, "a move", move(false, 4, 2, 3), nil, "")
+	assertKafkaError(t, "valid reassignment", move(false, 4, 2, 3), nil, "")
 	if got := replicas(); got != "{[4 2 3 1] [4] [1]}" {
-		t.Errorf("moving: %s", got)
+		t.Errorf("unexpected assignment during reassignment: %s", got)
 	}
-	says(t, "its end", move(true), nil, "")
+	assertKafkaError(t, "cancel", move(true), nil, "")
 	if got := replicas(); got != "{[2 3 1] [] []}" {
-		t.Errorf("called off: %s", got)
+		t.Errorf("unexpected assignment after cancellation: %s", got)
 	}
-	says(t, "what is called off already", move(true), kerr.NoReassignmentInProgress, "")
+	assertKafkaError(t, "second cancel", move(true), kerr.NoReassignmentInProgress, "")
 }
 
-// read gives the partition a reader on node 4, as if it had come.
-func (o *operated) read(t *testing.T) *metadata.Partition {
+// addReadOnlyReplica adds a read-only replica of t-0 on node 4 and returns the updated partition.
+func (o *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 	t.Helper()
 	p := o.Image().Partition("t", 0)
 	targets := append(p.TargetsForVoters([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
@@ -203,11 +205,11 @@ func (o *operated) read(t *testing.T) *metadata.Partition {
 	return o.Image().Partition("t", 0)
 }
 
-// Partitions that are added to a topic with readers get readers as well, away from their voters;
-// those that were there keep theirs.
-func TestNewPartitionsGetReaders(t *testing.T) {
-	o := operate(t, 5)
-	before := o.read(t)
+// New partitions get read-only replicas on nodes that host none of their voters. Existing
+// partitions are unchanged.
+func TestCreatePartitionsAddsReadOnlyReplicas(t *testing.T) {
+	o := newFakeCluster(t, 5)
+	before := o.addReadOnlyReplica(t)
 	want := kmsg.NewCreatePartitionsRequestTopic()
 	want.Topic, want.Count = "t", 3
 	for _, nodes := range [][]int32{{4, 2, 3}, {1, 2, 4}} {
@@ -215,36 +217,36 @@ func TestNewPartitionsGetReaders(t *testing.T) {
 		a.Replicas = nodes
 		want.Assignment = append(want.Assignment, a)
 	}
-	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(siblings), false); err != nil {
+	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(creationBudget), false); err != nil {
 		t.Fatal(err)
 	}
 	if now := o.Image().Partition("t", 0); now != before {
 		t.Errorf("partition 0 was changed: %+v", now)
 	}
-	for at, nodes := range [][]metadata.NodeID{{4, 2, 3}, {1, 2, 4}} {
-		p := o.Image().Partition("t", int32(at)+1)
+	for i, nodes := range [][]metadata.NodeID{{4, 2, 3}, {1, 2, 4}} {
+		p := o.Image().Partition("t", int32(i)+1)
 		if len(p.Replicas) != 4 || p.ReplicationFactor() != 3 || p.Replicas[3].Role != metadata.Reader || slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
-			t.Errorf("partition %d has %+v", at+1, p.Replicas)
+			t.Errorf("partition %d: got replicas %+v, want 3 voters and a pending read-only replica on another node", i+1, p.Replicas)
 		}
 	}
 }
 
-// A client follows a preferred read replica only to a node that metadata names among the
-// partition's replicas: without the reader it would get nothing, for ever.
-func TestMetadataNamesReaders(t *testing.T) {
-	o := operate(t, 4)
-	p := o.read(t)
+// Clients use a preferred read replica only if Metadata lists it as a replica. Otherwise a
+// redirected consumer would never receive records.
+func TestMetadataListsReadOnlyReplicas(t *testing.T) {
+	o := newFakeCluster(t, 4)
+	p := o.addReadOnlyReplica(t)
 	for _, test := range []struct {
 		name   string
 		inSync []metadata.NodeID
 		down   []metadata.NodeID
 		want   string // replicas, in sync, offline
 	}{
-		{"all are well", []metadata.NodeID{1, 2, 3}, nil, "[1 2 3 4] [1 2 3 4] []"},
+		{"all replicas healthy", []metadata.NodeID{1, 2, 3}, nil, "[1 2 3 4] [1 2 3 4] []"},
 		{"the reader is down", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{4}, "[1 2 3 4] [1 2 3] [4]"},
-		{"a voter is down, and no reader counts for it", []metadata.NodeID{1, 2}, []metadata.NodeID{3}, "[1 2 3 4] [1 2] [3]"},
+		{"read-only replica does not replace a failed voter in the ISR", []metadata.NodeID{1, 2}, []metadata.NodeID{3}, "[1 2 3 4] [1 2] [3]"},
 	} {
-		o.down, o.leads[p.RaftGroup] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
+		o.down, o.leaders[p.RaftGroup] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
 		d := describePartition(o, p)
 		if got := fmt.Sprint(d.Replicas, d.ISR, d.OfflineReplicas); got != test.want || d.Leader != 2 {
 			t.Errorf("%s: %s, led by %d, want %s", test.name, got, d.Leader, test.want)
@@ -252,8 +254,8 @@ func TestMetadataNamesReaders(t *testing.T) {
 	}
 }
 
-// A list that was read from metadata is written back without making a voter of a reader.
-func TestReassignLeavesReaders(t *testing.T) {
+// Resubmitting the replica list from Metadata does not promote a read-only replica to a voter.
+func TestReassignPreservesReadOnlyReplicas(t *testing.T) {
 	for _, test := range []struct {
 		nodes []int32
 		want  string
@@ -263,11 +265,11 @@ func TestReassignLeavesReaders(t *testing.T) {
 		{[]int32{1, 2, 3}, "{[1 2 3] [] []} readers [4]"},
 		{[]int32{1, 2, 4}, "{[1 2 4 3] [4] [3]} readers []"},
 	} {
-		o := operate(t, 4)
-		o.read(t)
+		o := newFakeCluster(t, 4)
+		o.addReadOnlyReplica(t)
 		want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		want.Replicas = test.nodes
-		says(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil, "")
+		assertKafkaError(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil, "")
 		p := o.Image().Partition("t", 0)
 		if got := fmt.Sprintf("%v readers %v", p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas)); got != test.want {
 			t.Errorf("%v: %s, want %s", test.nodes, got, test.want)
@@ -275,57 +277,57 @@ func TestReassignLeavesReaders(t *testing.T) {
 	}
 }
 
-// A replica that is replaced on its node, because its data was lost, is a voter as before: the list
-// that a tool read means three voters, and no fewer.
+// A voter that is being replaced on the same node after data loss still counts toward the
+// replication factor.
 func TestReassignCountsReplacedVoters(t *testing.T) {
-	o := operate(t, 4)
-	o.read(t)
+	o := newFakeCluster(t, 4)
+	o.addReadOnlyReplica(t)
 	p := o.Image().Partition("t", 0)
 	lost := metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[0].ID}}
 	if r, err := o.Submit(context.Background(), lost); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	if got := o.Image().Partition("t", 0).Reassignment(); len(got.Adding)+len(got.Removing) > 0 {
-		t.Errorf("a replica that is replaced where it was is being moved: %v", got)
+		t.Errorf("in-place replacement is reported as a reassignment: %v", got)
 	}
 	want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	want.Replicas = []int32{2, 1, 4}
-	says(t, "two voters and the reader", submitReassignment(context.Background(), o, "t", want, true), nil, "")
+	assertKafkaError(t, "two voters and the reader", submitReassignment(context.Background(), o, "t", want, true), nil, "")
 	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
 		t.Errorf("%d voters, want 3: %v readers %v", p.ReplicationFactor(), p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas))
 	}
 }
 
 func TestElectLeaders(t *testing.T) {
-	o := operate(t, 3)
+	o := newFakeCluster(t, 3)
 	raftGroup := o.Image().Partition("t", 0).RaftGroup
 	elect := func(kind int8) error { return electLeader(context.Background(), o, "t", 0, kind) }
-	says(t, "the preferred one", elect(0), nil, "")
-	if !slices.Equal(o.asked, []metadata.NodeID{1}) {
-		t.Errorf("the leadership was handed to %v, want node 1", o.asked)
+	assertKafkaError(t, "preferred election", elect(0), nil, "")
+	if !slices.Equal(o.transfers, []metadata.NodeID{1}) {
+		t.Errorf("got leadership transfers to %v, want node 1", o.transfers)
 	}
-	says(t, "unclean with a leader", elect(1), kerr.ElectionNotNeeded, "has a leader")
-	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
-	says(t, "one that is behind", elect(0), kerr.PreferredLeaderNotAvailable, "not in sync")
+	assertKafkaError(t, "unclean with a leader", elect(1), kerr.ElectionNotNeeded, "has a leader")
+	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
+	assertKafkaError(t, "lagging preferred replica", elect(0), kerr.PreferredLeaderNotAvailable, "not in sync")
 	o.down = []metadata.NodeID{1}
-	says(t, "one that is down", elect(0), kerr.PreferredLeaderNotAvailable, "is down")
-	o.leads[raftGroup] = clusterinfo.LeaderAndISR{}
-	says(t, "unclean", elect(1), kerr.EligibleLeadersNotAvailable, "troupe cluster recover")
+	assertKafkaError(t, "offline preferred replica", elect(0), kerr.PreferredLeaderNotAvailable, "is down")
+	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{}
+	assertKafkaError(t, "unclean", elect(1), kerr.EligibleLeadersNotAvailable, "troupe cluster recover")
 	o.down = nil
-	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
-	says(t, "one that leads", elect(0), kerr.ElectionNotNeeded, "leads already")
-	o.leads[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
+	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
+	assertKafkaError(t, "preferred replica is leader", elect(0), kerr.ElectionNotNeeded, "already the leader")
+	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
 	if r, err := o.Submit(context.Background(), metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: 1, On: true}}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
-	says(t, "one in maintenance", elect(0), kerr.PreferredLeaderNotAvailable, "maintenance")
-	if len(o.asked) != 1 {
-		t.Errorf("leaderships were handed over although that was refused: %v", o.asked)
+	assertKafkaError(t, "preferred replica in maintenance", elect(0), kerr.PreferredLeaderNotAvailable, "maintenance")
+	if len(o.transfers) != 1 {
+		t.Errorf("rejected elections transferred leadership: %v", o.transfers)
 	}
 }
 
 func TestMetadataVoters(t *testing.T) {
-	o := operate(t, 4)
+	o := newFakeCluster(t, 4)
 	ctx := context.Background()
 	other, wrong := "c", "another"
 	none := [16]byte{}
@@ -339,19 +341,19 @@ func TestMetadataVoters(t *testing.T) {
 		slices.Sort(nodes)
 		return fmt.Sprint(nodes)
 	}
-	says(t, "a voter", changeVoters(ctx, o, nil, 1, none, supervisor.AddVoter), kerr.DuplicateVoter, "")
-	says(t, "a fourth", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter), kerr.InvalidRequest, "remove a voter")
-	says(t, "a node that is not there", changeVoters(ctx, o, nil, 9, none, supervisor.AddVoter), kerr.VoterNotFound, "")
-	says(t, "another cluster", changeVoters(ctx, o, &wrong, 1, none, supervisor.RemoveVoter), kerr.InconsistentClusterID, "this cluster is c")
-	says(t, "another disk", changeVoters(ctx, o, nil, 1, DirectoryID(o.Image().Nodes[2]), supervisor.RemoveVoter), kerr.VoterNotFound, "another data directory")
-	says(t, "a reader", changeVoters(ctx, o, nil, 4, none, supervisor.RemoveVoter), kerr.VoterNotFound, "not a voter")
-	says(t, "a voter, for another", changeVoters(ctx, o, &other, 1, DirectoryID(o.Image().Nodes[1]), supervisor.RemoveVoter), nil, "")
+	assertKafkaError(t, "add existing voter", changeVoters(ctx, o, nil, 1, none, supervisor.AddVoter), kerr.DuplicateVoter, "")
+	assertKafkaError(t, "add fourth voter", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter), kerr.InvalidRequest, "remove a voter")
+	assertKafkaError(t, "add unknown node", changeVoters(ctx, o, nil, 9, none, supervisor.AddVoter), kerr.VoterNotFound, "")
+	assertKafkaError(t, "wrong cluster ID", changeVoters(ctx, o, &wrong, 1, none, supervisor.RemoveVoter), kerr.InconsistentClusterID, "this cluster is c")
+	assertKafkaError(t, "wrong directory ID", changeVoters(ctx, o, nil, 1, DirectoryID(o.Image().Nodes[2]), supervisor.RemoveVoter), kerr.VoterNotFound, "does not match the data directory")
+	assertKafkaError(t, "remove non-voter", changeVoters(ctx, o, nil, 4, none, supervisor.RemoveVoter), kerr.VoterNotFound, "not a voter")
+	assertKafkaError(t, "remove voter with replacement", changeVoters(ctx, o, &other, 1, DirectoryID(o.Image().Nodes[1]), supervisor.RemoveVoter), nil, "")
 	if got := voting(); got != "[2 3 4]" {
-		t.Errorf("%s vote, want [2 3 4]", got)
+		t.Errorf("got voters %s, want [2 3 4]", got)
 	}
 	o.down = []metadata.NodeID{1}
-	says(t, "one that no other could replace", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter), kerr.InvalidRequest, "add a node first")
+	assertKafkaError(t, "remove voter without replacement", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter), kerr.InvalidRequest, "add a node first")
 	if got := voting(); got != "[2 3 4]" {
-		t.Errorf("%s vote, want [2 3 4]", got)
+		t.Errorf("got voters %s, want [2 3 4]", got)
 	}
 }

@@ -49,7 +49,7 @@ func electLeaders(c *Call) {
 				tasks = append(tasks, func() { outcomes[i][k] = electLeader(ctx, c.Cluster, t.topic, n, request.ElectionType) })
 			}
 		}
-		inParts(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
+		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 		for i, t := range requested {
 			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil || len(out.Partitions) > 0 {
 				r.Topics = append(r.Topics, out)

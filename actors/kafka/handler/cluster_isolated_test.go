@@ -6,15 +6,15 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestWhoReachesNoMajorityIsCutOff(t *testing.T) {
-	o := operate(t, 3)
+func TestNodeIsolatedWithoutMajority(t *testing.T) {
+	o := newFakeCluster(t, 3)
 	for _, c := range []struct {
 		down []metadata.NodeID
 		want bool
 	}{{nil, false}, {[]metadata.NodeID{2}, false}, {[]metadata.NodeID{2, 3}, true}} {
 		o.down = c.down
 		if got := isIsolated(o, o.Image()); got != c.want {
-			t.Errorf("without %v: %v, want %v", c.down, got, c.want)
+			t.Errorf("nodes %v down: isIsolated = %v, want %v", c.down, got, c.want)
 		}
 	}
 }

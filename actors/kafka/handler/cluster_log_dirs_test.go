@@ -10,27 +10,27 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
-// weighed is a cluster that counts the looks at its disk.
-type weighed struct {
+// diskCountingCluster counts the calls to Disk.
+type diskCountingCluster struct {
 	*guarded
-	looks int
+	diskCalls int
 }
 
-func (w *weighed) Disk(ctx context.Context) clusterinfo.DiskUsage {
-	w.looks++
+func (w *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
+	w.diskCalls++
 	return w.guarded.Disk(ctx)
 }
 
-// A look at the disk has the commit log written to the store, and every file measured.
-func TestWhoMayNotAskHasNoDiskLookedAt(t *testing.T) {
-	c := &weighed{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}
-	c.rights = forbidding{}
+// Disk is expensive: it flushes the WAL to the store and measures every file.
+func TestLogDirsUnauthorizedRequestSkipsDisk(t *testing.T) {
+	c := &diskCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
+	c.authorizer = forbidding{}
 	move := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 		{Dir: "d", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
 	}}
-	moved := answer[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs, move).Topics[0].Partitions[0].ErrorCode
-	told := answer[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs, kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
-	if denied := kerr.ClusterAuthorizationFailed.Code; moved != denied || told != denied || c.looks > 0 {
-		t.Errorf("codes %d and %d, after %d looks at the disk", moved, told, c.looks)
+	alterCode := answer[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs, move).Topics[0].Partitions[0].ErrorCode
+	describeCode := answer[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs, kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
+	if denied := kerr.ClusterAuthorizationFailed.Code; alterCode != denied || describeCode != denied || c.diskCalls > 0 {
+		t.Errorf("got codes %d and %d with %d Disk calls, want CLUSTER_AUTHORIZATION_FAILED and no calls", alterCode, describeCode, c.diskCalls)
 	}
 }

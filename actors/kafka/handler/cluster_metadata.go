@@ -69,8 +69,8 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *newTopic) error {
 		err = c.chargeMutationQuota(n.partitions, math.MaxInt16)
 	}
 	if err == nil {
-		_, err = n.createAgain(ctx, c.Cluster)
-		c.warnOfTwo(n.name, max(n.replicas, n.wanted))
+		_, err = n.createWithRetry(ctx, c.Cluster)
+		c.warnIfTwoReplicas(n.name, max(n.replicas, n.targetReplicas))
 	}
 	switch protocol.Code(err) {
 	case kerr.TopicAlreadyExists.Code:

@@ -32,13 +32,13 @@ func alterPartitionAssignments(c *Call) {
 			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
 		}
 		var tasks []func()
-		seen := make(mentions)
+		seen := make(partitionSet)
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			topic.Topic, topic.Partitions = t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
 				rejected := requestErr
-				if rejected == nil && !seen.first(t.Topic, p.Partition) {
+				if rejected == nil && !seen.insert(t.Topic, p.Partition) {
 					rejected = errDuplicatePartition
 				}
 				tasks = append(tasks, func() {
@@ -47,7 +47,7 @@ func alterPartitionAssignments(c *Call) {
 			}
 			r.Topics = append(r.Topics, topic)
 		}
-		inParts(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
+		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 		c.Respond(r)
 	})
 }
@@ -65,7 +65,7 @@ func (c *Call) reassignPartition(ctx context.Context, topic string, want kmsg.Al
 	}
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	if err == nil {
-		out.ErrorMessage = c.warnOfTwo(topic, len(want.Replicas))
+		out.ErrorMessage = c.warnIfTwoReplicas(topic, len(want.Replicas))
 	}
 	return out
 }
@@ -154,9 +154,9 @@ func listPartitionReassignments(c *Call) {
 	requested := allPartitions(image)
 	if request.Topics != nil {
 		requested = requested[:0]
-		seen := make(mentions)
+		seen := make(partitionSet)
 		for _, t := range request.Topics {
-			requested = append(requested, topicPartitions{t.Topic, seen.once(t.Topic, t.Partitions)})
+			requested = append(requested, topicPartitions{t.Topic, seen.insertAll(t.Topic, t.Partitions)})
 		}
 	}
 	for _, t := range requested {

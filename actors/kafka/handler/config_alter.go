@@ -36,12 +36,12 @@ func alterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterConfigsResponse)
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		counts := times(request.Resources, func(r kmsg.AlterConfigsRequestResource) configResourceKey {
+		counts := countByKey(request.Resources, func(r kmsg.AlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.AlterConfigsResponseResource, len(request.Resources))
-		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
+		forEachConcurrently(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
 			set := make(map[string]*string)
 			for _, config := range want.Configs {
@@ -68,12 +68,12 @@ func incrementalAlterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		counts := times(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configResourceKey {
+		counts := countByKey(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
-		inParts(c.Cluster.Runtime(), len(request.Resources), func(i int) {
+		forEachConcurrently(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
 			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {

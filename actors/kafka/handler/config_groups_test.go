@@ -2,10 +2,10 @@ package handler
 
 import "testing"
 
-// A group may set for itself what the brokers' settings allow.
+// Group overrides must be within the limits in the broker configuration.
 func TestGroupSettingsHaveBounds(t *testing.T) {
-	c := operate(t, 3)
-	for _, one := range []struct {
+	c := newFakeCluster(t, 3)
+	for _, tc := range []struct {
 		name, value string
 		allowed     bool
 	}{
@@ -23,8 +23,8 @@ func TestGroupSettingsHaveBounds(t *testing.T) {
 		{"consumer.assignor.offload.enable", "false", true},
 		{"share.auto.offset.reset", "by_duration:1h", false},
 	} {
-		if err := checkGroupConfig(c, one.name, &one.value); (err == nil) != one.allowed {
-			t.Errorf("%s=%s: %v", one.name, one.value, err)
+		if err := checkGroupConfig(c, tc.name, &tc.value); (err == nil) != tc.allowed {
+			t.Errorf("%s=%s: %v", tc.name, tc.value, err)
 		}
 	}
 }

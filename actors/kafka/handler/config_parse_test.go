@@ -13,7 +13,7 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	topic, broker := configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
 	group := configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "g"}
 	metrics := configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "m"}
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, step := range []struct {
 		edit
 		want string // empty if the change must be rejected
@@ -44,7 +44,7 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 }
 
 func TestShareSettingsReadPaddedStoredValues(t *testing.T) {
-	c := operate(t, 3)
+	c := newFakeCluster(t, 3)
 	set := map[string]*string{
 		"share.isolation.level": new("read_committed "), "troupe.share.retry.backoff.ms": new("50 "),
 	}

@@ -25,7 +25,7 @@ func configsOf(kind kmsg.ConfigResourceType, names ...string) *kmsg.DescribeConf
 // Any name is one of a group with settings: the answer to a list of them would be hundreds of times
 // as large.
 func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	value, names := "1", make([]string, 5000)
 	for i := range names {
 		names[i] = fmt.Sprint(i)
@@ -47,7 +47,7 @@ func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
 }
 
 func TestANodeIsDescribedOnceHoweverItsNumberIsWritten(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
 	if len(got.Resources) != 2 {
 		t.Errorf("%d nodes are described", len(got.Resources))
@@ -55,7 +55,7 @@ func TestANodeIsDescribedOnceHoweverItsNumberIsWritten(t *testing.T) {
 }
 
 func TestAGroupNeedsANameToHaveSettings(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
 	if got.ErrorCode != kerr.InvalidRequest.Code || len(got.Configs) > 0 {
 		t.Errorf("%v", kerr.ErrorForCode(got.ErrorCode))
@@ -64,7 +64,7 @@ func TestAGroupNeedsANameToHaveSettings(t *testing.T) {
 
 // Kafka takes an empty list of names for null.
 func TestNoNamesOfSettingsAreAllOfThem(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, kind := range []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig} {
 		r := configsOf(kind, "t")
 		all := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs)
@@ -78,7 +78,7 @@ func TestNoNamesOfSettingsAreAllOfThem(t *testing.T) {
 // MirrorMaker removes whatever is default at its source, and that may be a setting of another
 // version of Kafka: the rest of the change counts all the same.
 func TestASettingThatIsNotKnownMayBeRemoved(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	alter := func(kind kmsg.ConfigResourceType, known, value string, op kmsg.IncrementalAlterConfigOp) int16 {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 		r.Version, resource.ResourceType, resource.ResourceName = 1, kind, "t"

@@ -11,14 +11,14 @@ import (
 
 // Who fetches as a broker needs the right of one, whatever it may do to topics.
 func TestFollowersNeedClusterAction(t *testing.T) {
-	c := operate(t, 3)
+	c := newFakeCluster(t, 3)
 	for version, as := range map[int16]func(r *kmsg.FetchRequest, id int32){
 		12: func(r *kmsg.FetchRequest, id int32) { r.ReplicaID = id },
 		15: func(r *kmsg.FetchRequest, id int32) { r.ReplicaState.ID = id },
 	} {
 		for _, broker := range []bool{false, true} {
 			for _, may := range []Permission{readOnTopic, clusterActionOnCluster} {
-				c.rights = allowing(func(r Permission) bool { return r == may })
+				c.authorizer = allowing(func(r Permission) bool { return r == may })
 				r := kmsg.NewPtrFetchRequest()
 				if r.Version = version; broker {
 					as(r, 2)

@@ -35,7 +35,7 @@ func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int,
 func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
 	const forever, wait = time.Hour, 500 * time.Millisecond
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Counters{})
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	greedy, modest := make(chan struct{}), make(chan struct{})
 	var filling []<-chan time.Duration
 	for range 4 {

@@ -39,7 +39,7 @@ var errDuplicateOffsetLookup = protocol.Errorf(kerr.InvalidRequest, "duplicate p
 func listOffsets(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.ListOffsetsRequest)
-		r, seen := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(mentions)
+		r, seen := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(partitionSet)
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
 			out.Topic = t.Topic
@@ -54,7 +54,7 @@ func listOffsets(c *Call) {
 				err := error(nil)
 				if unknown != nil {
 					err = unknown
-				} else if !seen.first(t.Topic, p.Partition) {
+				} else if !seen.insert(t.Topic, p.Partition) {
 					err = errDuplicateOffsetLookup
 				} else if l, rejected := lookupLeaderReplica(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected

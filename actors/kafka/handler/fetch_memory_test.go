@@ -12,7 +12,7 @@ func TestAFetchThatWaitsForNewsIsNotWokenByRoom(t *testing.T) {
 	later := make(chan struct{})
 	close(later)
 	f := &fetchState{
-		call: &Call{Cluster: operate(t, 3)}, request: kmsg.NewPtrFetchRequest(), session: newFetchSession(),
+		call: &Call{Cluster: newFakeCluster(t, 3)}, request: kmsg.NewPtrFetchRequest(), session: newFetchSession(),
 		partitions: 1, shortfall: fetchShortfall{missing: 1}, memoryAvailable: later,
 	}
 	f.epoch = f.session.epoch

@@ -73,7 +73,7 @@ func TestSessionsMakeRoomByKafkasRules(t *testing.T) {
 func TestSessionsAreBoundedByTheirMemory(t *testing.T) {
 	const limit = 1 << 20
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return limit }, time.Now, &inflight.Counters{})
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	first := fetchOf(strings.Repeat("x", 100_000), 0, 1)
 	id := answer[*kmsg.FetchResponse](t, c, s.fetch, first).SessionID
 	if id == 0 || s.bytes < 100_000 {

@@ -60,7 +60,7 @@ func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.To
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(internalTopicTimeoutMS)
 		defer cancel()
-		_ = internalTopic(ctx, c.Cluster, kind.topic, kind.partitionsSetting, kind.replicasSetting)
+		_ = ensureInternalTopic(ctx, c.Cluster, kind.topic, kind.partitionsSetting, kind.replicasSetting)
 		t, _ := topicByName(c.Cluster.Image(), kind.topic)
 		then(t)
 	})

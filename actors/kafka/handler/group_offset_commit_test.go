@@ -35,7 +35,7 @@ func (o one) DoLinearizable(id string, do Command, failed func(*protocol.Error))
 // A topic whose id nobody knows is told apart from a partition that its topic does not have.
 func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 	topic := &metadata.Topic{Name: "t", ID: metadata.TopicID{1}, Partitions: make([]*metadata.Partition, 2)}
-	cluster := &operated{machine: metadata.NewMachine()}
+	cluster := &fakeCluster{machine: metadata.NewMachine()}
 	image := cluster.Image()
 	image.Topics["t"], image.ByID[topic.ID] = topic, topic
 	coord := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })
@@ -83,7 +83,7 @@ func TestAnOldClientIsToldThatItsGroupIsElsewhere(t *testing.T) {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, r.Group = version, "g"
 		r.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 3}}}
-		got := answer[*kmsg.OffsetFetchResponse](t, &operated{machine: metadata.NewMachine()}, func(call *Call) {
+		got := answer[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()}, func(call *Call) {
 			call.groups = one{refused: protocol.Errorf(kerr.NotCoordinator, "no")}
 			offsetFetch(call)
 		}, r)

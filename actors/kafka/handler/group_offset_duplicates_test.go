@@ -38,7 +38,7 @@ func twoPartitions(string) ([16]byte, int) { return [16]byte{1}, 2 }
 // An offset is told with kilobytes of its client's: once, however often a request names it.
 func TestAnOffsetIsToldOnce(t *testing.T) {
 	topic := &metadata.Topic{Name: "t", ID: metadata.TopicID{1}, Partitions: make([]*metadata.Partition, 2)}
-	cluster := &operated{machine: metadata.NewMachine()}
+	cluster := &fakeCluster{machine: metadata.NewMachine()}
 	cluster.Image().Topics["t"], cluster.Image().ByID[topic.ID] = topic, topic
 	for version, named := range map[int16]kmsg.OffsetFetchRequestGroupTopic{8: {Topic: "t"}, 10: {TopicID: topic.ID}} {
 		r := kmsg.NewPtrOffsetFetchRequest()

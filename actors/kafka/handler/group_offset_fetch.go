@@ -76,13 +76,13 @@ func newGroupDedupKeyFunc() func(kmsg.OffsetFetchRequestGroup) string {
 // dedupOffsetFetchPartitions removes repeated partitions within each group, because each response
 // entry can carry kilobytes of metadata.
 func dedupOffsetFetchPartitions(requested []kmsg.OffsetFetchRequestGroup) {
-	seen := make(map[string]mentions)
+	seen := make(map[string]partitionSet)
 	for _, g := range requested {
 		for i, t := range g.Topics {
 			if seen[g.Group] == nil {
-				seen[g.Group] = make(mentions)
+				seen[g.Group] = make(partitionSet)
 			}
-			g.Topics[i].Partitions = seen[g.Group].once(t.Topic+string(t.TopicID[:]), t.Partitions)
+			g.Topics[i].Partitions = seen[g.Group].insertAll(t.Topic+string(t.TopicID[:]), t.Partitions)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 func TestADescriptionIsForWhoMayKnowOfItsTopics(t *testing.T) {
 	d := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}}}
 	for _, may := range []bool{true, false} {
-		c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-		c.rights = allowing(func(r Permission) bool { return may || r.Kind != authz.Topic })
+		c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
+		c.authorizer = allowing(func(r Permission) bool { return may || r.Kind != authz.Topic })
 		var out kmsg.StreamsGroupDescribeResponseGroup
 		err := (&Call{Request: &server.Request{}, Cluster: c}).addTopologyDescription(&out, d)
 		if (err == nil) != may || (out.TopologyDescription != nil) != may {

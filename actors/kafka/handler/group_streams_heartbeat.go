@@ -111,13 +111,13 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
-	pending := new(siblings)
-	inParts(c.Cluster.Runtime(), len(topics), func(i int) {
+	pending := new(creationBudget)
+	forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 		t := &topics[i]
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
 			return
 		}
-		n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string), beside: pending}
+		n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string), budget: pending}
 		for _, config := range t.Configs {
 			n.configs[config.Key] = config.Value
 		}

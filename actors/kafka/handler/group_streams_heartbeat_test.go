@@ -35,7 +35,7 @@ func (a *application) Allows(by authz.Client, o authz.Operation, to authz.Resour
 func (a *application) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool { return true }
 
 func newApplication(t *testing.T) *application {
-	a := &application{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}, t: t}
+	a := &application{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, t: t}
 	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.FixedInterval(1000)}}
 	coord := group.New(config, func() string { return "" })
 	a.table = NewTable(a, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))

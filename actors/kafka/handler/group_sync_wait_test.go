@@ -35,7 +35,7 @@ func (s *syncs) Handle(r *server.Request, p *server.Pending) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	syncGroup(&Call{Request: r, Cluster: &operated{}, groups: s.groups, pending: p})
+	syncGroup(&Call{Request: r, Cluster: &fakeCluster{}, groups: s.groups, pending: p})
 	s.taken++
 }
 

@@ -13,7 +13,7 @@ import (
 
 // side returns names of as many topics as are worked on side by side.
 func side(kind string) (names []string) {
-	for i := range mostAtOnce {
+	for i := range maxRequestConcurrency {
 		names = append(names, fmt.Sprint(kind, i))
 	}
 	return names
@@ -36,9 +36,9 @@ func growing(t *testing.T, c *bounded, more int32) *kmsg.CreatePartitionsRequest
 // all get it.
 func TestTheRoomOfTheClusterIsGivenOnce(t *testing.T) {
 	const limit = 40
-	c := &bounded{operate(t, 3), limit}
+	c := &bounded{newFakeCluster(t, 3), limit}
 	grow := growing(t, c, 1)
-	room := int32(3*limit - replicasIn(c.Image()))
+	room := int32(3*limit - countReplicas(c.Image()))
 	for i := range grow.Topics {
 		grow.Topics[i].Count = 1 + room
 	}
@@ -61,7 +61,7 @@ func TestTheRoomOfTheClusterIsGivenOnce(t *testing.T) {
 
 // What is planned side by side is spread over the nodes as if it were planned one after the other.
 func TestPartitionsOfOneRequestAreSpread(t *testing.T) {
-	c := &together{bounded: &bounded{operate(t, 3), 1000}, full: make(chan struct{})}
+	c := &together{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
 	spread := func(what string) {
 		t.Helper()
 		leaders := map[metadata.NodeID]int{}
@@ -70,7 +70,7 @@ func TestPartitionsOfOneRequestAreSpread(t *testing.T) {
 				leaders[p.Replicas[0].Node]++
 			}
 		}
-		if a, b, c := leaders[1], leaders[2], leaders[3]; max(a, b, c)-min(a, b, c) > 1 || a+b+c <= 2*mostAtOnce {
+		if a, b, c := leaders[1], leaders[2], leaders[3]; max(a, b, c)-min(a, b, c) > 1 || a+b+c <= 2*maxRequestConcurrency {
 			t.Errorf("with %s the nodes lead %v", what, leaders)
 		}
 	}
@@ -84,7 +84,7 @@ func TestPartitionsOfOneRequestAreSpread(t *testing.T) {
 
 // A topic that wants too many partitions takes nothing from the others of its request.
 func TestARefusedTopicLeavesTheRoomToOthers(t *testing.T) {
-	c := &bounded{operate(t, 3), 100_000}
+	c := &bounded{newFakeCluster(t, 3), 100_000}
 	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: placements(1, 1)}})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true

@@ -16,7 +16,7 @@ import (
 type Table struct {
 	cluster       Cluster
 	log           *slog.Logger
-	ids           *producerIDs
+	ids           *producerIDAllocator
 	sessions      *fetchSessions
 	groups        Groups
 	txns          Transactions
@@ -38,7 +38,7 @@ var _ server.Handler = (*Table)(nil)
 // NewTable creates a node's dispatch table. groups and txns provide the group and transaction
 // coordinators, and shares provides the share partitions.
 func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *slog.Logger) *Table {
-	t := &Table{cluster: c, log: log, ids: newProducerIDs(c), groups: groups, txns: txns, shares: shares, handlers: make(map[int16]boundAPI, len(apis))}
+	t := &Table{cluster: c, log: log, ids: newProducerIDAllocator(c), groups: groups, txns: txns, shares: shares, handlers: make(map[int16]boundAPI, len(apis))}
 	t.sessions = newFetchSessions(
 		func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes, func() time.Time { return c.Runtime().Now() }, c.InFlight())
 	t.shareSessions = newShareSessions(shares, func() int { return int(intSetting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())

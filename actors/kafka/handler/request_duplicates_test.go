@@ -53,7 +53,7 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 		})
 	}
 	for _, r := range []kmsg.Request{producers, list, offsets, alter} {
-		c, groups := &busy{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+		c, groups := &busy{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
 		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
 			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
 		}})
@@ -79,7 +79,7 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 
 // Nobody looks for offsets that nobody waits for any more.
 func TestOffsetsAreListedForWhoIsThere(t *testing.T) {
-	r, c := kmsg.NewPtrListOffsetsRequest(), &busy{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}
+	r, c := kmsg.NewPtrListOffsetsRequest(), &busy{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
 	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}
 	p, closed := server.NewPending(), make(chan struct{})
 	close(closed)

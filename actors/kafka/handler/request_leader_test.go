@@ -48,14 +48,14 @@ func TestSuccessorOfADeposedLeader(t *testing.T) {
 }
 
 // deposed is a cluster of whose partition this node, 1, has no replica.
-type deposed struct{ *operated }
+type deposed struct{ *fakeCluster }
 
 func (d deposed) Replica(storage.RaftGroupID) *replica.Ref { return nil }
 func (d deposed) Self() metadata.NodeID                    { return 1 }
 
 // The epoch is told also where the leader cannot be: the client then knows that its own is old.
 func TestHintWithoutALeaderToGoTo(t *testing.T) {
-	o := &operated{machine: metadata.NewMachine(), leads: map[storage.RaftGroupID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
+	o := &fakeCluster{machine: metadata.NewMachine(), leaders: map[storage.RaftGroupID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
 	o.Image().Nodes[2] = &metadata.Node{ID: 2, Listeners: []metadata.Listener{{Name: "PLAINTEXT", Host: "two", Port: 9092}}}
 	p := &metadata.Partition{RaftGroup: 300}
 	for _, c := range []struct {

@@ -18,7 +18,7 @@ var keepers = map[string]func(*testing.T, Cluster, string) int16{
 		return answer[*kmsg.CreateDelegationTokenResponse](t, issuing{c}, loggedIn(t, createDelegationToken), r).ErrorCode
 	},
 	"quota": func(t *testing.T, c Cluster, name string) int16 {
-		r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("user", &name, "producer_byte_rate", 1)}}
+		r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 1)}}
 		return answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode
 	},
 	"ACL": func(t *testing.T, c Cluster, name string) int16 {
@@ -46,11 +46,11 @@ func TestNamesAreBoundedAsTheyAreWritten(t *testing.T) {
 
 // Older builds took such names.
 func TestAQuotaOfTooLongANameIsRemoved(t *testing.T) {
-	c, name, rate := &bounded{operate(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
+	c, name, rate := &bounded{newFakeCluster(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
 	c.give(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
 		{Entity: metadata.QuotaEntity{User: name}, Set: map[string]*float64{"producer_byte_rate": &rate}},
 	}}})
-	r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry("user", &name, "producer_byte_rate", 0)}}
+	r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)}}
 	r.Entries[0].Ops[0].Remove = true
 	if code := answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
 		t.Errorf("%v; the quota is left: %v", kerr.ErrorForCode(code), c.Image().Quotas != nil)

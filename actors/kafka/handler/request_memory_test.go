@@ -57,7 +57,7 @@ func leastTime(t *testing.T, work func(*testing.T, []string), n int) time.Durati
 
 // createsMany asks for topics whose names are not valid.
 func createsMany(t *testing.T, names []string) {
-	r := answer[*kmsg.CreateTopicsResponse](t, &bounded{operate(t, 3), 1000}, createTopics, creation(names, 0, 1))
+	r := answer[*kmsg.CreateTopicsResponse](t, &bounded{newFakeCluster(t, 3), 1000}, createTopics, creation(names, 0, 1))
 	for _, topic := range r.Topics {
 		if topic.ErrorCode != kerr.InvalidTopicException.Code {
 			t.Fatalf("%s: %v", topic.Topic, kerr.ErrorForCode(topic.ErrorCode))

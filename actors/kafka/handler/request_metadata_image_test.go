@@ -33,7 +33,7 @@ func TestAllTopicsAreToldOfOneImage(t *testing.T) {
 		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10},
 	} {
 		for looks := range 6 {
-			c := &losing{&guarded{bounded: &bounded{operate(t, 4), 1000}}, looks}
+			c := &losing{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}, looks}
 			p := server.NewPending()
 			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{}}, p)
 			<-p.Ready()
@@ -65,7 +65,7 @@ func TestRecordsAreOfOneImage(t *testing.T) {
 	for _, request := range []kmsg.Request{fetch, produce} {
 		met := map[int16]bool{}
 		for looks := range 12 {
-			o := operate(t, 4)
+			o := newFakeCluster(t, 4)
 			if _, err := o.Submit(t.Context(), metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}}}}); err != nil {
 				t.Fatal(err)
 			}

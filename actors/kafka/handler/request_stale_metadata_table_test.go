@@ -29,7 +29,7 @@ type sequel struct {
 // the next level.
 func upgrading(t *testing.T) *bounded {
 	t.Helper()
-	b := &bounded{&operated{machine: metadata.NewMachine()}, 1000}
+	b := &bounded{&fakeCluster{machine: metadata.NewMachine()}, 1000}
 	b.give(t, metadata.Command{FormCluster: &metadata.FormCluster{
 		ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: map[string]int16{metadata.ClusterVersion: metadata.Level4},
 	}})
@@ -158,7 +158,7 @@ func (powerless) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool { ret
 func TestNoNodeCatchesUpForWhoMayChangeNothing(t *testing.T) {
 	for _, s := range sequels() {
 		one := upgrading(t)
-		one.rights = powerless{}
+		one.authorizer = powerless{}
 		before := one.Image()
 		if err := s.at(t, lag(one)); err == nil || one.Image() != before {
 			t.Errorf("%T: %v; the metadata went from entry %d to %d", s.request, err, before.Index, one.Image().Index)

@@ -90,7 +90,7 @@ func edits() (all []edit) {
 // one.
 func TestSettingsAreChangedAlikeAtANodeThatIsBehind(t *testing.T) {
 	outcome := func(first, second edit, elsewhere bool) string {
-		one := &bounded{operate(t, 3), 1000}
+		one := &bounded{newFakeCluster(t, 3), 1000}
 		other := Cluster(one)
 		if elsewhere {
 			other = lag(one)
@@ -137,7 +137,7 @@ func lags() (all []edit) {
 // Two changes at the same time come to what they do one after the other, in one order or the other.
 func TestSettingsAreChangedOneAfterTheOther(t *testing.T) {
 	outcome := func(run func(c *bounded, errs *[2]error)) string {
-		c, errs := &bounded{operate(t, 3), 1000}, [2]error{}
+		c, errs := &bounded{newFakeCluster(t, 3), 1000}, [2]error{}
 		run(c, &errs)
 		i := c.Image()
 		return fmt.Sprint(errs, i.Topics["t"].Configs, i.NodeConfigs[metadata.DefaultNode], i.ClientMetrics)
@@ -164,7 +164,7 @@ func TestSettingsAreChangedOneAfterTheOther(t *testing.T) {
 }
 
 func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	add := func(item string) edit {
 		return edit{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
 	}
@@ -182,7 +182,7 @@ func TestAChangeThatIsAlwaysOvertakenEnds(t *testing.T) {
 
 // The metadata is JSON, which would make another name of it.
 func TestSettingsNeedANameInUTF8(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, e := range []edit{
 		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
 		{configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, replacing, "consumer.session.timeout.ms", "50000"},
@@ -195,7 +195,7 @@ func TestSettingsNeedANameInUTF8(t *testing.T) {
 
 func TestANewTopicIsAlteredAtANodeThatIsBehind(t *testing.T) {
 	for _, op := range []kmsg.IncrementalAlterConfigOp{replacing, kmsg.IncrementalAlterConfigOpSet} {
-		one := &bounded{operate(t, 3), 1000}
+		one := &bounded{newFakeCluster(t, 3), 1000}
 		other := lag(one)
 		one.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: placements(1, 1)}})
 		if err := (edit{configResourceKey{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5"}).at(t, other); err != nil {
@@ -211,8 +211,8 @@ func (forbidding) Allows(authz.Client, authz.Operation, authz.Resource) bool { r
 
 // To catch up takes an entry of the metadata's log, which is not for everybody to make.
 func TestWhoMayChangeNothingHasNothingCommitted(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
-	c.rights = forbidding{}
+	c := &bounded{newFakeCluster(t, 3), 1000}
+	c.authorizer = forbidding{}
 	before := c.Image()
 	for _, e := range edits() {
 		if err := e.at(t, c); !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.ClusterAuthorizationFailed) || c.Image() != before {
@@ -232,7 +232,7 @@ func (c stranded) Submit(ctx context.Context, command metadata.Command) (metadat
 }
 
 func TestANodeThatCannotCatchUpChangesNothing(t *testing.T) {
-	c := stranded{&bounded{operate(t, 3), 1000}}
+	c := stranded{&bounded{newFakeCluster(t, 3), 1000}}
 	before := c.Image()
 	for _, e := range edits() {
 		if err := e.at(t, c); !errors.Is(err, kerr.RequestTimedOut) || c.Image() != before {
@@ -272,7 +272,7 @@ func loggedIn(t *testing.T, handle func(*Call)) func(*Call) {
 }
 
 func TestANewTokenIsFoundAtANodeThatIsBehind(t *testing.T) {
-	one := &bounded{operate(t, 3), 1000}
+	one := &bounded{newFakeCluster(t, 3), 1000}
 	second, third, fourth := issuing{lag(one)}, issuing{lag(one)}, issuing{lag(one)}
 	made := answer[*kmsg.CreateDelegationTokenResponse](t, issuing{one}, loggedIn(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
 	if err := kerr.ErrorForCode(made.ErrorCode); err != nil {
@@ -293,7 +293,7 @@ func TestANewTokenIsFoundAtANodeThatIsBehind(t *testing.T) {
 
 // A password that stays because its deletion was refused still lets somebody in.
 func TestANewCredentialIsDeletedAtANodeThatIsBehind(t *testing.T) {
-	one := &bounded{operate(t, 3), 1000}
+	one := &bounded{newFakeCluster(t, 3), 1000}
 	other := lag(one)
 	set := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 		{Name: "bob", Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},

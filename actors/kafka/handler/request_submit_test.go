@@ -35,7 +35,7 @@ func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Res
 	o.mu.Lock()
 	o.submitted++
 	full := o.full
-	if o.submitted%mostAtOnce == 0 {
+	if o.submitted%maxRequestConcurrency == 0 {
 		close(full)
 		o.full = make(chan struct{})
 	}
@@ -52,17 +52,17 @@ func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Res
 // was up, goes on where the first request ended.
 func TestManyChangesAreMadeTogetherAndOnce(t *testing.T) {
 	const parts = 5
-	c := &together{bounded: &bounded{operate(t, 3), 1000}, full: make(chan struct{})}
-	c.bounded.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: placements(parts*mostAtOnce, 1)}})
+	c := &together{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
+	c.bounded.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: placements(parts*maxRequestConcurrency, 1)}})
 	r, topic := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic()
 	r.TimeoutMillis, topic.Topic = 20_000, "many"
-	for i := range int32(parts * mostAtOnce) {
+	for i := range int32(parts * maxRequestConcurrency) {
 		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		p.Partition, p.Replicas = i, []int32{2}
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	r.Topics = append(r.Topics, topic)
-	for again, want := range []int{parts * mostAtOnce, 0} {
+	for again, want := range []int{parts * maxRequestConcurrency, 0} {
 		c.submitted = 0
 		for _, p := range answer[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
@@ -106,8 +106,8 @@ func (s *stuck) Submit(ctx context.Context, _ metadata.Command) (metadata.Result
 
 // The time of a request is for all that it asks for, not for each 64 topics anew.
 func TestARequestForManyTopicsHasOneTime(t *testing.T) {
-	c := &stuck{bounded: &bounded{operate(t, 3), 1000}, until: make(map[time.Time]bool)}
-	names := make([]string, mostAtOnce+1)
+	c := &stuck{bounded: &bounded{newFakeCluster(t, 3), 1000}, until: make(map[time.Time]bool)}
+	names := make([]string, maxRequestConcurrency+1)
 	for i := range names {
 		names[i] = fmt.Sprint("n", i)
 	}
@@ -126,7 +126,7 @@ func TestARequestForManyTopicsHasOneTime(t *testing.T) {
 // Some clients ask again for a topic without a leader, and give up over any other error.
 func TestATopicThatCannotBeMadeNowIsAskedForAgain(t *testing.T) {
 	for _, why := range []*kerr.Error{kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded} {
-		c := &refusing{&bounded{operate(t, 3), 1000}, why}
+		c := &refusing{&bounded{newFakeCluster(t, 3), 1000}, why}
 		r, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		r.Version, r.AllowAutoTopicCreation, topic.Topic = 9, true, kmsg.StringPtr("new")
 		r.Topics = append(r.Topics, topic)
@@ -153,7 +153,7 @@ func (r *refusing) Submit(context.Context, metadata.Command) (metadata.Result, e
 // Changes of one request are made side by side: of two to the same thing nobody could say which one
 // counts. Kafka refuses both.
 func TestWhatARequestChangesTwiceIsRefused(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	deletes, more := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewPtrCreatePartitionsRequest()
 	set, change := kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
 	deletes.Version, deletes.TimeoutMillis, more.TimeoutMillis = 6, 1000, 1000
@@ -182,7 +182,7 @@ func TestWhatARequestChangesTwiceIsRefused(t *testing.T) {
 // Partitions are added to many topics side by side: what the cluster has room for is looked at
 // before any of them are there.
 func TestOneRequestAddsSoManyPartitions(t *testing.T) {
-	c := &bounded{operate(t, 3), 100_000}
+	c := &bounded{newFakeCluster(t, 3), 100_000}
 	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: placements(1, 1)}})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true

@@ -13,7 +13,7 @@ import (
 
 // The table is in order, and ApiVersions tells what it says.
 func TestWhatIsAdvertisedIsHandled(t *testing.T) {
-	table := NewTable(&operated{}, nil, nil, nil, slog.New(slog.DiscardHandler))
+	table := NewTable(&fakeCluster{}, nil, nil, nil, slog.New(slog.DiscardHandler))
 	if len(table.versions) != len(apis) || len(table.handlers) != len(apis) {
 		t.Fatalf("%d rows, %d handlers, and %d are advertised", len(apis), len(table.handlers), len(table.versions))
 	}

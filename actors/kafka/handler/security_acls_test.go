@@ -15,7 +15,7 @@ import (
 
 // guarding is a cluster whose authorizer decides by its own ACLs; what none names is for everybody.
 type guarding struct {
-	*operated
+	*fakeCluster
 	guard *authz.Guard
 }
 
@@ -23,7 +23,7 @@ func (g guarding) Authorizer() authz.Authorizer { return g.guard.By(g.Image().AC
 
 func newGuarding(t *testing.T, levels map[string]int16) guarding {
 	t.Helper()
-	g := guarding{&operated{machine: metadata.NewMachine()}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
+	g := guarding{&fakeCluster{machine: metadata.NewMachine()}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
 	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
 		t.Fatal(r, err)
@@ -132,7 +132,7 @@ func TestACLsAreChecked(t *testing.T) {
 }
 
 func TestACLsAreRefusedWhereTheyCannotBe(t *testing.T) {
-	for what, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: operate(t, 3), *kerr.UnsupportedVersion: newGuarding(t, nil)} {
+	for what, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: newFakeCluster(t, 3), *kerr.UnsupportedVersion: newGuarding(t, nil)} {
 		if got := answer[*kmsg.CreateACLsResponse](t, c, createACLs, creations("a")).Results[0]; got.ErrorCode != what.Code || got.ErrorMessage == nil {
 			t.Errorf("created: %+v, want %s", got, what.Message)
 		}
@@ -142,7 +142,7 @@ func TestACLsAreRefusedWhereTheyCannotBe(t *testing.T) {
 			t.Errorf("deleted: %+v, want %s", got, what.Message)
 		}
 	}
-	if got := described(t, operate(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
+	if got := described(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
 		t.Error(got)
 	}
 }

@@ -238,8 +238,8 @@ func answeredTo(t *testing.T, a *API, rights allowing) (kmsg.Response, *guarded,
 // answeredAudited is answeredTo with a log of what was decided.
 func answeredAudited(t *testing.T, a *API, rights allowing, log *audit.Log) (kmsg.Response, *guarded, *coordinated) {
 	t.Helper()
-	c, groups := &guarded{bounded: &bounded{operate(t, 4), 1000}}, &coordinated{core: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}, Classic: classic.Config{MaxSessionTimeoutMS: 1000}}, func() string { return "m" })}
-	c.rights, c.audit = rights, log
+	c, groups := &guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}, &coordinated{core: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}, Classic: classic.Config{MaxSessionTimeoutMS: 1000}}, func() string { return "m" })}
+	c.authorizer, c.audit = rights, log
 	p, closed := server.NewPending(), make(chan struct{})
 	t.Cleanup(func() { close(closed) })
 	transactions := &transacted{txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})}
@@ -291,7 +291,7 @@ func TestWhatIsNotAllowedIsRefused(t *testing.T) {
 					t.Error("the group's coordinator was asked")
 				}
 				whole := len(a.Required) == 1
-				if fresh := operate(t, 4).Image(); whole && c.Image().Index != fresh.Index || c.asked != nil || whole && c.leveled {
+				if fresh := newFakeCluster(t, 4).Image(); whole && c.Image().Index != fresh.Index || c.transfers != nil || whole && c.leveled {
 					t.Error("something has changed")
 				}
 			})
@@ -318,8 +318,8 @@ func TestWhatIsAllowedIsDone(t *testing.T) {
 
 // Who may not read a share group is told that and no more, whatever else is wrong, as in Kafka.
 func TestStrangersToAShareGroupAreToldNoMore(t *testing.T) {
-	c, name := &guarded{bounded: &bounded{operate(t, 3), 1000}}, "g"
-	c.rights = allowing(func(Permission) bool { return false })
+	c, name := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, "g"
+	c.authorizer = allowing(func(Permission) bool { return false })
 	r := shareAckState{call: &Call{Request: &server.Request{}, Cluster: c}}
 	if err := r.validate(&name, nil, false); err != errGroupDenied {
 		t.Errorf("who names no member is told %v", err)
@@ -329,8 +329,8 @@ func TestStrangersToAShareGroupAreToldNoMore(t *testing.T) {
 // Who may not describe a topic is told the same of it, whether it is there or not, and not of it
 // when asking for all.
 func TestTopicsAreHidden(t *testing.T) {
-	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Topic })
+	c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
+	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Topic })
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	for _, name := range []string{"t", "nope"} {
@@ -365,8 +365,8 @@ func TestTopicsAreHidden(t *testing.T) {
 
 // A topic that is asked for is not made for who may not create it.
 func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
-	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Permission) bool { return r.Operation != authz.Create })
+	c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
+	c.authorizer = allowing(func(r Permission) bool { return r.Operation != authz.Create })
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("new")}}
@@ -376,7 +376,7 @@ func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
-	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Group })
+	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Group })
 	if got := answer[*kmsg.FindCoordinatorResponse](t, c, findCoordinator, find); got.ErrorCode != kerr.GroupAuthorizationFailed.Code || c.Image().Topics[metadata.ConsumerOffsets] != nil {
 		t.Errorf("%+v", got)
 	}
@@ -384,8 +384,8 @@ func TestTopicsAreNotCreatedForEverybody(t *testing.T) {
 
 // The settings of a topic that was created are for who may describe them.
 func TestSettingsOfANewTopicAreHidden(t *testing.T) {
-	c := &guarded{bounded: &bounded{operate(t, 3), 1000}}
-	c.rights = allowing(func(r Permission) bool {
+	c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
+	c.authorizer = allowing(func(r Permission) bool {
 		return r.Operation != authz.DescribeConfigs && r.Operation != authz.AlterConfigs
 	})
 	got := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation([]string{"new"}, 1, 1)).Topics[0]
@@ -395,7 +395,7 @@ func TestSettingsOfANewTopicAreHidden(t *testing.T) {
 }
 
 func allowed() *Call {
-	o := &operated{machine: metadata.NewMachine()}
+	o := &fakeCluster{machine: metadata.NewMachine()}
 	return &Call{Request: &server.Request{From: authz.Client{Principal: authz.Anonymous}}, Cluster: o}
 }
 
@@ -425,7 +425,7 @@ func TestTheWayToATopicMakesNoGarbage(t *testing.T) {
 
 // The markers that end a transaction would be written there.
 func TestClientsAddNoInternalTopicsToTransactions(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
 		Name: metadata.TransactionState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
 	}})
@@ -440,7 +440,7 @@ func TestClientsAddNoInternalTopicsToTransactions(t *testing.T) {
 
 // Without it nobody would end the transactions that are open, nor know what groups have read.
 func TestInternalTopicsAreNotDeleted(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	id := metadata.TopicID{2}
 	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.TransactionState, ID: id, Internal: true, Placement: [][]metadata.NodeID{{1}}}})
 	for _, want := range []kmsg.DeleteTopicsRequestTopic{{TopicID: id}, {Topic: kmsg.StringPtr(metadata.TransactionState)}} {
@@ -461,7 +461,7 @@ func TestBrokersAddPartitionsThatAreThere(t *testing.T) {
 		r.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{
 			TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{partition}}},
 		}}
-		got := codes(reflect.ValueOf(answer[*kmsg.AddPartitionsToTxnResponse](t, &bounded{operate(t, 3), 1000}, addPartitionsToTxn, r)))
+		got := codes(reflect.ValueOf(answer[*kmsg.AddPartitionsToTxnResponse](t, &bounded{newFakeCluster(t, 3), 1000}, addPartitionsToTxn, r)))
 		if !slices.Contains(got, kerr.UnknownTopicOrPartition.Code) {
 			t.Errorf("%s-%d: %v", topic, partition, got)
 		}

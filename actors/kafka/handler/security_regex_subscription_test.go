@@ -83,7 +83,7 @@ func (c *coordinates) Runtime() actors.Runtime      { return c.turns }
 // for that but who did.
 func TestTopicsAreSoughtBesideTurns(t *testing.T) {
 	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
+	c := &coordinates{&guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
 	table := NewTable(c, c.turns, nil, unshared{}, slog.New(slog.DiscardHandler))
 	r, p, all := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending(), "t.*"
 	r.Version, r.Group, r.MemberID, r.SubscribedTopicRegex = 1, "g", "m", &all
@@ -110,7 +110,7 @@ type aside struct {
 
 func newAside(t *testing.T) *aside {
 	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinates{&guarded{bounded: &bounded{operate(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
+	c := &coordinates{&guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, &turns{coordinated: coordinated{core: coord}}}
 	return &aside{c, coord, NewTable(c, c.turns, nil, unshared{}, slog.New(slog.DiscardHandler))}
 }
 
@@ -217,7 +217,7 @@ func TestWhatWasFoundBeforeIsNoNews(t *testing.T) {
 // A regular expression finds a topic from the first heartbeat on after its member may know of it,
 // and no longer than that.
 func TestRegularExpressionsFollowACLs(t *testing.T) {
-	c := &ruled{&guarded{bounded: &bounded{operate(t, 3), 1000}}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
+	c := &ruled{&guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
 	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
 	table := NewTable(c, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))
 	epoch, all := int32(0), "t.*"

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSASLIsRefusedInWords(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	shake, token := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLAuthenticateRequest()
 	shake.Version, shake.Mechanism = 1, "PLAIN"
 	if r := answer[*kmsg.SASLHandshakeResponse](t, c, saslHandshake, shake); r.ErrorCode != kerr.IllegalSaslState.Code || r.SupportedMechanisms == nil {

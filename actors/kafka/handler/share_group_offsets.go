@@ -59,9 +59,9 @@ func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup,
 		}
 	}
 	out.Topics = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(topics))
-	all, seen := &resultCollector{remaining: 1, done: done}, make(mentions)
+	all, seen := &resultCollector{remaining: 1, done: done}, make(partitionSet)
 	for i, t := range topics {
-		t.Partitions = seen.once(t.Topic, t.Partitions)
+		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
 		o := &out.Topics[i]
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 		o.Topic, o.Partitions = t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
@@ -176,7 +176,7 @@ func alterShareGroupOffsets(c *Call) {
 	}
 	var toInitialize []sharegroup.BegunTopic
 	var updates []func(*resultCollector)
-	initialized, seen := make(map[string]bool), make(mentions)
+	initialized, seen := make(map[string]bool), make(partitionSet)
 	for _, t := range request.Topics {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
@@ -248,7 +248,7 @@ func withDefaultMessage(err *kerr.Error) *protocol.Error {
 
 // validateShareOffset validates one partition of an AlterShareGroupOffsets request. missing is the
 // error from the topic lookup, if any.
-func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition, seen mentions) *protocol.Error {
+func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition, seen partitionSet) *protocol.Error {
 	if missing != nil {
 		return missing
 	}
@@ -256,7 +256,7 @@ func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.A
 		return protocol.Errorf(kerr.InvalidRequest, "invalid start offset %d: must not be negative", want.StartOffset)
 	}
 	_, err := partitionOf(t, want.Partition)
-	if err == nil && !seen.first(t.Name, want.Partition) {
+	if err == nil && !seen.insert(t.Name, want.Partition) {
 		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request", want.Partition, t.Name)
 	}
 	return err

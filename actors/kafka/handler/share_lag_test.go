@@ -39,7 +39,7 @@ func TestLagOfShareGroupsFromAfar(t *testing.T) {
 		known   bool
 		lag     int64
 	}{{1, true, 5}, {1, false, -1}, {0, true, -1}} {
-		c, groups := &afar{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+		c, groups := &afar{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
 		topic := c.Image().Topics["t"]
 		if one.known {
 			c.ends = map[storage.RaftGroupID]int64{topic.Partitions[0].RaftGroup: 10}

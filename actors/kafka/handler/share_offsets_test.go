@@ -16,7 +16,7 @@ import (
 // Who has a share group forget topics that it has not read is told so in Kafka's words, which
 // kafka-share-groups prints.
 func TestWhyNoShareOffsetsAreDeleted(t *testing.T) {
-	c, groups := &afar{guarded: &guarded{bounded: &bounded{operate(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+	c, groups := &afar{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
 	read := []sharegroup.BegunTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}}
 	groups.core.Share.Begin(1, "g", read, nil, func(*kerr.Error) {})
 	groups.core.Committed(1, len(groups.core.TakeWrites()))

@@ -26,14 +26,14 @@ func createTopics(c *Call) {
 		request := c.Body.(*kmsg.CreateTopicsRequest)
 		r := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
-		requestErr, counts := checkTotalPartitions(c.Cluster, request), times(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+		requestErr, counts := checkTotalPartitions(c.Cluster, request), countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		if requestErr == nil {
 			requestErr = c.syncMetadataForTopics(ctx, authz.Create)
 		}
-		budget := new(siblings)
-		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
+		budget := new(creationBudget)
+		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
 			r.Topics[i] = createTopic(ctx, c, request, t, budget, counts[t.Topic] > 1, requestErr)
 		})
@@ -55,15 +55,15 @@ func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *pr
 			total += int(max(t.NumPartitions, 0))
 		}
 	}
-	if total > mostPartitionsAtOnce {
-		return errTooManyAtOnce
+	if total > maxPartitionsPerRequest {
+		return errTooManyPartitions
 	}
 	return nil
 }
 
 // createTopic authorizes and creates one topic, and returns its response entry. It fails if
 // duplicate or requestErr is set.
-func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic, budget *siblings, duplicate bool, requestErr *protocol.Error) kmsg.CreateTopicsResponseTopic {
+func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic, budget *creationBudget, duplicate bool, requestErr *protocol.Error) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
 	n, err := parseNewTopic(t, duplicate)
@@ -74,7 +74,7 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 		err = requestErr
 	}
 	if err == nil {
-		n.beside = budget
+		n.budget = budget
 		out.TopicID, err = n.planAndCreate(ctx, c, request.ValidateOnly)
 	}
 	if err != nil {
@@ -87,10 +87,10 @@ func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest
 	} else {
 		out.ConfigErrorCode = errTopicDenied.Kafka.Code
 	}
-	out.ErrorMessage = c.warnOfTwo(n.name, max(n.replicas, n.wanted))
+	out.ErrorMessage = c.warnIfTwoReplicas(n.name, max(n.replicas, n.targetReplicas))
 	if n.clamped {
 		text := fmt.Sprintf("Warning: %d replicas were requested, but the cluster has %d nodes: using replication "+
-			"factor %d (replication.factor.clamp.enable).", n.wanted, n.replicas, n.replicas)
+			"factor %d (replication.factor.clamp.enable).", n.targetReplicas, n.replicas, n.replicas)
 		out.ErrorMessage = &text
 	}
 	return out
@@ -110,7 +110,7 @@ func (n *newTopic) planAndCreate(ctx context.Context, c *Call, validateOnly bool
 	if err := c.chargeMutationQuota(n.partitions, 6); err != nil {
 		return id, err
 	}
-	return n.createAgain(ctx, c.Cluster)
+	return n.createWithRetry(ctx, c.Cluster)
 }
 
 // parseNewTopic validates a request entry and converts it to a newTopic.

@@ -20,10 +20,10 @@ func createPartitions(c *Call) {
 		r := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		counts := times(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
+		counts := countByKey(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		budget, syncErr := new(siblings), c.syncMetadataForTopics(ctx, authz.Alter)
-		inParts(c.Cluster.Runtime(), len(request.Topics), func(i int) {
+		budget, syncErr := new(creationBudget), c.syncMetadataForTopics(ctx, authz.Alter)
+		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t, err := request.Topics[i], error(errDuplicateTopic)
 			if syncErr != nil {
 				err = syncErr
@@ -41,14 +41,14 @@ var errDuplicateTopic = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic na
 
 // authorizeAndAddPartitions checks the Alter permission, the request's partition limit and the
 // mutation quota, then calls addPartitions.
-func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePartitionsRequestTopic, budget *siblings, validateOnly bool) error {
+func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget, validateOnly bool) error {
 	t, unknown := c.Topic(want.Topic, [16]byte{}, false, authz.Alter)
 	if unknown != nil {
 		return unknown
 	}
 	added := int(want.Count) - len(t.Partitions)
-	if added > 0 && !budget.take(added) {
-		return errTooManyAtOnce
+	if added > 0 && !budget.reservePartitions(added) {
+		return errTooManyPartitions
 	}
 	if added > 0 && !validateOnly {
 		if err := c.chargeMutationQuota(added, 3); err != nil {
@@ -58,7 +58,7 @@ func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePa
 	return addPartitions(ctx, c.Cluster, t, want, budget, validateOnly)
 }
 
-func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, budget *siblings, validateOnly bool) error {
+func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget, validateOnly bool) error {
 	current := len(t.Partitions)
 	added := int(want.Count) - current
 	switch {
@@ -69,8 +69,8 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	case t.Name == metadata.ConsumerOffsets, t.Name == metadata.TransactionState, t.Name == metadata.ShareGroupState:
 		return protocol.Errorf(kerr.InvalidPartitions, "cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
 	}
-	if added > mostPartitionsAtOnce {
-		return errTooManyAtOnce
+	if added > maxPartitionsPerRequest {
+		return errTooManyPartitions
 	}
 	first := t.Partitions[0]
 	placement, err := manualAssignment(want, added)
@@ -86,7 +86,7 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
 		return rejected
 	}
-	if limitErr := budget.roomFor(c, added*len(first.Replicas)); limitErr != nil {
+	if limitErr := budget.reserveReplicas(c, added*len(first.Replicas)); limitErr != nil {
 		return limitErr
 	}
 	if validateOnly {
@@ -123,7 +123,7 @@ func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from int)
 	requests, err := supervisor.ReadReplicaRequests(image, &added, readers)
 	if err == nil {
 		failed := make([]error, len(requests))
-		inParts(c.Runtime(), len(requests), func(i int) {
+		forEachConcurrently(c.Runtime(), len(requests), func(i int) {
 			failed[i] = commandError(c.Place(ctx, requests[i]))
 		})
 		err = cmp.Or(failed...)

@@ -14,7 +14,7 @@ import (
 )
 
 // give has a command carried out.
-func (o *operated) give(t *testing.T, c metadata.Command) {
+func (o *fakeCluster) give(t *testing.T, c metadata.Command) {
 	t.Helper()
 	if err := submitCommand(context.Background(), o, c); err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func placed(name string, validate bool, partitions ...[]int32) *kmsg.CreateTopic
 // Kafka's words; nothing is created.
 func TestWhatIsWrongWithATopic(t *testing.T) {
 	for _, validate := range []bool{true, false} {
-		c := &bounded{operate(t, 5), 1000}
+		c := &bounded{newFakeCluster(t, 5), 1000}
 		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "a.b", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1}}}})
 		c.give(t, metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 		c.give(t, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 5}})
@@ -57,7 +57,7 @@ func TestWhatIsWrongWithATopic(t *testing.T) {
 			{placed("t", validate, []int32{1}), kerr.TopicAlreadyExists, "Topic 't' already exists."},
 		} {
 			r := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, one.request)
-			says(t, fmt.Sprintf("validate only %v, %s", validate, one.text), told(r.Topics[0].ErrorCode, r.Topics[0].ErrorMessage), one.want, one.text)
+			assertKafkaError(t, fmt.Sprintf("validate only %v, %s", validate, one.text), told(r.Topics[0].ErrorCode, r.Topics[0].ErrorMessage), one.want, one.text)
 		}
 		if len(c.Image().Topics) != 2 {
 			t.Errorf("%d topics", len(c.Image().Topics))
@@ -67,7 +67,7 @@ func TestWhatIsWrongWithATopic(t *testing.T) {
 
 // Partitions are added by the same rules, and Kafka's words say why there are not more.
 func TestWhatIsWrongWithMorePartitions(t *testing.T) {
-	c := &bounded{operate(t, 4), 1000}
+	c := &bounded{newFakeCluster(t, 4), 1000}
 	c.give(t, metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 	for _, validate := range []bool{true, false} {
 		for _, one := range []struct {
@@ -94,7 +94,7 @@ func TestWhatIsWrongWithMorePartitions(t *testing.T) {
 			}
 			r.Topics = append(r.Topics, more)
 			got := answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics[0]
-			says(t, fmt.Sprintf("validate only %v, %d partitions on %v", validate, one.count, one.nodes), told(got.ErrorCode, got.ErrorMessage), one.want, one.text)
+			assertKafkaError(t, fmt.Sprintf("validate only %v, %d partitions on %v", validate, one.count, one.nodes), told(got.ErrorCode, got.ErrorMessage), one.want, one.text)
 		}
 	}
 }
@@ -105,14 +105,14 @@ func TestCoordinatorsKeepTheirPartitions(t *testing.T) {
 		more := kmsg.NewCreatePartitionsRequestTopic()
 		more.Topic, more.Count = name, 2
 		topic := &metadata.Topic{Name: name, Partitions: make([]*metadata.Partition, 1)}
-		says(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more, new(siblings), false), kerr.InvalidPartitions, "stays as it is")
+		assertKafkaError(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more, new(creationBudget), false), kerr.InvalidPartitions, "stays as it is")
 	}
 }
 
 // Whoever makes a topic with two replicas is told that it stops when one of two nodes is down; it
 // is made nevertheless.
 func TestTwoReplicasAreWarnedOf(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for replicas, warned := range map[int16]bool{1: false, 2: true, 3: false} {
 		r := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation([]string{"n"}, 1, replicas)).Topics[0]
 		if r.ErrorCode != 0 || (r.ErrorMessage != nil) != warned || warned && !strings.Contains(*r.ErrorMessage, "stops while one of their two nodes is down") {
@@ -124,7 +124,7 @@ func TestTwoReplicasAreWarnedOf(t *testing.T) {
 // forming is a cluster of three founders of which two are registered.
 func forming(t *testing.T) *bounded {
 	t.Helper()
-	o := &operated{machine: metadata.NewMachine()}
+	o := &fakeCluster{machine: metadata.NewMachine()}
 	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.LatestLevels()}})
 	for id := range metadata.NodeID(2) {
 		o.register(t, id+1)
@@ -132,7 +132,7 @@ func forming(t *testing.T) *bounded {
 	return &bounded{o, 1000}
 }
 
-func (o *operated) register(t *testing.T, id metadata.NodeID) {
+func (o *fakeCluster) register(t *testing.T, id metadata.NodeID) {
 	t.Helper()
 	o.give(t, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: metadata.Features}}})
 }
@@ -144,19 +144,19 @@ func TestNoTopicIsMadeWhileTheClusterForms(t *testing.T) {
 	cancel() // it is not waited for longer
 	c := forming(t)
 	offsets := func(ctx context.Context) error {
-		return internalTopic(ctx, c, metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor")
+		return ensureInternalTopic(ctx, c, metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor")
 	}
-	says(t, "the topic of offsets", offsets(ctx), kerr.RequestTimedOut, "forming")
+	assertKafkaError(t, "the topic of offsets", offsets(ctx), kerr.RequestTimedOut, "forming")
 	request := creation([]string{"n"}, 1, -1)
 	request.ValidateOnly, request.TimeoutMillis = false, 1
 	r := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, request).Topics[0]
-	says(t, "a topic that does not say", told(r.ErrorCode, r.ErrorMessage), kerr.RequestTimedOut, "forming")
+	assertKafkaError(t, "a topic that does not say", told(r.ErrorCode, r.ErrorMessage), kerr.RequestTimedOut, "forming")
 	if len(c.Image().Topics) > 0 {
 		t.Fatalf("topics were made: %v", c.Image().Topics)
 	}
 
 	c.register(t, 3)
-	says(t, "the topic of offsets", offsets(ctx), nil, "")
+	assertKafkaError(t, "the topic of offsets", offsets(ctx), nil, "")
 	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.ReplicationFactor() != 3 || p.TargetVoters != 0 {
 		t.Errorf("%+v", p)
 	}
@@ -165,7 +165,7 @@ func TestNoTopicIsMadeWhileTheClusterForms(t *testing.T) {
 // A topic that gets fewer replicas than the settings say, because there are no more nodes, says how
 // many it should have, and so do partitions that are added to it.
 func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
-	o := &operated{machine: metadata.NewMachine()}
+	o := &fakeCluster{machine: metadata.NewMachine()}
 	o.give(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}})
 	o.register(t, 1)
 	c := &bounded{o, 1000}
@@ -175,7 +175,7 @@ func TestWhatATopicShouldHaveIsRecorded(t *testing.T) {
 	o.register(t, 2)
 	more := kmsg.NewCreatePartitionsRequestTopic()
 	more.Topic, more.Count = "n", 2
-	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(siblings), false); err != nil {
+	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(creationBudget), false); err != nil {
 		t.Fatal(err)
 	}
 	for at, voters := range []int{1, 2} {

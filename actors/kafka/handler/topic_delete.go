@@ -22,12 +22,12 @@ func deleteTopics(c *Call) {
 			t.Topic = &name
 			topics = append(topics, t)
 		}
-		counts := times(topics, deleteTopicKey)
+		counts := countByKey(topics, deleteTopicKey)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		syncErr := c.syncMetadataForTopics(ctx, authz.Delete)
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
-		inParts(c.Cluster.Runtime(), len(topics), func(i int) {
+		forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 			rejected := syncErr
 			if counts[deleteTopicKey(topics[i])] > 1 {
 				rejected = errDuplicateTopicDeletion

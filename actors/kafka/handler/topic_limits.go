@@ -11,60 +11,63 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// mostPartitionsAtOnce is the most partitions that one request may create (Kafka's
+// maxPartitionsPerRequest is the maximum number of partitions that one request may create (Kafka's
 // MAX_PARTITIONS_PER_BATCH).
-const mostPartitionsAtOnce = supervisor.MaxPartitionsPerRequest
+const maxPartitionsPerRequest = supervisor.MaxPartitionsPerRequest
 
-// mostAtOnce is how many parts of one request are worked on at a time: enough to share syncs, few
-// enough to leave the processors to other clients.
-const mostAtOnce = 64
+// maxRequestConcurrency is the number of items of one request that are processed concurrently. It
+// is high enough to share fsyncs, and low enough to leave CPU time for other clients.
+const maxRequestConcurrency = 64
 
-// errTooManyAtOnce refuses a request as Kafka does.
-var errTooManyAtOnce = protocol.Errorf(kerr.PolicyViolation,
-	"Excessively large number of partitions per request: %d are the most.", mostPartitionsAtOnce)
+// errTooManyPartitions is Kafka's error for a request above maxPartitionsPerRequest.
+var errTooManyPartitions = protocol.Errorf(kerr.PolicyViolation,
+	"Excessively large number of partitions per request: the maximum is %d.", maxPartitionsPerRequest)
 
-// siblings are the topics of one request that are planned side by side: what they get is in no
-// image yet when the next one is looked at. The zero value is of a request that has got nothing.
-type siblings struct {
+// creationBudget counts the partitions and replicas reserved by one request. Its topics are
+// validated concurrently, before any of them appears in the metadata image. The zero value is ready
+// to use.
+type creationBudget struct {
 	mu         sync.Mutex
-	partitions int // that topics were let add
-	// replicas of the cluster, as of its image before the first of them and what they got
+	partitions int // partitions reserved so far
+	// replicas is the cluster's replica count at the first reservation, plus all reservations. It
+	// is valid once counted is set.
 	replicas int
 	counted  bool
 }
 
-// take lets a topic add partitions, unless the request has then more than one may. A topic that is
-// refused leaves the room to the others.
-func (s *siblings) take(partitions int) bool {
+// reservePartitions reserves partitions for one topic. It reserves nothing and returns false if the
+// request would exceed maxPartitionsPerRequest.
+func (s *creationBudget) reservePartitions(partitions int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.partitions+partitions > mostPartitionsAtOnce {
+	if s.partitions+partitions > maxPartitionsPerRequest {
 		return false
 	}
 	s.partitions += partitions
 	return true
 }
 
-// roomFor tells why a number of new replicas would be too many for the cluster's nodes; nil if they
-// are not, and count from now on.
-func (s *siblings) roomFor(c Cluster, more int) *protocol.Error {
+// reserveReplicas reserves cluster capacity for new replicas. It returns POLICY_VIOLATION if the
+// average per node would exceed MaxReplicasPerNode.
+func (s *creationBudget) reserveReplicas(c Cluster, added int) *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	image := c.Image()
 	if !s.counted {
-		s.replicas, s.counted = replicasIn(image), true
+		s.replicas, s.counted = countReplicas(image), true
 	}
-	nodes, limit := homes(image), c.MaxReplicasPerNode()
-	if s.replicas+more > limit*max(nodes, 1) {
+	nodes, limit := countEligibleNodes(image), c.MaxReplicasPerNode()
+	if s.replicas+added > limit*max(nodes, 1) {
 		return protocol.Errorf(kerr.PolicyViolation,
-			"The cluster's %d nodes hold %d replicas of partitions; with %d more they would hold more than %d each, which is the most that their memory is meant for.",
-			nodes, s.replicas, more, limit)
+			"The cluster's %d nodes hold %d replicas; adding %d would exceed the memory-based "+
+				"limit of %d replicas per node.",
+			nodes, s.replicas, added, limit)
 	}
-	s.replicas += more
+	s.replicas += added
 	return nil
 }
 
-func homes(image *metadata.Image) (n int) {
+func countEligibleNodes(image *metadata.Image) (n int) {
 	for _, node := range image.Nodes {
 		if node.AcceptsReplicas() {
 			n++
@@ -73,7 +76,7 @@ func homes(image *metadata.Image) (n int) {
 	return n
 }
 
-func replicasIn(image *metadata.Image) (n int) {
+func countReplicas(image *metadata.Image) (n int) {
 	for t := range eachTopic(image) {
 		for _, p := range t.Partitions {
 			n += len(p.Replicas)
@@ -82,66 +85,66 @@ func replicasIn(image *metadata.Image) (n int) {
 	return n
 }
 
-// inParts calls do for 0 to n-1, mostAtOnce of them at a time, and waits until all have returned.
-func inParts(r actors.Runtime, n int, do func(i int)) {
-	for from := 0; from < n; from += mostAtOnce {
-		var part []func()
-		for i := from; i < min(from+mostAtOnce, n); i++ {
-			part = append(part, func() { do(i) })
+// forEachConcurrently calls do for 0 through n-1 in concurrent batches of maxRequestConcurrency,
+// and waits for all calls to return.
+func forEachConcurrently(r actors.Runtime, n int, do func(i int)) {
+	for from := 0; from < n; from += maxRequestConcurrency {
+		var tasks []func()
+		for i := from; i < min(from+maxRequestConcurrency, n); i++ {
+			tasks = append(tasks, func() { do(i) })
 		}
-		actors.RunConcurrently(r, part...)
+		actors.RunConcurrently(r, tasks...)
 	}
 }
 
-// mentions are partitions that a request has named so far. To ask a leader, or to change something,
-// costs more than the four bytes by which a client names the same one again.
-type mentions map[mention]bool
+// partitionSet detects duplicate partitions in a request. A duplicate costs the client only four
+// bytes, but could cost the broker an RPC or a commit.
+type partitionSet map[topicPartition]bool
 
-type mention struct {
+type topicPartition struct {
 	topic     string
 	partition int32
 }
 
-// first reports whether a partition is named for the first time.
-func (m mentions) first(topic string, partition int32) bool {
-	at := mention{topic, partition}
-	again := m[at]
-	m[at] = true
-	return !again
+// insert adds a partition to the set and reports whether it was new.
+func (m partitionSet) insert(topic string, partition int32) bool {
+	key := topicPartition{topic, partition}
+	exists := m[key]
+	m[key] = true
+	return !exists
 }
 
-// once returns those of a topic's partitions that are named for the first time.
-func (m mentions) once(topic string, partitions []int32) (kept []int32) {
+// insertAll adds a topic's partitions to the set and returns the new partitions in order.
+func (m partitionSet) insertAll(topic string, partitions []int32) (unique []int32) {
 	for _, n := range partitions {
-		if m.first(topic, n) {
-			kept = append(kept, n)
+		if m.insert(topic, n) {
+			unique = append(unique, n)
 		}
 	}
-	return kept
+	return unique
 }
 
-// times counts how often a list has each key.
-func times[T any, K comparable](all []T, key func(T) K) map[K]int {
+// countByKey returns the number of elements with each key.
+func countByKey[T any, K comparable](all []T, key func(T) K) map[K]int {
 	n := make(map[K]int, len(all))
-	for _, one := range all {
-		n[key(one)]++
+	for _, item := range all {
+		n[key(item)]++
 	}
 	return n
 }
 
-// distinct returns the elements of a list without those whose key came before, so that what is
-// asked for twice is answered once.
+// distinct returns the first element with each key, preserving order. It does not modify all.
 func distinct[T any, K comparable](all []T, key func(T) K) []T {
 	if len(all) < 2 {
 		return all
 	}
 	seen := make(map[K]bool, len(all))
-	kept := all[:0:0]
-	for _, one := range all {
-		if k := key(one); !seen[k] {
+	unique := all[:0:0]
+	for _, item := range all {
+		if k := key(item); !seen[k] {
 			seen[k] = true
-			kept = append(kept, one)
+			unique = append(unique, item)
 		}
 	}
-	return kept
+	return unique
 }

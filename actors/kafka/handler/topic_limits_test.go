@@ -22,7 +22,7 @@ import (
 
 // bounded is a cluster of three nodes that may hold so many replicas each.
 type bounded struct {
-	*operated
+	*fakeCluster
 	most int
 }
 
@@ -81,7 +81,7 @@ func creation(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest
 }
 
 func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, one := range []struct {
 		names    []string
 		n        int32
@@ -99,7 +99,7 @@ func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
 	} {
 		r := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation(one.names, one.n, one.replicas))
 		for _, topic := range r.Topics {
-			says(t, fmt.Sprintf("%v of %d", one.names, one.n), told(topic.ErrorCode, topic.ErrorMessage), one.want, one.text)
+			assertKafkaError(t, fmt.Sprintf("%v of %d", one.names, one.n), told(topic.ErrorCode, topic.ErrorMessage), one.want, one.text)
 		}
 	}
 	grow := kmsg.NewPtrCreatePartitionsRequest()
@@ -114,7 +114,7 @@ func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
 		if text == "" {
 			want = nil
 		}
-		says(t, fmt.Sprintf("t of %d", count), told(got.ErrorCode, got.ErrorMessage), want, text)
+		assertKafkaError(t, fmt.Sprintf("t of %d", count), told(got.ErrorCode, got.ErrorMessage), want, text)
 	}
 }
 
@@ -131,7 +131,7 @@ func told(code int16, message *string) error {
 }
 
 func TestWhatIsAskedForTwiceIsAnsweredOnce(t *testing.T) {
-	c := &bounded{operate(t, 3), 1000}
+	c := &bounded{newFakeCluster(t, 3), 1000}
 	const times = 5000
 	configs := kmsg.NewPtrDescribeConfigsRequest()
 	configs.Version = 4
@@ -162,21 +162,21 @@ func TestWhatIsAskedForTwiceIsAnsweredOnce(t *testing.T) {
 	if n := len(answer[*kmsg.MetadataResponse](t, c, clusterMetadata, topics).Topics); n != 1 {
 		t.Errorf("a topic is described %d times by its id", n)
 	}
-	if answer[*kmsg.ElectLeadersResponse](t, c, electLeaders, elect); len(c.asked) != 1 {
-		t.Errorf("a leadership was handed over %d times", len(c.asked))
+	if answer[*kmsg.ElectLeadersResponse](t, c, electLeaders, elect); len(c.transfers) != 1 {
+		t.Errorf("a leadership was handed over %d times", len(c.transfers))
 	}
 }
 
 func TestPartsOfARequestAreWorkedOnSomeAtATime(t *testing.T) {
 	var now, limit, all atomic.Int64
-	inParts(actors.Goroutines{}, 1000, func(int) {
+	forEachConcurrently(actors.Goroutines{}, 1000, func(int) {
 		n := now.Add(1)
 		for m := limit.Load(); n > m && !limit.CompareAndSwap(m, n); m = limit.Load() {
 		}
 		all.Add(1)
 		now.Add(-1)
 	})
-	if all.Load() != 1000 || limit.Load() > mostAtOnce {
+	if all.Load() != 1000 || limit.Load() > maxRequestConcurrency {
 		t.Errorf("%d parts were worked on, up to %d at a time", all.Load(), limit.Load())
 	}
 }
@@ -218,7 +218,7 @@ func (l *late) Place(ctx context.Context, r supervisor.Request) (metadata.Result
 // A request that has topics created, however many it names, ends with its time: clients ask for the
 // rest again.
 func TestTopicsAreNotPlannedWhenTheTimeIsUp(t *testing.T) {
-	l := &late{bounded: &bounded{operate(t, 3), 1000}}
+	l := &late{bounded: &bounded{newFakeCluster(t, 3), 1000}}
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	for i := range 100 {

@@ -14,29 +14,30 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// newTopic is a topic to be created: -1 partitions or replicas take the node's settings.
+// newTopic describes a topic to create. A partition or replica count of -1 selects the broker
+// default.
 type newTopic struct {
 	name       string
 	partitions int
 	replicas   int
-	placement  [][]metadata.NodeID // given by the client; nil to have it chosen
+	placement  [][]metadata.NodeID // manual assignment; nil lets the supervisor choose
 	configs    map[string]string
 	internal   bool
-	// replicas by the settings, if the client did not say, or those that it did say if they are
-	// clamped: more than replicas while there are too few nodes
-	wanted  int
-	clamped bool // the client asked for more replicas than there are nodes, and gets what there is
-	beside  *siblings
+	// targetReplicas is the default replication factor, or the requested factor if it was clamped,
+	// and otherwise 0. It exceeds replicas while the cluster has too few nodes.
+	targetReplicas int
+	clamped        bool // the requested replication factor was reduced to the node count
+	budget         *creationBudget
 }
 
-// leadersWithin is how long the creation of a topic waits for its leaders, so that its client can
-// go on at once.
-const leadersWithin = 5 * time.Second
+// newTopicLeaderTimeout limits the wait for a new topic's leader elections. Waiting lets the client
+// use the topic immediately.
+const newTopicLeaderTimeout = 5 * time.Second
 
-// plan fills in what the client left open and tells why the topic cannot be; nothing is changed.
+// plan applies defaults and validates the topic. It does not change the cluster metadata.
 func (n *newTopic) plan(c Cluster) error {
-	if n.beside == nil {
-		n.beside = new(siblings)
+	if n.budget == nil {
+		n.budget = new(creationBudget)
 	}
 	if err := metadata.ValidateTopicName(n.name); err != nil {
 		return err
@@ -62,9 +63,9 @@ func (n *newTopic) plan(c Cluster) error {
 		return err
 	}
 	if n.internal {
-		return nil // the cluster's own topics have room
+		return nil // Internal topics are exempt from the replica limit.
 	}
-	if err := n.beside.roomFor(c, n.partitions*n.replicas); err != nil {
+	if err := n.budget.reserveReplicas(c, n.partitions*n.replicas); err != nil {
 		return err
 	}
 	return nil
@@ -80,34 +81,34 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 		n.partitions = int(intSetting(c, "num.partitions"))
 	}
 	if n.replicas == -1 {
-		n.wants(c, "default.replication.factor")
+		n.useDefaultReplicationFactor(c, "default.replication.factor")
 	}
-	if homes := c.Image().NumEligibleNodes(); n.replicas > homes && homes > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
-		n.wanted, n.replicas, n.clamped = n.replicas, homes, true
+	if eligible := c.Image().NumEligibleNodes(); n.replicas > eligible && eligible > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
+		n.targetReplicas, n.replicas, n.clamped = n.replicas, eligible, true
 	}
 	if n.partitions < 1 {
 		return protocol.Errorf(kerr.InvalidPartitions, "Number of partitions must be larger than 0, or -1 to use the default value.")
 	}
-	if n.partitions > mostPartitionsAtOnce {
-		return errTooManyAtOnce
+	if n.partitions > maxPartitionsPerRequest {
+		return errTooManyPartitions
 	}
 	return supervisor.CheckReplicationFactor(n.replicas, c.Image().NumEligibleNodes())
 }
 
-// wants takes the number of replicas from a setting: as many of them as there are nodes, and the
-// others when more nodes come.
-func (n *newTopic) wants(c Cluster, name string) {
-	n.wanted = int(intSetting(c, name))
-	n.replicas = min(n.wanted, max(1, c.Image().NumEligibleNodes()))
+// useDefaultReplicationFactor reads the target replication factor from the named setting. The
+// initial factor is capped at the node count, and grows as nodes join.
+func (n *newTopic) useDefaultReplicationFactor(c Cluster, name string) {
+	n.targetReplicas = int(intSetting(c, name))
+	n.replicas = min(n.targetReplicas, max(1, c.Image().NumEligibleNodes()))
 }
 
-// newID draws the id of a topic or a token.
+// newID generates a random topic or delegation token ID.
 func newID() [16]byte { return metadata.WithoutLeadingDash(uuid.New()) }
 
-// command creates the planned topic.
+// command returns the metadata command for the planned topic, with a new topic ID.
 func (n *newTopic) command() *metadata.CreateTopic {
 	return &metadata.CreateTopic{
-		Name: n.name, ID: newID(), Internal: n.internal, Placement: n.placement, Configs: n.configs, TargetVoters: n.wanted,
+		Name: n.name, ID: newID(), Internal: n.internal, Placement: n.placement, Configs: n.configs, TargetVoters: n.targetReplicas,
 	}
 }
 
@@ -120,7 +121,7 @@ func (n *newTopic) commit(ctx context.Context, c Cluster) (metadata.Result, erro
 	return c.Place(ctx, r)
 }
 
-// create has the planned topic created, and waits until its leaders are known here or for a while.
+// create commits the planned topic, then waits up to newTopicLeaderTimeout for its leaders.
 func (n *newTopic) create(ctx context.Context, c Cluster) (metadata.TopicID, error) {
 	result, err := n.commit(ctx, c)
 	if err != nil {
@@ -133,13 +134,14 @@ func (n *newTopic) create(ctx context.Context, c Cluster) (metadata.TopicID, err
 	return result.TopicID, nil
 }
 
-// awaitLeaders waits until every partition of a topic has a leader that this node knows.
+// awaitLeaders blocks until this node knows a leader for every partition, the topic is deleted or
+// newTopicLeaderTimeout expires.
 func awaitLeaders(ctx context.Context, c Cluster, topic string) {
-	ctx, cancel := c.Runtime().Timeout(ctx, leadersWithin)
+	ctx, cancel := c.Runtime().Timeout(ctx, newTopicLeaderTimeout)
 	defer cancel()
 	_ = c.AwaitLeaderships(ctx, func() bool {
-		t, gone := topicByName(c.Image(), topic)
-		if gone != nil {
+		t, err := topicByName(c.Image(), topic)
+		if err != nil {
 			return true
 		}
 		for _, p := range t.Partitions {
@@ -151,19 +153,19 @@ func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 	})
 }
 
-// internalTopic creates one of the topics that Troupe keeps for itself, if it is not there; not
-// before the founders are registered.
-func internalTopic(ctx context.Context, c Cluster, name string, partitions, replicas string) error {
+// ensureInternalTopic creates a compacted internal topic if it does not exist, after waiting for
+// cluster bootstrap. partitions and replicas are setting names.
+func ensureInternalTopic(ctx context.Context, c Cluster, name string, partitions, replicas string) error {
 	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
 	}
 	n := newTopic{
 		name: name, partitions: int(intSetting(c, partitions)), configs: map[string]string{"cleanup.policy": "compact"}, internal: true,
 	}
-	n.wants(c, replicas)
+	n.useDefaultReplicationFactor(c, replicas)
 	err := n.plan(c)
 	if err == nil {
-		_, err = n.createAgain(ctx, c)
+		_, err = n.createWithRetry(ctx, c)
 	}
 	if protocol.Code(err) == kerr.TopicAlreadyExists.Code {
 		return nil
@@ -171,8 +173,8 @@ func internalTopic(ctx context.Context, c Cluster, name string, partitions, repl
 	return err
 }
 
-// CreateTopic makes a topic with the cluster's number of partitions and replicas, and waits for its
-// leaders. It may be there already.
+// CreateTopic creates a topic with the default partition count and replication factor, and waits
+// for its leaders. It returns nil if the topic already exists.
 func CreateTopic(ctx context.Context, c Cluster, name string, settings map[string]string) error {
 	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
@@ -180,7 +182,7 @@ func CreateTopic(ctx context.Context, c Cluster, name string, settings map[strin
 	n := newTopic{name: name, partitions: -1, replicas: -1, configs: maps.Clone(settings)}
 	err := n.plan(c)
 	if err == nil {
-		_, err = n.createAgain(ctx, c)
+		_, err = n.createWithRetry(ctx, c)
 	}
 	if protocol.Code(err) == kerr.TopicAlreadyExists.Code {
 		return nil

@@ -9,25 +9,26 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// withTwo is what whoever makes a topic with two replicas is told, in the answer where it has room
-// and in the log.
-const withTwo = "a partition with 2 replicas stops while one of their two nodes is down, since a majority of 2 is 2: it keeps two copies and is " +
-	"no more available than with 1. Use 3 replicas to go on without one node"
+// twoReplicasWarning is returned to clients that choose a replication factor of 2.
+const twoReplicasWarning = "a partition with 2 replicas is unavailable while either node is down, since a " +
+	"majority of 2 is 2. It stores two copies but is no more available than with 1 " +
+	"replica. Use 3 replicas to tolerate a node failure"
 
-// warnOfTwo tells the operator of a topic with two replicas and returns what its maker is told
-// beside that all is well; nil for others. It is no error: clients look at the code first.
-func (c *Call) warnOfTwo(topic string, replicas int) *string {
+// warnIfTwoReplicas logs and returns a warning if the replication factor is 2, and otherwise
+// returns nil. The warning can be sent as the message of a successful response, because clients
+// check the error code first.
+func (c *Call) warnIfTwoReplicas(topic string, replicas int) *string {
 	if replicas != 2 {
 		return nil
 	}
-	c.log.Warn("a topic has two replicas a partition: it stops while one of their two nodes is down", "topic", topic, "client", c.Client, "client_id", c.ClientID)
-	text := "Warning: " + withTwo + "."
+	c.log.Warn("topic has replication factor 2 and cannot tolerate a node failure", "topic", topic, "client", c.Client, "client_id", c.ClientID)
+	text := "Warning: " + twoReplicasWarning + "."
 	return &text
 }
 
-// createAgain creates the planned topic. If a node that was chosen for it may have no replica any
-// more, it is planned once more.
-func (n *newTopic) createAgain(ctx context.Context, c Cluster) (metadata.TopicID, error) {
+// createWithRetry creates the planned topic. It plans and tries once more if an automatically
+// selected node no longer accepts replicas.
+func (n *newTopic) createWithRetry(ctx context.Context, c Cluster) (metadata.TopicID, error) {
 	id, err := n.create(ctx, c)
 	if n.placement != nil || protocol.Code(err) != kerr.InvalidReplicaAssignment.Code {
 		return id, err

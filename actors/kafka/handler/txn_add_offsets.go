@@ -14,29 +14,29 @@ import (
 // Version notes
 //
 //	2  PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588)
-//	4  the last one: later producers have the group's coordinator ask (KIP-890)
+//	4  final version; for newer producers, the group coordinator adds the partition (KIP-890)
 
-// addOffsetsToTxn adds the partition that a group's offsets are in to a transaction.
+// addOffsetsToTxn adds the group's __consumer_offsets partition to a transaction.
 func addOffsetsToTxn(c *Call) {
 	request := c.Body.(*kmsg.AddOffsetsToTxnRequest)
-	answer := func(err *kerr.Error) {
+	respond := func(err *kerr.Error) {
 		r := request.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 		if err != nil {
-			r.ErrorCode = fencedBefore(err, request.Version, 2)
+			r.ErrorCode = compatibleFencedCode(err, request.Version, 2)
 		}
 		c.Respond(r)
 	}
 	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
-		answer(err.Kafka)
+		respond(err.Kafka)
 		return
 	}
 	if !c.authorize(authz.Read, authz.Group, request.Group) {
-		answer(errGroupDenied.Kafka)
+		respond(errGroupDenied.Kafka)
 		return
 	}
 	c.withCoordinatorTopic(groupCoordinators, func(t *metadata.Topic) {
 		if t == nil {
-			answer(kerr.CoordinatorNotAvailable)
+			respond(kerr.CoordinatorNotAvailable)
 			return
 		}
 		a := txn.AddPartitionsRequest{
@@ -44,7 +44,7 @@ func addOffsetsToTxn(c *Call) {
 			Topics: []txn.Topic{{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}}},
 		}
 		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-			coord.AddPartitions(now, a, answer)
-		}, func(err *protocol.Error) { answer(err.Kafka) })
+			coord.AddPartitions(now, a, respond)
+		}, func(err *protocol.Error) { respond(err.Kafka) })
 	})
 }

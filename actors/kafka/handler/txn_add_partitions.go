@@ -13,15 +13,15 @@ import (
 // Version notes
 //
 //	2  PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588)
-//	4  for brokers only: several transactions, which may only be looked at (KIP-890)
+//	4  inter-broker only; multiple transactions and verify-only mode (KIP-890)
 
-// addPartitionsToTxn adds partitions to a transaction before a producer of version 1 writes to
-// them.
+// addPartitionsToTxn handles AddPartitionsToTxn, which producers using transaction version 1 send
+// before their first write to a partition.
 func addPartitionsToTxn(c *Call) {
 	request := c.Body.(*kmsg.AddPartitionsToTxnRequest)
 	r := request.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	if request.Version >= 4 {
-		c.addForBrokers(request, r)
+		c.addTxnPartitionsForBroker(request, r)
 		return
 	}
 	topics := make([]txn.Topic, 0, len(request.Topics))
@@ -29,15 +29,15 @@ func addPartitionsToTxn(c *Call) {
 		topics = append(topics, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
 	}
 	a := txn.AddPartitionsRequest{TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch, Topics: topics}
-	c.add(a, false, func(outcome outcomes) {
+	c.addTxnPartitionsForClient(a, false, func(errorFor partitionErrorFunc) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
 			out.Topic = t.Name
 			for _, p := range t.Partitions {
 				part := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
 				part.Partition = p
-				if err := outcome(t.Name, p); err != nil {
-					part.ErrorCode = fencedBefore(err, request.Version, 2)
+				if err := errorFor(t.Name, p); err != nil {
+					part.ErrorCode = compatibleFencedCode(err, request.Version, 2)
 				}
 				out.Partitions = append(out.Partitions, part)
 			}
@@ -47,8 +47,9 @@ func addPartitionsToTxn(c *Call) {
 	})
 }
 
-// addForBrokers is for brokers that are no nodes of this cluster's build: nodes ask each other.
-func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.AddPartitionsToTxnResponse) {
+// addTxnPartitionsForBroker handles the inter-broker versions (4 and later) for compatibility.
+// Troupe nodes use an internal RPC instead.
+func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.AddPartitionsToTxnResponse) {
 	if err := c.AuthorizeCluster(authz.ClusterAction); err != nil {
 		r.ErrorCode = err.Kafka.Code
 		c.Respond(r)
@@ -64,15 +65,15 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 		for _, topic := range t.Topics {
 			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
-		c.addKnown(a, t.VerifyOnly, func(outcome outcomes) {
+		c.addExistingTxnPartitions(a, t.VerifyOnly, func(errorFor partitionErrorFunc) {
 			all.collect(func() {
 				for _, t := range a.Topics {
 					topic := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
 					topic.Topic = t.Name
 					for _, p := range t.Partitions {
 						part := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
-						if part.Partition = p; outcome(t.Name, p) != nil {
-							part.ErrorCode = outcome(t.Name, p).Code
+						if part.Partition = p; errorFor(t.Name, p) != nil {
+							part.ErrorCode = errorFor(t.Name, p).Code
 						}
 						topic.Partitions = append(topic.Partitions, part)
 					}
@@ -84,39 +85,40 @@ func (c *Call) addForBrokers(request *kmsg.AddPartitionsToTxnRequest, r *kmsg.Ad
 	all.collect(func() {})
 }
 
-// addKnown adds partitions for a broker, all or none. A marker for one that is not there would keep
-// the transaction's end waiting.
-func (c *Call) addKnown(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
+// addExistingTxnPartitions adds all partitions of a broker's request, or none if any does not
+// exist. A marker for a missing partition would block the transaction's completion.
+func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
 	image := c.Cluster.Image()
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
 			if _, err := partitionByName(image, t.Name, p); err != nil {
-				done(allRefused(err))
+				done(failAllPartitions(err))
 				return
 			}
 		}
 	}
-	c.addAllowed(a, verify, done)
+	c.addOrVerifyTxnPartitions(a, verifyOnly, done)
 }
 
-// outcomes are what became of partitions that were to be added, nil if they are in the transaction.
-type outcomes func(topic string, partition int32) *kerr.Error
+// partitionErrorFunc returns the result of adding one partition: nil if it is part of the
+// transaction.
+type partitionErrorFunc func(topic string, partition int32) *kerr.Error
 
-func allRefused(err *protocol.Error) outcomes {
+func failAllPartitions(err *protocol.Error) partitionErrorFunc {
 	return func(string, int32) *kerr.Error { return err.Kafka }
 }
 
-// add adds partitions for a client, all or none.
-func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
+// addTxnPartitionsForClient authorizes a producer's request and adds its partitions atomically.
+func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
 	if err := c.AuthorizeTransactionalID(a.TransactionalID, authz.Write); err != nil {
-		done(allRefused(err))
+		done(failAllPartitions(err))
 		return
 	}
 	rejected := make(map[string]map[int32]*kerr.Error)
 	for _, t := range a.Topics {
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
 		if err == nil && topic.Internal {
-			err = errTopicDenied // as Kafka: a marker there is no client's to have written
+			err = errTopicDenied // As in Kafka, clients may not cause marker writes to internal topics.
 		}
 		for _, p := range t.Partitions {
 			missing := err
@@ -132,7 +134,7 @@ func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes))
 		}
 	}
 	if len(rejected) == 0 {
-		c.addAllowed(a, verify, done)
+		c.addOrVerifyTxnPartitions(a, verifyOnly, done)
 		return
 	}
 	done(func(topic string, partition int32) *kerr.Error {
@@ -143,19 +145,20 @@ func (c *Call) add(a txn.AddPartitionsRequest, verify bool, done func(outcomes))
 	})
 }
 
-// addAllowed adds partitions to a transaction, or only looks whether they are in it.
-func (c *Call) addAllowed(a txn.AddPartitionsRequest, verify bool, done func(outcomes)) {
-	to := TxnHandle{id: a.TransactionalID, transactions: c.transactions}
+// addOrVerifyTxnPartitions adds partitions to a transaction or, with verifyOnly, checks that it
+// contains them. The caller must have authorized the request.
+func (c *Call) addOrVerifyTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
+	handle := TxnHandle{id: a.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
 	if !image.AtLevelExtended() {
-		to = TxnHandle{err: errNoTransactions}
+		handle = TxnHandle{err: errNoTransactions}
 	}
-	for _, t := range a.Topics { // or the first batch for each would have to wait for another write
+	for _, t := range a.Topics { // Recording the Raft group now saves a coordinator write on the first batch.
 		topic, _ := topicByName(image, t.Name)
 		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
 	}
-	to.Do(func(now int64, coord *txn.Coordinator) {
-		if !verify {
+	handle.Do(func(now int64, coord *txn.Coordinator) {
+		if !verifyOnly {
 			coord.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
 			return
 		}
@@ -167,5 +170,5 @@ func (c *Call) addAllowed(a txn.AddPartitionsRequest, verify bool, done func(out
 				return err
 			})
 		})
-	}, func(err *protocol.Error) { done(allRefused(err)) })
+	}, func(err *protocol.Error) { done(failAllPartitions(err)) })
 }

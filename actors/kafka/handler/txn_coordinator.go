@@ -10,21 +10,25 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
-// TransactionCommand is something to do with the transactions of a partition.
+// TransactionCommand is a function that runs on the coordinator of one __transaction_state
+// partition.
 type TransactionCommand = coordinator.Command[*txn.Coordinator]
 
-// Transactions are the transaction coordinators of this node.
+// Transactions provides access to this node's transaction coordinators.
 type Transactions interface {
-	// Do, Sure and Each are as for Groups, with transactional ids.
+	// Do, DoLinearizable and DoAll behave like the methods of Groups, with a transactional ID as
+	// the key.
 	Do(id string, run TransactionCommand, reject func(*protocol.Error))
 	DoLinearizable(id string, run TransactionCommand, reject func(*protocol.Error))
 	DoAll(run TransactionCommand, reject func(*protocol.Error)) int
-	// WaitForProducerIDs waits until there are producer ids to hand out, or none can be had soon.
+	// WaitForProducerIDs blocks until producer IDs are available, or their allocation fails or
+	// times out.
 	WaitForProducerIDs()
 }
 
-// initTransactional has a producer be the one of its transactional id.
-func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
+// initTransactionalProducer handles InitProducerID for a transactional ID, fencing any previous
+// producer.
+func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
 		coord.InitProducerID(now, request, c.Respond)
@@ -38,7 +42,7 @@ func (c *Call) initTransactional(request *kmsg.InitProducerIDRequest) {
 // Version notes
 //
 //	2  PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588)
-//	5  every end raises the epoch, and the answer tells it (KIP-890)
+//	5  each commit or abort bumps the epoch and returns the new value (KIP-890)
 
 // endTxn commits or aborts a transaction.
 func endTxn(c *Call) {
@@ -52,10 +56,10 @@ func endTxn(c *Call) {
 	})
 }
 
-// fencedBefore is what producers were told before there was PRODUCER_FENCED, in requests up to a
-// version.
-func fencedBefore(err *kerr.Error, version, since int16) int16 {
-	if err == kerr.ProducerFenced && version < since {
+// compatibleFencedCode returns err's code. For requests older than minFencedVersion, it replaces
+// PRODUCER_FENCED with INVALID_PRODUCER_EPOCH.
+func compatibleFencedCode(err *kerr.Error, version, minFencedVersion int16) int16 {
+	if err == kerr.ProducerFenced && version < minFencedVersion {
 		return kerr.InvalidProducerEpoch.Code
 	}
 	return err.Code

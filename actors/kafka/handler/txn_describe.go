@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
-// describeTransactions describes transactional ids, with the topics that the client may describe
-// (KIP-664).
+// describeTransactions returns the state of each requested transactional ID (KIP-664). It omits
+// topics that the client may not describe.
 func describeTransactions(c *Call) {
 	request := c.Body.(*kmsg.DescribeTransactionsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeTransactionsResponse)

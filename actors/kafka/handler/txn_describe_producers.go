@@ -10,17 +10,17 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// describeProducers tells which producers the replicas of partitions on this node remember, and
-// whose transaction is open there (KIP-664). Clients ask leaders, unless they name a node. Each
-// partition is told once, however often it is named: it may remember tens of thousands.
+// describeProducers returns the producer state and open transactions of local replicas (KIP-664).
+// Followers also respond, because clients can target a specific node. Duplicate partitions are
+// removed, since each may have tens of thousands of producers.
 func describeProducers(c *Call) {
 	request := c.Body.(*kmsg.DescribeProducersRequest)
 	r := request.ResponseKind().(*kmsg.DescribeProducersResponse)
 	r.Topics = make([]kmsg.DescribeProducersResponseTopic, len(request.Topics))
-	requested, named := 1, make(mentions) // one more than there are, for what begins them all
+	requested, seen := 1, make(partitionSet) // The extra count is released once all queries have started.
 	for i := range request.Topics {
 		t := &request.Topics[i]
-		t.Partitions = named.once(t.Topic, t.Partitions)
+		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
 		requested += len(t.Partitions)
 	}
 	all := &resultCollector{remaining: requested, done: func() { c.Respond(r) }}
@@ -29,16 +29,17 @@ func describeProducers(c *Call) {
 		*out = kmsg.NewDescribeProducersResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
 		for j, n := range t.Partitions {
-			c.askProducers(t.Topic, n, func(states []partition.ProducerState, err *protocol.Error) {
-				all.collect(func() { out.Partitions[j] = describedProducers(n, states, err) })
+			c.queryProducerStates(t.Topic, n, func(states []partition.ProducerState, err *protocol.Error) {
+				all.collect(func() { out.Partitions[j] = describeProducersEntry(n, states, err) })
 			})
 		}
 	}
 	all.collect(func() {})
 }
 
-// askProducers asks the replica of a partition that is here. done is called once.
-func (c *Call) askProducers(topic string, n int32, done func([]partition.ProducerState, *protocol.Error)) {
+// queryProducerStates authorizes the topic and requests the producer state from the local replica.
+// It calls done exactly once.
+func (c *Call) queryProducerStates(topic string, n int32, done func([]partition.ProducerState, *protocol.Error)) {
 	t, err := c.Topic(topic, metadata.TopicID{}, false, authz.Read)
 	if err != nil {
 		done(nil, err)
@@ -57,7 +58,7 @@ func (c *Call) askProducers(topic string, n int32, done func([]partition.Produce
 	ref.Send(&replica.DescribeProducers{Done: done})
 }
 
-func describedProducers(n int32, states []partition.ProducerState, err *protocol.Error) kmsg.DescribeProducersResponseTopicPartition {
+func describeProducersEntry(n int32, states []partition.ProducerState, err *protocol.Error) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.NewDescribeProducersResponseTopicPartition()
 	out.Partition, out.ActiveProducers = n, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 	if err != nil {

@@ -10,40 +10,40 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// producerIDs hands out producer ids from a block that only this node has.
-type producerIDs struct {
+// producerIDAllocator assigns producer IDs from a block reserved for this node.
+type producerIDAllocator struct {
 	cluster Cluster
 
-	// taken while a block is fetched: who comes meanwhile wants one of it
-	free      actors.Semaphore
+	// sem guards next and end. It is held while reserving a block, so that concurrent requests
+	// share the new block.
+	sem       actors.Semaphore
 	next, end int64
 }
 
-func newProducerIDs(c Cluster) *producerIDs {
-	return &producerIDs{cluster: c, free: actors.NewSemaphore()}
+func newProducerIDAllocator(c Cluster) *producerIDAllocator {
+	return &producerIDAllocator{cluster: c, sem: actors.NewSemaphore()}
 }
 
-// producerIDBlock is how many ids a node takes at once, as in Kafka.
-const producerIDBlock = 1000
+// producerIDBlockSize is the number of IDs that a node reserves at a time, as in Kafka.
+const producerIDBlockSize = 1000
 
-// initProducerID gives an idempotent producer its id. A producer that has one already and lost its
-// place gets another epoch by getting another id, as in Kafka for producers without a transactional
-// id.
-func (ids *producerIDs) initProducerID(c *Call) {
+// initProducerID handles InitProducerID. As in Kafka, a producer without a transactional ID always
+// receives a new ID with epoch 0, even when it requests an epoch bump.
+func (ids *producerIDAllocator) initProducerID(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.InitProducerIDRequest)
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ProducerID, r.ProducerEpoch = -1, -1
 		if request.TransactionalID != nil {
-			c.initTransactional(request)
+			c.initTransactionalProducer(request)
 			return
 		}
-		if err := c.mayProduce(); err != nil {
+		if err := c.authorizeIdempotentProducer(); err != nil {
 			r.ErrorCode = err.Kafka.Code
 			c.Respond(r)
 			return
 		}
-		id, err := ids.take(c)
+		id, err := ids.allocate(c)
 		if err != nil {
 			r.ErrorCode = protocol.Code(err)
 		} else {
@@ -53,32 +53,32 @@ func (ids *producerIDs) initProducerID(c *Call) {
 	})
 }
 
-// mayProduce tells why the client may not be an idempotent producer: it may neither write so at
-// large, nor to any topic.
-func (c *Call) mayProduce() *protocol.Error {
+// authorizeIdempotentProducer requires Write on at least one topic, or IdempotentWrite on the
+// cluster.
+func (c *Call) authorizeIdempotentProducer() *protocol.Error {
 	if !c.Cluster.Authorizer().AllowsAny(c.From, authz.Write, authz.Topic) {
 		return c.AuthorizeCluster(authz.IdempotentWrite)
 	}
 	return nil
 }
 
-// blockTimeoutMS bounds how long a producer waits for a block of ids.
-const blockTimeoutMS = 10_000
+// producerIDTimeoutMS is the timeout for reserving a block of producer IDs, in milliseconds.
+const producerIDTimeoutMS = 10_000
 
-func (ids *producerIDs) take(c *Call) (int64, error) {
-	ids.free.AcquireBlocking(c.Cluster.Runtime())
-	defer ids.free.Release()
+func (ids *producerIDAllocator) allocate(c *Call) (int64, error) {
+	ids.sem.AcquireBlocking(c.Cluster.Runtime())
+	defer ids.sem.Release()
 	if ids.next == ids.end {
-		ctx, cancel := c.contextWithTimeout(blockTimeoutMS)
+		ctx, cancel := c.contextWithTimeout(producerIDTimeoutMS)
 		defer cancel()
-		result, err := ids.cluster.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlock}})
+		result, err := ids.cluster.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize}})
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
 		}
 		if result.Err != nil {
 			return 0, result.Err
 		}
-		ids.next, ids.end = result.FirstProducerID, result.FirstProducerID+producerIDBlock
+		ids.next, ids.end = result.FirstProducerID, result.FirstProducerID+producerIDBlockSize
 	}
 	ids.next++
 	return ids.next - 1, nil

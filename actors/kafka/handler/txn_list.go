@@ -15,16 +15,16 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
-// transactionStates are those that Kafka's coordinator tells clients of.
+// transactionStates are the state names that Kafka exposes to clients.
 var transactionStates = []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence"}
 
 // Version notes
 //
-//	1  transactions that have lasted for some time (KIP-994)
-//	2  ids by a pattern (KIP-1152)
+//	1  minimum duration filter (KIP-994)
+//	2  transactional ID pattern (KIP-1152)
 
-// listTransactions lists the transactional ids that this node coordinates, as far as the client may
-// describe them.
+// listTransactions lists the transactional IDs that this node coordinates and the client may
+// describe.
 func listTransactions(c *Call) {
 	request := c.Body.(*kmsg.ListTransactionsRequest)
 	r := request.ResponseKind().(*kmsg.ListTransactionsResponse)
@@ -38,12 +38,12 @@ func listTransactions(c *Call) {
 		if !known {
 			r.UnknownStateFilters = append(r.UnknownStateFilters, state)
 		}
-		if known || len(filter.States) == 0 { // of those that are not known one is enough
+		if known || len(filter.States) == 0 { // One unknown state suffices to make the filter non-empty.
 			filter.States = append(filter.States, state)
 		}
 	}
 	filter.MatchID = func(id string) bool { return c.isAllowed(authz.Describe, authz.TransactionalID, id) }
-	l := &listing{call: c, response: r, filter: filter}
+	l := &listTxnState{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
 		if l.pattern, err = consumer.WholeNames(*p); err != nil {
@@ -52,107 +52,113 @@ func listTransactions(c *Call) {
 			return
 		}
 	}
-	// Answers may come before it is known how many there will be, so the count starts at what cannot
-	// be reached.
-	l.all = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.answer) }}
-	requested := c.ForEachTxnCoordinator(l.gather, l.refused)
-	l.all.collect(func() { l.all.remaining -= math.MaxInt32 - requested - 1 })
+	// Results may arrive before the number of coordinators is known. Start with a count that cannot
+	// reach zero, and correct it below.
+	l.collector = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.respond) }}
+	requested := c.ForEachTxnCoordinator(l.listCoordinator, l.onCoordinatorError)
+	l.collector.collect(func() { l.collector.remaining -= math.MaxInt32 - requested - 1 })
 }
 
-// idList has transactional ids as a client is told of them.
-type idList = []kmsg.ListTransactionsResponseTransactionState
+// txnEntries is a list of ListTransactions response entries.
+type txnEntries = []kmsg.ListTransactionsResponseTransactionState
 
-// listedBytes is what one of them takes beside its name, about.
-const listedBytes = 56
+// txnEntryOverheadBytes is the estimated size of an entry, excluding its transactional ID.
+const txnEntryOverheadBytes = 56
 
-func bytesOfListed(ids idList) (n int) {
+func txnEntriesSize(ids txnEntries) (n int) {
 	for i := range ids {
-		n += listedBytes + len(ids[i].TransactionalID)
+		n += txnEntryOverheadBytes + len(ids[i].TransactionalID)
 	}
 	return n
 }
 
-// listing is a list that is gathered from the coordinators of a node, a piece from each. It may be
-// of all ids that the node has memory for, and any number of clients may ask at once: the pieces
-// take memory for answers, and where there is none the client is told to ask again.
-type listing struct {
-	call     *Call
-	response *kmsg.ListTransactionsResponse
-	filter   txn.Filter
-	pattern  *regexp.Regexp // nil takes all
-	crowded  atomic.Bool    // there was no memory for a piece
-	all      resultCollector
-	pieces   []idList // guarded by all
+// listTxnState collects a ListTransactions response from the local coordinators. The list can be
+// very large and many clients can request it concurrently, so each partial result reserves response
+// memory. If a reservation fails, the client receives a retriable error.
+type listTxnState struct {
+	call        *Call
+	response    *kmsg.ListTransactionsResponse
+	filter      txn.Filter
+	pattern     *regexp.Regexp // nil matches all IDs
+	outOfMemory atomic.Bool    // set when a memory reservation fails
+	collector   resultCollector
+	results     []txnEntries // guarded by collector.mu
 }
 
-// gather takes the piece of a coordinator, on its turn.
-func (l *listing) gather(now int64, coord *txn.Coordinator) {
-	var piece idList
-	if !l.crowded.Load() {
-		piece = coord.List(now, l.filter)
+// listCoordinator adds one coordinator's transactions to the result once they are committed. It
+// runs on the coordinator.
+func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
+	var entries txnEntries
+	if !l.outOfMemory.Load() {
+		entries = coord.List(now, l.filter)
 	}
-	if !l.call.pending.GrowResponse(bytesOfListed(piece)) {
-		l.crowded.Store(true)
-		l.keep(nil)
+	if !l.call.pending.GrowResponse(txnEntriesSize(entries)) {
+		l.outOfMemory.Store(true)
+		l.addResult(nil)
 		return
 	}
 	coord.AfterCommitAll(func(err *kerr.Error) {
 		switch {
 		case err != nil:
-			l.all.collect(func() { l.drop(piece) })
+			l.collector.collect(func() { l.releaseEntries(entries) })
 		case l.pattern == nil:
-			l.keep(piece)
-		default: // beside the coordinator's turn: a pattern may take long
-			l.call.Go(func() { l.keep(l.matching(piece)) })
+			l.addResult(entries)
+		default: // Matching can be slow and must not block the coordinator.
+			l.call.Go(func() { l.addResult(l.filterByPattern(entries)) })
 		}
 	})
 }
 
-// matching returns those of a piece that the pattern takes, and drops the others.
-func (l *listing) matching(piece idList) (kept idList) {
-	for _, t := range piece {
+// filterByPattern returns the entries that match the pattern, and releases the memory reserved for
+// the rest.
+func (l *listTxnState) filterByPattern(entries txnEntries) (matched txnEntries) {
+	for _, t := range entries {
 		if l.pattern.MatchString(t.TransactionalID) {
-			kept = append(kept, t)
+			matched = append(matched, t)
 		}
 	}
-	l.call.pending.GrowResponse(bytesOfListed(kept) - bytesOfListed(piece))
-	return kept
+	l.call.pending.GrowResponse(txnEntriesSize(matched) - txnEntriesSize(entries))
+	return matched
 }
 
-// keep notes the piece of a coordinator, unless the list cannot become whole.
-func (l *listing) keep(piece idList) {
-	l.all.collect(func() {
-		if l.pieces = append(l.pieces, piece); l.crowded.Load() {
-			l.dropAll()
+// addResult stores one coordinator's entries. If any reservation has failed, it releases all
+// results instead.
+func (l *listTxnState) addResult(entries txnEntries) {
+	l.collector.collect(func() {
+		if l.results = append(l.results, entries); l.outOfMemory.Load() {
+			l.releaseAll()
 		}
 	})
 }
 
-func (l *listing) drop(piece idList) { l.call.pending.GrowResponse(-bytesOfListed(piece)) }
-
-// dropAll gives back at once what is of no use any more, so that of many lists some become whole.
-func (l *listing) dropAll() {
-	for _, piece := range l.pieces {
-		l.drop(piece)
-	}
-	l.pieces = nil
+func (l *listTxnState) releaseEntries(entries txnEntries) {
+	l.call.pending.GrowResponse(-txnEntriesSize(entries))
 }
 
-func (l *listing) refused(err *protocol.Error) {
-	l.all.collect(func() {
+// releaseAll frees a failed request's results immediately, so that concurrent requests can
+// complete.
+func (l *listTxnState) releaseAll() {
+	for _, entries := range l.results {
+		l.releaseEntries(entries)
+	}
+	l.results = nil
+}
+
+func (l *listTxnState) onCoordinatorError(err *protocol.Error) {
+	l.collector.collect(func() {
 		if err.Kafka == kerr.CoordinatorLoadInProgress {
 			l.response.ErrorCode = err.Kafka.Code
 		}
 	})
 }
 
-func (l *listing) answer() {
-	if l.crowded.Load() {
-		l.response.ErrorCode = kerr.CoordinatorLoadInProgress.Code // the one that clients ask again for
+func (l *listTxnState) respond() {
+	if l.outOfMemory.Load() {
+		l.response.ErrorCode = kerr.CoordinatorLoadInProgress.Code // Clients retry this error.
 	}
-	if all := slices.Concat(l.pieces...); len(all) > 0 {
+	if all := slices.Concat(l.results...); len(all) > 0 {
 		l.response.TransactionStates = all
 	}
-	l.pieces = nil
+	l.results = nil
 	l.call.Respond(l.response)
 }

@@ -68,7 +68,7 @@ func TestTransactionalIDsAreLeftOutWhileTheyAreGathered(t *testing.T) {
 	r.Version, r.TransactionalIDPattern = 2, kmsg.StringPtr("till-[012]-.*")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got := answer[*kmsg.ListTransactionsResponse](t, &operated{rights: suffixed{in: "-77"}}, func(c *Call) {
+	got := answer[*kmsg.ListTransactionsResponse](t, &fakeCluster{authorizer: suffixed{in: "-77"}}, func(c *Call) {
 		c.transactions = all
 		listTransactions(c)
 	}, r)
@@ -92,7 +92,7 @@ func (*lister) Supports(int16, int16) bool { return true }
 func (*lister) IsLongPoll(int16) bool      { return false }
 
 func (l *lister) Handle(r *server.Request, p *server.Pending) {
-	listTransactions(&Call{Request: r, Cluster: &operated{}, transactions: l.tills, pending: p})
+	listTransactions(&Call{Request: r, Cluster: &fakeCluster{}, transactions: l.tills, pending: p})
 	l.taken <- struct{}{}
 }
 

@@ -17,77 +17,78 @@ import (
 //
 //	3  member and generation (KIP-447)
 //	4  TRANSACTION_ABORTABLE
-//	5  the group's partition joins the transaction by itself (KIP-890)
+//	5  the group's partition joins the transaction implicitly (KIP-890)
 //	6  topic ids
 
 // txnOffsetCommit commits a group's offsets in a producer's transaction.
 func txnOffsetCommit(c *Call) {
 	request := c.Body.(*kmsg.TxnOffsetCommitRequest)
-	t := &txnCommit{Call: c, request: request, all: request.Topics, topics: c.authorizedTopicLookup(authz.Read)}
+	t := &txnOffsetCommitState{Call: c, request: request, allTopics: request.Topics, topics: c.authorizedTopicLookup(authz.Read)}
 	if request.Version >= 6 {
-		t.name()
+		t.resolveTopicNames()
 	}
-	t.denied = t.keepReadable()
+	t.denied = t.filterAuthorizedTopics()
 	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
-		t.refuse(err)
+		t.reject(err)
 		return
 	}
-	if len(t.all) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
-		t.answer(&kmsg.TxnOffsetCommitResponse{Version: request.Version, Topics: t.denied})
-		return // nothing is left to be committed
+	if len(t.allTopics) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
+		t.respond(&kmsg.TxnOffsetCommitResponse{Version: request.Version, Topics: t.denied})
+		return // All topics were denied.
 	}
-	t.at = c.Group(request.Group, authz.Read)
-	t.at.Do(t.admit, t.refuse)
+	t.group = c.Group(request.Group, authz.Read)
+	t.group.Do(t.joinAndCommit, t.reject)
 }
 
-// txnCommit is such a request on its way: to the group's coordinator, who may have the
-// transaction's asked, and back.
-type txnCommit struct {
+// txnOffsetCommitState tracks an in-flight TxnOffsetCommit request. It runs on the group
+// coordinator, and may need a round trip to the transaction coordinator.
+type txnOffsetCommitState struct {
 	*Call
-	request *kmsg.TxnOffsetCommitRequest
-	all     []kmsg.TxnOffsetCommitRequestTopic // request has those that the client may read
-	denied  []kmsg.TxnOffsetCommitResponseTopic
-	topics  offsets.TopicLookup
-	// at is decided on once, as the way back has to be open: the group's coordinator keeps what it
-	// admitted until then.
-	at GroupHandle
+	request   *kmsg.TxnOffsetCommitRequest
+	allTopics []kmsg.TxnOffsetCommitRequestTopic // original list; request retains only the authorized topics
+	denied    []kmsg.TxnOffsetCommitResponseTopic
+	topics    offsets.TopicLookup
+	// group is authorized only once. An ACL change must not prevent the return to the group
+	// coordinator, which would leak the verification guard.
+	group GroupHandle
 }
 
-// admit goes on if the group's partition is part of the transaction, or else has it asked for.
-func (t *txnCommit) admit(now int64, coord *group.Coordinator) {
+// joinAndCommit commits the offsets. If the group's partition is not yet in the transaction, it
+// first contacts the transaction coordinator.
+func (t *txnOffsetCommitState) joinAndCommit(now int64, coord *group.Coordinator) {
 	if !t.Cluster.Image().AtLevelExtended() {
-		t.refuse(errNoTransactions)
+		t.reject(errNoTransactions)
 		return
 	}
-	admission, rejected := coord.BeginTxnCommit(t.request)
+	guard, rejected := coord.BeginTxnCommit(t.request)
 	switch {
 	case rejected != nil:
-		t.refuse(protocol.Errorf(rejected, "the group's coordinator takes no offsets of producer %d now", t.request.ProducerID))
-	case admission.Joined():
-		t.commit(now, coord, admission)
+		t.reject(protocol.Errorf(rejected, "the group coordinator cannot currently accept transactional offsets from producer %d", t.request.ProducerID))
+	case guard.Joined():
+		t.commit(now, coord, guard)
 	default:
-		join, err := t.join()
-		if err != nil { // the topic was deleted a moment ago
-			coord.ReleaseGuard(admission)
-			t.refuse(err)
+		join, err := t.newJoinRequest()
+		if err != nil { // The offsets topic was deleted concurrently.
+			coord.ReleaseGuard(guard)
+			t.reject(err)
 			return
 		}
 		t.Cluster.JoinTransaction(join, func(err *protocol.Error) {
-			t.at.Do(func(now int64, coord *group.Coordinator) {
+			t.group.Do(func(now int64, coord *group.Coordinator) {
 				if err != nil {
-					coord.ReleaseGuard(admission)
-					t.refuse(err)
+					coord.ReleaseGuard(guard)
+					t.reject(err)
 					return
 				}
-				t.commit(now, coord, admission)
-			}, t.refuse)
+				t.commit(now, coord, guard)
+			}, t.reject)
 		})
 	}
 }
 
-// join is what the transaction's coordinator is asked. Clients of older versions have told it of
-// the partition themselves (AddOffsetsToTxn).
-func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
+// newJoinRequest returns the request that adds the group's partition to the transaction. Before
+// version 5 it only verifies the partition, which the client adds with AddOffsetsToTxn.
+func (t *txnOffsetCommitState) newJoinRequest() (txn.JoinRequest, *protocol.Error) {
 	offsets, err := topicByName(t.Cluster.Image(), metadata.ConsumerOffsets)
 	if err != nil {
 		return txn.JoinRequest{}, err
@@ -99,26 +100,26 @@ func (t *txnCommit) join() (txn.JoinRequest, *protocol.Error) {
 	}, nil
 }
 
-func (t *txnCommit) commit(now int64, coord *group.Coordinator, a *offsets.VerificationGuard) {
+func (t *txnOffsetCommitState) commit(now int64, coord *group.Coordinator, a *offsets.VerificationGuard) {
 	coord.CommitInTransaction(now, t.request, a, t.topics, func(r kmsg.Response) {
 		out := r.(*kmsg.TxnOffsetCommitResponse)
 		out.Topics = append(out.Topics, t.denied...)
-		t.answer(out)
+		t.respond(out)
 	})
 }
 
-// refuse answers for all topics with one error.
-func (t *txnCommit) refuse(err *protocol.Error) {
+// reject responds with err for every partition.
+func (t *txnOffsetCommitState) reject(err *protocol.Error) {
 	r := t.request.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	for _, topic := range t.all {
-		r.Topics = append(r.Topics, notPending(topic, err))
+	for _, topic := range t.allTopics {
+		r.Topics = append(r.Topics, txnOffsetCommitTopicError(topic, err))
 	}
-	t.answer(r)
+	t.respond(r)
 }
 
-// answer tells of topics that are known by no name that their id is unknown, whatever else became
-// of the request.
-func (t *txnCommit) answer(r *kmsg.TxnOffsetCommitResponse) {
+// respond sends r after converting error codes for the request version. Topics with unresolved IDs
+// always get UNKNOWN_TOPIC_ID.
+func (t *txnOffsetCommitState) respond(r *kmsg.TxnOffsetCommitResponse) {
 	for _, topic := range r.Topics {
 		for k := range topic.Partitions {
 			code := &topic.Partitions[k].ErrorCode
@@ -126,19 +127,20 @@ func (t *txnCommit) answer(r *kmsg.TxnOffsetCommitResponse) {
 			case t.request.Version >= 6 && topic.Topic == "":
 				*code = kerr.UnknownTopicID.Code
 			case t.request.Version < 2 && *code == kerr.CoordinatorLoadInProgress.Code:
-				*code = kerr.CoordinatorNotAvailable.Code // by the other error old clients crash (KAFKA-7296)
+				// The original error crashes old clients (KAFKA-7296).
+				*code = kerr.CoordinatorNotAvailable.Code
 			case t.request.Version < 4 && *code == kerr.TransactionAbortable.Code:
 				*code = kerr.InvalidTxnState.Code
 			case *code == kerr.ProducerFenced.Code:
-				*code = kerr.InvalidProducerEpoch.Code // as Kafka, whichever the version
+				*code = kerr.InvalidProducerEpoch.Code // Kafka does this for all versions.
 			}
 		}
 	}
 	t.Respond(r)
 }
 
-// name gives topics that are known by id their names.
-func (t *txnCommit) name() {
+// resolveTopicNames fills in topic names from topic IDs. The name stays empty if the ID is unknown.
+func (t *txnOffsetCommitState) resolveTopicNames() {
 	for i := range t.request.Topics {
 		if known, err := t.uncheckedTopic("", t.request.Topics[i].TopicID, true); err == nil {
 			t.request.Topics[i].Topic = known.Name
@@ -146,23 +148,23 @@ func (t *txnCommit) name() {
 	}
 }
 
-// keepReadable leaves of the request the topics that the client may read, and returns the answers
-// for the others.
-func (t *txnCommit) keepReadable() (denied []kmsg.TxnOffsetCommitResponseTopic) {
-	var kept []kmsg.TxnOffsetCommitRequestTopic
+// filterAuthorizedTopics removes the topics that the client may not read from the request, and
+// returns error entries for them.
+func (t *txnOffsetCommitState) filterAuthorizedTopics() (denied []kmsg.TxnOffsetCommitResponseTopic) {
+	var allowed []kmsg.TxnOffsetCommitRequestTopic
 	for _, topic := range t.request.Topics {
 		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown || t.authorize(authz.Read, authz.Topic, topic.Topic) {
-			kept = append(kept, topic)
+			allowed = append(allowed, topic)
 		} else {
-			denied = append(denied, notPending(topic, errTopicDenied))
+			denied = append(denied, txnOffsetCommitTopicError(topic, errTopicDenied))
 		}
 	}
-	t.request.Topics = kept
+	t.request.Topics = allowed
 	return denied
 }
 
-// notPending answers for a topic of which nothing is committed.
-func notPending(t kmsg.TxnOffsetCommitRequestTopic, err *protocol.Error) kmsg.TxnOffsetCommitResponseTopic {
+// txnOffsetCommitTopicError returns a response entry with err set on every partition of t.
+func txnOffsetCommitTopicError(t kmsg.TxnOffsetCommitRequestTopic, err *protocol.Error) kmsg.TxnOffsetCommitResponseTopic {
 	topic := kmsg.NewTxnOffsetCommitResponseTopic()
 	topic.Topic, topic.TopicID = t.Topic, t.TopicID
 	for _, p := range t.Partitions {

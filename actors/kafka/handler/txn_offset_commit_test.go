@@ -18,14 +18,14 @@ import (
 type revoking struct{ *guarded }
 
 func (c *revoking) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) {
-	c.rights = allowing(func(r Permission) bool { return r.Kind != authz.Group })
+	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Group })
 	done(nil)
 }
 
 // What the group's coordinator has admitted comes back to it: it is kept until then.
 func TestWhatWasAdmittedComesBack(t *testing.T) {
-	c := &revoking{&guarded{bounded: &bounded{operate(t, 4), 1000}}}
-	c.rights = allowing(func(Permission) bool { return true })
+	c := &revoking{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}}
+	c.authorizer = allowing(func(Permission) bool { return true })
 	c.Image().Topics[metadata.ConsumerOffsets] = &metadata.Topic{Name: metadata.ConsumerOffsets, Partitions: make([]*metadata.Partition, 1)}
 	groups := &coordinated{core: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })}
 	r := kmsg.NewPtrTxnOffsetCommitRequest()

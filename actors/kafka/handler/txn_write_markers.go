@@ -12,15 +12,16 @@ import (
 // Version notes
 //
 //	1  flexible
-//	2  version of transactions (KIP-1228)
+//	2  transaction version (KIP-1228)
 
-// writeTxnMarkers ends transactions on partitions that this node leads. Coordinators have another
-// way; this one is for operators who end what hangs (KIP-664). Which coordinator's epoch they
-// name does not count: they speak for none, and of __consumer_offsets nobody tells them the last.
+// writeTxnMarkers writes transaction markers to partitions that this node leads, so that operators
+// can abort hanging transactions (KIP-664). Coordinators use an internal RPC instead. The request's
+// coordinator epoch is ignored: operators are not coordinators, and cannot look up the latest epoch
+// for __consumer_offsets.
 func writeTxnMarkers(c *Call) {
 	request := c.Body.(*kmsg.WriteTxnMarkersRequest)
-	if err := c.mayEndTransactions(); err != nil {
-		c.Respond(written(request, func(int, string, int32) int16 { return err.Kafka.Code }))
+	if err := c.authorizeWriteTxnMarkers(); err != nil {
+		c.Respond(buildWriteTxnMarkersResponse(request, func(int, string, int32) int16 { return err.Kafka.Code }))
 		return
 	}
 	all := make([]txnmarker.Request, len(request.Markers))
@@ -38,14 +39,15 @@ func writeTxnMarkers(c *Call) {
 		for _, f := range failed {
 			codes[txnmarker.Failure{RequestIndex: f.RequestIndex, Topic: f.Topic, Partition: f.Partition}] = f.Code
 		}
-		c.Respond(written(request, func(i int, topic string, partition int32) int16 {
+		c.Respond(buildWriteTxnMarkersResponse(request, func(i int, topic string, partition int32) int16 {
 			return codes[txnmarker.Failure{RequestIndex: i, Topic: topic, Partition: partition}]
 		}))
 	})
 }
 
-// mayEndTransactions tells why the client may write no markers; nil if it may.
-func (c *Call) mayEndTransactions() *protocol.Error {
+// authorizeWriteTxnMarkers requires Alter or ClusterAction on the cluster, and a feature level that
+// supports transactions.
+func (c *Call) authorizeWriteTxnMarkers() *protocol.Error {
 	if !c.isAllowedOnCluster(authz.Alter) {
 		if err := c.AuthorizeCluster(authz.ClusterAction); err != nil {
 			return err
@@ -57,8 +59,9 @@ func (c *Call) mayEndTransactions() *protocol.Error {
 	return nil
 }
 
-// written makes the answer from what became of each marker.
-func written(request *kmsg.WriteTxnMarkersRequest, code func(marker int, topic string, partition int32) int16) *kmsg.WriteTxnMarkersResponse {
+// buildWriteTxnMarkersResponse builds the response, calling code for the result of each marker and
+// partition.
+func buildWriteTxnMarkersResponse(request *kmsg.WriteTxnMarkersRequest, code func(marker int, topic string, partition int32) int16) *kmsg.WriteTxnMarkersResponse {
 	r := request.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	for i, m := range request.Markers {
 		out := kmsg.NewWriteTxnMarkersResponseMarker()

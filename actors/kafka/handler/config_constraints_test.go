@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A topic whose records may not be compacted before they must be is refused, when it is created and
-// when its settings change, also when one of the two is the broker's.
-func TestSettingsThatDoNotGoTogether(t *testing.T) {
-	const least, limit = "min.compaction.lag.ms", "max.compaction.lag.ms"
-	c := newCluster(t, map[string]string{limit: "2000"})
+// A minimum compaction lag above the maximum is rejected on topic creation and alteration. Broker
+// defaults apply to unset values.
+func TestCompactionLagRangeValidation(t *testing.T) {
+	const minLag, maxLag = "min.compaction.lag.ms", "max.compaction.lag.ms"
+	c := newCluster(t, map[string]string{maxLag: "2000"})
 	create := func(configs map[string]string) int16 {
 		r, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
 		r.Version, r.ValidateOnly = 7, true
@@ -42,15 +42,15 @@ func TestSettingsThatDoNotGoTogether(t *testing.T) {
 	}
 	bad := kerr.InvalidConfig.Code
 	for name, got := range map[string][2]int16{
-		"created with both":              {create(map[string]string{least: "10", limit: "5"}), bad},
-		"created with equal ones":        {create(map[string]string{least: "5", limit: "5"}), 0},
-		"created with one":               {create(map[string]string{least: "9000000000000"}), 0},
-		"the least set above the most":   {alter(least, "2001", kmsg.IncrementalAlterConfigOpSet), bad},
-		"the least set to the most":      {alter(least, "2000", kmsg.IncrementalAlterConfigOpSet), 0},
-		"another setting":                {alter("retention.ms", "1", kmsg.IncrementalAlterConfigOpSet), 0},
-		"the most removed":               {alter(limit, "", kmsg.IncrementalAlterConfigOpDelete), 0},
-		"all replaced by a larger least": {replace(least, "2001"), 0},
-		"all replaced by a smaller most": {replace(limit, "1"), 0},
+		"create with min above max":    {create(map[string]string{minLag: "10", maxLag: "5"}), bad},
+		"create with min equal to max": {create(map[string]string{minLag: "5", maxLag: "5"}), 0},
+		"create with only min":         {create(map[string]string{minLag: "9000000000000"}), 0},
+		"set min above max":            {alter(minLag, "2001", kmsg.IncrementalAlterConfigOpSet), bad},
+		"set min equal to max":         {alter(minLag, "2000", kmsg.IncrementalAlterConfigOpSet), 0},
+		"another setting":              {alter("retention.ms", "1", kmsg.IncrementalAlterConfigOpSet), 0},
+		"delete max":                   {alter(maxLag, "", kmsg.IncrementalAlterConfigOpDelete), 0},
+		"replace all with larger min":  {replace(minLag, "2001"), 0},
+		"replace all with smaller max": {replace(maxLag, "1"), 0},
 	} {
 		if got[0] != got[1] {
 			t.Errorf("%s: %v, want %v", name, kerr.ErrorForCode(got[0]), kerr.ErrorForCode(got[1]))
