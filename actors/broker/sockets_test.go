@@ -65,7 +65,7 @@ func TestPeerCertificateExpiryReported(t *testing.T) {
 	b := startBroker(t, c)
 	defer stopBrokers(t, b)
 	got := b.Node().Observe(t.Context()).Server.Security.Certificates
-	if want := (authn.Expiry{What: "peer.tls", NotAfter: cert.Get().NotAfter}); !slices.Contains(got, want) {
+	if want := (authn.Expiry{Name: "peer.tls", NotAfter: cert.Get().NotAfter}); !slices.Contains(got, want) {
 		t.Errorf("got certificates %+v, want them to include %+v", got, want)
 	}
 	expiry := strconv.FormatFloat(float64(cert.Get().NotAfter.Unix()), 'g', -1, 64)

@@ -32,7 +32,7 @@ import (
 // member.
 func (n *Node) openServer() error {
 	security, err := authn.New(authn.Options{
-		Listeners: n.config.listenerNames(), Settings: n.config.Settings, HTTPS: n.config.HTTPS, Links: n.config.Security.Identity,
+		Listeners: n.config.listenerNames(), Settings: n.config.Settings, HTTPS: n.config.HTTPS, PeerIdentity: n.config.Security.Identity,
 		Users: &userStore{n: n}, Logger: n.nodeCtx.Log, Now: n.nodeCtx.Now,
 	})
 	if err != nil {

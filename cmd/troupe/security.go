@@ -65,7 +65,7 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 func checkInsecureListeners(c *config.Config, s *authn.Security) error {
 	var insecure []string
 	for _, l := range c.Listeners {
-		if !l.IsLoopback() && !s.Listener(l.Name).Asks() {
+		if !l.IsLoopback() && !s.Listener(l.Name).RequiresAuthentication() {
 			insecure = append(insecure, l.Name+"://"+l.Listen)
 		}
 	}

@@ -186,7 +186,7 @@ func TestFloodBeforeLogin(t *testing.T) {
 	for range 500 { // nearly 20 MiB, and there are 16
 		_, _ = dial(t, at).Write(begun) // it may be closed for others already
 	}
-	until(t, "the flood has not used up the memory for it", func() bool { return strings.Contains(c.Log(1), "others waited for the memory") })
+	until(t, "the flood has not used up the memory for it", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
 	if err := logIn(t, at, alice); err != nil {
 		t.Errorf("behind a flood: %v", err)
 	}

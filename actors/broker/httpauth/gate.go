@@ -228,7 +228,7 @@ func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, den
 	if v.IsAdmin {
 		v.Principal = adminPrincipal
 	}
-	g.options.Audit.Note(audit.Decision{
+	g.options.Audit.Record(audit.Decision{
 		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.TheCluster, Allowed: denial == nil,
 	})
 }

@@ -89,7 +89,7 @@ var requestFamilies = []metricFamily{
 	}},
 	{"troupe_certificate_not_after_seconds", gauge, "s", []string{"certificate"}, "Earliest expiry time in each of this node's certificate chains, in seconds since the Unix epoch.", func(r *scrapeData, p *pointSet) {
 		for _, c := range r.Server.Security.Certificates {
-			p.addValue(float64(c.NotAfter.Unix()), c.What)
+			p.addValue(float64(c.NotAfter.Unix()), c.Name)
 		}
 	}},
 	{"troupe_produce_stage_ms", histogram, "ms", []string{"stage"}, "Produce latency by stage, in milliseconds. In order, the stages are check, queue, " +

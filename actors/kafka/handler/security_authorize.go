@@ -35,8 +35,8 @@ func (c *Call) Principal() authz.Principal { return c.From.Principal }
 // audit log. Use it when a denial fails the operation.
 func (c *Call) authorize(o authz.Operation, k authz.Kind, name string) bool {
 	ok := c.isAllowed(o, k, name)
-	if log := c.Cluster.Audit(); log.Wants(o, ok) {
-		log.Note(audit.Decision{
+	if log := c.Cluster.Audit(); log.ShouldRecord(o, ok) {
+		log.Record(audit.Decision{
 			Client: c.From, ClientID: c.ClientID, Service: "Kafka", API: kmsg.NameForKey(c.Body.Key()),
 			Operation: o, Resource: authz.Resource{Kind: k, Name: name}, Allowed: ok,
 		})

@@ -93,7 +93,7 @@ func TestEvictionSkipsActiveConnections(t *testing.T) {
 func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 	s, address, _ := startServer(t, Options{MaxConnections: 1, MinIdleTime: time.Nanosecond}, echo)
 	begun := dial(t, address)
-	half(begun, 1<<20, 10)
+	sendPartialRequest(begun, 1<<20, 10)
 	eventually(t, "its request is being read", func() bool { return s.budget.inUse() > 0 })
 	if !isServed(dial(t, address)) {
 		t.Error("new connection rejected")

@@ -40,7 +40,7 @@ func fillBacklog(t *testing.T, o Options, poll kmsg.Request, following []byte) (
 			}()
 			polls.Add(1)
 		default:
-			p.Resolve(large(300_000))
+			p.Resolve(newLargeResponse(300_000))
 		}
 	})
 	for range 10 {
@@ -124,7 +124,7 @@ func TestBacklogToleratesBriefExhaustion(t *testing.T) {
 	o := Options{StallTimeout: 100 * time.Millisecond, ResponseBytes: backlogDivisor * 4 << 20}
 	s, address, _ := startServer(t, o, func(r *Request, p *Pending) {
 		if r.Body.Key() != kmsg.JoinGroup.Int16() {
-			p.Resolve(large(300_000))
+			p.Resolve(newLargeResponse(300_000))
 			return
 		}
 		go func() {

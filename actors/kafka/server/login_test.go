@@ -60,7 +60,7 @@ func handleSASLHandshake(r *Request, p *Pending) {
 
 // A login need not wait for incomplete tokens to time out.
 func TestPartialSASLTokensDoNotBlockLogin(t *testing.T) {
-	_, address, _ := startServer(t, Options{Security: byPassword(t), SlowCheckInterval: 20 * time.Millisecond, StallTimeout: time.Hour}, handleSASLHandshake)
+	_, address, _ := startServer(t, Options{Security: newPlainSecurity(t), SlowCheckInterval: 20 * time.Millisecond, StallTimeout: time.Hour}, handleSASLHandshake)
 	sendRawToken := func(size int, token string) client {
 		c, handshake := dial(t, address), kmsg.NewPtrSASLHandshakeRequest()
 		handshake.Mechanism = "PLAIN"
@@ -85,14 +85,14 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 	s, address, _ := startServer(t, Options{Security: security}, echo)
 	in := dial(t, address)
 	in.Conn = tls.Client(in.Conn, clientTLS)
-	in.chats()
+	in.roundTripApiVersions()
 	for range preauth.HalfTheProcessors() {
 		s.handshakes.Take(netip.Addr{}, nil)
 	}
 	late, handshakeDone := tls.Client(dial(t, address), clientTLS), make(chan error, 1)
 	go func() { handshakeDone <- late.Handshake() }()
 	for range 500 { // far longer than a handshake takes
-		in.chats()
+		in.roundTripApiVersions()
 	}
 	if len(handshakeDone) > 0 {
 		t.Fatalf("handshake finished without a slot: %v", <-handshakeDone)

@@ -41,7 +41,7 @@ type Stats struct {
 	BytesIn       uint64 // total request bytes
 	BytesOut      uint64 // total response bytes
 	InFlightBytes int64  // bytes of requests being read or awaiting a response
-	Security      authn.Reading
+	Security      authn.Stats
 }
 
 // Stats returns a snapshot of the server's metrics.
@@ -50,7 +50,7 @@ func (s *Server) Stats() Stats {
 		Connections: s.Connections(), Accepted: s.metrics.accepted.Load(), ClosedOnError: s.metrics.closedOnError.Load(),
 		Rejected: s.metrics.rejected.Load(), Evicted: s.metrics.evicted.Load(),
 		BytesIn: s.metrics.in.Load(), BytesOut: s.metrics.out.Load(), InFlightBytes: s.budget.inUse() + s.preauthBudget.inUse(),
-		Security: s.options.Security.Read(),
+		Security: s.options.Security.Stats(),
 	}
 	s.metrics.latencies.Range(func(k, h any) bool {
 		o := k.(requestOutcome)

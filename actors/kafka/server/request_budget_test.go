@@ -38,7 +38,7 @@ func TestRequestBudgetAllowsOneRequestOverLimit(t *testing.T) {
 func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := &requestBudget{limit: rapid.Int64Range(1<<20, 32<<20).Draw(t, "limit")}
-		stopping := rapid.IntRange(mediumClass, largestClass).Draw(t, "smallest stalling class")
+		stopping := rapid.IntRange(mediumClass, largeClass).Draw(t, "smallest stalling class")
 		var all []*requestGrant
 		stopsAt := map[*requestGrant]int64{}
 		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{100, maxSmallRequestBytes, 1 << 20, maxMediumRequestBytes, 8 << 20, 100 << 20}), 1, 40).Draw(t, "sizes") {

@@ -9,7 +9,7 @@ package server
 const (
 	smallClass  = iota // up to maxSmallRequestBytes
 	mediumClass        // up to maxMediumRequestBytes
-	largestClass
+	largeClass
 	numSizeClasses
 )
 
@@ -33,7 +33,7 @@ func (c *requestGrant) sizeClass() int {
 	case c.size <= maxMediumRequestBytes:
 		return mediumClass
 	}
-	return largestClass
+	return largeClass
 }
 
 func (c *requestGrant) classState() *sizeClassState { return &c.budget.classes[c.sizeClass()] }

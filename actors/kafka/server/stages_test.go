@@ -26,7 +26,7 @@ func TestStagesOfProduceRequests(t *testing.T) {
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	c.receive()
-	c.send(encode(kmsg.NewPtrProduceRequest(), 9, 2)) // acks=0 has no answer
+	c.send(encode(kmsg.NewPtrProduceRequest(), 9, 2)) // acks=0 has no response
 	all := kmsg.NewPtrProduceRequest()
 	all.Acks = -1
 	c.send(encode(all, 9, 3))
@@ -35,9 +35,9 @@ func TestStagesOfProduceRequests(t *testing.T) {
 	response.Version = 9
 	p.Resolve(response)
 	c.receive()
-	eventually(t, "the answer is measured", func() bool { return clock.Request.Read().Count == 1 })
+	eventually(t, "latency recorded", func() bool { return clock.Request.Read().Count == 1 })
 	r := clock.Read()
 	if r["check"].Count != 2 || r["answer"].Count != 1 || r["answer"].Sum > r["request"].Sum {
-		t.Fatalf("two produce requests, one answered: %+v", r)
+		t.Fatalf("got %+v, want two checks and one response", r)
 	}
 }

@@ -7,18 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestStoppingWaitsForAnswersAndNotForPolls: the grace is for what is under way; a consumer that
-// waits for records would use all of it.
-func TestStoppingWaitsForAnswersAndNotForPolls(t *testing.T) {
-	grant := make(chan *Pending, 2)
-	s, address, _ := startServer(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { grant <- p })
+// A long poll would otherwise consume the entire grace period.
+func TestCloseDoesNotWaitForLongPolls(t *testing.T) {
+	pending := make(chan *Pending, 2)
+	s, address, _ := startServer(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { pending <- p })
 	poll, both := dial(t, address), dial(t, address)
 	poll.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
-	never := <-grant
+	never := <-pending
 	both.send(encodeProduce(10))
-	produce := <-grant
+	produce := <-pending
 	both.send(encode(kmsg.NewPtrFetchRequest(), 11, 2))
-	third := <-grant
+	third := <-pending
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }()
 	poll.awaitClose()
@@ -33,7 +32,7 @@ func TestStoppingWaitsForAnswersAndNotForPolls(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(20 * time.Second):
-		t.Error("the server waits for polls")
+		t.Error("Close blocked on long polls")
 	}
 	never.Resolve(nil)
 	third.Resolve(nil)

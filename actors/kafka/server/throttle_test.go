@@ -9,13 +9,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 )
 
-// throttled has a server throttle the first request of a connection, sends two, and returns when
-// each was handled, and the ledger.
-func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, books *inflight.Counters) {
+// startThrottled sends two requests to a server that throttles the first. handled receives their
+// dispatch times.
+func startThrottled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, counters *inflight.Counters) {
 	t.Helper()
-	books, handled = &inflight.Counters{}, make(chan time.Time, 2)
-	first := true // of the one connection's reader
-	s, address, _ := startServer(t, Options{Counters: books}, func(r *Request, p *Pending) {
+	counters, handled = &inflight.Counters{}, make(chan time.Time, 2)
+	first := true // accessed only by the reader goroutine
+	s, address, _ := startServer(t, Options{Counters: counters}, func(r *Request, p *Pending) {
 		handled <- time.Now()
 		if first {
 			first = false
@@ -27,55 +27,55 @@ func throttled(t *testing.T, hold, mute time.Duration) (s *Server, c client, han
 	for i := range int32(2) {
 		c.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
 	}
-	return s, c, handled, books
+	return s, c, handled, counters
 }
 
-// until polls for a number of waits in the ledger.
-func until(t *testing.T, books *inflight.Counters, waits int64) {
+// awaitWaitCount polls until the inflight.Waits counter equals waits.
+func awaitWaitCount(t *testing.T, counters *inflight.Counters, waits int64) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); books.Read()[inflight.Waits.String()] != waits; <-time.After(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); counters.Read()[inflight.Waits.String()] != waits; <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d waits are in the ledger after 20 s, want %d", books.Read()[inflight.Waits.String()], waits)
+			t.Fatalf("got %d waits after 20 s, want %d", counters.Read()[inflight.Waits.String()], waits)
 		}
 	}
 }
 
-func TestAMutedConnectionTakesItsNextRequestLater(t *testing.T) {
+func TestThrottleDelaysNextRequest(t *testing.T) {
 	const mute = 50 * time.Millisecond
-	_, c, handled, books := throttled(t, 0, mute)
+	_, c, handled, counters := startThrottled(t, 0, mute)
 	c.receive()
 	c.receive()
 	if first, second := <-handled, <-handled; second.Sub(first) < mute {
-		t.Errorf("the second request is handled %s after the first, which mutes for %s", second.Sub(first), mute)
+		t.Errorf("second request handled after %s, want at least %s", second.Sub(first), mute)
 	}
-	until(t, books, 0)
+	awaitWaitCount(t, counters, 0)
 }
 
-func TestAHeldAnswerIsSentLater(t *testing.T) {
+func TestThrottleDelaysResponse(t *testing.T) {
 	const hold = 50 * time.Millisecond
-	_, c, handled, books := throttled(t, hold, 0)
+	_, c, handled, counters := startThrottled(t, hold, 0)
 	c.receive()
 	if took := time.Since(<-handled); took < hold {
-		t.Errorf("the answer came after %s, held for %s", took, hold)
+		t.Errorf("response sent after %s, want at least %s", took, hold)
 	}
-	until(t, books, 0)
+	awaitWaitCount(t, counters, 0)
 }
 
-// What a throttle takes is given back with the connection.
-func TestAThrottleEndsWithItsConnection(t *testing.T) {
+// Closing the connection releases the throttle's timer.
+func TestThrottleEndsOnClose(t *testing.T) {
 	for name, hold := range map[string]time.Duration{"muted": 0, "held": time.Hour} {
 		t.Run(name, func(t *testing.T) {
-			s, c, handled, books := throttled(t, hold, time.Hour-hold)
+			s, c, handled, counters := startThrottled(t, hold, time.Hour-hold)
 			<-handled
-			until(t, books, 1)
+			awaitWaitCount(t, counters, 1)
 			if hold == 0 {
-				c.receive() // the client is told at once
+				c.receive() // muting does not delay the response
 			}
 			if len(handled) > 0 && hold == 0 {
-				t.Error("a muted connection brings requests")
+				t.Error("request dispatched on a muted connection")
 			}
 			s.Close()
-			until(t, books, 0)
+			awaitWaitCount(t, counters, 0)
 		})
 	}
 }

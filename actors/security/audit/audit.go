@@ -1,9 +1,9 @@
-// Package audit writes down who was allowed to do what, and who was not: a line for a decision, in
-// the form of OCSF's API activity (event.go), to a file of its own (file.go).
+// Package audit logs authorization decisions to a dedicated file, one OCSF API Activity event per
+// line.
 //
-// What is refused is always written, what is allowed only of operations that were chosen. Nobody
-// waits for the file. What comes too fast is left out and counted, of each client apart: who is
-// refused again and again hides nobody else.
+// Denials are always logged, and allowed requests only for the configured operations. Logging never
+// blocks on the file. Events above the rate limits are dropped and counted. Each client address has
+// its own limit, so repeated denials cannot hide another client's events.
 package audit
 
 import (
@@ -20,110 +20,111 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
-// How many lines there are at most in a second, of all clients and of one.
+// Rate limits for all clients together and for each client address.
 const (
-	mostLines   = 2000
-	mostOfOne   = 50
-	mostWaiting = 4096 // for the file
+	maxEventsPerSecond       = 2000
+	maxClientEventsPerSecond = 50
+	maxQueuedEvents          = 4096 // events waiting to be written
 )
 
-// Options are what a Log is opened with.
+// Options configures a Log.
 type Options struct {
-	File    string            // is appended to; one that was moved away is made anew
-	Allowed []authz.Operation // that are written though they were allowed; authz.All: every one
+	File    string            // opened for appending, and recreated after rotation
+	Allowed []authz.Operation // operations logged even when allowed; authz.All selects all
 	Node    int32
-	Version string // of the build
+	Version string // build version
 	Logger  *slog.Logger
 }
 
-// Decision is what is written.
+// Decision is the result of one authorization check.
 type Decision struct {
 	Client    authz.Client
-	ClientID  string // what the client calls itself; may be empty
+	ClientID  string // self-reported; may be empty
 	Service   string // Kafka or HTTP
-	API       string // what was asked for
+	API       string // name of the requested API
 	Operation authz.Operation
 	Resource  authz.Resource
 	Allowed   bool
 }
 
-// Log writes decisions down. A nil Log writes nothing. All methods are safe for any goroutine.
+// Log is an audit log. It is safe for concurrent use, and a nil Log discards all decisions.
 type Log struct {
 	options Options
 	allowed [1 << 7]bool // by operation
 	lines   chan []byte
-	ended   chan struct{}
-	err     error // of the file's end; set before ended is closed
+	done    chan struct{}
+	err     error // error from closing the file; set before done is closed
 
-	mu      sync.Mutex
-	closed  bool
-	second  int64
-	written int
-	of      map[netip.Prefix]int // lines in this second
-	leftOut int                  // since the last line
+	mu             sync.Mutex
+	closed         bool
+	second         int64
+	written        int
+	eventsBySource map[netip.Prefix]int // events in the current second
+	dropped        int                  // events dropped since the last queued event
 }
 
-// Open opens a log, or tells why it cannot be written.
+// Open opens the audit file and starts the writer goroutine.
 func Open(o Options) (*Log, error) {
 	f, err := openFile(o.File)
 	if err != nil {
 		return nil, fmt.Errorf("audit.log: %w", err)
 	}
-	l := &Log{options: o, lines: make(chan []byte, mostWaiting), ended: make(chan struct{})}
+	l := &Log{options: o, lines: make(chan []byte, maxQueuedEvents), done: make(chan struct{})}
 	for _, op := range o.Allowed {
 		l.allowed[op] = true
 	}
 	go func() {
-		defer close(l.ended)
+		defer close(l.done)
 		l.err = f.writeAll(l.lines, o.Logger)
 	}()
 	return l, nil
 }
 
-// Wants reports whether a decision over an operation is to be written. It costs next to nothing.
-func (l *Log) Wants(o authz.Operation, allowed bool) bool {
+// ShouldRecord reports whether a decision with this operation and result is logged. It is cheap
+// enough for hot paths.
+func (l *Log) ShouldRecord(o authz.Operation, allowed bool) bool {
 	return l != nil && (!allowed || l.allowed[authz.All] || l.allowed[o])
 }
 
-// Note writes a decision down if it is wanted.
-func (l *Log) Note(d Decision) {
-	if !l.Wants(d.Operation, d.Allowed) {
+// Record queues d for writing, subject to ShouldRecord and the rate limits.
+func (l *Log) Record(d Decision) {
+	if !l.ShouldRecord(d.Operation, d.Allowed) {
 		return
 	}
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || !l.room(preauth.Network(d.Client.Host), now.Unix()) {
-		l.leftOut++
+	if l.closed || !l.allowEvent(preauth.Network(d.Client.Host), now.Unix()) {
+		l.dropped++
 		return
 	}
-	line, err := json.Marshal(l.event(d, now))
-	if err != nil { // there is nothing in it that has no JSON
+	line, err := json.Marshal(l.newEvent(d, now))
+	if err != nil { // unreachable: all fields are encodable
 		return
 	}
 	select {
 	case l.lines <- append(line, '\n'):
-		l.leftOut = 0
-	default: // the disk is slower than that
-		l.leftOut++
+		l.dropped = 0
+	default: // the queue is full
+		l.dropped++
 	}
 }
 
-// room reports whether there may be another line of a client in a second, which is then counted.
-// The caller holds mu.
-func (l *Log) room(from netip.Prefix, second int64) bool {
-	if second != l.second || l.of == nil {
-		l.second, l.written, l.of = second, 0, make(map[netip.Prefix]int)
+// allowEvent reports whether an event is within the rate limits for the given Unix second, and
+// counts it if so. The caller must hold l.mu.
+func (l *Log) allowEvent(from netip.Prefix, second int64) bool {
+	if second != l.second || l.eventsBySource == nil {
+		l.second, l.written, l.eventsBySource = second, 0, make(map[netip.Prefix]int)
 	}
-	if l.written >= mostLines || l.of[from] >= mostOfOne {
+	if l.written >= maxEventsPerSecond || l.eventsBySource[from] >= maxClientEventsPerSecond {
 		return false
 	}
 	l.written++
-	l.of[from]++
+	l.eventsBySource[from]++
 	return true
 }
 
-// Close ends the log once what was noted is written.
+// Close writes all queued events and closes the file.
 func (l *Log) Close() error {
 	if l == nil {
 		return nil
@@ -134,11 +135,11 @@ func (l *Log) Close() error {
 		close(l.lines)
 	}
 	l.mu.Unlock()
-	<-l.ended
+	<-l.done
 	return l.err
 }
 
-// ParseOperations reads Kafka's names of operations with commas between; "all" is every one.
+// ParseOperations parses a comma-separated list of Kafka ACL operation names, including "all".
 func ParseOperations(list string) (all []authz.Operation, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		if name = strings.TrimSpace(name); name == "" {
@@ -146,7 +147,7 @@ func ParseOperations(list string) (all []authz.Operation, err error) {
 		}
 		o, known := authz.OperationNamed(name)
 		if !known {
-			return nil, errors.New("there is no operation " + name + ": all, or those of ACLs, such as Write, Alter, AlterConfigs")
+			return nil, errors.New("unknown operation " + name + ": use all or an ACL operation such as Write, Alter or AlterConfigs")
 		}
 		all = append(all, o)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// event is an event of the class API Activity of the Open Cybersecurity Schema Framework, 1.1.0.
+// event is an API Activity event of the Open Cybersecurity Schema Framework (OCSF) 1.1.0.
 type event struct {
 	Category  int        `json:"category_uid"`
 	Class     int        `json:"class_uid"`
@@ -15,7 +15,7 @@ type event struct {
 	Activity  int        `json:"activity_id"`
 	Severity  int        `json:"severity_id"`
 	Status    int        `json:"status_id"`
-	Time      int64      `json:"time"` // ms since 1970
+	Time      int64      `json:"time"` // Unix milliseconds
 	Actor     actor      `json:"actor"`
 	API       api        `json:"api"`
 	Source    endpoint   `json:"src_endpoint"`
@@ -25,23 +25,23 @@ type event struct {
 }
 
 type actor struct {
-	User           named           `json:"user"`
+	User           namedObject     `json:"user"`
 	AppName        string          `json:"app_name,omitempty"`
 	Authorizations []authorization `json:"authorizations"`
 }
 
-type named struct {
+type namedObject struct {
 	Name string `json:"name"`
 }
 
 type authorization struct {
-	Decision string `json:"decision"`
-	Policy   named  `json:"policy"`
+	Decision string      `json:"decision"`
+	Policy   namedObject `json:"policy"`
 }
 
 type api struct {
-	Operation string `json:"operation"`
-	Service   named  `json:"service"`
+	Operation string      `json:"operation"`
+	Service   namedObject `json:"service"`
 }
 
 type endpoint struct {
@@ -54,7 +54,7 @@ type resource struct {
 }
 
 type metadata struct {
-	Version string  `json:"version"` // of the schema
+	Version string  `json:"version"` // schema version
 	Product product `json:"product"`
 }
 
@@ -64,13 +64,13 @@ type product struct {
 	Version string `json:"version,omitempty"`
 }
 
-// unmapped is what the schema has no place for.
+// unmapped holds fields that OCSF does not define.
 type unmapped struct {
 	Node    int32 `json:"node"`
-	LeftOut int   `json:"left_out,omitempty"` // decisions since the line before
+	Dropped int   `json:"left_out,omitempty"` // decisions dropped since the previous event
 }
 
-// Numbers of the schema.
+// OCSF identifiers.
 const (
 	applicationActivity = 6
 	apiActivity         = 6003
@@ -78,16 +78,17 @@ const (
 	success, failure    = 1, 2
 )
 
-// activities are the schema's, by operation: create 1, read 2, update 3, delete 4; else 99, other.
+// activities maps operations to OCSF activity IDs: create 1, read 2, update 3 and delete 4.
+// Unlisted operations use 99.
 var activities = map[authz.Operation]int{
 	authz.Create: 1, authz.CreateTokens: 1, authz.Delete: 4,
 	authz.Read: 2, authz.Describe: 2, authz.DescribeConfigs: 2, authz.DescribeTokens: 2,
 	authz.Write: 3, authz.Alter: 3, authz.AlterConfigs: 3, authz.IdempotentWrite: 3,
 }
 
-// event is a decision in the schema's words. Who may do nothing can name something of a hundred
-// megabytes: of each name it has the beginning.
-func (l *Log) event(d Decision, now time.Time) event {
+// newEvent converts d to an OCSF event. It truncates names, because even an unauthorized client can
+// send arbitrarily long ones.
+func (l *Log) newEvent(d Decision, now time.Time) event {
 	activity, known := activities[d.Operation]
 	if !known {
 		activity = 99
@@ -99,10 +100,10 @@ func (l *Log) event(d Decision, now time.Time) event {
 	return event{
 		Category: applicationActivity, Class: apiActivity, Type: apiActivity*100 + activity, Activity: activity,
 		Severity: informational, Status: status, Time: now.UnixMilli(),
-		Actor: actor{named{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID), []authorization{{decision, named{d.Operation.String()}}}},
-		API:   api{protocol.SanitizeLabel(d.API), named{d.Service}}, Source: endpoint{d.Client.Host.String()},
+		Actor: actor{namedObject{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID), []authorization{{decision, namedObject{d.Operation.String()}}}},
+		API:   api{protocol.SanitizeLabel(d.API), namedObject{d.Service}}, Source: endpoint{d.Client.Host.String()},
 		Resources: []resource{{protocol.SanitizeLabel(d.Resource.Name), d.Resource.Kind.String()}},
 		Metadata:  metadata{"1.1.0", product{"Troupe", "Troupe", l.options.Version}},
-		Unmapped:  &unmapped{l.options.Node, l.leftOut},
+		Unmapped:  &unmapped{l.options.Node, l.dropped},
 	}
 }

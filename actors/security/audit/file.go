@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-// file is the one that lines go to. It belongs to one goroutine.
-type file struct {
-	path string
-	f    *os.File
-	out  *bufio.Writer
-	told time.Time // when the log was told last that it cannot be written
+// logFile is the audit output file. It is owned by the writer goroutine.
+type logFile struct {
+	path         string
+	f            *os.File
+	out          *bufio.Writer
+	lastErrorLog time.Time // time of the last logged write error
 }
 
-// tellAgain is how often the log says that the file cannot be written.
-const tellAgain = time.Minute
+// errorLogInterval is the minimum interval between logged write errors.
+const errorLogInterval = time.Minute
 
-func openFile(path string) (*file, error) {
-	f := &file{path: path}
+func openFile(path string) (*logFile, error) {
+	f := &logFile{path: path}
 	return f, f.open()
 }
 
-// open makes the file anew; if that fails, the one before is still there.
-func (f *file) open() error {
+// open opens or creates the file. On failure, the previous file remains in use.
+func (f *logFile) open() error {
 	opened, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err == nil {
 		f.f, f.out = opened, bufio.NewWriter(opened)
@@ -33,35 +33,35 @@ func (f *file) open() error {
 	return err
 }
 
-// writeAll writes lines until there are no more. They are in the file as soon as no other waits; in
-// the one before, wherever it is now, for as long as a new one cannot be made.
-func (f *file) writeAll(lines <-chan []byte, log *slog.Logger) error {
+// writeAll writes lines until the channel is closed, flushing whenever it is empty. After rotation,
+// it writes to the old file until a new file can be created.
+func (f *logFile) writeAll(lines <-chan []byte, log *slog.Logger) error {
 	for line := range lines {
-		if err := f.follow(); err != nil {
-			f.complain(log, err)
+		if err := f.reopenIfRotated(); err != nil {
+			f.logWriteError(log, err)
 		}
 		_, err := f.out.Write(line)
 		if err == nil && len(lines) == 0 {
 			err = f.out.Flush()
 		}
 		if err != nil {
-			f.out.Reset(f.f) // a buffer that has failed writes nothing any more
-			f.complain(log, err)
+			f.out.Reset(f.f) // bufio.Writer errors are sticky
+			f.logWriteError(log, err)
 		}
 	}
 	return errors.Join(f.out.Flush(), f.f.Close())
 }
 
-// follow makes the file anew if it was moved away, as those do who rotate logs.
-func (f *file) follow() error {
+// reopenIfRotated reopens the path if the file was moved or deleted.
+func (f *logFile) reopenIfRotated() error {
 	if f.out.Buffered() > 0 {
-		return nil // looked at for the line before
+		return nil // already checked for this batch
 	}
-	own, err := f.f.Stat()
+	current, err := f.f.Stat()
 	if err != nil {
 		return err
 	}
-	if there, err := os.Stat(f.path); err == nil && os.SameFile(own, there) {
+	if onDisk, err := os.Stat(f.path); err == nil && os.SameFile(current, onDisk) {
 		return nil
 	}
 	old := f.f
@@ -71,10 +71,10 @@ func (f *file) follow() error {
 	return old.Close()
 }
 
-// complain tells that lines are missing where they should be.
-func (f *file) complain(log *slog.Logger, err error) {
-	if now := time.Now(); now.Sub(f.told) >= tellAgain {
-		f.told = now
-		log.Error("the audit log cannot be written: decisions are missing in it", "file", f.path, "error", err)
+// logWriteError logs err at most once per errorLogInterval.
+func (f *logFile) logWriteError(log *slog.Logger, err error) {
+	if now := time.Now(); now.Sub(f.lastErrorLog) >= errorLogInterval {
+		f.lastErrorLog = now
+		log.Error("failed to write audit log; events are missing from the file", "file", f.path, "error", err)
 	}
 }

@@ -43,8 +43,8 @@ func (l *Listener) tries(t *testing.T, from, user, password string) error {
 	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := s.Authenticate([]byte("\x00" + user + "\x00" + password))
-	if err == nil && answer.Err != nil {
+	response, err := s.Authenticate([]byte("\x00" + user + "\x00" + password))
+	if err == nil && response.Err != nil {
 		err = sasl.ErrCredentials
 	}
 	return err
@@ -55,13 +55,13 @@ func TestGuessesLockOutTheirUserAlone(t *testing.T) {
 	l, pass := guarded(t)
 	const nat = "192.0.2.1"
 	looked := 0
-	for range 3 * attemptsAtOnce {
+	for range 3 * userFailureBurst {
 		if err := l.tries(t, nat, "mallory", "guess"); errors.Is(err, sasl.ErrCredentials) {
 			looked++
 		}
 	}
-	if looked != attemptsAtOnce {
-		t.Errorf("%d guesses at one user were looked at, want %d", looked, attemptsAtOnce)
+	if looked != userFailureBurst {
+		t.Errorf("%d guesses at one user were looked at, want %d", looked, userFailureBurst)
 	}
 	if err := l.tries(t, nat, "alice", "secret"); err != nil {
 		t.Errorf("another user behind the same address: %v", err)
@@ -72,8 +72,8 @@ func TestGuessesLockOutTheirUserAlone(t *testing.T) {
 	pass(time.Second)
 	for looked = 0; l.tries(t, nat, "mallory", "guess") != errTooMany; looked++ {
 	}
-	if looked != attemptsPerSecond {
-		t.Errorf("%d guesses in a second after that, want %d", looked, attemptsPerSecond)
+	if looked != userFailuresPerSecond {
+		t.Errorf("%d guesses in a second after that, want %d", looked, userFailuresPerSecond)
 	}
 }
 
@@ -84,24 +84,24 @@ func TestGuessersKeepNobodyOutWhoWasIn(t *testing.T) {
 	if err := l.tries(t, nat, "alice", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	attempts, from, now := &l.security.attempts, netip.MustParseAddr(nat), l.security.options.Now
+	attempts, from, now := &l.security.loginLimiter, netip.MustParseAddr(nat), l.security.options.Now
 	guess := func(user string) bool { // as a listener counts it, without the work of looking
-		looked := attempts.may(from, user, now())
+		looked := attempts.allowAttempt(from, user, now())
 		if looked {
-			attempts.failed(from, user, now())
+			attempts.recordFailure(from, user, now())
 		}
 		return looked
 	}
 	pass(24 * time.Hour)
 	looked := true
-	for i := range 4 * addressAtOnce {
+	for i := range 4 * addressFailureBurst {
 		looked = guess(fmt.Sprint("user", i))
 	}
 	if looked {
 		t.Fatal("the address is not bounded")
 	}
-	pass(attemptsAtOnce / attemptsPerSecond * time.Second / 2) // some of those names count as alice's
-	for i := range 4 * addressAtOnce {
+	pass(userFailureBurst / userFailuresPerSecond * time.Second / 2) // some of those names count as alice's
+	for i := range 4 * addressFailureBurst {
 		if user := fmt.Sprint("user", i%10); attempts.origins(from, user) != attempts.origins(from, "alice") {
 			guess(user)
 		}
@@ -113,23 +113,23 @@ func TestGuessersKeepNobodyOutWhoWasIn(t *testing.T) {
 
 // Whoever takes another name for each guess is bounded by the address.
 func TestGuessesAtManyUsersAreBounded(t *testing.T) {
-	a, now, from := attempts{}, time.Unix(1_000_000, 0), netip.MustParseAddr("2001:db8::1")
+	a, now, from := loginLimiter{}, time.Unix(1_000_000, 0), netip.MustParseAddr("2001:db8::1")
 	looked := 0
-	for i := range 10 * addressAtOnce {
-		if user := fmt.Sprint("user", i); a.may(from, user, now) {
-			a.failed(from, user, now)
+	for i := range 10 * addressFailureBurst {
+		if user := fmt.Sprint("user", i); a.allowAttempt(from, user, now) {
+			a.recordFailure(from, user, now)
 			looked++
 		}
 	}
-	if looked > addressAtOnce || looked < addressAtOnce/2 {
-		t.Errorf("%d guesses were looked at, want %d at most", looked, addressAtOnce)
+	if looked > addressFailureBurst || looked < addressFailureBurst/2 {
+		t.Errorf("%d guesses were looked at, want %d at most", looked, addressFailureBurst)
 	}
-	for i := range 2 * mostRemembered {
+	for i := range 2 * maxBuckets {
 		from := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
-		a.failed(from, "user", now)
+		a.recordFailure(from, "user", now)
 	}
-	if len(a.by) > mostRemembered {
-		t.Errorf("%d are remembered, at most %d", len(a.by), mostRemembered)
+	if len(a.buckets) > maxBuckets {
+		t.Errorf("%d are remembered, at most %d", len(a.buckets), maxBuckets)
 	}
 }
 
@@ -137,13 +137,13 @@ func TestGuessesAtManyUsersAreBounded(t *testing.T) {
 // same address log in all the same.
 func TestWhoSaysNoNameLocksNobodyOut(t *testing.T) {
 	l, _ := guarded(t)
-	for range 2 * attemptsAtOnce {
+	for range 2 * userFailureBurst {
 		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 		if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 			t.Fatal(err)
 		}
-		if answer, err := s.Authenticate([]byte("no token")); err != nil || answer.Err == nil {
-			t.Fatalf("%+v: %v", answer, err)
+		if response, err := s.Authenticate([]byte("no token")); err != nil || response.Err == nil {
+			t.Fatalf("%+v: %v", response, err)
 		}
 	}
 }
@@ -154,11 +154,11 @@ var turns = preauth.HalfTheProcessors()
 // occupied takes all turns of proving, until what it returns is called.
 func occupied() (free func()) {
 	for range turns {
-		proving.Take(netip.Addr{}, nil)
+		passwordCheckSlots.Take(netip.Addr{}, nil)
 	}
 	return func() {
 		for range turns {
-			proving.Give()
+			passwordCheckSlots.Give()
 		}
 	}
 }
@@ -188,7 +188,7 @@ func TestPasswordsWaitForAProcessor(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for way, guess := range guessers(ctx, l) {
-			if err := guess("bob"); err != errGone {
+			if err := guess("bob"); err != errClientDisconnected {
 				t.Errorf("%s, beside as many as may be looked at: %v", way, err)
 			}
 		}
@@ -203,7 +203,7 @@ func TestGuessesAtOnceAreBounded(t *testing.T) {
 			guess, free := guessers(t.Context(), l)[way], occupied()
 			var all sync.WaitGroup
 			var looked atomic.Int64
-			for range 10 * attemptsAtOnce {
+			for range 10 * userFailureBurst {
 				all.Go(func() {
 					if guess("alice") != errTooMany {
 						looked.Add(1)
@@ -213,19 +213,19 @@ func TestGuessesAtOnceAreBounded(t *testing.T) {
 			synctest.Wait()
 			free()
 			all.Wait()
-			if n := int(looked.Load()); n < attemptsAtOnce || n >= attemptsAtOnce+turns {
-				t.Errorf("%s: %d guesses were looked at, want %d", way, n, attemptsAtOnce)
+			if n := int(looked.Load()); n < userFailureBurst || n >= userFailureBurst+turns {
+				t.Errorf("%s: %d guesses were looked at, want %d", way, n, userFailureBurst)
 			}
 		})
 	}
 }
 
 func TestAttemptsChargeFailuresBeyondBurst(t *testing.T) {
-	a, now, from := attempts{}, time.Unix(1_000_000, 0), netip.MustParseAddr("192.0.2.1")
-	for range attemptsAtOnce + attemptsPerSecond {
-		a.failed(from, "alice", now)
+	a, now, from := loginLimiter{}, time.Unix(1_000_000, 0), netip.MustParseAddr("192.0.2.1")
+	for range userFailureBurst + userFailuresPerSecond {
+		a.recordFailure(from, "alice", now)
 	}
-	if a.may(from, "alice", now.Add(time.Second)) || !a.may(from, "alice", now.Add(2*time.Second)) {
+	if a.allowAttempt(from, "alice", now.Add(time.Second)) || !a.allowAttempt(from, "alice", now.Add(2*time.Second)) {
 		t.Error("the excess failures must delay the next attempt by one second")
 	}
 }

@@ -12,84 +12,85 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// DelegationSecret returns the secret that belongs to a delegation token (KIP-48). In base64 it is
-// the password that somebody logs in by.
+// DelegationSecret returns the HMAC of a delegation token (KIP-48). Its base64 encoding is the
+// token's SCRAM password.
 func DelegationSecret(key, id string) []byte {
 	m := hmac.New(sha512.New, []byte(key))
 	m.Write([]byte(id))
 	return m.Sum(nil)
 }
 
-// delegated are the delegation tokens that clients log in by.
-type delegated struct {
+// delegationTokens derives SCRAM credentials for delegation tokens.
+type delegationTokens struct {
 	users  Users
-	key    string // delegation.token.secret.key; empty: there are none
+	key    string // delegation.token.secret.key; empty disables tokens
 	now    func() time.Time
 	decoys *sasl.Decoys
 
 	mu sync.Mutex
-	// credentials are those made so far: each takes milliseconds
+	// credentials caches derived credentials, which take milliseconds to compute.
 	credentials map[tokenCredential]sasl.Credential
 }
 
 type tokenCredential struct {
-	by sasl.Scram
-	id string
+	mechanism sasl.Scram
+	id        string
 }
 
-// mostCredentials are remembered of tokens, more than there are at a time.
-const mostCredentials = 1 << 15
+// maxCachedCredentials limits the credential cache. It exceeds the number of tokens that can exist.
+const maxCachedCredentials = 1 << 15
 
-// credential returns that of a token, or for one that there is not one that no password has.
-func (d *delegated) credential(by sasl.Scram, id string) sasl.Credential {
-	decoy := d.decoys.Scram(by, id)
+// credential returns a token's SCRAM credential. For an unknown token, it returns a decoy that
+// matches no password.
+func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credential {
+	decoy := d.decoys.Scram(mech, id)
 	if _, ok := d.users.Token(id); !ok || d.key == "" {
 		return decoy
 	}
 	d.mu.Lock()
-	made, ok := d.credentials[tokenCredential{by, id}]
+	cred, ok := d.credentials[tokenCredential{mech, id}]
 	d.mu.Unlock()
 	if ok {
-		return made
+		return cred
 	}
-	salted, err := by.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt, decoy.Iterations)
+	salted, err := mech.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt, decoy.Iterations)
 	if err != nil {
 		return decoy
 	}
-	made = by.NewCredential(salted, decoy.Salt, decoy.Iterations)
+	cred = mech.NewCredential(salted, decoy.Salt, decoy.Iterations)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.credentials == nil || len(d.credentials) >= mostCredentials {
+	if d.credentials == nil || len(d.credentials) >= maxCachedCredentials {
 		d.credentials = make(map[tokenCredential]sasl.Credential)
 	}
-	d.credentials[tokenCredential{by, id}] = made
-	return made
+	d.credentials[tokenCredential{mech, id}] = cred
+	return cred
 }
 
-// live returns a token, and whether it holds now.
-func (d *delegated) live(id string) (metadata.Token, bool) {
+// lookupValid returns a token and reports whether it is currently valid.
+func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	t, ok := d.users.Token(id)
 	return t, ok && t.IsValidAt(d.now().UnixMilli())
 }
 
-// delegation is an exchange in which a client may show a delegation token: it is its owner then,
-// for as long as the token holds.
-type delegation struct {
+// delegationExchange wraps a SCRAM exchange so that a delegation token authenticates as its owner
+// until it expires.
+type delegationExchange struct {
 	sasl.Exchange
-	tokens *delegated
+	tokens *delegationTokens
 }
 
 // Step implements sasl.Exchange.
-func (d delegation) Step(token []byte) ([]byte, *sasl.Identity, error) {
-	answer, outcome, err := d.Exchange.Step(token)
+func (d delegationExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
+	response, outcome, err := d.Exchange.Step(token)
 	if err != nil || outcome == nil || !outcome.IsDelegationToken {
-		return answer, outcome, err
+		return response, outcome, err
 	}
-	t, ok := d.tokens.live(outcome.User)
-	owner, unreadable := authz.ParsePrincipal(t.Owner)
-	if !ok || unreadable != nil {
+	t, ok := d.tokens.lookupValid(outcome.User)
+	owner, parseErr := authz.ParsePrincipal(t.Owner)
+	if !ok || parseErr != nil {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
-	ends := time.UnixMilli(min(t.Expires, t.MaxExpiry))
-	return answer, &sasl.Identity{User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: ends}, nil
+	expires := time.UnixMilli(min(t.Expires, t.MaxExpiry))
+	return response, &sasl.Identity{User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires}, nil
 }

@@ -1,18 +1,18 @@
-// Package authn finds out who a client is: by its certificate, or by SASL. What it may do is decided
-// by actors/security/authz.
+// Package authn authenticates clients by TLS certificate or SASL. Authorization is in
+// actors/security/authz.
 //
-//   - Security is all listeners of a node with what they need: certificates, users, keys of issuers
-//     of tokens, each in step with its files (security.go).
-//   - A Listener has Kafka's settings for one of them (listener.go), a Session is one client's way
-//     through it (session.go).
-//   - The mechanisms are steps in protocol/sasl; here is what they ask: plain.go, scram.go,
-//     tokens.go; delegation.go is about delegation tokens, which log in by SCRAM.
-//   - Names of certificates become names of users by names.go and rules.go.
+//   - Security holds a node's listeners and reloads their certificates, users and OAuth signing
+//     keys (security.go).
+//   - Listener holds one listener's settings (listener.go), and Session holds one connection's
+//     authentication state (session.go).
+//   - protocol/sasl implements the exchanges. plain.go, scram.go and tokens.go verify the
+//     credentials, and delegation.go adds delegation tokens to SCRAM.
+//   - names.go and rules.go map certificate subjects to user names.
 //
 // # Invariants
 //
-//   - Before login a client may ask for versions and log in, nothing else, within bounded time and
-//     bytes (Session.Admits, and actors/kafka/server).
-//   - No password, token or key is in an error, a log line or a metric.
-//   - A wrong password looks the same as a user that there is not, in words and in time.
+//   - An unauthenticated client may send only ApiVersions and SASL requests, within time and size
+//     limits (see Session.CheckRequest and actors/kafka/server).
+//   - Passwords, tokens and keys never appear in errors, logs or metrics.
+//   - A wrong password and an unknown user are indistinguishable by message and timing.
 package authn

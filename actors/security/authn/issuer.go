@@ -19,112 +19,114 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// How an issuer is asked for its keys: how long it may take, how soon again for a key that is not
-// known, how soon when it did not answer, and how large the answer may be. For the first of these
-// pauses whoever has a token of a new key may be kept out, and many clients never try again.
+// Limits for fetching an issuer's JWKS. minJWKSFetchInterval applies to fetches triggered by an
+// unknown key ID. It is short because tokens with a new key can be rejected during it, and many
+// clients never retry.
 const (
-	askTimeout  = 5 * time.Second
-	askAgain    = time.Second
-	retry       = 10 * time.Second
-	largestKeys = 1 << 20
+	jwksFetchTimeout     = 5 * time.Second
+	minJWKSFetchInterval = time.Second
+	jwksRetryInterval    = 10 * time.Second
+	maxJWKSBytes         = 1 << 20
 )
 
-// keySet are an issuer's keys, fetched over the network: when they are old, and when a token names
-// one that is not known. While the issuer is down those that are known go on to count.
+// keySet caches an issuer's JWKS. It refreshes periodically and on an unknown key ID. Cached keys
+// stay valid while the issuer is unavailable.
 type keySet struct {
-	url   string
-	every time.Duration
-	now   func() time.Time
-	keys  atomic.Pointer[jose.JSONWebKeySet]
+	url             string
+	refreshInterval time.Duration
+	now             func() time.Time
+	keys            atomic.Pointer[jose.JSONWebKeySet]
 
-	mu    sync.Mutex // held while the issuer is asked
-	asked time.Time  // when it was last, and had answered
+	mu        sync.Mutex // held during a fetch
+	lastFetch time.Time  // completion time of the last fetch, successful or not
 }
 
-// keysURL is the setting that says where they are. It may have a password: see configdef.Shown.
-const keysURL = "sasl.oauthbearer.jwks.endpoint.url"
+// jwksURLSetting names the JWKS endpoint setting. Its value can contain a password; see
+// configdef.RedactURL.
+const jwksURLSetting = "sasl.oauthbearer.jwks.endpoint.url"
 
-// keys returns what finds the keys of an issuer, by the settings sasl.oauthbearer.jwks.*.
-func (s *Security) keys(in listenerSettings, endpoint string) (func(kid string) []jose.JSONWebKey, error) {
+// newKeyLookup returns a function that finds signing keys by ID, configured by
+// sasl.oauthbearer.jwks.*.
+func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid string) []jose.JSONWebKey, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil { // without the cause, which shows parts of it
-		return nil, fmt.Errorf("%s = %q is no URL; signs in a password are written as %%2F and the like", keysURL, configdef.RedactURL(keysURL, endpoint))
+	if err != nil { // omit err, which quotes parts of the URL
+		return nil, fmt.Errorf("%s = %q is not a valid URL; percent-encode special characters in a password, for example %%2F", jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 	}
 	switch u.Scheme {
 	case "file":
-		file, err := filewatch.New("the keys of the tokens' issuer", []string{u.Path}, func(contents [][]byte) (*jose.JSONWebKeySet, error) { return parseKeys(contents[0]) })
+		file, err := filewatch.New("OAuth JWKS file", []string{u.Path}, func(contents [][]byte) (*jose.JSONWebKeySet, error) { return parseKeys(contents[0]) })
 		if err != nil {
 			return nil, err
 		}
-		s.looked = append(s.looked, file)
+		s.watched = append(s.watched, file)
 		return func(kid string) []jose.JSONWebKey { return of(file.Get(), kid) }, nil
 	case "http", "https":
-		every := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
-		k := &keySet{url: endpoint, every: max(every, retry), now: s.options.Now}
-		s.tokens = append(s.tokens, k)
+		interval := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
+		k := &keySet{url: endpoint, refreshInterval: max(interval, jwksRetryInterval), now: s.options.Now}
+		s.keySets = append(s.keySets, k)
 		return k.find, nil
 	}
-	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", keysURL, configdef.RedactURL(keysURL, endpoint))
+	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 }
 
-// find returns the keys with an id, and asks the issuer if there are none; it waits for that.
+// find returns the keys with the given ID, blocking on a fetch if none is cached.
 func (k *keySet) find(kid string) []jose.JSONWebKey {
 	if known := of(k.keys.Load(), kid); len(known) > 0 {
 		return known
 	}
-	_ = k.ask(context.Background(), askAgain) // what comes of it is seen by the keys; refresh logs
+	_ = k.fetchIfStale(context.Background(), minJWKSFetchInterval) // a failure yields no keys; refresh logs fetch errors
 	return of(k.keys.Load(), kid)
 }
 
-// ask fetches the keys unless they were asked for within a time.
-func (k *keySet) ask(ctx context.Context, within time.Duration) error {
+// fetchIfStale fetches the keys unless the last fetch ended less than maxAge ago.
+func (k *keySet) fetchIfStale(ctx context.Context, maxAge time.Duration) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.asked.IsZero() && k.now().Sub(k.asked) < within {
+	if !k.lastFetch.IsZero() && k.now().Sub(k.lastFetch) < maxAge {
 		return nil
 	}
 	set, err := k.fetch(ctx)
-	k.asked = k.now() // who waited meanwhile takes what came, or an issuer that hangs holds up all
+	k.lastFetch = k.now() // waiters reuse this result, so a hanging issuer delays them only once
 	if err == nil {
 		k.keys.Store(set)
 	}
 	return err
 }
 
-// asking is the client that issuers are asked by.
-var asking = &http.Client{Timeout: askTimeout}
+// jwksClient is the HTTP client for JWKS endpoints.
+var jwksClient = &http.Client{Timeout: jwksFetchTimeout}
 
 func (k *keySet) fetch(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := asking.Do(r)
+	response, err := jwksClient.Do(r)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err // without the URL
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, errors.New("it answered " + answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, errors.New("JWKS endpoint returned " + response.Status)
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, largestKeys))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxJWKSBytes))
 	if err != nil {
 		return nil, err
 	}
 	return parseKeys(text)
 }
 
-// refresh asks the issuer again and again until ctx ends.
+// refresh fetches the keys periodically until ctx is canceled.
 func (k *keySet) refresh(ctx context.Context, r actors.Runtime, log *slog.Logger) {
 	for {
-		err := k.ask(ctx, 0)
-		next := k.every
+		err := k.fetchIfStale(ctx, 0)
+		next := k.refreshInterval
 		if err != nil && ctx.Err() == nil {
-			log.Error("the keys of the tokens' issuer cannot be fetched: those that are known go on to count", "url", configdef.RedactURL(keysURL, k.url), "error", err)
-			next = min(next, retry)
+			log.Error("failed to fetch OAuth signing keys; continuing with cached keys", "url", configdef.RedactURL(jwksURLSetting, k.url), "error", err)
+			next = min(next, jwksRetryInterval)
 		}
 		if r.Wait(next, ctx.Done()) == 0 {
 			return

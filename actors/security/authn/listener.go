@@ -12,48 +12,50 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// Listener is how clients of one listener prove who they are.
+// Listener holds the TLS and authentication configuration of one listener.
 type Listener struct {
 	Name     string
 	Protocol Protocol
 	TLS      *tls.Config // nil if connections are not encrypted
-	// MaxBytes is the largest request of who is logging in (sasl.server.max.receive.size).
+	// MaxBytes is the maximum request size during authentication (sasl.server.max.receive.size).
 	MaxBytes int
 
-	security   *Security
-	certified  bool // clients have to bring a certificate
-	rules      rules
-	mechanisms []mechanism // in the order of the settings
-	session    time.Duration
-	delay      time.Duration // before a client is told that it is refused
+	security           *Security
+	requiresClientCert bool // ssl.client.auth is required
+	rules              rules
+	mechanisms         []mechanism // in the order of the settings
+	maxSessionLifetime time.Duration
+	failureDelay       time.Duration // delay before reporting a failed login
 }
 
-// mechanism is one of SASL's, as the listener offers it.
+// mechanism is an enabled SASL mechanism.
 type mechanism struct {
-	name  string
-	begin func() (sasl.Exchange, error)
+	name        string
+	newExchange func() (sasl.Exchange, error)
 }
 
-func (s *Security) listener(name string) (l *Listener, err error) {
+func (s *Security) newListener(name string) (l *Listener, err error) {
 	in := listenerSettings{s.settings, name}
 	l = &Listener{Name: name, security: s}
 	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil || l.Protocol == Plaintext {
 		return l, err
 	}
 	if l.Protocol.TLS() {
-		err = l.secure(in)
+		err = l.configureTLS(in)
 	}
 	if l.Protocol.SASL() {
-		err = errors.Join(err, l.offer(in))
+		err = errors.Join(err, l.configureSASL(in))
 	}
 	return l, err
 }
 
-// Asks reports whether clients have to prove who they are.
-func (l *Listener) Asks() bool { return l != nil && (l.Protocol.SASL() || l.certified) }
+// RequiresAuthentication reports whether clients must use SASL or a client certificate.
+func (l *Listener) RequiresAuthentication() bool {
+	return l != nil && (l.Protocol.SASL() || l.requiresClientCert)
+}
 
-// secure makes what TLS needs.
-func (l *Listener) secure(in listenerSettings) error {
+// configureTLS loads the listener's certificates, TLS options and principal mapping rules.
+func (l *Listener) configureTLS(in listenerSettings) error {
 	source, err := certs.Open("the certificate of listener "+l.Name, in.stores())
 	if err != nil {
 		return err
@@ -64,55 +66,57 @@ func (l *Listener) secure(in listenerSettings) error {
 	if err != nil {
 		return err
 	}
-	l.certified = strings.EqualFold(in.of("ssl.client.auth"), "required")
+	l.requiresClientCert = strings.EqualFold(in.of("ssl.client.auth"), "required")
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
-		l.security.options.Logger.Error("a certificate has expired: clients will not connect", "listener", l.Name, "not_after", i.NotAfter)
+		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect", "listener", l.Name, "not_after", i.NotAfter)
 	}
 	l.security.sources = append(l.security.sources, source)
-	l.security.looked = append(l.security.looked, source)
+	l.security.watched = append(l.security.watched, source)
 	l.rules, err = parseRules(in.of("ssl.principal.mapping.rules"))
 	return err
 }
 
-// offer makes the mechanisms of SASL.
-func (l *Listener) offer(in listenerSettings) error {
+// configureSASL sets up the enabled SASL mechanisms and their limits.
+func (l *Listener) configureSASL(in listenerSettings) error {
 	names := in.list("sasl.enabled.mechanisms")
 	if len(names) == 0 {
-		return errors.New("sasl.enabled.mechanisms names none")
+		return errors.New("sasl.enabled.mechanisms must list at least one mechanism")
 	}
 	for _, name := range names {
-		begin, err := l.mechanism(in, strings.ToUpper(name))
+		newExchange, err := l.configureMechanism(in, strings.ToUpper(name))
 		if err != nil {
 			return err
 		}
-		l.mechanisms = append(l.mechanisms, mechanism{strings.ToUpper(name), begin})
+		l.mechanisms = append(l.mechanisms, mechanism{strings.ToUpper(name), newExchange})
 	}
 	l.MaxBytes = int(in.value("sasl.server.max.receive.size").Int())
-	l.session = in.millis("connections.max.reauth.ms")
-	l.delay = in.millis("connection.failed.authentication.delay.ms")
+	l.maxSessionLifetime = in.millis("connections.max.reauth.ms")
+	l.failureDelay = in.millis("connection.failed.authentication.delay.ms")
 	return nil
 }
 
-func (l *Listener) mechanism(in listenerSettings, name string) (begin func() (sasl.Exchange, error), err error) {
+func (l *Listener) configureMechanism(in listenerSettings, name string) (newExchange func() (sasl.Exchange, error), err error) {
 	switch name {
 	case sasl.NamePlain:
 		if !l.Protocol.TLS() {
-			l.security.options.Logger.Warn("passwords of clients cross the network in the clear: offer PLAIN on a SASL_SSL listener, or SCRAM-SHA-256", "listener", l.Name)
+			l.security.options.Logger.Warn("SASL/PLAIN without TLS sends passwords in the clear: use a SASL_SSL listener or SCRAM-SHA-256", "listener", l.Name)
 		}
-		return l.plain(in)
+		return l.configurePlain(in)
 	case sasl.NameScramSHA256:
-		return l.scram(sasl.ScramSHA256), nil
+		return l.configureScram(sasl.ScramSHA256), nil
 	case sasl.NameScramSHA512:
-		return l.scram(sasl.ScramSHA512), nil
+		return l.configureScram(sasl.ScramSHA512), nil
 	case sasl.NameOAuthBearer:
 		return l.bearer(in)
 	case "GSSAPI":
-		return nil, errors.New("sasl.enabled.mechanisms: there is no GSSAPI (Kerberos): it needs a keytab and a realm that few who run Troupe have; SCRAM-SHA-256, SCRAM-SHA-512, PLAIN and OAUTHBEARER are there")
+		return nil, errors.New("sasl.enabled.mechanisms: GSSAPI (Kerberos) is not supported; use SCRAM-SHA-256, " +
+			"SCRAM-SHA-512, PLAIN or OAUTHBEARER")
 	}
-	return nil, fmt.Errorf("sasl.enabled.mechanisms: %q is not known: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN and OAUTHBEARER are", name)
+	return nil, fmt.Errorf("sasl.enabled.mechanisms: unknown mechanism %q; use SCRAM-SHA-256, SCRAM-SHA-512, "+
+		"PLAIN or OAUTHBEARER", name)
 }
 
-// Mechanisms are the names of what the listener offers.
+// Mechanisms returns the names of the enabled SASL mechanisms.
 func (l *Listener) Mechanisms() []string {
 	names := make([]string, len(l.mechanisms))
 	for i, m := range l.mechanisms {
@@ -121,7 +125,7 @@ func (l *Listener) Mechanisms() []string {
 	return names
 }
 
-func (l *Listener) find(name string) *mechanism {
+func (l *Listener) findMechanism(name string) *mechanism {
 	if at := slices.IndexFunc(l.mechanisms, func(m mechanism) bool { return m.name == name }); at >= 0 {
 		return &l.mechanisms[at]
 	}

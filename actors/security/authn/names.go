@@ -7,34 +7,33 @@ import (
 	"strings"
 )
 
-// keywords are the attributes that RFC 2253 has names for; others are told by their OIDs.
+// keywords maps OIDs to their RFC 2253 names. Other attributes are printed as OIDs.
 var keywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// rawAttribute is an attribute of a name with its value as it stands in the certificate.
+// rawAttribute is a distinguished name attribute with its undecoded value.
 type rawAttribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// rawSet is a set of them: nearly always one.
+// rawSet is a relative distinguished name, which usually has one attribute.
 type rawSet []rawAttribute
 
-// nameOf returns a certificate's subject as Java's X500Principal.getName does (RFC 2253), which is
-// what Kafka's rules and ACLs are written for. pkix.Name cannot: it puts attributes in an order of
-// its own.
-func nameOf(rawSubject []byte) (string, error) {
+// formatSubject formats a certificate subject like Java's X500Principal.getName (RFC 2253), as
+// Kafka's mapping rules and ACLs expect. pkix.Name is unsuitable because it reorders attributes.
+func formatSubject(rawSubject []byte) (string, error) {
 	var raw []asn1.RawValue
 	if rest, err := asn1.Unmarshal(rawSubject, &raw); err != nil || len(rest) > 0 {
-		return "", fmt.Errorf("the certificate's subject cannot be read: %v", err)
+		return "", fmt.Errorf("parse certificate subject: %v", err)
 	}
 	var parts []string
 	for i := len(raw) - 1; i >= 0; i-- {
 		var set rawSet
 		if _, err := asn1.UnmarshalWithParams(raw[i].FullBytes, &set, "set"); err != nil {
-			return "", fmt.Errorf("the certificate's subject cannot be read: %w", err)
+			return "", fmt.Errorf("parse certificate subject: %w", err)
 		}
 		var all []string
 		for _, a := range set {
@@ -45,8 +44,8 @@ func nameOf(rawSubject []byte) (string, error) {
 	return strings.Join(parts, ","), nil
 }
 
-// text reports whether a value is of one of the types of strings that are shown as such.
-func (a rawAttribute) text() bool {
+// isString reports whether the value has an ASN.1 string type that is printed as text.
+func (a rawAttribute) isString() bool {
 	switch a.Value.Tag {
 	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, asn1.TagUTF8String, tagUniversalString:
 		return a.Value.Class == asn1.ClassUniversal
@@ -61,14 +60,15 @@ func (a rawAttribute) String() string {
 	if !known {
 		keyword = a.Type.String()
 	}
-	if !known || !a.text() {
+	if !known || !a.isString() {
 		return keyword + "=#" + hex.EncodeToString(a.Value.FullBytes)
 	}
-	return keyword + "=" + escaped(string(a.Value.Bytes))
+	return keyword + "=" + escapeDNValue(string(a.Value.Bytes))
 }
 
-// escaped puts a backslash before what has a meaning in a name, and before blanks at its ends.
-func escaped(value string) string {
+// escapeDNValue escapes special characters and leading or trailing spaces in a distinguished name
+// value.
+func escapeDNValue(value string) string {
 	var b strings.Builder
 	lead := len(value) - len(strings.TrimLeft(value, " \r"))
 	trail := len(strings.TrimRight(value, " \r"))

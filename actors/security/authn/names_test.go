@@ -26,11 +26,11 @@ func TestNamesAreJavas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := nameOf(raw); err != nil || got != want {
+		if got, err := formatSubject(raw); err != nil || got != want {
 			t.Errorf("%s, %v, want %s", got, err, want)
 		}
 	}
-	if name, err := nameOf([]byte{0x30, 3, 1, 2, 3}); err == nil {
+	if name, err := formatSubject([]byte{0x30, 3, 1, 2, 3}); err == nil {
 		t.Errorf("what is no name is %q", name)
 	}
 }
@@ -79,7 +79,7 @@ func FuzzNames(f *testing.F) {
 		if err != nil {
 			t.Skip() // it is in no certificate
 		}
-		name, err := nameOf(raw)
+		name, err := formatSubject(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -87,6 +87,6 @@ func FuzzNames(f *testing.F) {
 		if strings.Count(bare, ",") != 1 || strings.Count(bare, "=") != 2 || strings.Contains(bare, "+") || !strings.HasPrefix(name, "CN=") || !strings.Contains(bare, ",O=") {
 			t.Errorf("%q and %q are %q", cn, o, name)
 		}
-		_, _ = nameOf(cn) // what is no name at all ends nothing
+		_, _ = formatSubject(cn) // what is no name at all ends nothing
 	})
 }

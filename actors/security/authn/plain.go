@@ -15,80 +15,81 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// passwords are digests of passwords by user. A user has several while one takes the place of
-// another: clients that are refused once may never try again.
+// passwords maps users to password digests. A user can have several during rotation, because
+// clients may not retry after a rejection.
 type passwords map[string][][sha256.Size]byte
 
 func (p passwords) add(user, password string) {
 	p[user] = append(p[user], sha256.Sum256([]byte(password)))
 }
 
-// plain offers PLAIN, for the users of a file, of Kafka's JAAS text, and of the cluster (those of
-// SCRAM).
-func (l *Listener) plain(in listenerSettings) (func() (sasl.Exchange, error), error) {
+// configurePlain sets up SASL/PLAIN for users from the users file, the JAAS setting and the
+// cluster's SCRAM credentials.
+func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, error), error) {
 	text := in.ofMechanism(sasl.NamePlain, "sasl.jaas.config")
-	if given, err := parseJAAS(text); err == nil && given == nil && strings.TrimSpace(text) != "" {
+	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + plainModule)
 	}
-	check, err := l.passwords(in)
+	check, err := l.newPasswordVerifier(in)
 	return func() (sasl.Exchange, error) { return sasl.NewPlain(check), nil }, err
 }
 
-// passwords returns what says whether a user has a password.
-func (l *Listener) passwords(in listenerSettings) (func(user, password string) bool, error) {
-	given, err := parseJAAS(in.ofMechanism(sasl.NamePlain, "sasl.jaas.config"))
+// newPasswordVerifier returns a function that checks a password against all user sources.
+func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password string) bool, error) {
+	configured, err := parseJAAS(in.ofMechanism(sasl.NamePlain, "sasl.jaas.config"))
 	if err != nil {
 		return nil, err
 	}
 	files := filewatch.Files(in.of("sasl.plain.users.file"))
-	file, err := filewatch.New("the users of PLAIN", files, parseUsers)
+	file, err := filewatch.New("SASL/PLAIN users file", files, parseUsers)
 	if err != nil {
 		return nil, err
 	}
 	if len(files) > 0 {
-		l.security.looked = append(l.security.looked, file)
+		l.security.watched = append(l.security.watched, file)
 	}
 	return func(user, password string) bool {
-		ofFile, ofSetting := file.Get().holds(user, password), given.holds(user, password)
-		// all of it, whoever it is: see the package
-		return l.security.proves(user, password) || ofFile || ofSetting
+		inFile, inSetting := file.Get().matches(user, password), configured.matches(user, password)
+		// Always check every source, so that timing does not reveal whether the user exists.
+		return l.security.verifyScramPassword(user, password) || inFile || inSetting
 	}, nil
 }
 
-// holds reports whether a user has a password, in a time that does not depend on either.
-func (p passwords) holds(user, password string) bool {
-	got, found, own := sha256.Sum256([]byte(password)), 0, p[user]
-	if len(own) == 0 {
-		own = make([][sha256.Size]byte, 1) // which no password has
+// matches reports whether password is valid for user, using constant-time comparison.
+func (p passwords) matches(user, password string) bool {
+	got, found, stored := sha256.Sum256([]byte(password)), 0, p[user]
+	if len(stored) == 0 {
+		stored = make([][sha256.Size]byte, 1) // matches no password
 	}
-	for _, want := range own {
+	for _, want := range stored {
 		found |= subtle.ConstantTimeCompare(got[:], want[:])
 	}
 	return found == 1
 }
 
-// proving are the turns in which passwords are held against credentials: each takes a processor for
-// some ms, whoever sends it. Whether an attempt may be made is asked within its turn, and its
-// failure noted: of thousands that are sent at once, all would else be looked at.
-var proving = preauth.NewTurns(preauth.HalfTheProcessors())
+// passwordCheckSlots limits concurrent password checks, each of which costs milliseconds of CPU.
+// The login limiter is checked and charged while holding a slot. Otherwise thousands of concurrent
+// attempts could all pass it.
+var passwordCheckSlots = preauth.NewTurns(preauth.HalfTheProcessors())
 
-// errGone ends an attempt of somebody who was closed, or left, before its turn.
-var errGone = errors.New("it was gone before its password was looked at")
+// errClientDisconnected is returned if the connection closes while waiting for a password check
+// slot.
+var errClientDisconnected = errors.New("client disconnected before password verification")
 
-// proves reports whether a password is that of a user's credential for SCRAM. Of a user that there
-// is not it is held against a decoy, which takes as long. The caller has a turn of proving.
-func (s *Security) proves(user, password string) bool {
-	by, c := s.decoys().Plain(user)
-	for _, one := range sasl.ScramMechanisms {
-		if own, ok := s.options.Users.Credential(one, user); ok {
-			by, c = one, own
+// verifyScramPassword checks password against the user's SCRAM credential. For an unknown user, it
+// checks a decoy of equal cost. The caller must hold a slot of passwordCheckSlots.
+func (s *Security) verifyScramPassword(user, password string) bool {
+	mech, c := s.decoys().Plain(user)
+	for _, candidate := range sasl.ScramMechanisms {
+		if stored, ok := s.options.Users.Credential(candidate, user); ok {
+			mech, c = candidate, stored
 			break
 		}
 	}
-	return by.VerifyPassword(c, password)
+	return mech.VerifyPassword(c, password)
 }
 
-// parseUsers makes passwords of lines of user:password.
+// parseUsers builds a password table from files of user:password lines.
 func parseUsers(files [][]byte) (*passwords, error) {
 	all := passwords{}
 	for _, text := range files {
@@ -103,10 +104,10 @@ func parseUsers(files [][]byte) (*passwords, error) {
 	return &all, nil
 }
 
-// User is a line of a file of users.
+// User is an entry in a users file.
 type User struct{ Name, Password string }
 
-// ReadUsers reads lines of user:password. Empty lines and those that begin with # say nothing.
+// ReadUsers parses user:password lines, ignoring blank lines and lines that start with #.
 func ReadUsers(text []byte) (all []User, err error) {
 	n := 0
 	for line := range bytes.Lines(text) {
@@ -117,7 +118,7 @@ func ReadUsers(text []byte) (all []User, err error) {
 		}
 		user, password, ok := strings.Cut(line, ":")
 		if !ok || user == "" || password == "" {
-			// without the line, which may have one
+			// omit the line, which may contain a password
 			return nil, fmt.Errorf("line %d is not user:password", n)
 		}
 		if configdef.Placeholder.MatchString(line) {
@@ -128,13 +129,14 @@ func ReadUsers(text []byte) (all []User, err error) {
 	return all, nil
 }
 
-// plainModule is whose users count; those of other modules are for other mechanisms.
+// plainModule is the JAAS login module that defines PLAIN users.
 const plainModule = "PlainLoginModule"
 
-// parseJAAS returns the users of Kafka's text, user_NAME="PASSWORD"; nil if it has no plainModule.
+// parseJAAS returns the users defined by user_NAME="PASSWORD" options, or nil if text has no
+// plainModule.
 func parseJAAS(text string) (all passwords, err error) {
 	if !strings.Contains(text, plainModule) {
-		return nil, nil // whatever it is, nothing here reads it
+		return nil, nil // other modules are neither used nor validated
 	}
 	modules, err := jaas.Parse(text)
 	if err != nil {

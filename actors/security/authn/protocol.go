@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Protocol is how a listener is protected, by Kafka's names.
+// Protocol is a Kafka security protocol.
 type Protocol string
 
-// The protocols.
+// Supported security protocols.
 const (
 	Plaintext     Protocol = "PLAINTEXT"
 	SSL           Protocol = "SSL"
@@ -19,7 +19,7 @@ const (
 // TLS reports whether connections are encrypted.
 func (p Protocol) TLS() bool { return p == SSL || p == SASLSSL }
 
-// SASL reports whether clients say who they are by SASL.
+// SASL reports whether clients authenticate with SASL.
 func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 
 func parseProtocol(name string) (Protocol, bool) {
@@ -27,8 +27,9 @@ func parseProtocol(name string) (Protocol, bool) {
 	return p, p == Plaintext || p.TLS() || p.SASL()
 }
 
-// ProtocolOf returns the protocol of a listener by its name: what listener.security.protocol.map
-// says, else the protocol that has the name, else none (PLAINTEXT).
+// ProtocolOf returns a listener's protocol from listener.security.protocol.map, or else the
+// protocol with the listener's name. If neither exists, it returns Plaintext for an empty map and
+// an error otherwise.
 func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 	mapped := false
 	for item := range strings.SplitSeq(protocolMap, ",") {
@@ -49,7 +50,7 @@ func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 		return p, nil
 	}
 	if mapped {
-		return "", fmt.Errorf("listener.security.protocol.map says nothing of the listener %s", listener)
+		return "", fmt.Errorf("listener.security.protocol.map has no entry for listener %s", listener)
 	}
 	return Plaintext, nil
 }

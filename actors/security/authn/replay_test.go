@@ -12,7 +12,7 @@ import (
 
 // alice is the one user of a cluster, by SCRAM.
 type alice struct {
-	nobody
+	noUsers
 	credential sasl.Credential
 }
 
@@ -59,21 +59,21 @@ func TestALoginIsNotRepeated(t *testing.T) {
 			t.Fatal(err)
 		}
 		heard = append(heard, []byte(said))
-		answer, err := s.Authenticate([]byte(said))
-		if err != nil || answer.Err != nil {
-			t.Fatal(err, answer.Err)
+		response, err := s.Authenticate([]byte(said))
+		if err != nil || response.Err != nil {
+			t.Fatal(err, response.Err)
 		}
-		said = string(answer.Token)
+		said = string(response.Token)
 	}
 	if _, err := s.Handshake(sasl.NameScramSHA256, 1); err != nil { // a login is renewed
 		t.Fatal(err)
 	}
 	for where, s := range map[string]*Session{"another connection": l.begins(t, sasl.NameScramSHA256), "the same connection": s} {
-		if answer, err := s.Authenticate(heard[0]); err != nil || answer.Err != nil {
-			t.Fatal(err, answer.Err)
+		if response, err := s.Authenticate(heard[0]); err != nil || response.Err != nil {
+			t.Fatal(err, response.Err)
 		}
-		if answer, err := s.Authenticate(heard[1]); err != nil || answer.Err == nil || s.Refused() == nil {
-			t.Errorf("%s: what was heard is taken: %+v, %v", where, answer, err)
+		if response, err := s.Authenticate(heard[1]); err != nil || response.Err == nil || s.Refused() == nil {
+			t.Errorf("%s: what was heard is taken: %+v, %v", where, response, err)
 		}
 	}
 }
@@ -93,15 +93,15 @@ func TestMechanismsAreNotTalkedDown(t *testing.T) {
 	}
 	for _, first := range []string{"p=tls-unique,,n=alice,r=x", "n,,m=must-know,n=alice,r=x"} {
 		s := l.begins(t, sasl.NameScramSHA256)
-		if answer, err := s.Authenticate([]byte(first)); err != nil || answer.Err == nil || s.Refused() == nil {
-			t.Errorf("%q: %+v, %v", first, answer, err)
+		if response, err := s.Authenticate([]byte(first)); err != nil || response.Err == nil || s.Refused() == nil {
+			t.Errorf("%q: %+v, %v", first, response, err)
 		}
 	}
 }
 
 // changing is a cluster whose user alice changes, or is deleted.
 type changing struct {
-	nobody
+	noUsers
 	credential *sasl.Credential
 }
 
@@ -138,14 +138,14 @@ func TestALoginThatIsHeldBackEndsWithItsPassword(t *testing.T) {
 		}
 		talk := client.NewConversation()
 		first, _ := talk.Step("")
-		answer, _ := s.Authenticate([]byte(first))
-		last, err := talk.Step(string(answer.Token))
+		response, _ := s.Authenticate([]byte(first))
+		last, err := talk.Step(string(response.Token))
 		if err != nil {
 			t.Fatal(err)
 		}
 		users.credential = c.becomes
-		if answer, _ = s.Authenticate([]byte(last)); s.Known() != c.known || (answer.Err == nil) != c.known {
-			t.Errorf("%s: known is %v after %v", meanwhile, s.Known(), answer.Err)
+		if response, _ = s.Authenticate([]byte(last)); s.Known() != c.known || (response.Err == nil) != c.known {
+			t.Errorf("%s: known is %v after %v", meanwhile, s.Known(), response.Err)
 		}
 	}
 }

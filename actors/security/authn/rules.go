@@ -8,26 +8,27 @@ import (
 	"strings"
 )
 
-// rules make a user's name of a certificate's, by Kafka's ssl.principal.mapping.rules.
+// rules map certificate subjects to user names (ssl.principal.mapping.rules).
 type rules []rule
 
 // rule is RULE:pattern/replacement/[L|U], or DEFAULT with a nil pattern.
 type rule struct {
 	pattern     *regexp.Regexp
-	whole       *regexp.Regexp // the pattern, for all of a name
-	replacement string         // as regexp.Expand takes it
-	change      func(string) string
+	anchored    *regexp.Regexp // pattern anchored to the entire subject
+	replacement string         // in regexp.Expand syntax
+	convertCase func(string) string
 }
 
-// oneRule is a rule at the beginning of a list; a slash within its parts stands behind a backslash.
-var oneRule = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,\s*|$)`)
+// rulePattern matches the first rule of a list. Slashes within a rule's parts are
+// backslash-escaped.
+var rulePattern = regexp.MustCompile(`^\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?))\s*(?:,\s*|$)`)
 
 func parseRules(setting string) (all rules, err error) {
 	if strings.TrimSpace(setting) == "" {
 		setting = "DEFAULT"
 	}
 	for rest := setting; rest != ""; {
-		m := oneRule.FindStringSubmatch(rest)
+		m := rulePattern.FindStringSubmatch(rest)
 		if m == nil {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/[L|U]", rest)
 		}
@@ -36,22 +37,23 @@ func parseRules(setting string) (all rules, err error) {
 			all = append(all, rule{})
 			continue
 		}
-		r := rule{change: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[4]]}
+		r := rule{convertCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[4]]}
 		if r.pattern, err = regexp.Compile(m[2]); err == nil {
-			r.whole, err = regexp.Compile(`\A(?:` + m[2] + `)\z`)
+			r.anchored, err = regexp.Compile(`\A(?:` + m[2] + `)\z`)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q cannot be used (%w): look-around and back-references, which Java has, are not understood", m[2], err)
+			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid pattern %q (%w): Java's look-around and "+
+				"back-references are not supported", m[2], err)
 		}
-		r.replacement = expandable(m[3], r.pattern.NumSubexp())
+		r.replacement = convertJavaReplacement(m[3], r.pattern.NumSubexp())
 		all = append(all, r)
 	}
 	return all, nil
 }
 
-// expandable makes of Java's replacement, with $1 and \$, one for regexp.Expand. Of the digits
-// behind a dollar those count that name a group.
-func expandable(java string, groups int) string {
+// convertJavaReplacement converts a Java replacement string, with $1 and \$, to regexp.Expand
+// syntax. A reference consumes the longest digit sequence that names a group.
+func convertJavaReplacement(java string, groups int) string {
 	var b strings.Builder
 	for i := 0; i < len(java); i++ {
 		switch c := java[i]; {
@@ -65,7 +67,7 @@ func expandable(java string, groups int) string {
 				end++
 			}
 			if end == i+1 || n > groups {
-				b.WriteString("$$") // as Kafka: what names no group is text
+				b.WriteString("$$") // as in Kafka, an invalid group reference is literal text
 				continue
 			}
 			b.WriteString("${" + strconv.Itoa(n) + "}")
@@ -77,20 +79,20 @@ func expandable(java string, groups int) string {
 	return b.String()
 }
 
-var errNoRule = errors.New("no rule of ssl.principal.mapping.rules is for the certificate's name")
+var errNoRule = errors.New("no rule in ssl.principal.mapping.rules matches the certificate subject")
 
-// apply returns the user's name for a certificate's.
+// apply maps a subject to a user name with the first matching rule, or returns errNoRule.
 func (all rules) apply(name string) (string, error) {
 	for _, r := range all {
 		if r.pattern == nil {
 			return name, nil
 		}
-		if !r.whole.MatchString(name) {
+		if !r.anchored.MatchString(name) {
 			continue
 		}
 		user := r.pattern.ReplaceAllString(name, r.replacement)
-		if r.change != nil {
-			user = r.change(user)
+		if r.convertCase != nil {
+			user = r.convertCase(user)
 		}
 		return user, nil
 	}

@@ -15,56 +15,60 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Options are what the security of a node is made of.
+// Options configures a Security.
 type Options struct {
-	Listeners []string          // by name
-	Settings  map[string]string // Kafka's broker settings that were given
-	Users     Users             // who can log in by SCRAM; nil: nobody
-	HTTPS     bool              // HTTP is encrypted, and needs a certificate
-	Links     Identity          // by which peers know the node; nil: they ask for none
-	Logger    *slog.Logger
-	Now       func() time.Time // default: the process's clock
+	Listeners    []string          // listener names
+	Settings     map[string]string // explicitly configured Kafka broker settings
+	Users        Users             // SCRAM credential source; nil means no users
+	HTTPS        bool              // serve HTTP over TLS, which requires a certificate
+	PeerIdentity Identity          // certificate for peer connections; nil without peer TLS
+	Logger       *slog.Logger
+	Now          func() time.Time // default: the process's clock
 }
 
-// Users are the credentials for SCRAM. Safe for any goroutine.
+// Users provides SCRAM credentials and delegation tokens. Implementations must be safe for
+// concurrent use.
 type Users interface {
-	// Credential returns that of a user; false if there is none.
+	// Credential returns the user's credential and whether it exists.
 	Credential(s sasl.Scram, user string) (sasl.Credential, bool)
-	// Decoys are for users that there are not; nil if there never were any.
+	// Decoys returns the generator of fake credentials for unknown users, or nil if no user ever
+	// existed.
 	Decoys() *sasl.Decoys
-	// Token returns a delegation token; false if there is none.
+	// Token returns a delegation token and whether it exists.
 	Token(id string) (metadata.Token, bool)
 }
 
-// Identity is a certificate with its key that somebody else looks after.
+// Identity provides a certificate and key that are reloaded elsewhere.
 type Identity interface{ Get() *certs.Identity }
 
-// nobody are no users.
-type nobody struct{}
+// noUsers is an empty Users.
+type noUsers struct{}
 
-func (nobody) Credential(sasl.Scram, string) (sasl.Credential, bool) { return sasl.Credential{}, false }
-func (nobody) Decoys() *sasl.Decoys                                  { return nil }
-func (nobody) Token(string) (metadata.Token, bool)                   { return metadata.Token{}, false }
+func (noUsers) Credential(sasl.Scram, string) (sasl.Credential, bool) {
+	return sasl.Credential{}, false
+}
+func (noUsers) Decoys() *sasl.Decoys                { return nil }
+func (noUsers) Token(string) (metadata.Token, bool) { return metadata.Token{}, false }
 
-// Security is how clients of a node prove who they are. All methods are safe for any goroutine; a
-// nil Security has no listener that asks for anything.
+// Security holds a node's client authentication state. It is safe for concurrent use. With a nil
+// Security, no listener requires authentication.
 type Security struct {
-	options   Options
-	settings  configdef.Values // parsed options.Settings
-	listeners map[string]*Listener
-	web       *Web
-	sources   []*certs.Source
-	looked    []filewatch.Looker
-	tokens    []*keySet // of issuers that are asked over the network
-	attempts  attempts
-	ownDecoys *sasl.Decoys // of this run
-	delegated *delegated
+	options          Options
+	settings         configdef.Values // parsed options.Settings
+	listeners        map[string]*Listener
+	web              *Web
+	sources          []*certs.Source
+	watched          []filewatch.Looker
+	keySets          []*keySet // JWKS caches of remote issuers
+	loginLimiter     loginLimiter
+	localDecoys      *sasl.Decoys // derived from a per-process secret
+	delegationTokens *delegationTokens
 
 	mu       sync.Mutex
 	outcomes map[Outcome]uint64
 }
 
-// New makes the security of a node, or tells all that is wrong with the settings.
+// New validates the settings and loads the credentials of all listeners.
 func New(o Options) (*Security, error) {
 	if o.Now == nil {
 		o.Now = actors.Goroutines{}.Now
@@ -73,16 +77,16 @@ func New(o Options) (*Security, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Users == nil {
-		o.Users = nobody{}
+		o.Users = noUsers{}
 	}
-	s := &Security{options: o, listeners: make(map[string]*Listener), outcomes: make(map[Outcome]uint64), ownDecoys: sasl.NewDecoys(NewSecret(), nil)}
+	s := &Security{options: o, listeners: make(map[string]*Listener), outcomes: make(map[Outcome]uint64), localDecoys: sasl.NewDecoys(NewSecret(), nil)}
 	var err error
 	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
 		return nil, err
 	}
-	s.delegated = &delegated{users: o.Users, key: s.settings[configdef.TokenSecret].Text(), now: o.Now, decoys: s.ownDecoys}
+	s.delegationTokens = &delegationTokens{users: o.Users, key: s.settings[configdef.TokenSecret].Text(), now: o.Now, decoys: s.localDecoys}
 	for _, name := range o.Listeners {
-		l, err := s.listener(name)
+		l, err := s.newListener(name)
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
@@ -94,7 +98,7 @@ func New(o Options) (*Security, error) {
 	return s, nil
 }
 
-// Listener returns how clients of a listener prove who they are; nil if they need not.
+// Listener returns the named listener's configuration, or nil if it is unknown or uses PLAINTEXT.
 func (s *Security) Listener(name string) *Listener {
 	if s == nil || s.listeners[name] == nil || s.listeners[name].Protocol == Plaintext {
 		return nil
@@ -102,45 +106,44 @@ func (s *Security) Listener(name string) *Listener {
 	return s.listeners[name]
 }
 
-// Watch keeps certificates, users and keys of issuers in step with where they come from, until ctx
-// ends.
+// Watch reloads certificates, users and OAuth signing keys until ctx is canceled.
 func (s *Security) Watch(ctx context.Context, r actors.Runtime) {
-	all := []func(){func() { filewatch.Watch(ctx, r, s.options.Logger, s.looked, nil) }}
-	for _, k := range s.tokens {
+	all := []func(){func() { filewatch.Watch(ctx, r, s.options.Logger, s.watched, nil) }}
+	for _, k := range s.keySets {
 		all = append(all, func() { k.refresh(ctx, r, s.options.Logger) })
 	}
 	actors.RunConcurrently(r, all...)
 }
 
-// Outcome is how a client's try to prove who it is ended.
+// Outcome holds the metric labels of an authentication attempt.
 type Outcome struct {
 	Listener  string
-	Mechanism string // of SASL, or TLS
-	Result    string // ok or refused
+	Mechanism string // a SASL mechanism or "TLS"
+	Result    string // "ok" or "refused"
 }
 
-// Expiry is when a certificate ends.
+// Expiry is the expiration time of a named certificate.
 type Expiry struct {
-	What     string
+	Name     string
 	NotAfter time.Time
 }
 
-// Reading is what was counted since the node started, and what its certificates say.
-type Reading struct {
+// Stats holds authentication counts since startup and certificate expiration times.
+type Stats struct {
 	Outcomes     map[Outcome]uint64
 	Certificates []Expiry
 }
 
-// Read returns the newest Reading.
-func (s *Security) Read() (r Reading) {
+// Stats returns a snapshot of the authentication metrics.
+func (s *Security) Stats() (r Stats) {
 	if s == nil {
 		return r
 	}
 	for _, c := range s.sources {
-		r.ends(c.What(), c.Get())
+		r.addExpiry(c.What(), c.Get())
 	}
-	if links := s.options.Links; links != nil {
-		r.ends("peer.tls", links.Get())
+	if peer := s.options.PeerIdentity; peer != nil {
+		r.addExpiry("peer.tls", peer.Get())
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,14 +154,14 @@ func (s *Security) Read() (r Reading) {
 	return r
 }
 
-// ends notes when a certificate ends.
-func (r *Reading) ends(what string, i *certs.Identity) {
+// addExpiry appends the expiration time of i, if it has one.
+func (r *Stats) addExpiry(name string, i *certs.Identity) {
 	if !i.NotAfter.IsZero() {
-		r.Certificates = append(r.Certificates, Expiry{what, i.NotAfter})
+		r.Certificates = append(r.Certificates, Expiry{name, i.NotAfter})
 	}
 }
 
-func (s *Security) count(o Outcome) {
+func (s *Security) recordOutcome(o Outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.outcomes[o]++

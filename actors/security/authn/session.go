@@ -53,7 +53,7 @@ func (s *Session) LoggingIn() bool { return s != nil && (!s.known || s.exchange 
 // proved who it is, and not by such a token. A user that was deleted since may not, or they would
 // come back by one.
 func (s *Session) MayHaveTokens() bool {
-	if s == nil || !s.known || s.token != "" || s.stored && !s.of.security.has(s.principal.Name) {
+	if s == nil || !s.known || s.token != "" || s.stored && !s.of.security.hasScramUser(s.principal.Name) {
 		return false
 	}
 	return s.of.Protocol.SASL() || s.principal != authz.Anonymous
@@ -72,7 +72,7 @@ func (s *Session) Encrypted(c tls.ConnectionState) error {
 		return nil
 	}
 	if len(c.PeerCertificates) > 0 {
-		name, err := nameOf(c.PeerCertificates[0].RawSubject)
+		name, err := formatSubject(c.PeerCertificates[0].RawSubject)
 		if err == nil {
 			name, err = s.of.rules.apply(name)
 		}
@@ -104,7 +104,7 @@ func (s *Session) Admits(key int16) error {
 	case !s.expires.IsZero() && s.of.security.options.Now().After(s.expires):
 		return errors.New("its login has expired, and it has not logged in again")
 	case s.token != "":
-		if _, ok := s.of.security.delegated.live(s.token); !ok {
+		if _, ok := s.of.security.delegationTokens.lookupValid(s.token); !ok {
 			return errors.New("the delegation token that it has logged in by has ended")
 		}
 	}
@@ -118,12 +118,12 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 		s.refused = errors.New("it asked for a mechanism of SASL out of order")
 		return []string{}, kerr.IllegalSaslState
 	}
-	m := s.of.find(mechanism)
+	m := s.of.findMechanism(mechanism)
 	if m == nil || s.known && mechanism != s.mechanism {
 		_ = s.refuse("SASL", fmt.Errorf("it asked for the mechanism %.30q: there are %v, and a login is renewed by the one it was made by", mechanism, s.of.Mechanisms()))
 		return s.of.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
-	exchange, err := m.begin()
+	exchange, err := m.newExchange()
 	if err != nil {
 		s.refused = err
 		return s.of.Mechanisms(), kerr.UnsupportedSaslMechanism
@@ -150,41 +150,41 @@ func (s *Session) Authenticate(token []byte) (Answer, error) {
 		return Answer{Err: protocol.Errorf(kerr.IllegalSaslState, "a SaslHandshake comes first")}, nil
 	}
 	if s.mechanism == sasl.NamePlain {
-		if !proving.Take(s.from, s.gone) {
-			return Answer{}, s.refuse(s.mechanism, errGone)
+		if !passwordCheckSlots.Take(s.from, s.gone) {
+			return Answer{}, s.refuse(s.mechanism, errClientDisconnected)
 		}
-		defer proving.Give()
+		defer passwordCheckSlots.Give()
 	}
 	return s.step(token)
 }
 
 // step takes a token of an exchange that has begun.
 func (s *Session) step(token []byte) (Answer, error) {
-	now, attempts := s.of.security.options.Now(), &s.of.security.attempts
+	now, attempts := s.of.security.options.Now(), &s.of.security.loginLimiter
 	if s.claimed == "" {
 		s.claimed = sasl.ClaimedUser(s.mechanism, token)
 	}
-	if s.claimed != "" && !attempts.may(s.from, s.claimed, now) {
+	if s.claimed != "" && !attempts.allowAttempt(s.from, s.claimed, now) {
 		return Answer{}, s.refuse(s.mechanism, errTooMany)
 	}
-	answer, outcome, err := s.exchange.Step(token)
+	response, outcome, err := s.exchange.Step(token)
 	if err != nil && s.claimed != "" { // nobody guesses a signature
-		attempts.failed(s.from, s.claimed, now)
+		attempts.recordFailure(s.from, s.claimed, now)
 	}
 	switch {
 	case err == nil && outcome == nil:
-		return Answer{Token: answer}, nil
+		return Answer{Token: response}, nil
 	case err == nil:
 		err = s.login(outcome, now)
 	}
 	s.exchange = nil
 	if err != nil {
 		_ = s.refuse(s.mechanism, s.told(err))
-		return Answer{Delay: s.of.delay, Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s", s.mechanism, public(err))}, nil
+		return Answer{Delay: s.of.failureDelay, Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s", s.mechanism, public(err))}, nil
 	}
-	attempts.succeeded(s.from, s.claimed, now)
+	attempts.recordSuccess(s.from, s.claimed, now)
 	s.count(s.mechanism, "ok")
-	a := Answer{Token: answer}
+	a := Answer{Token: response}
 	if !s.expires.IsZero() {
 		a.Lifetime = max(s.expires.Sub(now), time.Millisecond)
 	}
@@ -197,9 +197,9 @@ func (s *Session) login(o *sasl.Identity, now time.Time) error {
 		return &sasl.AuthError{User: o.User, Err: fmt.Errorf("it was %s before, and a login is renewed by the same user", s.principal)}
 	}
 	s.principal.Name, s.known, s.token = o.User, true, o.Token
-	s.stored = s.of.security.has(o.User)
+	s.stored = s.of.security.hasScramUser(o.User)
 	s.expires = o.Expires
-	if life := s.of.session; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
+	if life := s.of.maxSessionLifetime; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)
 	}
 	return nil
@@ -230,5 +230,5 @@ func (s *Session) refuse(by string, err error) error {
 }
 
 func (s *Session) count(by, result string) {
-	s.of.security.count(Outcome{s.of.Name, by, result})
+	s.of.security.recordOutcome(Outcome{s.of.Name, by, result})
 }

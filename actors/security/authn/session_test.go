@@ -19,8 +19,8 @@ func (s *Session) logsIn(t *testing.T) {
 	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 		t.Fatal(err)
 	}
-	if answer, err := s.Authenticate([]byte("\x00alice\x00secret")); err != nil || answer.Err != nil {
-		t.Fatal(err, answer.Err)
+	if response, err := s.Authenticate([]byte("\x00alice\x00secret")); err != nil || response.Err != nil {
+		t.Fatal(err, response.Err)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestALoginThatHasEndedAdmitsOnlyAnother(t *testing.T) {
 		"its token has ended": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
 	} {
 		l, pass := guarded(t)
-		l.session = time.Minute
+		l.maxSessionLifetime = time.Minute
 		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
 		s.logsIn(t)
 		end(s, pass)

@@ -14,7 +14,7 @@ import (
 func TestTimeTellsNoNames(t *testing.T) {
 	l := withAlice(t)
 	s := l.security
-	holds, err := l.passwords(listenerSettings{s.settings, l.Name})
+	holds, err := l.newPasswordVerifier(listenerSettings{s.settings, l.Name})
 	if err != nil {
 		t.Fatal(err)
 	}

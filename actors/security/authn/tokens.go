@@ -43,7 +43,7 @@ func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), e
 	}
 	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
 	var err error
-	if v.keys, err = l.security.keys(in, endpoint); err != nil {
+	if v.keys, err = l.security.newKeyLookup(in, endpoint); err != nil {
 		return nil, err
 	}
 	return func() (sasl.Exchange, error) { return sasl.NewBearer(v.verify), nil }, nil

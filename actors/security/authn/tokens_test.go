@@ -110,7 +110,7 @@ func TestTokens(t *testing.T) {
 		return all
 	}
 	login := func(token string) (*sasl.Identity, error) {
-		e, err := s.Listener("SASL_PLAINTEXT").find("OAUTHBEARER").begin()
+		e, err := s.Listener("SASL_PLAINTEXT").findMechanism("OAUTHBEARER").newExchange()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,12 +167,12 @@ func rotates(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login
 	if n := i.asked.Load(); n != before {
 		t.Errorf("the issuer was asked %d times within a moment", n-before)
 	}
-	*now = now.Add(askAgain)
+	*now = now.Add(minJWKSFetchInterval)
 	if err := login(b, "b"); err != nil {
 		t.Errorf("a new key: %v", err)
 	}
 	i.keys.Store(nil)
-	*now = now.Add(askAgain)
+	*now = now.Add(minJWKSFetchInterval)
 	if err := login(b, "c"); err == nil {
 		t.Error("a key of nobody is taken")
 	}

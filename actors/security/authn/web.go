@@ -32,11 +32,11 @@ func (s *Security) openWeb(encrypted bool) error {
 	in := listenerSettings{s.settings, WebListener}
 	l := &Listener{Name: WebListener, security: s}
 	if encrypted {
-		if err := l.secure(in); err != nil {
+		if err := l.configureTLS(in); err != nil {
 			return err
 		}
 	}
-	holds, err := l.passwords(in)
+	holds, err := l.newPasswordVerifier(in)
 	s.web = &Web{l.TLS, l, holds}
 	return err
 }
@@ -44,28 +44,28 @@ func (s *Security) openWeb(encrypted bool) error {
 // Password returns whose a password is: those of SCRAM and PLAIN count. It waits for its turn
 // until ctx ends.
 func (w *Web) Password(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error) {
-	if !proving.Take(from, ctx.Done()) {
-		return authz.Anonymous, errGone
+	if !passwordCheckSlots.Take(from, ctx.Done()) {
+		return authz.Anonymous, errClientDisconnected
 	}
-	defer proving.Give()
-	now, attempts := w.listener.security.options.Now(), &w.listener.security.attempts
-	if !attempts.may(from, user, now) {
+	defer passwordCheckSlots.Give()
+	now, attempts := w.listener.security.options.Now(), &w.listener.security.loginLimiter
+	if !attempts.allowAttempt(from, user, now) {
 		w.count("BASIC", "refused")
 		return authz.Anonymous, errTooMany
 	}
 	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.holds(user, password) {
-		attempts.failed(from, user, now)
+		attempts.recordFailure(from, user, now)
 		w.count("BASIC", "refused")
 		return authz.Anonymous, sasl.ErrCredentials
 	}
-	attempts.succeeded(from, user, now)
+	attempts.recordSuccess(from, user, now)
 	w.count("BASIC", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
 }
 
 // Certificate returns whose a certificate is, by ssl.principal.mapping.rules.
 func (w *Web) Certificate(c *x509.Certificate) (authz.Principal, error) {
-	name, err := nameOf(c.RawSubject)
+	name, err := formatSubject(c.RawSubject)
 	if err == nil {
 		name, err = w.listener.rules.apply(name)
 	}
@@ -78,5 +78,5 @@ func (w *Web) Certificate(c *x509.Certificate) (authz.Principal, error) {
 }
 
 func (w *Web) count(by, result string) {
-	w.listener.security.count(Outcome{WebListener, by, result})
+	w.listener.security.recordOutcome(Outcome{WebListener, by, result})
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// half begins a produce request of so many bytes and sends a part of it.
-func half(c client, size, sent int) {
+// sendPartialRequest declares a Produce request of size bytes but writes only sent bytes.
+func sendPartialRequest(c client, size, sent int) {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(size))
 	c.send(append(frame, make([]byte, sent)...))
 }
 
-// trickle sends a byte now and then until the connection is closed.
+// trickle sends one byte every 10 ms until the connection closes.
 func trickle(t *testing.T, c client) (closed chan struct{}) {
 	closed = make(chan struct{})
 	go func() {
@@ -41,15 +41,15 @@ func trickle(t *testing.T, c client) (closed chan struct{}) {
 	return closed
 }
 
-func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
+func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	const mib = 1 << 20
 	s, address, logged := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond}, echo)
 	slow := dial(t, address)
-	half(slow, 64*mib, 3*mib)
+	sendPartialRequest(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
-	eventually(t, "what it sent is there", func() bool { return s.budget.inUse() > 3*mib })
+	eventually(t, "partial request received", func() bool { return s.budget.inUse() > 3*mib })
 	small := dial(t, address)
-	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // has the reserve
+	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // uses the reserve
 	small.receive()
 	large := dial(t, address)
 	large.send(encodeProduce(3 * mib))
@@ -57,20 +57,20 @@ func TestWhoSendsSlowlyKeepsNobodyWaiting(t *testing.T) {
 	select {
 	case <-closed:
 	case <-time.After(20 * time.Second):
-		t.Fatal("it is still connected though others waited")
+		t.Fatal("slow sender was not closed despite waiters")
 	}
-	eventually(t, "all is given back, and the operator is told", func() bool {
+	eventually(t, "memory released and close logged", func() bool {
 		return s.budget.inUse() == 0 && strings.Contains(logged.String(), "arrived too slowly")
 	})
 }
 
-// However long a large request takes, and though it is never closed for that, smaller ones of every
-// kind overtake it: several at once, none of which would fit.
-func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
+// Concurrent smaller requests overtake a stalled large request that exhausts the budget and is
+// never closed.
+func TestSmallRequestsOvertakePartialLargeRequest(t *testing.T) {
 	const mib = 1 << 20
 	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour}, echo)
-	half(dial(t, address), 64*mib, 20*mib)
-	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
+	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
+	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	var all sync.WaitGroup
 	for _, frame := range [][]byte{encode(kmsg.NewPtrMetadataRequest(), 12, 1), encodeProduce(100), encodeProduce(mib), encodeProduce(mib), encodeProduce(mib)} {
 		c := dial(t, address)
@@ -90,16 +90,15 @@ func TestSmallerRequestsOvertakeALargeOneThatArrives(t *testing.T) {
 	all.Wait()
 }
 
-// Who waits is woken by every request that overtakes, and looks for those that are slow all the
-// same.
-func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
+// A waiter still checks for slow senders when overtaking requests wake it repeatedly.
+func TestSlowSenderClosedUnderLoad(t *testing.T) {
 	const mib = 1 << 20
 	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
-	half(dial(t, address), 64*mib, 20*mib)
-	eventually(t, "it holds all memory and more", func() bool { return s.budget.inUse() > 20*mib })
+	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
+	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	waits, small := dial(t, address), dial(t, address)
 	go waits.Write(encodeProduce(3 * mib))
-	eventually(t, "the slow one is closed", func() bool {
+	eventually(t, "slow sender closed", func() bool {
 		small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 		small.receive()
 		return s.Stats().ClosedOnError == 1
@@ -107,11 +106,11 @@ func TestWhoSendsSlowlyIsClosedAmidOtherRequests(t *testing.T) {
 	waits.receive()
 }
 
-func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
+func TestSlowSenderServedWithoutContention(t *testing.T) {
 	s, address, _ := startServer(t, Options{InFlightBytes: 4 << 20, SlowCheckInterval: time.Millisecond}, echo)
 	c, frame := dial(t, address), encodeProduce(1<<20)
 	c.send(frame[:1<<19])
-	eventually(t, "the first half is there", func() bool { return s.budget.inUse() > 0 })
+	eventually(t, "first half received", func() bool { return s.budget.inUse() > 0 })
 	other := dial(t, address)
 	for i := range int32(100) {
 		other.send(encode(kmsg.NewPtrMetadataRequest(), 12, i))
@@ -121,19 +120,18 @@ func TestASlowClientIsServedWhileNobodyWaits(t *testing.T) {
 	c.receive()
 }
 
-// TestClosingTheSlow looks at the rule alone: who brings enough, and who waits for the budget
-// itself, is left alone.
-func TestClosingTheSlow(t *testing.T) {
+// closeSlow exempts requests that sustain the minimum rate or are blocked on the budget.
+func TestCloseSlow(t *testing.T) {
 	b := &requestBudget{limit: 1 << 20, slowCheckInterval: time.Second}
 	closed := map[string]bool{}
 	var mu sync.Mutex
-	arrives := func(name string) *requestGrant {
+	beginRequest := func(name string) *requestGrant {
 		c := &requestGrant{budget: b, onTooSlow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
 		b.beginReceive(c)
 		c.tryAcquire(1 << 10)
 		return c
 	}
-	slow, quick, waits := arrives("slow"), arrives("quick"), arrives("waits")
+	slow, quick, waits := beginRequest("slow"), beginRequest("quick"), beginRequest("waits")
 	waits.waiting, waits.waited = true, true
 	now := time.Unix(1000, 0)
 	for range 3 {
@@ -143,29 +141,28 @@ func TestClosingTheSlow(t *testing.T) {
 		now = now.Add(time.Second)
 	}
 	if !closed["slow"] || closed["quick"] || closed["waits"] {
-		t.Errorf("closed were %v", closed)
+		t.Errorf("got closed = %v, want only slow", closed)
 	}
-	late := arrives("late")
+	late := beginRequest("late")
 	b.closeSlow(now)
 	if closed["late"] {
-		t.Error("one that has just begun was closed")
+		t.Error("new request was closed")
 	}
 	late.release()
 	if len(b.arriving) != 2 {
-		t.Errorf("%d requests arrive, two do", len(b.arriving))
+		t.Errorf("got %d partial requests, want 2", len(b.arriving))
 	}
 	for began := now; !closed["quick"]; now = now.Add(time.Second) {
 		if now.Sub(began) > maxReceiveTime {
-			t.Fatal("who brings just enough keeps others waiting for ever")
+			t.Fatal("request not closed after maxReceiveTime")
 		}
 		quick.received.Add(2 * minReceiveRate)
 		b.closeSlow(now)
 	}
 }
 
-// TestWhoWaitedIsNotSlow: what a request waited for is here, and somebody else, who still waits,
-// looks at once for those that are slow.
-func TestWhoWaitedIsNotSlow(t *testing.T) {
+// Another waiter checks for slow senders immediately after a request is unblocked.
+func TestCloseSlowSkipsRecentlyBlockedRequest(t *testing.T) {
 	b := &requestBudget{limit: 10, slowCheckInterval: time.Second}
 	closed := false
 	holds, over := &requestGrant{budget: b}, &requestGrant{budget: b}
@@ -175,11 +172,11 @@ func TestWhoWaitedIsNotSlow(t *testing.T) {
 	b.closeSlow(now)
 	for _, c := range []*requestGrant{holds, over, waited} {
 		if c.tryAcquire(1) != nil {
-			t.Fatal("there is no room")
+			t.Fatal("acquire blocked within the limit")
 		}
 	}
 	if over.tryAcquire(20) != nil || waited.tryAcquire(1) == nil {
-		t.Fatal("it does not wait")
+		t.Fatal("want one request over the limit and the other blocked")
 	}
 	for range 2 {
 		now = now.Add(time.Second)
@@ -187,24 +184,24 @@ func TestWhoWaitedIsNotSlow(t *testing.T) {
 	}
 	over.release()
 	if waited.tryAcquire(1) != nil {
-		t.Fatal("it still waits")
+		t.Fatal("request still blocked after release")
 	}
 	now = now.Add(time.Second)
 	if b.closeSlow(now); closed {
-		t.Error("it is closed before its client could send what there is room for now")
+		t.Error("request closed before its client could resume sending")
 	}
 	now = now.Add(time.Second)
 	if b.closeSlow(now); !closed {
-		t.Error("it brings nothing while it may, and is left alone")
+		t.Error("unblocked request without progress was not closed")
 	}
 }
 
-func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
+func TestHoldRetainsRequestMemory(t *testing.T) {
 	const mib = 1 << 20
 	drops := make(chan func(), 100)
 	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib}, func(r *Request, p *Pending) {
 		drops <- p.Hold()
-		echo(r, p) // the client has its answer, the records are still on their way
+		echo(r, p) // respond while the records are still in flight
 	})
 	c := dial(t, address)
 	for range 3 {
@@ -212,24 +209,24 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 		c.receive()
 	}
 	if n := s.budget.inUse(); n < 3*mib {
-		t.Errorf("%d bytes are under way, three requests of 1 MiB are", n)
+		t.Errorf("got %d bytes in flight, want at least 3 MiB", n)
 	}
 	go c.Write(bytes.Repeat(encodeProduce(mib), 8)) // ends with the connection
 	go io.Copy(io.Discard, c)
-	var grant []func()
+	var releases []func()
 	for range 4 {
-		grant = append(grant, <-drops)
+		releases = append(releases, <-drops)
 	}
 	select {
 	case <-drops:
-		t.Error("a fifth request of 1 MiB is under way, 4 MiB are the most")
+		t.Error("fifth 1 MiB request admitted with a 4 MiB limit")
 	case <-time.After(100 * time.Millisecond):
 	}
 	c.Close()
-	for _, drop := range grant {
+	for _, drop := range releases {
 		drop()
 	}
-	eventually(t, "all is given back", func() bool {
+	eventually(t, "all memory released", func() bool {
 		for {
 			select {
 			case drop := <-drops:
@@ -241,9 +238,9 @@ func TestWhatIsGivenUpIsUnderWayUntilItIsDropped(t *testing.T) {
 	})
 }
 
-func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
-	grant := make(chan *Pending, 1)
-	s, address, _ := startServer(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { grant <- p })
+func TestDecodedArraysChargedToBudget(t *testing.T) {
+	pending := make(chan *Pending, 1)
+	s, address, _ := startServer(t, Options{InFlightBytes: 64 << 20}, func(_ *Request, p *Pending) { pending <- p })
 	r := kmsg.NewPtrMetadataRequest()
 	for range 10_000 {
 		r.Topics = append(r.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr("")})
@@ -251,12 +248,12 @@ func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
 	frame := encode(r, 8, 1)
 	c := dial(t, address)
 	c.send(frame)
-	p := <-grant
+	p := <-pending
 	if n := s.budget.inUse(); n < 10*int64(len(frame)) {
-		t.Errorf("a request of %d bytes, with arrays of many times as many, is counted as %d", len(frame), n)
+		t.Errorf("request of %d bytes was charged %d, want at least 10 times its size", len(frame), n)
 	}
 	p.Resolve(nil)
-	eventually(t, "all is given back", func() bool { return s.budget.inUse() == 0 })
+	eventually(t, "all memory released", func() bool { return s.budget.inUse() == 0 })
 	r.Topics = make([]kmsg.MetadataRequestTopic, 2_000_000)
 	for i := range r.Topics {
 		r.Topics[i].Topic = kmsg.StringPtr("")
@@ -264,28 +261,28 @@ func TestArraysAreCountedAsWhatTheyTake(t *testing.T) {
 	big := dial(t, address)
 	go big.Write(encode(r, 8, 1))
 	big.awaitClose()
-	eventually(t, "nothing is left of a request that was refused", func() bool { return s.budget.inUse() == 0 && s.Connections() == 1 })
+	eventually(t, "rejected request released", func() bool { return s.budget.inUse() == 0 && s.Connections() == 1 })
 }
 
-func TestStrangersAreCalledByTheirNames(t *testing.T) {
+func TestWrongProtocolDiagnosed(t *testing.T) {
 	s, address, logged := startServer(t, Options{}, echo)
-	for first, says := range map[string]string{
+	for first, wantLog := range map[string]string{
 		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03": "TLS handshake",
-		"GET /metrics HTTP/1.1\r\n\r\n":                "sends HTTP",
-		"SSH-2.0-OpenSSH_9.6\r\n":                      "speaks SSH",
+		"GET /metrics HTTP/1.1\r\n\r\n":                "received HTTP",
+		"SSH-2.0-OpenSSH_9.6\r\n":                      "received SSH",
 	} {
 		c := dial(t, address)
 		c.send([]byte(first))
 		c.awaitClose()
-		eventually(t, "a line says "+says, func() bool { return strings.Contains(logged.String(), says) })
+		eventually(t, "log contains "+wantLog, func() bool { return strings.Contains(logged.String(), wantLog) })
 	}
 	for range 50 {
 		c := dial(t, address)
 		c.send([]byte("GET / HTTP/1.0\r\n\r\n"))
 		c.awaitClose()
 	}
-	eventually(t, "all are forgotten", func() bool { return s.Connections() == 0 })
+	eventually(t, "all connections removed", func() bool { return s.Connections() == 0 })
 	if n := strings.Count(logged.String(), "\n"); n > 2*wrongProtocolLinesPerMinute {
-		t.Errorf("53 of them made %d lines", n)
+		t.Errorf("53 connections produced %d log lines, want rate limiting", n)
 	}
 }

@@ -1,0 +1,121 @@
+package authn
+
+import (
+	"hash/maphash"
+	"net/netip"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/troupe-mq/troupe/actors/security/preauth"
+)
+
+// Failed logins have two rate limits. The first applies per user and address, so that other users
+// at a shared address are unaffected. The second is higher and applies per address, against attacks
+// on many users. It exempts users who have logged in from that address before. Successful logins
+// are not charged.
+const (
+	userFailureBurst      = 100
+	userFailuresPerSecond = 10
+
+	addressFailureBurst      = 1000
+	addressFailuresPerSecond = 50
+)
+
+// maxBuckets limits the limiter's memory. usersPerAddress limits one address's share of it: user
+// names are hashed into that many buckets with a secret seed.
+const (
+	maxBuckets      = 1 << 16
+	usersPerAddress = 256
+)
+
+// loginLimiter rate-limits failed logins by address and user.
+type loginLimiter struct {
+	mu      sync.Mutex
+	buckets map[origin]*bucket
+	seed    maphash.Seed // initialized with buckets
+}
+
+// origin identifies a rate limit bucket.
+type origin struct {
+	network netip.Prefix // prefix treated as a single address
+	user    uint16       // user hash from 1 to usersPerAddress; 0 for the entire address
+}
+
+// bucket limits the failed logins of one origin. Each failure consumes a token.
+type bucket struct {
+	limiter      *rate.Limiter
+	hasSucceeded bool // the origin has logged in successfully
+}
+
+// hasToken reports whether another failure is within the limit. A nil bucket is full.
+func (b *bucket) hasToken(now time.Time) bool { return b == nil || b.limiter.TokensAt(now) >= 1 }
+
+// origins returns the address and user keys of an attempt. The caller must hold a.mu.
+func (a *loginLimiter) origins(from netip.Addr, user string) [2]origin {
+	if a.buckets == nil {
+		a.buckets, a.seed = make(map[origin]*bucket), maphash.MakeSeed()
+	}
+	n := preauth.Network(from)
+	return [2]origin{{n, 0}, {n, uint16(maphash.String(a.seed, user)%usersPerAddress) + 1}}
+}
+
+// allowAttempt reports whether a login may be verified. Concurrent attempts, roughly one per CPU,
+// can together exceed the limit, which extends the subsequent lockout.
+func (a *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	origins := a.origins(from, user)
+	addressBucket, userBucket := a.buckets[origins[0]], a.buckets[origins[1]]
+	return userBucket.hasToken(now) && (userBucket != nil && userBucket.hasSucceeded || addressBucket.hasToken(now))
+}
+
+// recordSuccess exempts the user from the per-address limit.
+func (a *loginLimiter) recordSuccess(from netip.Addr, user string, now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.bucketLocked(a.origins(from, user)[1], now).hasSucceeded = true
+}
+
+// recordFailure charges a failed login to its address and user buckets.
+func (a *loginLimiter) recordFailure(from netip.Addr, user string, now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, o := range a.origins(from, user) {
+		// Unlike AllowN, ReserveN also charges concurrent failures that exceed the burst.
+		a.bucketLocked(o, now).limiter.ReserveN(now, 1)
+	}
+}
+
+// bucketLocked returns the bucket for o, creating it if necessary. The caller must hold a.mu.
+func (a *loginLimiter) bucketLocked(o origin, now time.Time) *bucket {
+	if b := a.buckets[o]; b != nil {
+		return b
+	}
+	if len(a.buckets) >= maxBuckets {
+		a.evictBuckets(now)
+	}
+	limit, burst := rate.Limit(userFailuresPerSecond), userFailureBurst
+	if o.user == 0 {
+		limit, burst = addressFailuresPerSecond, addressFailureBurst
+	}
+	a.buckets[o] = &bucket{limiter: rate.NewLimiter(limit, burst)}
+	return a.buckets[o]
+}
+
+// evictBuckets deletes full buckets without a successful login, then arbitrary buckets if
+// necessary.
+func (a *loginLimiter) evictBuckets(now time.Time) {
+	for o, b := range a.buckets {
+		if !b.hasSucceeded && b.limiter.TokensAt(now) >= float64(b.limiter.Burst()) {
+			delete(a.buckets, o)
+		}
+	}
+	for o := range a.buckets {
+		if len(a.buckets) < maxBuckets*3/4 { // leave headroom to amortize the scan
+			return
+		}
+		delete(a.buckets, o)
+	}
+}
