@@ -113,7 +113,7 @@ func (s *TopicTracker) releaseClient(key any, client *searchClient) {
 // matchTopics scans all topics, holding semaphore for one time slice at a time. done is false if
 // the scan was canceled.
 func (w TopicQuery) matchTopics(r actors.Runtime, semaphore actors.Semaphore, canceled <-chan struct{}, isAuthorized func(name string) bool) (found []string, done bool) {
-	pattern, err := consumer.WholeNames(w.Regex)
+	pattern, err := consumer.CompileAnchoredRegex(w.Regex)
 	if err != nil {
 		return nil, true // the group coordinator reports invalid expressions
 	}

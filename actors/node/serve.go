@@ -178,9 +178,9 @@ func (n *Node) groupConfig() group.Config {
 			SessionTimeoutMS:   groupSetting("consumer.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.consumer.max.size")),
 			Assignors:          n.Setting("group.consumer.assignors").List(),
-			Separate:           migration == "disabled",
-			NoUpgrades:         migration == "downgrade",
-			Downgrades:         migration == "downgrade" || migration == "bidirectional",
+			DisableMixedGroups: migration == "disabled",
+			DisableUpgrade:     migration == "downgrade",
+			EnableDowngrade:    migration == "downgrade" || migration == "bidirectional",
 			AssignmentInterval: groupSetting("consumer.assignment.interval.ms"),
 		},
 		Share: share.Config{

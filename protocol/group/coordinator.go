@@ -23,8 +23,8 @@ type Config struct {
 // type.
 type Coordinator struct {
 	*offsets.Manager
-	Classic  *classic.Groups
-	Consumer *consumer.Groups
+	Classic  *classic.Service
+	Consumer *consumer.Service
 	Share    *share.Groups
 	Streams  *streams.Groups
 }

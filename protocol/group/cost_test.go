@@ -25,7 +25,7 @@ func TestMixedGroupHeartbeatAllocsConstant(t *testing.T) {
 // classic members and one consumer protocol member.
 func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 	s := newScript()
-	s.config.Classic.MaxSize, s.config.Consumer.MaxSize, s.config.Consumer.Downgrades = 2000, 2000, true
+	s.config.Classic.MaxSize, s.config.Consumer.MaxSize, s.config.Consumer.EnableDowngrade = 2000, 2000, true
 	s.core = New(s.config, s.newID)
 	if code := beats["consumer"](s, "z", nil); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))

@@ -175,7 +175,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.config.Offsets.MaxWriteBytes = int(a.number("write", 0))
 		s.config.Consumer.MaxSize = s.config.Classic.MaxSize
 		s.config.Consumer.AssignmentInterval = member.FixedInterval(a.number("interval", 0))
-		s.config.Consumer.Downgrades, s.config.Consumer.NoUpgrades = a.text("downgrades", "") != "", a.text("downgrades", "") == "only"
+		s.config.Consumer.EnableDowngrade, s.config.Consumer.DisableUpgrade = a.text("downgrades", "") != "", a.text("downgrades", "") == "only"
 		s.core.Abandon(kerr.NotCoordinator)
 		s.core, s.log = New(s.config, s.newID), nil
 	case "join":

@@ -104,7 +104,7 @@ func patterns(text string) (map[int]*regexp.Regexp, *protocol.Error) {
 		name, pattern, _ := strings.Cut(item, "=")
 		pattern = strings.TrimSpace(pattern)
 		at, known := matchable[strings.TrimSpace(name)]
-		whole, err := consumer.WholeNames(pattern)
+		whole, err := consumer.CompileAnchoredRegex(pattern)
 		if !known || pattern == "" || strings.Contains(pattern, "=") || err != nil {
 			return nil, protocol.Errorf(kerr.InvalidConfig, "Illegal client matching pattern: %s", item)
 		}

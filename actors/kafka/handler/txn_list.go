@@ -46,7 +46,7 @@ func listTransactions(c *Call) {
 	l := &listTxnState{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
-		if l.pattern, err = consumer.WholeNames(*p); err != nil {
+		if l.pattern, err = consumer.CompileAnchoredRegex(*p); err != nil {
 			r.ErrorCode, r.UnknownStateFilters = kerr.InvalidRegularExpression.Code, nil
 			c.Respond(r)
 			return

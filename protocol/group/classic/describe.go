@@ -7,16 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Describe describes a group, as DescribeGroups does: one that is not there is Dead.
-func (c *Groups) Describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
+// Describe returns the DescribeGroups result for id. An unknown group has state Dead.
+func (c *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group, out.State, out.AuthorizedOperations = id, dead.String(), math.MinInt32
 	out.Members = []kmsg.DescribeGroupsResponseGroupMember{}
-	g := c.group(id)
+	g := c.lookupGroup(id)
 	if g == nil {
 		if version >= 6 {
 			message := "Group " + id + " not found."
-			if c.all.Membership(id) != nil {
+			if c.manager.Membership(id) != nil {
 				message = "Group " + id + " is not a classic group."
 			}
 			out.ErrorCode, out.ErrorMessage = kerr.GroupIDNotFound.Code, &message
@@ -27,7 +27,7 @@ func (c *Groups) Describe(id string, version int16) kmsg.DescribeGroupsResponseG
 	if g.state == stable {
 		out.Protocol = g.protocol
 	}
-	for _, m := range g.inOrder() {
+	for _, m := range g.sortedMembers() {
 		d := kmsg.NewDescribeGroupsResponseGroupMember()
 		d.MemberID, d.InstanceID, d.ClientID, d.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
 		d.ProtocolMetadata, d.MemberAssignment = []byte{}, []byte{}

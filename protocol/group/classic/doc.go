@@ -1,13 +1,13 @@
-// Package classic is the kind of group whose members rebalance together, and of whom one, the
-// leader, assigns the work: JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
+// Package classic implements the classic group protocol: JoinGroup, SyncGroup, Heartbeat and
+// LeaveGroup. All members rebalance together, and the group leader computes the assignment.
 //
-// A Group owns everything about its members. A participant has a session, and perhaps a request
-// that is answered later, when the others have joined (join) or the leader has assigned the work
-// (sync).
+// A Group owns its members' state. Each member has a session and may have a pending JoinGroup
+// request, which waits for the other members, or a pending SyncGroup request, which waits for the
+// leader.
 //
-//   - A generation has one leader and gives a member one assignment.
-//   - Who waits is answered, once: in time, by a rebalance, or by Abandon.
+//   - Each generation has one leader and one assignment per member.
+//   - Every pending request receives exactly one response: on timeout, through the rebalance or
+//     from Abandon.
 //
-// Join in join.go, then prepare, tryComplete and complete in rebalance.go, then Sync in sync.go is
-// a rebalance from end to end.
+// To follow a rebalance, read Join, prepareRebalance, maybeCompleteJoin, completeJoin and Sync.
 package classic

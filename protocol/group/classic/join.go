@@ -12,53 +12,56 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Join takes a JoinGroup request (KIP-134, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814). It
-// reports whether the answer waits for other members: hardly anything of the request is kept for
-// that.
-func (c *Groups) Join(now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply) (waits bool) {
-	w := &waiting{request: r, reply: c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseJoin(r, r.MemberID, err) })}
-	c.join(now, client, w, r)
-	return !w.answered
+// Join handles a JoinGroup request (KIP-134, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814). It
+// reports whether the response must wait for other members. A pending request retains almost none
+// of its request memory.
+func (c *Service) Join(now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply) (pending bool) {
+	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return JoinErrorResponse(r, r.MemberID, err) })}
+	c.handleJoin(now, client, w, r)
+	return !w.responded
 }
 
-func (c *Groups) join(now int64, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
-	if err := c.Check(r); err != nil {
-		w.refuseJoin(r.MemberID, err)
+func (c *Service) handleJoin(now int64, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+	if err := c.ValidateJoin(r); err != nil {
+		w.rejectJoin(r.MemberID, err)
 		return
 	}
-	r.Protocols, r.Reason, r.UnknownTags = Once(r.Protocols), nil, kmsg.Tags{} // it may wait for long
+	// release the request buffer before a long wait
+	r.Protocols, r.Reason, r.UnknownTags = CloneUniqueProtocols(r.Protocols), nil, kmsg.Tags{}
 	client = client.WithTruncatedID()
-	g := c.group(r.Group)
+	g := c.lookupGroup(r.Group)
 	if g == nil {
 		switch {
-		case c.all.Membership(r.Group) != nil:
-			w.refuseJoin(r.MemberID, kerr.InconsistentGroupProtocol)
+		case c.manager.Membership(r.Group) != nil:
+			w.rejectJoin(r.MemberID, kerr.InconsistentGroupProtocol)
 			return
 		case r.MemberID != "":
-			w.refuseJoin(r.MemberID, kerr.UnknownMemberID)
+			w.rejectJoin(r.MemberID, kerr.UnknownMemberID)
 			return
-		case c.all.CreateGroup(now, r.Group) == nil:
-			w.refuseJoin(r.MemberID, kerr.CoordinatorNotAvailable)
+		case c.manager.CreateGroup(now, r.Group) == nil:
+			w.rejectJoin(r.MemberID, kerr.CoordinatorNotAvailable)
 			return
 		}
-		g = c.group(r.Group)
+		g = c.lookupGroup(r.Group)
 	}
 	switch {
-	case !g.supports(r.ProtocolType, r.Protocols):
-		w.refuseJoin(r.MemberID, kerr.InconsistentGroupProtocol)
-	case !g.hasRoom(r, c.config.MaxSize):
-		w.refuseJoin("", kerr.GroupMaxSizeReached)
-	case !g.fits(r):
-		w.refuseJoin(r.MemberID, kerr.CoordinatorNotAvailable)
+	case !g.supportsProtocols(r.ProtocolType, r.Protocols):
+		w.rejectJoin(r.MemberID, kerr.InconsistentGroupProtocol)
+	case !g.withinMaxSize(r, c.config.MaxSize):
+		w.rejectJoin("", kerr.GroupMaxSizeReached)
+	case !g.fitsMemoryBudget(r):
+		w.rejectJoin(r.MemberID, kerr.CoordinatorNotAvailable)
 	case r.MemberID == "":
-		g.joinNew(now, client, w, r)
+		g.joinNewMember(now, client, w, r)
 	default:
-		g.joinKnown(now, client, w, r)
+		g.joinExistingMember(now, client, w, r)
 	}
-	c.all.FinishRequest(r.Group)
+	c.manager.FinishRequest(r.Group)
 }
 
-func (g *Group) hasRoom(r *kmsg.JoinGroupRequest, limit int) bool {
+// withinMaxSize reports whether r comes from an existing member or the group has fewer than limit
+// members.
+func (g *Group) withinMaxSize(r *kmsg.JoinGroupRequest, limit int) bool {
 	if m := g.members[r.MemberID]; m != nil {
 		return true
 	}
@@ -68,10 +71,10 @@ func (g *Group) hasRoom(r *kmsg.JoinGroupRequest, limit int) bool {
 	return len(g.members) < limit
 }
 
-// fits reports whether there is memory for what a join brings. Who is a member may always join
-// again as it was.
-func (g *Group) fits(r *kmsg.JoinGroupRequest) bool {
-	next := &participant{Member: Member{ID: r.MemberID, Instance: r.InstanceID, Protocols: r.Protocols}}
+// fitsMemoryBudget reports whether the budget can hold the member described by r. An existing
+// member can always rejoin unchanged.
+func (g *Group) fitsMemoryBudget(r *kmsg.JoinGroupRequest) bool {
+	next := &groupMember{Member: Member{ID: r.MemberID, Instance: r.InstanceID, Protocols: r.Protocols}}
 	m := g.members[r.MemberID]
 	if r.InstanceID != nil && m == nil {
 		m = g.members[g.static[*r.InstanceID]]
@@ -79,66 +82,67 @@ func (g *Group) fits(r *kmsg.JoinGroupRequest) bool {
 	if m == nil {
 		return g.HasCapacity(next.size())
 	}
-	next.Assignment = m.Assignment // which it keeps
+	next.Assignment = m.Assignment // retained across the join
 	return g.HasCapacity(next.size() - max(m.bytes, member.GuaranteedMemberBytes))
 }
 
-// joinNew lets somebody without a member id in.
-func (g *Group) joinNew(now int64, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
+// joinNewMember handles a join without a member ID.
+func (g *Group) joinNewMember(now int64, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
 	prefix := client.ID
 	if r.InstanceID != nil {
 		prefix = *r.InstanceID
 	}
-	id := prefix + "-" + g.in.newID()
+	id := prefix + "-" + g.service.newID()
 	switch {
 	case r.InstanceID != nil && g.static[*r.InstanceID] != "":
-		g.replaceStatic(now, id, client, w, r)
+		g.replaceStaticMember(now, id, client, w, r)
 	case r.InstanceID == nil && r.Version >= 4:
-		if len(g.pending) >= maxPending {
-			w.refuseJoin("", kerr.CoordinatorNotAvailable)
+		if len(g.pending) >= maxPendingMembers {
+			w.rejectJoin("", kerr.CoordinatorNotAvailable)
 			return
 		}
-		g.expect(id, now+int64(r.SessionTimeoutMillis))
-		w.refuseJoin(id, kerr.MemberIDRequired)
+		g.addPendingMember(id, now+int64(r.SessionTimeoutMillis))
+		w.rejectJoin(id, kerr.MemberIDRequired)
 	default:
 		g.addMember(now, id, client, w, r)
 	}
 }
 
-// joinKnown takes a join of somebody who has a member id. One that was only handed out is no static
-// member's: its instance may have a member already.
-func (g *Group) joinKnown(now int64, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
-	if r.InstanceID == nil && g.expected(r.MemberID) {
+// joinExistingMember handles a join with a member ID. A static member cannot use a pending ID,
+// because its instance may already have a member.
+func (g *Group) joinExistingMember(now int64, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+	if r.InstanceID == nil && g.removePendingMember(r.MemberID) {
 		g.addMember(now, r.MemberID, client, w, r)
 		return
 	}
-	m, refused := g.known(r.MemberID, r.InstanceID, anyGeneration)
-	if refused != nil {
-		w.refuseJoin(r.MemberID, refused)
+	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, anyGeneration)
+	if memberErr != nil {
+		w.rejectJoin(r.MemberID, memberErr)
 		return
 	}
 	switch {
-	case g.state == preparing:
-		g.rejoin(now, m, w, r)
-	case g.state == completing && sameProtocols(m.Protocols, r.Protocols),
+	case g.state == preparingRebalance:
+		g.updateMemberAndRebalance(now, m, w, r)
+	case g.state == completingRebalance && sameProtocols(m.Protocols, r.Protocols),
 		g.state == stable && m.ID != g.leader && sameProtocols(m.Protocols, r.Protocols):
-		g.answerJoin(now, m, w)
-	case g.state == completing || g.state == stable:
-		g.rejoin(now, m, w, r)
+		g.sendJoinResponse(now, m, w)
+	case g.state == completingRebalance || g.state == stable:
+		g.updateMemberAndRebalance(now, m, w, r)
 	default:
-		w.refuseJoin(r.MemberID, kerr.UnknownMemberID)
+		w.rejectJoin(r.MemberID, kerr.UnknownMemberID)
 	}
 }
 
-// anyGeneration is for who names none: it may have been in the last one that was begun.
+// anyGeneration is passed to validateMember for requests without a generation, whose sender may
+// belong to the latest generation.
 const anyGeneration = math.MaxInt32
 
-// known finds a member by its id and instance, which names a generation. A static one may have
-// been given its id in a generation that the coordinator before began and never wrote. It is not
-// fenced, which would end its process: it has to join anew.
-func (g *Group) known(id string, instance *string, generation int32) (*participant, *kerr.Error) {
+// validateMember returns the member with the given member and instance IDs. A static member may
+// have received its ID in a generation that the previous coordinator never persisted. It gets
+// UNKNOWN_MEMBER_ID and rejoins, because fencing would terminate the client.
+func (g *Group) validateMember(id string, instance *string, generation int32) (*groupMember, *kerr.Error) {
 	err := member.ValidateInstanceID(g.static, instance, id)
-	if err == kerr.FencedInstanceID && g.begunBefore(generation) {
+	if err == kerr.FencedInstanceID && g.isUnpersistedGeneration(generation) {
 		err = kerr.UnknownMemberID
 	}
 	if err != nil {
@@ -151,33 +155,33 @@ func (g *Group) known(id string, instance *string, generation int32) (*participa
 	return m, nil
 }
 
-func (g *Group) addMember(now int64, id string, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
-	m := &participant{Member: Member{ID: id, Instance: r.InstanceID, ClientID: client.ID, ClientHost: client.Host}}
-	g.add(m)
+func (g *Group) addMember(now int64, id string, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+	m := &groupMember{Member: Member{ID: id, Instance: r.InstanceID, ClientID: client.ID, ClientHost: client.Host}}
+	g.appendMember(m)
 	g.protocolType = r.ProtocolType
-	g.newcomers = true
-	g.rejoin(now, m, w, r)
+	g.newMemberAdded = true
+	g.updateMemberAndRebalance(now, m, w, r)
 }
 
-// rejoin notes what a member wants now and has the group rebalance.
-func (g *Group) rejoin(now int64, m *participant, w *waiting, r *kmsg.JoinGroupRequest) {
-	g.take(now, m, r)
-	g.settle(m)
-	// the member asks again: the earlier request is answered no more usefully than so
-	if m.join != nil {
-		m.join.refuseJoin(m.ID, kerr.RebalanceInProgress)
+// updateMemberAndRebalance updates m from r, parks the request and triggers a rebalance.
+func (g *Group) updateMemberAndRebalance(now int64, m *groupMember, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+	g.updateMember(now, m, r)
+	g.updateMemoryUsage(m)
+	// A repeated JoinGroup supersedes the pending request.
+	if m.pendingJoin != nil {
+		m.pendingJoin.rejectJoin(m.ID, kerr.RebalanceInProgress)
 	}
-	m.join = w
-	m.heard(now)
-	g.prepare(now)
-	g.tryComplete(now)
+	m.pendingJoin = w
+	m.renewSession(now)
+	g.prepareRebalance(now)
+	g.maybeCompleteJoin(now)
 }
 
-// take notes what a join request says of a member.
-func (g *Group) take(now int64, m *participant, r *kmsg.JoinGroupRequest) {
-	g.offer(m, r.Protocols)
-	if m.SessionMS == 0 || r.SessionTimeoutMillis < m.SessionMS { // its first, or a shorter one
-		m.heardBy = now + int64(r.SessionTimeoutMillis)
+// updateMember copies the protocols and timeouts from r to m.
+func (g *Group) updateMember(now int64, m *groupMember, r *kmsg.JoinGroupRequest) {
+	g.setProtocols(m, r.Protocols)
+	if m.SessionMS == 0 || r.SessionTimeoutMillis < m.SessionMS { // first join or reduced timeout
+		m.sessionDeadline = now + int64(r.SessionTimeoutMillis)
 	}
 	m.SessionMS = r.SessionTimeoutMillis
 	m.RebalanceMS = r.RebalanceTimeoutMillis
@@ -186,78 +190,78 @@ func (g *Group) take(now int64, m *participant, r *kmsg.JoinGroupRequest) {
 	}
 }
 
-// replaceStatic gives a static member that came back another member id; the old one is fenced
-// (KIP-345). A stable group need not rebalance if nothing changes that its assignment rests on.
-func (g *Group) replaceStatic(now int64, id string, client member.Client, w *waiting, r *kmsg.JoinGroupRequest) {
+// replaceStaticMember assigns a new member ID to a returning static member and fences the old ID
+// (KIP-345). A stable group rebalances only if the selected protocol or the subscribed topics
+// change.
+func (g *Group) replaceStaticMember(now int64, id string, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
 	old := g.members[g.static[*r.InstanceID]]
-	old.refuse(kerr.FencedInstanceID)
-	led := g.leader == old.ID
-	m := &participant{Member: Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment}, order: old.order, bytes: old.bytes}
-	g.displace(old)
-	g.place(m)
-	if led {
+	old.rejectPendingRequests(kerr.FencedInstanceID)
+	wasLeader := g.leader == old.ID
+	m := &groupMember{Member: Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment}, joinOrder: old.joinOrder, bytes: old.bytes}
+	g.unindexMember(old)
+	g.indexMember(m)
+	if wasLeader {
 		g.leader = id
 	}
-	g.take(now, m, r)
-	if g.state != stable || g.choose() != g.protocol || !sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
-		g.rejoin(now, m, w, r)
+	g.updateMember(now, m, r)
+	if g.state != stable || g.selectProtocol() != g.protocol || !sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
+		g.updateMemberAndRebalance(now, m, w, r)
 		return
 	}
-	if err := g.Write([]coordination.Record{g.record(now, nil)}); err != nil {
-		g.displace(m)
-		g.place(old)
-		if led {
+	if err := g.Write([]coordination.Record{g.metadataRecord(now, nil)}); err != nil {
+		g.unindexMember(m)
+		g.indexMember(old)
+		if wasLeader {
 			g.leader = old.ID
 		}
-		w.refuseJoin(id, err)
+		w.rejectJoin(id, err)
 		return
 	}
-	g.settle(m)
-	g.answerJoin(now, m, w)
+	g.updateMemoryUsage(m)
+	g.sendJoinResponse(now, m, w)
 }
 
-// sameTopics reports whether two subscriptions of a consumer name the same topics. What else stands
-// in them (what it owned, where it runs) is of interest at the next rebalance only. Other types'
-// metadata is theirs.
+// sameTopics reports whether two consumer subscriptions list the same topics. Other fields, such as
+// owned partitions and rack, matter only at the next rebalance. It returns true for other protocol
+// types, whose metadata is opaque.
 func sameTopics(a, b []byte, protocolType string) bool {
 	if protocolType != ConsumerType || bytes.Equal(a, b) {
 		return true
 	}
-	x, known := topicsOf(a)
-	y, ok := topicsOf(b)
+	x, known := decodeSubscribedTopics(a)
+	y, ok := decodeSubscribedTopics(b)
 	return known && ok && maps.Equal(x, y)
 }
 
-// answerJoin tells a member the generation that it is part of.
-func (g *Group) answerJoin(now int64, m *participant, w *waiting) {
-	g.answered(m, now)
+// sendJoinResponse sends the current generation to m, including the member list if m is the leader.
+func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
+	g.renewSessionThroughCommit(m, now)
 	request := w.request.(*kmsg.JoinGroupRequest)
 	r := request.ResponseKind().(*kmsg.JoinGroupResponse)
-	// the answer may be held while the group goes on
+	// Copy these fields: the group may change while the response is deferred.
 	protocol, protocolType := g.protocol, g.protocolType
 	r.Generation, r.LeaderID, r.MemberID = g.generation, g.leader, m.ID
 	r.Protocol, r.ProtocolType = &protocol, &protocolType
 	r.Members = []kmsg.JoinGroupResponseMember{}
 	if m.ID == g.leader {
-		for _, other := range g.inOrder() {
+		for _, other := range g.sortedMembers() {
 			out := kmsg.NewJoinGroupResponseMember()
 			out.MemberID, out.InstanceID, out.ProtocolMetadata = other.ID, other.Instance, other.metadata(g.protocol)
 			r.Members = append(r.Members, out)
 		}
-		// A static leader that came back to a stable group only needs to know that the assignment stands
-		// (KIP-814).
+		// A static leader that rejoins a stable group need not recompute the assignment (KIP-814).
 		r.SkipAssignment = g.state == stable && request.Version >= 9
 	}
-	w.answer(r)
+	w.respond(r)
 }
 
-// refuseJoin answers a join with an error.
-func (w *waiting) refuseJoin(memberID string, err *kerr.Error) {
-	w.answer(RefuseJoin(w.request.(*kmsg.JoinGroupRequest), memberID, err))
+// rejectJoin fails a JoinGroup request with err.
+func (w *pendingRequest) rejectJoin(memberID string, err *kerr.Error) {
+	w.respond(JoinErrorResponse(w.request.(*kmsg.JoinGroupRequest), memberID, err))
 }
 
-// RefuseJoin answers a request with an error.
-func RefuseJoin(request *kmsg.JoinGroupRequest, memberID string, err *kerr.Error) kmsg.Response {
+// JoinErrorResponse returns a JoinGroup response with err.
+func JoinErrorResponse(request *kmsg.JoinGroupRequest, memberID string, err *kerr.Error) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 	none := ""
 	r.ErrorCode, r.Generation, r.MemberID = err.Code, -1, memberID

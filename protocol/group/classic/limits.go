@@ -11,17 +11,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// What a member of a classic group may choose beside what those of all kinds may.
+// Limits for classic members, in addition to those in package member.
 const (
-	maxTypeBytes   = 255     // of a protocol's type or name
-	maxProtocols   = 100     // of a member
-	maxJoinBytes   = 1 << 20 // of all that a member says for its protocols
-	maxJoinedBytes = 512     // of a member's id, which is made of its client's and of a random part
-	maxPending     = 10_000  // ids of a group that were handed out and not joined with
+	maxTypeBytes      = 255     // protocol type or name
+	maxProtocols      = 100     // per member
+	maxJoinBytes      = 1 << 20 // total protocol metadata per member
+	maxMemberIDBytes  = 512     // client ID plus random suffix
+	maxPendingMembers = 10_000  // issued but unused member IDs per group
 )
 
-// Check tells why a request cannot become a member's, nil if it can.
-func (c *Groups) Check(r *kmsg.JoinGroupRequest) *kerr.Error {
+// ValidateJoin checks r against the size and session timeout limits.
+func (c *Service) ValidateJoin(r *kmsg.JoinGroupRequest) *kerr.Error {
 	switch {
 	case r.Group == "" || len(r.Group) > offsets.MaxGroupIDBytes:
 		return kerr.InvalidGroupID
@@ -29,27 +29,27 @@ func (c *Groups) Check(r *kmsg.JoinGroupRequest) *kerr.Error {
 		return kerr.InvalidSessionTimeout
 	case r.InstanceID != nil && len(*r.InstanceID) > member.MaxInstanceBytes:
 		return kerr.InvalidRequest
-	case len(r.MemberID) > maxJoinedBytes: // nobody was given such an id
+	case len(r.MemberID) > maxMemberIDBytes: // longer than any issued ID
 		return kerr.UnknownMemberID
 	case len(r.ProtocolType) > maxTypeBytes || len(r.Protocols) > maxProtocols:
 		return kerr.InconsistentGroupProtocol
 	}
-	said := 0
+	metadataBytes := 0
 	for _, p := range r.Protocols {
 		if len(p.Name) > maxTypeBytes {
 			return kerr.InconsistentGroupProtocol
 		}
-		said += len(p.Metadata)
+		metadataBytes += len(p.Metadata)
 	}
-	if said > maxJoinBytes {
+	if metadataBytes > maxJoinBytes {
 		return kerr.MessageTooLarge
 	}
 	return nil
 }
 
-// Once copies a list of protocols, without what it names again: the first counts. What is kept must
-// not keep the request that it came in, which its metadata and tags are parts of.
-func Once(protocols []kmsg.JoinGroupRequestProtocol) []kmsg.JoinGroupRequestProtocol {
+// CloneUniqueProtocols returns the first protocol of each name. It copies metadata and drops tags,
+// which would otherwise retain the request buffer.
+func CloneUniqueProtocols(protocols []kmsg.JoinGroupRequestProtocol) []kmsg.JoinGroupRequestProtocol {
 	out := make([]kmsg.JoinGroupRequestProtocol, 0, len(protocols))
 	for _, p := range protocols {
 		if !slices.ContainsFunc(out, func(q kmsg.JoinGroupRequestProtocol) bool { return q.Name == p.Name }) {

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Member is what a member of a classic group said, and was assigned.
+// Member holds the join parameters and assignment of a classic group member.
 type Member struct {
 	ID          string
 	Instance    *string
@@ -25,65 +25,65 @@ type Member struct {
 	Assignment  []byte
 }
 
-// Generation is what a group of another kind takes over of a classic one.
+// Generation is a snapshot of a classic group, used for protocol migration.
 type Generation struct {
 	Number       int32
 	ProtocolType string
-	Members      []Member // in the order they joined
+	Members      []Member // in join order
 }
 
-// Generation returns the group's members as they are.
+// Generation returns a snapshot of the current generation.
 func (g *Group) Generation() Generation {
-	is := Generation{Number: g.generation, ProtocolType: g.protocolType}
-	for _, m := range g.inOrder() {
-		is.Members = append(is.Members, m.Member)
+	result := Generation{Number: g.generation, ProtocolType: g.protocolType}
+	for _, m := range g.sortedMembers() {
+		result.Members = append(result.Members, m.Member)
 	}
-	return is
+	return result
 }
 
-// Fits reports whether a classic group may have so many members.
-func (c *Groups) Fits(members int) bool { return members <= c.config.MaxSize }
+// AllowsGroupSize reports whether members is within the classic group size limit.
+func (c *Service) AllowsGroupSize(members int) bool { return members <= c.config.MaxSize }
 
-// Handed is the record by which a group of another kind becomes classic. It has no leader, so that
-// whoever reads it has the members rebalance: only a leader sees to it that topics grow.
-func (c *Groups) Handed(group *offsets.Group, now int64, is Generation) coordination.Record {
+// DowngradeRecord returns the record that converts group to a classic group. It names no leader,
+// which forces a rebalance on load. The group needs a leader to detect new partitions.
+func (c *Service) DowngradeRecord(group *offsets.Group, now int64, gen Generation) coordination.Record {
 	g := &Group{
-		Group: group, in: c, generation: is.Number, protocolType: is.ProtocolType,
-		members: make(map[string]*participant), static: make(map[string]string), supported: make(map[string]int),
+		Group: group, service: c, generation: gen.Number, protocolType: gen.ProtocolType,
+		members: make(map[string]*groupMember), static: make(map[string]string), protocolCounts: make(map[string]int),
 	}
-	for i, m := range is.Members {
-		g.place(&participant{Member: m, order: i})
+	for i, m := range gen.Members {
+		g.indexMember(&groupMember{Member: m, joinOrder: i})
 	}
-	g.protocol = g.choose()
-	return g.record(now, nil)
+	g.protocol = g.selectProtocol()
+	return g.metadataRecord(now, nil)
 }
 
-// participant is a member of a group, and what it waits for.
-type participant struct {
+// groupMember is a Member with its session and pending requests.
+type groupMember struct {
 	Member
-	order int // of joining
+	joinOrder int // sequence number within the group
 
-	join       *waiting
-	sync       *waiting
-	heardBy    int64 // end of the session
-	unanswered int   // answers that wait for a write; nobody expects to hear of who has none
-	bytes      int64 // charged for it
+	pendingJoin      *pendingRequest
+	pendingSync      *pendingRequest
+	sessionDeadline  int64 // Unix milliseconds
+	pendingResponses int   // responses awaiting a commit; the session does not expire meanwhile
+	bytes            int64 // memory charged
 }
 
-// waiting is a request that is answered later.
-type waiting struct {
-	request  kmsg.Request
-	reply    coordination.Reply
-	answered bool // the answer may still be held until what it rests on is committed
+// pendingRequest is a JoinGroup or SyncGroup request awaiting its response.
+type pendingRequest struct {
+	request   kmsg.Request
+	reply     coordination.Reply
+	responded bool // delivery may still be deferred until a write commits
 }
 
-func (w *waiting) answer(r kmsg.Response) {
-	w.answered = true
+func (w *pendingRequest) respond(r kmsg.Response) {
+	w.responded = true
 	w.reply(r)
 }
 
-// metadata returns what a member says for a protocol.
-func (m *participant) metadata(protocol string) []byte {
+// metadata returns the member's metadata for protocol, or nil.
+func (m *groupMember) metadata(protocol string) []byte {
 	for _, p := range m.Protocols {
 		if p.Name == protocol {
 			return p.Metadata
@@ -98,27 +98,29 @@ func sameProtocols(a, b []kmsg.JoinGroupRequestProtocol) bool {
 	})
 }
 
-// supports reports whether somebody with these protocols can be a member: some protocol must be
-// everybody's.
-func (g *Group) supports(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
+// supportsProtocols reports whether protocolType matches the group and all members support at least
+// one of protocols.
+func (g *Group) supportsProtocols(protocolType string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	if len(g.members) == 0 {
 		return protocolType != "" && len(protocols) > 0
 	}
 	if g.protocolType != protocolType {
 		return false
 	}
-	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return g.everybody(p.Name) })
+	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return g.isSupportedByAll(p.Name) })
 }
 
-func (g *Group) everybody(protocol string) bool { return g.supported[protocol] == len(g.members) }
+func (g *Group) isSupportedByAll(protocol string) bool {
+	return g.protocolCounts[protocol] == len(g.members)
+}
 
-// choose picks the protocol: of those that everybody has, the one that most prefer; of equals the
-// first by name.
-func (g *Group) choose() string {
+// selectProtocol returns the protocol with the most votes among those that all members support.
+// Ties are broken by name.
+func (g *Group) selectProtocol() string {
 	votes := make(map[string]int)
 	for _, m := range g.members {
 		for _, p := range m.Protocols {
-			if g.everybody(p.Name) {
+			if g.isSupportedByAll(p.Name) {
 				votes[p.Name]++
 				break
 			}
@@ -133,87 +135,88 @@ func (g *Group) choose() string {
 	return best
 }
 
-// inOrder returns the members in the order they joined.
-func (g *Group) inOrder() []*participant {
-	return slices.SortedFunc(maps.Values(g.members), func(a, b *participant) int { return a.order - b.order })
+// sortedMembers returns the members in join order.
+func (g *Group) sortedMembers() []*groupMember {
+	return slices.SortedFunc(maps.Values(g.members), func(a, b *groupMember) int { return a.joinOrder - b.joinOrder })
 }
 
-// add takes a new member in.
-func (g *Group) add(m *participant) {
-	m.order = g.orders
-	g.orders++
-	g.place(m)
+// appendMember adds m at the end of the join order.
+func (g *Group) appendMember(m *groupMember) {
+	m.joinOrder = g.nextJoinOrder
+	g.nextJoinOrder++
+	g.indexMember(m)
 }
 
-// place is add for a member that has its order.
-func (g *Group) place(m *participant) {
+// indexMember adds m to the member, protocol and instance indexes without changing its join order.
+func (g *Group) indexMember(m *groupMember) {
 	g.members[m.ID] = m
-	g.count(m, 1)
+	g.adjustProtocolCounts(m, 1)
 	member.UpdateInstanceID(g.static, m.ID, nil, m.Instance)
 }
 
-// displace takes a member out that another one replaces.
-func (g *Group) displace(m *participant) {
+// unindexMember reverses indexMember. It does not release memory.
+func (g *Group) unindexMember(m *groupMember) {
 	delete(g.members, m.ID)
-	g.count(m, -1)
+	g.adjustProtocolCounts(m, -1)
 	member.UpdateInstanceID(g.static, m.ID, m.Instance, nil)
 }
 
-// remove takes a member out; what it waits for must have been answered. Who leads next is decided
-// when the others have rebalanced: many may go at once, and it would take long to look through
-// all for each of them.
-func (g *Group) remove(m *participant) {
-	g.displace(m)
+// removeMember removes m, which must have no pending requests. Leader election is deferred to the
+// end of the join phase, to avoid a member scan per removal.
+func (g *Group) removeMember(m *groupMember) {
+	g.unindexMember(m)
 	g.Charge(-m.bytes)
 	if g.leader == m.ID {
 		g.leader = ""
 	}
 }
 
-// count notes what protocols a member brings, or takes away.
-func (g *Group) count(m *participant, by int) {
+// adjustProtocolCounts adds delta to the count of each protocol that m supports.
+func (g *Group) adjustProtocolCounts(m *groupMember, delta int) {
 	for _, p := range m.Protocols {
-		if g.supported[p.Name] += by; g.supported[p.Name] == 0 {
-			delete(g.supported, p.Name)
+		if g.protocolCounts[p.Name] += delta; g.protocolCounts[p.Name] == 0 {
+			delete(g.protocolCounts, p.Name)
 		}
 	}
 }
 
-// offer changes what protocols a member has; there are no two of a name.
-func (g *Group) offer(m *participant, protocols []kmsg.JoinGroupRequestProtocol) {
+// setProtocols replaces the protocols of m. Their names must be unique.
+func (g *Group) setProtocols(m *groupMember, protocols []kmsg.JoinGroupRequestProtocol) {
 	if g.members[m.ID] == m {
-		g.count(m, -1)
-		defer g.count(m, 1)
+		g.adjustProtocolCounts(m, -1)
+		defer g.adjustProtocolCounts(m, 1)
 	}
 	m.Protocols = protocols
 }
 
 func (g *Group) rebalanceTimeout() int64 {
-	longest := int32(0)
+	maxMS := int32(0)
 	for _, m := range g.members {
-		longest = max(longest, m.RebalanceMS)
+		maxMS = max(maxMS, m.RebalanceMS)
 	}
-	return int64(longest)
+	return int64(maxMS)
 }
 
-// heard begins a member's session anew, and has it end no sooner than it was to: after a load
-// sessions begin when the coordinator before has stopped answering, which may be later than now.
-func (m *participant) heard(now int64) { m.heardBy = max(m.heardBy, now+int64(m.SessionMS)) }
+// renewSession extends the session but never shortens it. After failover, sessions start when the
+// previous coordinator must have stopped responding, which may be later than now.
+func (m *groupMember) renewSession(now int64) {
+	m.sessionDeadline = max(m.sessionDeadline, now+int64(m.SessionMS))
+}
 
-// refuse answers what a member waits for with an error.
-func (m *participant) refuse(err *kerr.Error) {
-	if m.join != nil {
-		m.join.refuseJoin(m.ID, err)
-		m.join = nil
+// rejectPendingRequests fails the member's pending JoinGroup and SyncGroup requests.
+func (m *groupMember) rejectPendingRequests(err *kerr.Error) {
+	if m.pendingJoin != nil {
+		m.pendingJoin.rejectJoin(m.ID, err)
+		m.pendingJoin = nil
 	}
-	if m.sync != nil {
-		m.sync.refuseSync(err)
-		m.sync = nil
+	if m.pendingSync != nil {
+		m.pendingSync.rejectSync(err)
+		m.pendingSync = nil
 	}
 }
 
-// size is what a member takes.
-func (m *participant) size() int64 {
+// size returns the estimated memory usage in bytes.
+func (m *groupMember) size() int64 {
 	n := 2*len(m.ID) + len(m.ClientID) + len(m.ClientHost) + len(m.Assignment) + member.MemberOverhead
 	if m.Instance != nil {
 		n += 2 * len(*m.Instance)
@@ -224,23 +227,23 @@ func (m *participant) size() int64 {
 	return int64(n)
 }
 
-// settle charges for what a member has become.
-func (g *Group) settle(m *participant) {
-	now := m.size()
-	g.Charge(now - m.bytes)
-	m.bytes = now
+// updateMemoryUsage adjusts the memory charged for m to its current size.
+func (g *Group) updateMemoryUsage(m *groupMember) {
+	size := m.size()
+	g.Charge(size - m.bytes)
+	m.bytes = size
 }
 
 func pendingBytes(id string) int64 { return int64(len(id)) + member.IDOverhead }
 
-// expect notes an id that was handed out, until when it is good.
-func (g *Group) expect(id string, until int64) {
-	g.pending[id] = until
+// addPendingMember registers an issued member ID that is valid until deadline.
+func (g *Group) addPendingMember(id string, deadline int64) {
+	g.pending[id] = deadline
 	g.Charge(pendingBytes(id))
 }
 
-// expected forgets an id that was handed out; false if it was not.
-func (g *Group) expected(id string) bool {
+// removePendingMember removes an issued member ID and reports whether it was pending.
+func (g *Group) removePendingMember(id string) bool {
 	if _, ok := g.pending[id]; !ok {
 		return false
 	}
@@ -249,10 +252,10 @@ func (g *Group) expected(id string) bool {
 	return true
 }
 
-// answered begins a member's session anew: when its answer leaves, if that is held.
-func (g *Group) answered(m *participant, now int64) {
-	m.heard(now)
-	if g.OnCommit(func(now int64) int64 { m.unanswered--; m.heard(now); return m.heardBy }) {
-		m.unanswered++
+// renewSessionThroughCommit renews the session now and again when a deferred response is sent.
+func (g *Group) renewSessionThroughCommit(m *groupMember, now int64) {
+	m.renewSession(now)
+	if g.OnCommit(func(now int64) int64 { m.pendingResponses--; m.renewSession(now); return m.sessionDeadline }) {
+		m.pendingResponses++
 	}
 }

@@ -6,107 +6,107 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// prepare begins a rebalance, unless one is under way.
-func (g *Group) prepare(now int64) {
-	if g.state == preparing {
+// prepareRebalance starts the join phase unless it is already in progress.
+func (g *Group) prepareRebalance(now int64) {
+	if g.state == preparingRebalance {
 		return
 	}
 	first := g.state == empty
-	if g.state == completing {
-		g.abandonSync(now, kerr.RebalanceInProgress)
+	if g.state == completingRebalance {
+		g.abortSync(now, kerr.RebalanceInProgress)
 	}
-	g.become(preparing, now)
-	g.syncBy = 0
-	g.initial, g.newcomers = false, false
-	g.joinBy = now + g.rebalanceTimeout()
-	if delay := g.in.config.InitialRebalanceDelayMS; first && delay > 0 && now >= g.in.all.LoadedAt()+delay {
-		g.initial = true
-		g.extendTo = g.joinBy
-		g.joinBy = min(now+delay, g.extendTo)
+	g.transitionTo(preparingRebalance, now)
+	g.syncDeadline = 0
+	g.inInitialDelay, g.newMemberAdded = false, false
+	g.joinDeadline = now + g.rebalanceTimeout()
+	if delay := g.service.config.InitialRebalanceDelayMS; first && delay > 0 && now >= g.service.manager.LoadedAt()+delay {
+		g.inInitialDelay = true
+		g.maxInitialDeadline = g.joinDeadline
+		g.joinDeadline = min(now+delay, g.maxInitialDeadline)
 	}
 }
 
-// abandonSync answers all who wait for an assignment and takes back what was assigned. Their
-// sessions begin anew: while they waited nobody expected to hear of them.
-func (g *Group) abandonSync(now int64, err *kerr.Error) {
-	for _, m := range g.inOrder() {
+// abortSync clears all assignments and fails pending SyncGroup requests. It renews their senders'
+// sessions, which were suspended while waiting.
+func (g *Group) abortSync(now int64, err *kerr.Error) {
+	for _, m := range g.sortedMembers() {
 		m.Assignment = nil
-		g.settle(m)
-		if m.sync != nil {
-			m.heard(now)
-			m.sync.refuseSync(err)
-			m.sync = nil
+		g.updateMemoryUsage(m)
+		if m.pendingSync != nil {
+			m.renewSession(now)
+			m.pendingSync.rejectSync(err)
+			m.pendingSync = nil
 		}
 	}
 }
 
-// tryComplete ends a rebalance when everybody has joined.
-func (g *Group) tryComplete(now int64) {
-	if g.state != preparing || g.initial || len(g.pending) > 0 {
+// maybeCompleteJoin completes the join phase if all members have rejoined.
+func (g *Group) maybeCompleteJoin(now int64) {
+	if g.state != preparingRebalance || g.inInitialDelay || len(g.pending) > 0 {
 		return
 	}
 	for _, m := range g.members {
-		if m.join == nil {
+		if m.pendingJoin == nil {
 			return
 		}
 	}
-	g.complete(now)
+	g.completeJoin(now)
 }
 
-// joinExpired ends a rebalance whose time is up, or gives a new group's first one more time if
-// somebody came meanwhile.
-func (g *Group) joinExpired(now int64) {
-	if g.initial && g.newcomers && now < g.extendTo {
-		g.newcomers = false
-		g.joinBy = min(now+g.in.config.InitialRebalanceDelayMS, g.extendTo)
+// onJoinTimeout completes the join phase, or extends the initial delay if a new member arrived
+// during it.
+func (g *Group) onJoinTimeout(now int64) {
+	if g.inInitialDelay && g.newMemberAdded && now < g.maxInitialDeadline {
+		g.newMemberAdded = false
+		g.joinDeadline = min(now+g.service.config.InitialRebalanceDelayMS, g.maxInitialDeadline)
 		return
 	}
-	g.initial = false
-	g.complete(now)
+	g.inInitialDelay = false
+	g.completeJoin(now)
 }
 
-// leastAwait is how soon, in ms, a group is looked at again whose members are all away: they choose
-// how long they may take, and may choose 0.
-const leastAwait = 1000
+// minJoinRetryMS is the minimum extension of a join phase in which no member has rejoined. It is
+// needed because clients can set a rebalance timeout of 0.
+const minJoinRetryMS = 1000
 
-// complete makes the members that joined the next generation.
-func (g *Group) complete(now int64) {
-	for _, m := range g.inOrder() {
-		if m.join == nil && m.Instance == nil {
-			g.remove(m)
+// completeJoin removes dynamic members that did not rejoin and starts the next generation.
+func (g *Group) completeJoin(now int64) {
+	for _, m := range g.sortedMembers() {
+		if m.pendingJoin == nil && m.Instance == nil {
+			g.removeMember(m)
 		}
 	}
-	if len(g.members) > 0 && !g.anybodyJoined() {
-		// only static members, all away: their sessions decide
-		g.joinBy = now + max(g.rebalanceTimeout(), leastAwait)
+	if len(g.members) > 0 && !g.hasJoinedMember() {
+		// Only absent static members remain. Wait until they rejoin or expire.
+		g.joinDeadline = now + max(g.rebalanceTimeout(), minJoinRetryMS)
 		return
 	}
-	g.joinBy, g.initial = 0, false
+	g.joinDeadline, g.inInitialDelay = 0, false
 	g.generation++
-	g.inherited = false
+	g.generationFromLog = false
 	if len(g.members) == 0 {
 		g.becomeEmpty(now)
 		return
 	}
-	if m := g.members[g.leader]; m == nil || m.join == nil {
+	if m := g.members[g.leader]; m == nil || m.pendingJoin == nil {
 		g.electLeader()
 	}
-	g.protocol = g.choose()
-	g.become(completing, now)
-	g.syncBy = now + g.rebalanceTimeout()
-	for _, m := range g.inOrder() {
-		if m.join == nil {
+	g.protocol = g.selectProtocol()
+	g.transitionTo(completingRebalance, now)
+	g.syncDeadline = now + g.rebalanceTimeout()
+	for _, m := range g.sortedMembers() {
+		if m.pendingJoin == nil {
 			continue
 		}
-		w := m.join
-		m.join = nil
-		g.answerJoin(now, m, w)
+		w := m.pendingJoin
+		m.pendingJoin = nil
+		g.sendJoinResponse(now, m, w)
 	}
 }
 
-func (g *Group) anybodyJoined() bool {
+func (g *Group) hasJoinedMember() bool {
 	for _, m := range g.members {
-		if m.join != nil {
+		if m.pendingJoin != nil {
 			return true
 		}
 	}
@@ -114,53 +114,55 @@ func (g *Group) anybodyJoined() bool {
 }
 
 func (g *Group) electLeader() {
-	for _, m := range g.inOrder() {
-		if m.join != nil {
+	for _, m := range g.sortedMembers() {
+		if m.pendingJoin != nil {
 			g.leader = m.ID
 			return
 		}
 	}
 }
 
-// becomeEmpty notes that the last member is gone.
+// becomeEmpty transitions to Empty and persists that state.
 func (g *Group) becomeEmpty(now int64) {
-	g.become(empty, now)
+	g.transitionTo(empty, now)
 	g.protocol, g.leader = "", ""
-	g.joinBy, g.syncBy = 0, 0
+	g.joinDeadline, g.syncDeadline = 0, 0
 	g.writeEmpty()
 }
 
-// writeEmpty writes that a group has no members. While the log takes no writes it has some who are
-// not there: a coordinator that takes over waits for their sessions to end.
+// writeEmpty persists the empty group, deferring the write on failure. Until it succeeds, a new
+// coordinator would load the old members and wait for their sessions to expire.
 func (g *Group) writeEmpty() {
-	g.WriteDeferred = g.Write([]coordination.Record{g.record(g.since, nil)}) != nil
+	g.WriteDeferred = g.Write([]coordination.Record{g.metadataRecord(g.stateTime, nil)}) != nil
 }
 
-// leave takes a member out and has the others rebalance. What it waits for is answered with err.
-func (g *Group) leave(now int64, m *participant, err *kerr.Error) {
-	m.refuse(err)
-	g.remove(m)
+// removeMemberAndRebalance removes m, fails its pending requests with err and triggers a rebalance.
+func (g *Group) removeMemberAndRebalance(now int64, m *groupMember, err *kerr.Error) {
+	m.rejectPendingRequests(err)
+	g.removeMember(m)
 	switch g.state {
-	case stable, completing:
-		g.prepare(now)
-		g.tryComplete(now)
-	case preparing:
-		g.tryComplete(now)
+	case stable, completingRebalance:
+		g.prepareRebalance(now)
+		g.maybeCompleteJoin(now)
+	case preparingRebalance:
+		g.maybeCompleteJoin(now)
 	}
 }
 
-// silent reports whether a member is expected to be heard of: it waits for no answer.
-func (m *participant) silent() bool { return m.join == nil && m.sync == nil && m.unanswered == 0 }
+// canSessionExpire reports whether the session timer applies, which requires that m is not waiting
+// for a response.
+func (m *groupMember) canSessionExpire() bool {
+	return m.pendingJoin == nil && m.pendingSync == nil && m.pendingResponses == 0
+}
 
-// syncExpired takes out the members that did not ask for their assignment in time, and has the
-// others rebalance.
-func (g *Group) syncExpired(now int64) {
-	g.syncBy = 0
-	for _, m := range g.inOrder() {
-		if m.sync == nil {
-			g.remove(m)
+// onSyncTimeout removes the members that did not send SyncGroup and triggers a rebalance.
+func (g *Group) onSyncTimeout(now int64) {
+	g.syncDeadline = 0
+	for _, m := range g.sortedMembers() {
+		if m.pendingSync == nil {
+			g.removeMember(m)
 		}
 	}
-	g.prepare(now)
-	g.tryComplete(now)
+	g.prepareRebalance(now)
+	g.maybeCompleteJoin(now)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Versions of the records of a classic group, by which their keys begin, and of their values.
+// Key and value versions of classic group metadata records.
 const (
 	groupKeyVersion   = 2
 	groupValueVersion = 3
@@ -23,9 +23,9 @@ func groupRecordKey(group string) []byte {
 	return key.AppendTo(nil)
 }
 
-// record returns the group's metadata record, with the given assignments or, for nil, those that
-// stand.
-func (g *Group) record(now int64, assignments map[string][]byte) coordination.Record {
+// metadataRecord encodes the group with assignments, or with the current assignments if that map is
+// nil.
+func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordination.Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = groupValueVersion, g.protocolType, g.generation, now
 	if g.protocol != "" {
@@ -34,7 +34,7 @@ func (g *Group) record(now int64, assignments map[string][]byte) coordination.Re
 	if g.leader != "" {
 		v.Leader = &g.leader
 	}
-	for _, m := range g.inOrder() {
+	for _, m := range g.sortedMembers() {
 		out := kmsg.NewGroupMetadataValueMember()
 		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
 		out.RebalanceTimeoutMillis, out.SessionTimeoutMillis = m.RebalanceMS, m.SessionMS
@@ -53,29 +53,29 @@ func (g *Group) record(now int64, assignments map[string][]byte) coordination.Re
 	return coordination.Record{Key: groupRecordKey(g.ID), Value: v.AppendTo(nil)}
 }
 
-// metadataChange is what the record of a group itself says; nil metadata is that it was deleted.
+// metadataChange is a decoded group metadata record. Nil metadata is a tombstone.
 type metadataChange struct {
-	in       *Groups
+	service  *Service
 	group    string
 	metadata *kmsg.GroupMetadataValue
 }
 
-// Decode reads the record of a group of this kind, nil if it is none.
-func (c *Groups) Decode(r coordination.Record) (coordination.Change, error) {
+// Decode decodes a classic group record. It returns nil for other record types.
+func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
 	if binary.BigEndian.Uint16(r.Key) != groupKeyVersion {
 		return nil, nil
 	}
 	k := kmsg.NewGroupMetadataKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
-		return nil, fmt.Errorf("group: key of a group: %w", offsets.KeyDecodeError(err))
+		return nil, fmt.Errorf("group: decoding group metadata key: %w", offsets.KeyDecodeError(err))
 	}
-	change := &metadataChange{in: c, group: k.Group}
+	change := &metadataChange{service: c, group: k.Group}
 	if r.Value == nil {
 		return change, nil
 	}
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(r.Value); err != nil {
-		return change, fmt.Errorf("group: value of a group: %w", err)
+		return change, fmt.Errorf("group: decoding group metadata value: %w", err)
 	}
 	change.metadata = &v
 	return change, nil
@@ -93,31 +93,30 @@ func (m *metadataChange) Record() coordination.Record {
 	return r
 }
 
-// Apply implements coordination.Change. No other kind of group has such records: one that says
-// something makes a group of another kind classic.
+// Apply implements coordination.Change. A non-tombstone record converts a group of another type to
+// a classic group.
 func (m *metadataChange) Apply() {
-	m.in.all.ApplyChange(m.group, m.metadata == nil, func(group *offsets.Group) {
-		g := m.in.group(group.ID)
+	m.service.manager.ApplyChange(m.group, m.metadata == nil, func(group *offsets.Group) {
+		g := m.service.lookupGroup(group.ID)
 		if g == nil {
 			if m.metadata == nil {
 				return
 			}
-			m.in.ResetMembership(group, 0)
-			g = m.in.group(group.ID)
+			m.service.ResetMembership(group, 0)
+			g = m.service.lookupGroup(group.ID)
 		}
 		if g.Tombstoned = m.metadata == nil; g.Tombstoned {
 			g.replaceMembers(nil)
-			g.become(empty, g.since)
+			g.transitionTo(empty, g.stateTime)
 			g.generation, g.protocolType, g.protocol, g.leader = 0, "", "", ""
 			return
 		}
-		g.restore(m.metadata)
+		g.applyMetadata(m.metadata)
 	})
 }
 
-// restore makes a group what its record says. Members that it has already keep what no record says
-// of them.
-func (g *Group) restore(v *kmsg.GroupMetadataValue) {
+// applyMetadata replaces the persisted state with v. Existing members retain their volatile state.
+func (g *Group) applyMetadata(v *kmsg.GroupMetadataValue) {
 	g.WriteDeferred = false
 	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, "", ""
 	if v.Protocol != nil {
@@ -127,41 +126,41 @@ func (g *Group) restore(v *kmsg.GroupMetadataValue) {
 		g.leader = *v.Leader
 	}
 	g.replaceMembers(v.Members)
-	g.joinBy, g.syncBy, g.initial = 0, 0, false
-	g.become(empty, v.CurrentStateTimestamp)
+	g.joinDeadline, g.syncDeadline, g.inInitialDelay = 0, 0, false
+	g.transitionTo(empty, v.CurrentStateTimestamp)
 	if len(g.members) > 0 {
 		g.state = stable
 	}
 }
 
-// replaceMembers gives a group the members of a record, in its order.
+// replaceMembers replaces the members with recorded, preserving its order.
 func (g *Group) replaceMembers(recorded []kmsg.GroupMetadataValueMember) {
 	before := g.members
-	g.members, g.static, g.supported = make(map[string]*participant), make(map[string]string), make(map[string]int)
-	g.orders = len(recorded)
+	g.members, g.static, g.protocolCounts = make(map[string]*groupMember), make(map[string]string), make(map[string]int)
+	g.nextJoinOrder = len(recorded)
 	for i, v := range recorded {
 		m := before[v.MemberID]
 		if m == nil {
-			m = &participant{Member: Member{ID: v.MemberID}}
+			m = &groupMember{Member: Member{ID: v.MemberID}}
 		}
 		delete(before, v.MemberID)
-		m.recorded(v, g.protocol)
-		m.order = i
-		g.place(m)
-		g.settle(m)
+		m.applyRecord(v, g.protocol)
+		m.joinOrder = i
+		g.indexMember(m)
+		g.updateMemoryUsage(m)
 	}
 	for _, m := range before {
 		g.Charge(-m.bytes)
 	}
 }
 
-// recorded takes what a record says of a member.
-func (m *participant) recorded(v kmsg.GroupMetadataValueMember, protocol string) {
+// applyRecord updates m from its persisted representation.
+func (m *groupMember) applyRecord(v kmsg.GroupMetadataValueMember, protocol string) {
 	m.Instance, m.ClientID, m.ClientHost = v.InstanceID, v.ClientID, v.ClientHost
 	m.RebalanceMS, m.SessionMS = v.RebalanceTimeoutMillis, v.SessionTimeoutMillis
-	m.Assignment = bytes.Clone(v.Assignment) // and not the part of the log that it was read from
-	if said := m.metadata(protocol); said != nil && bytes.Equal(said, v.Subscription) {
-		return // and what else it can speak, which no record says
+	m.Assignment = bytes.Clone(v.Assignment) // do not retain the log buffer
+	if current := m.metadata(protocol); current != nil && bytes.Equal(current, v.Subscription) {
+		return // retain the other protocols, which are not persisted
 	}
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = protocol, bytes.Clone(v.Subscription)

@@ -2,11 +2,12 @@ package classic
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ConsumerType is the type of protocol whose metadata names topics.
+// ConsumerType is the protocol type whose member metadata is a topic subscription.
 const ConsumerType = "consumer"
 
-// topicsOf reads a consumer's subscription; ok is false if it is none.
-func topicsOf(metadata []byte) (topics map[string]bool, ok bool) {
+// decodeSubscribedTopics returns the topics in a consumer subscription. ok is false if metadata is
+// malformed.
+func decodeSubscribedTopics(metadata []byte) (topics map[string]bool, ok bool) {
 	var s kmsg.ConsumerMemberMetadata
 	if err := s.ReadFrom(metadata); err != nil {
 		return nil, false
@@ -18,15 +19,15 @@ func topicsOf(metadata []byte) (topics map[string]bool, ok bool) {
 	return topics, true
 }
 
-// subscription returns the topics that members consume; ok is false if that cannot be told.
-func (g *Group) subscription() (topics map[string]bool, ok bool) {
+// subscribedTopics returns the union of all subscriptions. ok is false if any cannot be decoded.
+func (g *Group) subscribedTopics() (topics map[string]bool, ok bool) {
 	topics = make(map[string]bool)
 	for _, m := range g.members {
-		some, ok := topicsOf(m.metadata(g.protocol))
+		memberTopics, ok := decodeSubscribedTopics(m.metadata(g.protocol))
 		if !ok {
 			return nil, false
 		}
-		for t := range some {
+		for t := range memberTopics {
 			topics[t] = true
 		}
 	}

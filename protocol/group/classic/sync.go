@@ -8,202 +8,203 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Sync takes a SyncGroup request (KIP-559). It reports whether the answer waits for the leader's:
-// hardly anything of the request is kept for that.
-func (c *Groups) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (waits bool) {
-	w := &waiting{request: r, reply: c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return RefuseSync(r, err) })}
-	c.sync(now, w, r)
-	return !w.answered
+// Sync handles a SyncGroup request (KIP-559). It reports whether the response must wait for the
+// leader's assignment. A pending request retains almost none of its request memory.
+func (c *Service) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
+	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return SyncErrorResponse(r, err) })}
+	c.handleSync(now, w, r)
+	return !w.responded
 }
 
-func (c *Groups) sync(now int64, w *waiting, r *kmsg.SyncGroupRequest) {
-	g := c.group(r.Group)
+func (c *Service) handleSync(now int64, w *pendingRequest, r *kmsg.SyncGroupRequest) {
+	g := c.lookupGroup(r.Group)
 	if g == nil {
-		w.refuseSync(kerr.UnknownMemberID)
+		w.rejectSync(kerr.UnknownMemberID)
 		return
 	}
-	m, refused := g.known(r.MemberID, r.InstanceID, r.Generation)
+	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
-	case refused != nil:
-		w.refuseSync(refused)
-	case g.begunBefore(r.Generation):
-		m.heard(now)
-		w.refuseSync(kerr.RebalanceInProgress)
+	case memberErr != nil:
+		w.rejectSync(memberErr)
+	case g.isUnpersistedGeneration(r.Generation):
+		m.renewSession(now)
+		w.rejectSync(kerr.RebalanceInProgress)
 	case r.Generation != g.generation:
-		w.refuseSync(kerr.IllegalGeneration)
+		w.rejectSync(kerr.IllegalGeneration)
 	case r.ProtocolType != nil && *r.ProtocolType != g.protocolType, r.Protocol != nil && *r.Protocol != g.protocol:
-		w.refuseSync(kerr.InconsistentGroupProtocol)
-	case g.state == preparing:
-		w.refuseSync(kerr.RebalanceInProgress)
-	case g.state == completing:
-		g.await(now, m, w, r)
+		w.rejectSync(kerr.InconsistentGroupProtocol)
+	case g.state == preparingRebalance:
+		w.rejectSync(kerr.RebalanceInProgress)
+	case g.state == completingRebalance:
+		g.awaitAssignment(now, m, w, r)
 	case g.state == stable:
-		g.answerSync(now, m, w)
+		g.sendSyncResponse(now, m, w)
 	default:
-		w.refuseSync(kerr.UnknownMemberID)
+		w.rejectSync(kerr.UnknownMemberID)
 	}
 }
 
-// await keeps a member waiting for the leader's assignment; the leader brings it.
-func (g *Group) await(now int64, m *participant, w *waiting, r *kmsg.SyncGroupRequest) {
-	if m.sync != nil {
-		m.sync.refuseSync(kerr.RebalanceInProgress)
+// awaitAssignment parks a SyncGroup request. The leader's request completes the sync phase.
+func (g *Group) awaitAssignment(now int64, m *groupMember, w *pendingRequest, r *kmsg.SyncGroupRequest) {
+	if m.pendingSync != nil {
+		m.pendingSync.rejectSync(kerr.RebalanceInProgress)
 	}
-	m.sync = w
-	m.heard(now)
-	given := r.GroupAssignment
-	r.GroupAssignment, r.UnknownTags = nil, kmsg.Tags{} // or who waits would keep all that it sent
+	m.pendingSync = w
+	m.renewSession(now)
+	leaderAssignments := r.GroupAssignment
+	r.GroupAssignment, r.UnknownTags = nil, kmsg.Tags{} // release the request buffer while waiting
 	if m.ID == g.leader {
-		g.assign(now, given)
+		g.completeSync(now, leaderAssignments)
 	}
 }
 
-// assign gives the members what their leader decided, and answers them.
-func (g *Group) assign(now int64, given []kmsg.SyncGroupRequestGroupAssignment) {
-	if err := g.writeAssignments(now, given); err != nil {
+// completeSync persists the leader's assignment and responds to the waiting members. On failure, it
+// restarts the rebalance.
+func (g *Group) completeSync(now int64, leaderAssignments []kmsg.SyncGroupRequestGroupAssignment) {
+	if err := g.writeAssignments(now, leaderAssignments); err != nil {
 		if err == kerr.RecordListTooLarge {
-			err = kerr.UnknownServerError // as Kafka: members know no better
+			err = kerr.UnknownServerError // as in Kafka; clients support no more specific error
 		}
-		g.abandonSync(now, err)
-		g.prepare(now)
-		g.tryComplete(now)
+		g.abortSync(now, err)
+		g.prepareRebalance(now)
+		g.maybeCompleteJoin(now)
 		return
 	}
-	for _, m := range g.inOrder() {
-		if w := m.sync; w != nil {
-			m.sync = nil
-			g.answerSync(now, m, w)
+	for _, m := range g.sortedMembers() {
+		if w := m.pendingSync; w != nil {
+			m.pendingSync = nil
+			g.sendSyncResponse(now, m, w)
 		}
 	}
 }
 
-// writeAssignments writes what each member is given, if there is memory for that. Each of them
-// may always have a little: those who live go on.
-func (g *Group) writeAssignments(now int64, given []kmsg.SyncGroupRequestGroupAssignment) *kerr.Error {
+// writeAssignments persists the assignments if they fit in the memory budget. GuaranteedMemberBytes
+// per member is always allowed, so that existing groups continue to work.
+func (g *Group) writeAssignments(now int64, leaderAssignments []kmsg.SyncGroupRequestGroupAssignment) *kerr.Error {
 	assignments := make(map[string][]byte, len(g.members))
 	for id := range g.members {
 		assignments[id] = []byte{}
 	}
-	for _, a := range given {
+	for _, a := range leaderAssignments {
 		if g.members[a.MemberID] != nil {
 			assignments[a.MemberID] = a.MemberAssignment
 		}
 	}
-	grows, had := int64(0), int64(0)
+	newBytes, oldBytes := int64(0), int64(0)
 	for id, m := range g.members {
-		grows, had = grows+int64(len(assignments[id])), had+int64(len(m.Assignment))
+		newBytes, oldBytes = newBytes+int64(len(assignments[id])), oldBytes+int64(len(m.Assignment))
 	}
-	if !g.HasCapacity(grows - max(had, member.GuaranteedMemberBytes*int64(len(g.members)))) {
+	if !g.HasCapacity(newBytes - max(oldBytes, member.GuaranteedMemberBytes*int64(len(g.members)))) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return g.Write([]coordination.Record{g.record(now, assignments)})
+	return g.Write([]coordination.Record{g.metadataRecord(now, assignments)})
 }
 
-func (g *Group) answerSync(now int64, m *participant, w *waiting) {
-	g.answered(m, now)
+func (g *Group) sendSyncResponse(now int64, m *groupMember, w *pendingRequest) {
+	g.renewSessionThroughCommit(m, now)
 	r := w.request.ResponseKind().(*kmsg.SyncGroupResponse)
 	protocol, protocolType := g.protocol, g.protocolType
 	r.MemberAssignment, r.Protocol, r.ProtocolType = m.Assignment, &protocol, &protocolType
 	if r.MemberAssignment == nil {
 		r.MemberAssignment = []byte{}
 	}
-	w.answer(r)
+	w.respond(r)
 }
 
-func (w *waiting) refuseSync(err *kerr.Error) {
-	w.answer(RefuseSync(w.request.(*kmsg.SyncGroupRequest), err))
+func (w *pendingRequest) rejectSync(err *kerr.Error) {
+	w.respond(SyncErrorResponse(w.request.(*kmsg.SyncGroupRequest), err))
 }
 
-// RefuseSync answers a request with an error.
-func RefuseSync(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Response {
+// SyncErrorResponse returns a SyncGroup response with err.
+func SyncErrorResponse(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.SyncGroupResponse)
 	r.ErrorCode, r.MemberAssignment = err.Code, []byte{}
 	return r
 }
 
-// Heartbeat takes a Heartbeat request.
-func (c *Groups) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
-	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+// Heartbeat handles a Heartbeat request.
+func (c *Service) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordination.Reply) {
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 		out.ErrorCode = err.Code
 		return out
 	})
 	out := r.ResponseKind().(*kmsg.HeartbeatResponse)
-	if err := c.beat(now, r); err != nil {
+	if err := c.handleHeartbeat(now, r); err != nil {
 		out.ErrorCode = err.Code
 	}
 	reply(out)
 }
 
-func (c *Groups) beat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
-	g := c.group(r.Group)
+func (c *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Error {
+	g := c.lookupGroup(r.Group)
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
-	m, refused := g.known(r.MemberID, r.InstanceID, r.Generation)
+	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
-	case refused != nil:
-		return refused
+	case memberErr != nil:
+		return memberErr
 	case g.state == empty:
 		return kerr.UnknownMemberID
-	case g.begunBefore(r.Generation):
-		m.heard(now)
+	case g.isUnpersistedGeneration(r.Generation):
+		m.renewSession(now)
 		return kerr.RebalanceInProgress
 	case r.Generation != g.generation:
 		return kerr.IllegalGeneration
 	}
-	m.heard(now)
-	g.OnSessionRenewed(m.heardBy)
-	if g.state == preparing {
+	m.renewSession(now)
+	g.OnSessionRenewed(m.sessionDeadline)
+	if g.state == preparingRebalance {
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// Leave takes a LeaveGroup request; from version 3 on several members at once, static ones by
-// instance id (KIP-345).
-func (c *Groups) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
-	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+// Leave handles a LeaveGroup request. From version 3, it can remove several members and identify
+// static members by instance ID (KIP-345).
+func (c *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
 		return out
 	})
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
-	g := c.group(r.Group)
+	g := c.lookupGroup(r.Group)
 	if r.Version < 3 {
-		if err := g.leaveOne(now, r.MemberID, nil); err != nil {
+		if err := g.handleMemberLeave(now, r.MemberID, nil); err != nil {
 			out.ErrorCode = err.Code
 		}
 		reply(out)
 		return
 	}
 	for _, m := range r.Members {
-		answer := kmsg.NewLeaveGroupResponseMember()
-		answer.MemberID, answer.InstanceID = m.MemberID, m.InstanceID
-		if err := g.leaveOne(now, m.MemberID, m.InstanceID); err != nil {
-			answer.ErrorCode = err.Code
+		result := kmsg.NewLeaveGroupResponseMember()
+		result.MemberID, result.InstanceID = m.MemberID, m.InstanceID
+		if err := g.handleMemberLeave(now, m.MemberID, m.InstanceID); err != nil {
+			result.ErrorCode = err.Code
 		}
-		out.Members = append(out.Members, answer)
+		out.Members = append(out.Members, result)
 	}
 	reply(out)
 }
 
-func (g *Group) leaveOne(now int64, id string, instance *string) *kerr.Error {
+func (g *Group) handleMemberLeave(now int64, id string, instance *string) *kerr.Error {
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
-	if instance == nil && g.expected(id) {
-		g.tryComplete(now)
-		g.in.all.FinishRequest(g.ID)
+	if instance == nil && g.removePendingMember(id) {
+		g.maybeCompleteJoin(now)
+		g.service.manager.FinishRequest(g.ID)
 		return nil
 	}
 	if instance != nil && id == "" {
 		id = g.static[*instance]
 	}
-	m, refused := g.known(id, instance, anyGeneration)
-	if refused != nil {
-		return refused
+	m, memberErr := g.validateMember(id, instance, anyGeneration)
+	if memberErr != nil {
+		return memberErr
 	}
-	g.leave(now, m, kerr.UnknownMemberID)
+	g.removeMemberAndRebalance(now, m, kerr.UnknownMemberID)
 	return nil
 }

@@ -12,86 +12,85 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// note writes what a member says of itself, if that is new, with the group's next epoch if the
-// assignment rests on it. joined is as welcome returns it. Whether topics have changed is looked
-// for when the metadata has.
-func (g *group) note(now int64, m *subscribed, said *member.Metadata, joined []coordination.Record, around member.RequestContext) *protocol.Error {
-	records, was := g.says(m, said, joined), &m.Metadata
-	changed, another := len(records) > 0, joined != nil && len(joined) == 0
-	if another {
-		was = nil
+// updateSubscription persists changed member metadata and bumps the group epoch if the change
+// affects the assignment. joinRecords comes from getOrCreateMember. Topics are rechecked when the
+// metadata version changes.
+func (g *group) updateSubscription(now int64, m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, ctx member.RequestContext) *protocol.Error {
+	records, previous := g.memberMetadataRecords(m, updated, joinRecords), &m.Metadata
+	changed, isNew := len(records) > 0, joinRecords != nil && len(joinRecords) == 0
+	if isNew {
+		previous = nil
 	}
-	if err := g.CheckWriteBlocked(around.Version, changed); err != nil {
+	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return err
 	}
-	found, err := g.find(now, said.Regex, around)
+	found, err := g.find(now, updated.Regex, ctx)
 	if err != nil {
 		return &protocol.Error{Kafka: err}
 	}
-	defer g.unlook(said.Regex, found)
-	if len(records) == 0 && found == nil && g.seen == around.Version {
+	defer g.unlook(updated.Regex, found)
+	if len(records) == 0 && found == nil && g.metadataVersion == ctx.Version {
 		return nil
 	}
-	known, finds := g.with(said.Regex, found)
-	records = append(records, finds...)
-	says := len(records) > 0
-	all := member.CollectMetadata(m.id, said, g.members)
-	if err := member.CheckSubscriptionLimit(all, &m.Metadata, known); err != nil {
+	regexes, regexRecords := g.withResolvedRegex(updated.Regex, found)
+	records = append(records, regexRecords...)
+	hasUpdates := len(records) > 0
+	all := member.CollectMetadata(m.id, updated, g.members)
+	if err := member.CheckSubscriptionLimit(all, &m.Metadata, regexes); err != nil {
 		return err
 	}
-	hash, ids, needs := member.ComputeMetadataHash(all, known, around.Topics)
-	if changed && !member.FitsMemoryBudget(g.Group, all, was, known, around.Topics, needs+found.Size()) {
+	hash, ids, assignmentBytes := member.ComputeMetadataHash(all, regexes, ctx.Topics)
+	if changed && !member.FitsMemoryBudget(g.Group, all, previous, regexes, ctx.Topics, assignmentBytes+found.Size()) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
-	if found != nil || g.differs(m, said, joined, known, hash) {
+	if found != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
 		records = append(records, g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}))
 	}
-	if err := g.WriteUpdate(around.Version, says, append(records, g.unused(all)...)); err != nil {
+	if err := g.WriteUpdate(ctx.Version, hasUpdates, append(records, g.unusedRegexTombstones(all)...)); err != nil {
 		return err
 	}
-	g.seen, g.ids = around.Version, ids
+	g.metadataVersion, g.topicIDs = ctx.Version, ids
 	return nil
 }
 
-// with is what regular expressions match after topics were found with one of them, and what is
-// written of that.
-func (g *group) with(regex *string, found *member.ResolvedRegex) (map[string]*member.ResolvedRegex, []coordination.Record) {
+// withResolvedRegex returns the group's resolved regular expressions updated with found, and the
+// record for that update. It does not modify g.
+func (g *group) withResolvedRegex(regex *string, found *member.ResolvedRegex) (map[string]*member.ResolvedRegex, []coordination.Record) {
 	if found == nil {
-		return g.matches, nil
+		return g.regexes, nil
 	}
-	known := maps.Clone(g.matches)
-	known[*regex] = found
-	return known, []coordination.Record{g.Key(regexType, *regex).Record(found)}
+	regexes := maps.Clone(g.regexes)
+	regexes[*regex] = found
+	return regexes, []coordination.Record{g.Key(regexType, *regex).Record(found)}
 }
 
-// says is what is written of a member that says something new, or joins.
-func (g *group) says(m *subscribed, said *member.Metadata, joined []coordination.Record) []coordination.Record {
-	if joined == nil && m.Metadata.Equal(said) {
+// memberMetadataRecords returns the records for a joining or changed member, or nil if it is
+// unchanged.
+func (g *group) memberMetadataRecords(m *groupMember, updated *member.Metadata, joinRecords []coordination.Record) []coordination.Record {
+	if joinRecords == nil && m.Metadata.Equal(updated) {
 		return nil
 	}
-	return append(joined, g.Key(memberType, m.id).Record(said))
+	return append(joinRecords, g.Key(memberType, m.id).Record(updated))
 }
 
-// differs reports whether there is something else to assign, or to others, after what a member
-// says. Who takes the place of a static member and reads the same changes nothing, unless it
-// leaves a place of its own.
-func (g *group) differs(m *subscribed, said *member.Metadata, joined []coordination.Record, known map[string]*member.ResolvedRegex, hash int64) bool {
-	if joined != nil && (len(joined) == 0 || g.members[m.id] != nil) {
+// needsEpochBump reports whether an update changes the members, subscriptions or topics. Replacing
+// a static member with the same subscription does not, unless the replacement was already a member.
+func (g *group) needsEpochBump(m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, regexes map[string]*member.ResolvedRegex, hash int64) bool {
+	if joinRecords != nil && (len(joinRecords) == 0 || g.members[m.id] != nil) {
 		return true
 	}
-	return hash != g.Hash || !slices.Equal(m.SubscribedTopics(known), said.SubscribedTopics(known))
+	return hash != g.Hash || !slices.Equal(m.SubscribedTopics(regexes), updated.SubscribedTopics(regexes))
 }
 
-// unused are the records that say that regular expressions are forgotten which none of so many
-// members has.
-func (g *group) unused(all []*member.Metadata) (records []coordination.Record) {
+// unusedRegexTombstones returns tombstones for the regular expressions that no member in all uses.
+func (g *group) unusedRegexTombstones(all []*member.Metadata) (records []coordination.Record) {
 	used := make(map[string]bool)
 	for _, s := range all {
 		if s.Regex != nil {
 			used[*s.Regex] = true
 		}
 	}
-	for _, regex := range slices.Sorted(maps.Keys(g.matches)) {
+	for _, regex := range slices.Sorted(maps.Keys(g.regexes)) {
 		if !used[regex] {
 			records = append(records, g.Key(regexType, regex).Record(nil))
 		}
@@ -99,98 +98,99 @@ func (g *group) unused(all []*member.Metadata) (records []coordination.Record) {
 	return records
 }
 
-// assign decides anew what each member is to have.
-func (g *group) assign(now int64, around member.RequestContext) *kerr.Error {
-	if !g.Writable() { // it would be decided in vain, for every heartbeat
+// updateTargetAssignment runs the assignor and persists the targets that changed.
+func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *kerr.Error {
+	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
-	read := readable{at: make(map[string]int), ids: make(map[[16]byte]int)}
-	var sizes assignor.Group
-	for _, name := range slices.Sorted(maps.Keys(g.ids)) {
-		if id, n := around.Topics(name); n > 0 {
-			read.at[name], read.ids[id] = len(read.names), len(read.names)
-			read.names, sizes.Topics = append(read.names, name), append(sizes.Topics, int32(n))
+	topics := topicIndex{byName: make(map[string]int), byID: make(map[[16]byte]int)}
+	var spec assignor.Group
+	for _, name := range slices.Sorted(maps.Keys(g.topicIDs)) {
+		if id, n := ctx.Topics(name); n > 0 {
+			topics.byName[name], topics.byID[id] = len(topics.names), len(topics.names)
+			topics.names, spec.Topics = append(topics.names, name), append(spec.Topics, int32(n))
 		}
 	}
-	name, members := g.assignor(), g.inOrder()
-	if name == "uniform" { // which has the first do what is to be done
+	name, members := g.preferredAssignor(), g.sortedMembers()
+	if name == "uniform" { // this assignor moves partitions of earlier members first
 		members = g.byTurn(now)
 	}
-	sizes.Members = g.wishes(members, read)
+	spec.Members = g.assignorMembers(members, topics)
 	var records []coordination.Record
-	for i, gets := range assignor.ByName[name](sizes) {
+	for i, assigned := range assignor.ByName[name](spec) {
 		var all []member.Partition
-		for _, p := range gets {
-			all = append(all, member.Partition{Topic: g.ids[read.names[p.Topic]], Index: p.Index})
+		for _, p := range assigned {
+			all = append(all, member.Partition{Topic: g.topicIDs[topics.names[p.Topic]], Index: p.Index})
 		}
 		id, next := members[i].id, &member.TargetAssignment{Partitions: member.NewPartitions(all, nil)}
 		if before := g.targets[id]; before == nil || !before.Partitions.Equal(next.Partitions) {
 			records = append(records, g.Key(targetType, id).Record(next))
 		}
 	}
-	g.free = false
+	g.hasUnownedPartitions = false
 	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
-// readable are the topics that an assignment is about, which assignors know by number.
-type readable struct {
-	names []string
-	at    map[string]int
-	ids   map[[16]byte]int
+// topicIndex maps subscribed topics to the integer indexes used by assignors.
+type topicIndex struct {
+	names  []string
+	byName map[string]int
+	byID   map[[16]byte]int
 }
 
-// wishes are what members read, and had.
-func (g *group) wishes(members []*subscribed, read readable) (all []assignor.Member) {
-	alike := make(map[string][]int) // what members read who have one regular expression, and no more
+// assignorMembers converts the members' subscriptions and previous targets to assignor input.
+func (g *group) assignorMembers(members []*groupMember, topics topicIndex) (all []assignor.Member) {
+	byRegex := make(map[string][]int) // topic lists shared by regex-only subscribers
 	for _, m := range members {
-		one := assignor.Member{Had: read.had(g.targets[m.id])}
-		common := m.Regex != nil && len(m.Topics) == 0
-		if common {
-			one.Topics = alike[*m.Regex]
+		spec := assignor.Member{Had: topics.previousAssignment(g.targets[m.id])}
+		regexOnly := m.Regex != nil && len(m.Topics) == 0
+		if regexOnly {
+			spec.Topics = byRegex[*m.Regex]
 		}
-		if one.Topics == nil {
-			one.Topics = read.numbers(m.SubscribedTopics(g.matches))
+		if spec.Topics == nil {
+			spec.Topics = topics.indexesOf(m.SubscribedTopics(g.regexes))
 		}
-		if common {
-			alike[*m.Regex] = one.Topics
+		if regexOnly {
+			byRegex[*m.Regex] = spec.Topics
 		}
-		all = append(all, one)
+		all = append(all, spec)
 	}
 	return all
 }
 
-// numbers are those of the topics that are there.
-func (r readable) numbers(names []string) (all []int) {
+// indexesOf returns the indexes of the named topics that exist.
+func (r topicIndex) indexesOf(names []string) (all []int) {
 	for _, name := range names {
-		if t, there := r.at[name]; there {
+		if t, exists := r.byName[name]; exists {
 			all = append(all, t)
 		}
 	}
 	return all
 }
 
-// had is what a member was to have before, of topics that are still there.
-func (r readable) had(target *member.TargetAssignment) (all []assignor.Partition) {
+// previousAssignment converts target to assignor input, omitting topics that are not indexed.
+func (r topicIndex) previousAssignment(target *member.TargetAssignment) (all []assignor.Partition) {
 	if target == nil {
 		return nil
 	}
 	for _, p := range target.Partitions.All() {
-		if topic, there := r.ids[p.Topic]; there {
+		if topic, exists := r.byID[p.Topic]; exists {
 			all = append(all, assignor.Partition{Topic: topic, Index: p.Index})
 		}
 	}
 	return all
 }
 
-// assignor is the one that most members ask for; the first of the settings if nobody does.
-func (g *group) assignor() string {
+// preferredAssignor returns the assignor requested by the most members. The default is the first
+// configured assignor.
+func (g *group) preferredAssignor() string {
 	votes := make(map[string]int)
 	for _, m := range g.members {
 		if m.Metadata.Assignor != nil {
 			votes[*m.Metadata.Assignor]++
 		}
 	}
-	all := g.in.config.Assignors
+	all := g.service.config.Assignors
 	best := all[0]
 	for _, name := range all {
 		if votes[name] > votes[best] {

@@ -9,46 +9,46 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Audit implements offsets.Kind.
+// Audit implements offsets.Membership.
 func (g *group) Audit(w io.Writer) error {
-	fmt.Fprintf(w, "epoch=%+v targeted=%+v owners=%v\n", g.GroupEpoch, g.targeted, g.owners)
-	for _, regex := range slices.Sorted(maps.Keys(g.matches)) {
-		fmt.Fprintf(w, "%s %+v\n", regex, *g.matches[regex])
+	fmt.Fprintf(w, "epoch=%+v targeted=%+v owners=%v\n", g.GroupEpoch, g.targetEpoch, g.owners)
+	for _, regex := range slices.Sorted(maps.Keys(g.regexes)) {
+		fmt.Fprintf(w, "%s %+v\n", regex, *g.regexes[regex])
 	}
-	sum, owners, modern := int64(0), make(map[member.Partition]string), 0
-	for _, m := range g.inOrder() {
+	sum, owners, nonClassic := int64(0), make(map[member.Partition]string), 0
+	for _, m := range g.sortedMembers() {
 		if m.Classic == nil {
-			modern++
+			nonClassic++
 		}
 		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.Metadata.AppendTo(nil), m.CurrentAssignment)
 		sum += int64(2*len(m.id)) + m.Metadata.Size() + 2*m.Assigned.Size() + 2*m.Revoking.Size()
 		for _, p := range append(m.Assigned.All(), m.Revoking.All()...) {
 			if other := owners[p]; other != "" {
-				return fmt.Errorf("%v is of %s and of %s", p, other, m.id)
+				return fmt.Errorf("partition %v is owned by both %s and %s", p, other, m.id)
 			}
 			owners[p] = m.id
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
-		fmt.Fprintf(w, "%s is to have %v\n", id, g.targets[id].Partitions)
+		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id].Partitions)
 		sum += g.targets[id].Partitions.Size()
 	}
 	fmt.Fprintf(w, "static %v\n", g.static)
-	for _, m := range g.matches {
+	for _, m := range g.regexes {
 		sum += m.Size()
 	}
-	for regex := range g.looks {
-		if g.matches[regex] == nil {
-			return fmt.Errorf("%q is kept, which no member has", regex)
+	for regex := range g.regexCache {
+		if g.regexes[regex] == nil {
+			return fmt.Errorf("unused regular expression %q is still cached", regex)
 		}
 	}
 	switch {
-	case modern != g.modern:
-		return fmt.Errorf("%d members use the consumer protocol, and %d are thought to", modern, g.modern)
+	case nonClassic != g.nonClassicCount:
+		return fmt.Errorf("found %d consumer protocol members, but the cached count is %d", nonClassic, g.nonClassicCount)
 	case sum != g.MemoryBytes():
-		return fmt.Errorf("charged %d for %d", g.MemoryBytes(), sum)
+		return fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", g.MemoryBytes(), sum)
 	case !maps.Equal(owners, g.owners):
-		return fmt.Errorf("owners are %v, and thought to be %v", owners, g.owners)
+		return fmt.Errorf("actual partition owners %v differ from the index %v", owners, g.owners)
 	}
 	return nil
 }

@@ -10,29 +10,28 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Describe describes a group as ConsumerGroupDescribe does. Topics that are gone are left
-// out of what members have.
-func (c *Groups) Describe(id string, named member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
+// Describe returns the ConsumerGroupDescribe result for id. Assignments omit deleted topics.
+func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
-	g := c.group(id)
+	g := c.lookupGroup(id)
 	if g == nil {
-		why := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
-		if c.all.Membership(id) != nil {
-			why = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
+		err := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
+		if c.manager.Membership(id) != nil {
+			err = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 		}
-		out.ErrorCode, out.ErrorMessage = why.Kafka.Code, protocol.Detail(why)
+		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.Epoch, g.targeted.Epoch, g.assignor()
-	for _, m := range g.inOrder() {
+	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
+	for _, m := range g.sortedMembers() {
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex = m.ClientID, m.ClientHost, m.Topics, m.Regex
-		d.Assignment = member.DescribeAssignment(m.Assigned, named)
+		d.Assignment = member.DescribeAssignment(m.Assigned, topicName)
 		if t := g.targets[m.id]; t != nil {
-			d.TargetAssignment = member.DescribeAssignment(t.Partitions, named)
+			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
 		}
 		d.MemberType = 1
 		if m.Classic != nil {

@@ -1,8 +1,8 @@
-// Package consumer is the kind of group whose coordinator assigns partitions to its members
-// (KIP-848), who may use the classic protocol, too, while a group is brought from one to the other.
+// Package consumer implements consumer groups with server-side assignment (KIP-848). During a
+// migration, a group can also contain classic protocol members.
 //
-// A partition has one owner: it is given to somebody after the one before said that it gave it up,
-// or was removed. Heartbeat in heartbeat.go is the one request; next in reconcile.go is the rule by
-// which a member moves towards its target. mixed.go takes the requests of the classic protocol, for
-// groups of any kind, upgrade.go takes over a classic group, and downgrade.go makes it one again.
+// Each partition has at most one owner. It is reassigned only after the previous owner acknowledges
+// its revocation or is removed. heartbeat.go handles ConsumerGroupHeartbeat, and reconcile.go moves
+// a member toward its target assignment. mixed.go routes classic protocol requests for all groups.
+// upgrade.go and downgrade.go convert between classic and consumer groups.
 package consumer

@@ -7,38 +7,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// mixed returns the group that a request of the classic protocol is for, nil if it is not of this
-// kind. If nobody uses the consumer protocol any more it becomes a classic one, once all members
-// have what they are to have: they go on with that until they have rebalanced, whoever
-// coordinates. All requests of the classic protocol ask for this, so members are gone through
-// only if it may be.
-func (c *Groups) mixed(now int64, id string) *group {
-	g := c.group(id)
-	if g == nil || !c.config.Downgrades || g.modern > 0 || g.seen == 0 || g.stays == g.Epoch || !c.all.Writable() || g.state() != member.StableState {
+// lookupOrDowngrade returns the consumer group for a classic protocol request, or nil if id is not
+// a consumer group. If enabled, it downgrades a stable group with only classic members and returns
+// nil. Members retain their assignments until they rebalance, even across failover. Every classic
+// request calls this, so cheap checks precede the member scan.
+func (c *Service) lookupOrDowngrade(now int64, id string) *group {
+	g := c.lookupGroup(id)
+	if g == nil || !c.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 || g.failedDowngradeEpoch == g.Epoch || !c.manager.Writable() || g.state() != member.StableState {
 		return g
 	}
-	is := classic.Generation{Number: g.Epoch, ProtocolType: classic.ConsumerType}
-	for _, m := range g.inOrder() {
-		is.Members = append(is.Members, g.asClassic(m))
+	converted := classic.Generation{Number: g.Epoch, ProtocolType: classic.ConsumerType}
+	for _, m := range g.sortedMembers() {
+		converted.Members = append(converted.Members, g.toClassicMember(m))
 	}
-	if !c.classic.Fits(len(is.Members)) || g.Write(append(g.Tombstones(), c.classic.Handed(g.Group, now, is))) != nil {
-		g.stays = g.Epoch
+	if !c.classic.AllowsGroupSize(len(converted.Members)) || g.Write(append(g.Tombstones(), c.classic.DowngradeRecord(g.Group, now, converted))) != nil {
+		g.failedDowngradeEpoch = g.Epoch
 		return g
 	}
-	c.all.Membership(id).OnLoaded(max(now, c.all.LoadedAt())) // no session ends sooner than it was to
+	c.manager.Membership(id).OnLoaded(max(now, c.manager.LoadedAt())) // do not shorten sessions
 	return nil
 }
 
-// asClassic is a member as one of a classic group.
-func (g *group) asClassic(m *subscribed) classic.Member {
-	is := classic.Member{
+// toClassicMember converts m to a classic group member.
+func (g *group) toClassicMember(m *groupMember) classic.Member {
+	converted := classic.Member{
 		ID: m.id, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMS: m.RebalanceMS, SessionMS: m.Classic.SessionMS,
 		Assignment: g.toldClassic(m),
 	}
 	for _, p := range m.Classic.Protocols {
 		out := kmsg.NewJoinGroupRequestProtocol()
 		out.Name, out.Metadata = p.Name, p.Metadata
-		is.Protocols = append(is.Protocols, out)
+		converted.Protocols = append(converted.Protocols, out)
 	}
-	return is
+	return converted
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Heartbeat takes a ConsumerGroupHeartbeat request (KIP-848): it is how members join, say
-// what they read and have, learn what they are to have, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext, reply coordination.Reply) {
-	refuse := func(err *protocol.Error) kmsg.Response {
+// Heartbeat handles a ConsumerGroupHeartbeat request (KIP-848). Members use it to join, update
+// subscriptions, report owned partitions, receive assignments and leave.
+func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext, reply coordination.Reply) {
+	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.HandleRequest(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
+	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) { return c.handleHeartbeat(now, client, r, ctx) })
 }
 
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
-	if err := c.refused(r); err != nil {
+func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
+	if err := c.validateHeartbeat(r); err != nil {
 		return nil, err
 	}
-	g, err := c.groupFor(now, r, around.Topics)
+	g, err := c.groupFor(now, r, ctx.Topics)
 	if err != nil {
 		return nil, err
 	}
@@ -35,36 +35,37 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.ConsumerGroupHear
 	if err != nil {
 		return nil, err
 	}
-	g.there(now, m, r.Topics, around.SessionTimeoutMS)
+	g.there(now, m, r.Topics, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
-	said, had := heard(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
-	if err := g.note(now, m, said, joined, around); err != nil {
+	updated, previous := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
+	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
 		return nil, err
 	}
 	m = g.members[m.id]
-	m.Touch(now, around.SessionTimeoutMS)
+	m.Touch(now, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
-	if err := g.advance(now, m, r.Topics, around); err != nil {
+	if err := g.reconcileMember(now, m, r.Topics, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
-	m.RenewThroughCommit(now, g.Group, &m.joinBy)
-	// a full request wants a full answer: it joins, or does not know what became of the one before
+	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+	// A full request indicates a join or a lost response, so it needs the full assignment.
 	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
-	out := g.answer(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(had.Assigned))
-	out.HeartbeatIntervalMillis = g.again(now, m, joined != nil, around.HeartbeatIntervalMS)
+	out := g.heartbeatResponse(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(previous.Assigned))
+	out.HeartbeatIntervalMillis = g.scheduleNextHeartbeat(now, m, joined != nil, ctx.HeartbeatIntervalMS)
 	g.OnSessionRenewed(m.due())
 	return out, nil
 }
 
-// advance has targets decided if it is time, and a member take its next step towards its own.
-func (g *group) advance(now int64, m *subscribed, says owned, around member.RequestContext) *kerr.Error {
-	m.comesAt = now
-	if g.Epoch > g.targeted.Epoch && g.due(now, m) {
-		if err := g.assign(now, around); err != nil {
+// reconcileMember recomputes the target assignment if necessary, then moves m one step toward its
+// target.
+func (g *group) reconcileMember(now int64, m *groupMember, reported owned, ctx member.RequestContext) *kerr.Error {
+	m.nextHeartbeatAt = now
+	if g.Epoch > g.targetEpoch.Epoch && g.shouldAssignNow(now, m) {
+		if err := g.updateTargetAssignment(now, ctx); err != nil {
 			return err
 		}
 	}
-	next := g.next(m, says)
+	next := g.next(m, reported)
 	if next.Equal(&m.CurrentAssignment) {
 		return nil
 	}
@@ -75,39 +76,40 @@ func (g *group) advance(now int64, m *subscribed, says owned, around member.Requ
 	return nil
 }
 
-// due reports whether targets are decided now, or a little later, so that members that come
-// together make one assignment. What a member left is read by nobody meanwhile: it waits only if
-// such an assignment did not wait just before.
-func (g *group) due(now int64, m *subscribed) bool {
-	passed := func(since int64) bool { return g.in.config.AssignmentInterval.HasElapsed(g.ID, since, now) }
+// shouldAssignNow reports whether to compute the target assignment now. Assignments are rate
+// limited to batch concurrent joins. Unowned partitions bypass the limit at most once per interval;
+// this call records that use.
+func (g *group) shouldAssignNow(now int64, m *groupMember) bool {
+	elapsed := func(since int64) bool { return g.service.config.AssignmentInterval.HasElapsed(g.ID, since, now) }
 	switch {
-	case passed(g.targeted.Timestamp), g.targeted.Epoch == 0:
+	case elapsed(g.targetEpoch.Timestamp), g.targetEpoch.Epoch == 0:
 		return true
-	case m.Classic != nil: // it would join again and again meanwhile
+	case m.Classic != nil: // it would rejoin repeatedly while waiting
 		return true
-	case g.free && passed(g.hurried):
-		g.hurried = now
+	case g.hasUnownedPartitions && elapsed(g.lastExpeditedAt):
+		g.lastExpeditedAt = now
 		return true
 	}
 	return false
 }
 
-// again is how soon, in ms, a member is to ask again. Who waits for something comes sooner, and so
-// does who has just joined: others come with it, as a rule, and want their part.
-func (g *group) again(now int64, m *subscribed, joined bool, intervalMS int64) int32 {
+// scheduleNextHeartbeat records when m is expected next and returns its heartbeat interval in
+// milliseconds. The interval is shorter for members awaiting partitions and for new members, since
+// more joins usually follow.
+func (g *group) scheduleNextHeartbeat(now int64, m *groupMember, joined bool, intervalMS int64) int32 {
 	switch {
 	case joined || m.State == member.Unreleased || m.Epoch < g.Epoch && m.State == member.Stable:
-		// a thousand members make no more than a thousand requests a second
+		// Limit the group to about 1,000 expedited heartbeats per second.
 		intervalMS = min(intervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members))))
 	case len(g.members) > 1:
 		intervalMS = apart(now, m.id, intervalMS)
 	}
-	m.comesAt = now + intervalMS
+	m.nextHeartbeatAt = now + intervalMS
 	return int32(intervalMS)
 }
 
-// answer tells a member its epoch and, if it is to know, its assignment.
-func (g *group) answer(r *kmsg.ConsumerGroupHeartbeatRequest, m *subscribed, full bool) *kmsg.ConsumerGroupHeartbeatResponse {
+// heartbeatResponse builds a response with the member's epoch and, if full is set, its assignment.
+func (g *group) heartbeatResponse(r *kmsg.ConsumerGroupHeartbeatRequest, m *groupMember, full bool) *kmsg.ConsumerGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	id := m.id
 	out.MemberID, out.MemberEpoch = &id, m.Epoch
@@ -125,23 +127,23 @@ func (g *group) answer(r *kmsg.ConsumerGroupHeartbeatRequest, m *subscribed, ful
 	return out
 }
 
-// heard is what a member says of itself after a heartbeat: what it leaves out is as before.
-func heard(v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest) *member.Metadata {
-	said := *v
-	said.ClientID, said.ClientHost, said.Classic = client.ID, client.Host, nil
-	for _, s := range []struct{ is, new **string }{{&said.Instance, &r.InstanceID}, {&said.Rack, &r.RackID}, {&said.Regex, &r.SubscribedTopicRegex}, {&said.Assignor, &r.ServerAssignor}} {
+// mergeHeartbeatMetadata returns a copy of v updated with the fields present in r.
+func mergeHeartbeatMetadata(v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest) *member.Metadata {
+	updated := *v
+	updated.ClientID, updated.ClientHost, updated.Classic = client.ID, client.Host, nil
+	for _, s := range []struct{ current, new **string }{{&updated.Instance, &r.InstanceID}, {&updated.Rack, &r.RackID}, {&updated.Regex, &r.SubscribedTopicRegex}, {&updated.Assignor, &r.ServerAssignor}} {
 		if *s.new != nil {
-			*s.is = *s.new
+			*s.current = *s.new
 		}
 	}
-	if said.Regex != nil && *said.Regex == "" {
-		said.Regex = nil
+	if updated.Regex != nil && *updated.Regex == "" {
+		updated.Regex = nil
 	}
 	if r.RebalanceTimeoutMillis != -1 {
-		said.RebalanceMS = r.RebalanceTimeoutMillis
+		updated.RebalanceMS = r.RebalanceTimeoutMillis
 	}
 	if r.SubscribedTopicNames != nil {
-		said.Topics = member.SortedUnique(r.SubscribedTopicNames)
+		updated.Topics = member.SortedUnique(r.SubscribedTopicNames)
 	}
-	return &said
+	return &updated
 }

@@ -13,37 +13,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Config bounds consumer groups, by Kafka's settings.
+// Config holds the Kafka settings for consumer groups.
 type Config struct {
-	// SessionTimeoutMS returns a group's session timeout. It is for members that are not heard of
-	// after a coordinator took over.
+	// SessionTimeoutMS returns a group's session timeout. It applies after failover until a member
+	// sends a heartbeat.
 	SessionTimeoutMS func(group string) int64
 	MaxSize          int
-	// Assignors are those that members may ask for, by their names in package assignor; the first is
-	// for who does not. At least one.
+	// Assignors lists the allowed assignor names. It must not be empty; the first name is the
+	// default.
 	Assignors []string
-	// Separate keeps members of the classic protocol out of groups that have members of the consumer
-	// protocol, and the other way round.
-	Separate bool
-	// NoUpgrades keeps a classic group with members one.
-	NoUpgrades bool
-	// Downgrades has a group become classic that has members of the classic protocol only.
-	Downgrades bool
-	// AssignmentInterval is the least time between two assignments: members that come or go together
-	// make one.
+	// DisableMixedGroups prevents classic and consumer protocol members from sharing a group.
+	DisableMixedGroups bool
+	// DisableUpgrade prevents the conversion of non-empty classic groups.
+	DisableUpgrade bool
+	// EnableDowngrade converts a consumer group to a classic group when only classic members
+	// remain.
+	EnableDowngrade bool
+	// AssignmentInterval is the minimum time between assignments. It batches concurrent membership
+	// changes.
 	AssignmentInterval member.Interval
 }
 
-// What a member of a consumer group may choose beside what those of all kinds may.
+// Limits for consumer group members, in addition to those in package member.
 const (
-	maxRegexBytes = 1024
-	maxOwned      = 1_000_000 // partitions that a member says it has, some perhaps many times
-	// of a regular expression as it is run: every topic is held against it
-	maxRegexSteps = 500
+	maxRegexBytes      = 1024
+	maxOwnedPartitions = 1_000_000 // per heartbeat, including duplicates
+	// maxRegexInstructions limits the compiled program, which runs against every topic name.
+	maxRegexInstructions = 500
 )
 
-// refused tells why a heartbeat cannot be one, nil if it can.
-func (c *Groups) refused(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
+// validateHeartbeat checks the fields of r independently of group state.
+func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
 	sender.AllowEmptyID = r.Version < 1 && r.MemberEpoch == member.JoinEpoch
 	if err := sender.Validate(); err != nil {
@@ -52,22 +52,22 @@ func (c *Groups) refused(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error 
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs can't be negative.")
-	case owned(r.Topics).count() > maxOwned:
+	case owned(r.Topics).count() > maxOwnedPartitions:
 		return protocol.Errorf(kerr.InvalidRequest, "TopicPartitions can't be more than 1000000.")
 	case r.ServerAssignor != nil && !slices.Contains(c.config.Assignors, *r.ServerAssignor):
 		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", *r.ServerAssignor,
 			strings.Join(c.config.Assignors, ", "))
 	}
 	if r.MemberEpoch == member.JoinEpoch {
-		if err := refusedFirst(r); err != nil {
+		if err := validateJoinHeartbeat(r); err != nil {
 			return err
 		}
 	}
-	return refusedSubscription(r)
+	return validateSubscription(r)
 }
 
-// refusedFirst tells what a member has to say when it joins.
-func refusedFirst(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
+// validateJoinHeartbeat checks the fields required in a member's first heartbeat.
+func validateJoinHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	switch {
 	case r.RebalanceTimeoutMillis == -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
@@ -79,40 +79,39 @@ func refusedFirst(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	return nil
 }
 
-func refusedSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
+func validateSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	if len(r.SubscribedTopicNames) > member.MaxSubscribedTopics {
-		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics; a regular expression finds any number.", member.MaxSubscribedTopics)
+		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics by name; use a regular expression for more.", member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
-			return protocol.Errorf(kerr.InvalidRequest, "No topic has a name of %d bytes.", len(t))
+			return protocol.Errorf(kerr.InvalidRequest, "Subscribed topic name is too long: %d bytes.", len(t))
 		}
 	}
 	if r.SubscribedTopicRegex == nil || *r.SubscribedTopicRegex == "" {
 		return nil
 	}
-	if _, err := WholeNames(*r.SubscribedTopicRegex); err != nil {
+	if _, err := CompileAnchoredRegex(*r.SubscribedTopicRegex); err != nil {
 		return protocol.Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not valid: %v", *r.SubscribedTopicRegex, err)
 	}
 	return nil
 }
 
-// begins is `\A` in a group. Package regexp makes a table of what comes next for each step of some
-// expressions that begin with the text, with every range of characters in it: megabytes for the few
-// bytes of `a\pL{480}`. It does not see that one that begins with a group does.
-const begins = `(\A)`
+// startAnchor wraps `\A` in a capture group to disable package regexp's one-pass optimization. That
+// optimization stores every character range per instruction, which takes megabytes for `a\pL{480}`.
+const startAnchor = `(\A)`
 
-// WholeNames makes of a client's regular expression what whole names match, within bounds: many are
-// held against it. The syntax is RE2's, as in Kafka.
-func WholeNames(regex string) (*regexp.Regexp, error) {
+// CompileAnchoredRegex compiles a client's regular expression to match entire names. It limits the
+// expression's size because it is run against many names. As in Kafka, the syntax is RE2.
+func CompileAnchoredRegex(regex string) (*regexp.Regexp, error) {
 	if len(regex) > maxRegexBytes {
-		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: "of more than 1024 bytes"}
+		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: "longer than 1024 bytes"}
 	}
 	if _, err := syntax.Parse(regex, syntax.Perl); err != nil {
-		return nil, err // before it is put in a group, which it might end
+		return nil, err // validate first: an unbalanced parenthesis could close the wrapper
 	}
-	whole := begins + `(?:` + regex + `)\z`
-	parsed, err := syntax.Parse(whole, syntax.Perl)
+	anchored := startAnchor + `(?:` + regex + `)\z`
+	parsed, err := syntax.Parse(anchored, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
@@ -120,8 +119,8 @@ func WholeNames(regex string) (*regexp.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(program.Inst) > maxRegexSteps {
+	if len(program.Inst) > maxRegexInstructions {
 		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
 	}
-	return regexp.Compile(whole)
+	return regexp.Compile(anchored)
 }

@@ -26,8 +26,8 @@ const lookAgainMS = 10 * 60 * 1000
 // is taken, "" if there is none, or if the heartbeat is refused anyway. To hold thousands of names
 // against a client's expression may take a second, in which a coordinator answers nobody: so it
 // is done elsewhere, and Surroundings.Found brings what came of it.
-func (c *Groups) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, around member.RequestContext) string {
-	g, regex := c.group(r.Group), r.SubscribedTopicRegex
+func (c *Service) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) string {
+	g, regex := c.lookupGroup(r.Group), r.SubscribedTopicRegex
 	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.JoinEpoch {
 		return ""
 	}
@@ -41,43 +41,43 @@ func (c *Groups) Seeks(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, around 
 		}
 	}
 	switch {
-	case regex == nil, around.RegexResult != nil && around.RegexResult.Regex == *regex, g != nil && !g.outdated(now, *regex, around), c.refused(r) != nil:
+	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex, g != nil && !g.outdated(now, *regex, ctx), c.validateHeartbeat(r) != nil:
 		return ""
 	}
 	return *regex
 }
 
 // outdated reports whether an expression may match other topics than those that are known.
-func (g *group) outdated(now int64, regex string, around member.RequestContext) bool {
-	l := g.looks[regex]
-	if l == nil || g.matches[regex] == nil || l.stuck && g.Writable() {
+func (g *group) outdated(now int64, regex string, ctx member.RequestContext) bool {
+	l := g.regexCache[regex]
+	if l == nil || g.regexes[regex] == nil || l.stuck && g.Writable() {
 		return true
 	}
-	others := l.rights.All != around.ACLVersion.All && l.rights.Own != around.ACLVersion.Own
-	return others || l.version != around.Version || now-l.at >= lookAgainMS
+	others := l.rights.All != ctx.ACLVersion.All && l.rights.Own != ctx.ACLVersion.Own
+	return others || l.version != ctx.Version || now-l.at >= lookAgainMS
 }
 
 // find looks for the topics that match a member's regular expression, if they can be others than
 // before; nil if they are the same.
-func (g *group) find(now int64, regex *string, around member.RequestContext) (*member.ResolvedRegex, *kerr.Error) {
+func (g *group) find(now int64, regex *string, ctx member.RequestContext) (*member.ResolvedRegex, *kerr.Error) {
 	if regex == nil {
 		return nil, nil
 	}
-	if !g.outdated(now, *regex, around) {
-		if g.looks[*regex].stuck {
+	if !g.outdated(now, *regex, ctx) {
+		if g.regexCache[*regex].stuck {
 			return nil, kerr.CoordinatorNotAvailable
 		}
 		return nil, nil
 	}
-	found, err := matching(*regex, around)
+	found, err := matching(*regex, ctx)
 	if err != nil {
 		return nil, err
 	}
-	before := g.matches[*regex]
-	if before != nil && g.looks[*regex].after(found) {
+	before := g.regexes[*regex]
+	if before != nil && g.regexCache[*regex].after(found) {
 		return nil, nil // the next heartbeat has topics looked for again
 	}
-	g.looks[*regex] = &look{version: found.Version, rights: found.ACLVersion, at: now}
+	g.regexCache[*regex] = &look{version: found.Version, rights: found.ACLVersion, at: now}
 	if before != nil && slices.Equal(before.Topics, found.Topics) {
 		return nil, nil
 	}
@@ -91,16 +91,16 @@ func (l *look) after(found *member.RegexResult) bool {
 }
 
 // matching returns the topics that an expression matches.
-func matching(regex string, around member.RequestContext) (*member.RegexResult, *kerr.Error) {
-	pattern, err := WholeNames(regex)
+func matching(regex string, ctx member.RequestContext) (*member.RegexResult, *kerr.Error) {
+	pattern, err := CompileAnchoredRegex(regex)
 	if err != nil {
 		return nil, kerr.InvalidRegularExpression
 	}
-	if around.RegexResult != nil && around.RegexResult.Regex == regex {
-		return around.RegexResult, nil
+	if ctx.RegexResult != nil && ctx.RegexResult.Regex == regex {
+		return ctx.RegexResult, nil
 	}
-	found := &member.RegexResult{Regex: regex, Version: around.Version, ACLVersion: around.ACLVersion}
-	for _, name := range around.AuthorizedTopics() {
+	found := &member.RegexResult{Regex: regex, Version: ctx.Version, ACLVersion: ctx.ACLVersion}
+	for _, name := range ctx.AuthorizedTopics() {
 		if pattern.MatchString(name) {
 			found.Topics = append(found.Topics, name)
 		}
@@ -114,10 +114,10 @@ func (g *group) unlook(regex *string, found *member.ResolvedRegex) {
 	if found == nil {
 		return
 	}
-	switch known := g.matches[*regex]; {
+	switch known := g.regexes[*regex]; {
 	case known == nil || g.Writable() && !slices.Equal(known.Topics, found.Topics):
-		delete(g.looks, *regex)
+		delete(g.regexCache, *regex)
 	case !g.Writable():
-		g.looks[*regex].stuck = true
+		g.regexCache[*regex].stuck = true
 	}
 }

@@ -13,17 +13,17 @@ import (
 
 // groupFor returns the group that a heartbeat is for. Who joins makes it; a classic one becomes
 // one of this kind, with its members.
-func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup) (*group, *protocol.Error) {
-	if g := c.group(r.Group); g != nil {
+func (c *Service) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup) (*group, *protocol.Error) {
+	if g := c.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
-	kind := c.all.Membership(r.Group)
+	kind := c.manager.Membership(r.Group)
 	if r.MemberEpoch != member.JoinEpoch || kind != nil && kind.Type() == offsets.Share {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
 	if kind != nil && !kind.IsEmpty() {
 		old, is := kind.(*classic.Group)
-		if !c.all.Writable() {
+		if !c.manager.Writable() {
 			return nil, &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 		}
 		if !is {
@@ -33,18 +33,18 @@ func (c *Groups) groupFor(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topi
 			return nil, protocol.Errorf(err, "Group %s is a classic group with members that cannot be taken over: they have to leave before others "+
 				"can join with group.protocol=consumer.", r.Group)
 		}
-		return c.group(r.Group), nil
+		return c.lookupGroup(r.Group), nil
 	}
-	in, err := c.all.ResetOrCreateGroup(now, r.Group)
+	in, err := c.manager.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
 	}
-	return c.turn(in), nil
+	return c.convertGroup(in), nil
 }
 
 // welcome finds the member that a heartbeat is of, or makes one that joins. Then joined says what
 // has to be written for it beside what it says of itself; it is nil for who was a member before.
-func (g *group) welcome(r *kmsg.ConsumerGroupHeartbeatRequest) (m *subscribed, joined []coordination.Record, err *protocol.Error) {
+func (g *group) welcome(r *kmsg.ConsumerGroupHeartbeatRequest) (m *groupMember, joined []coordination.Record, err *protocol.Error) {
 	if static, err := g.claimed(r); err != nil || static != nil && static.id != r.MemberID {
 		if err == nil {
 			m, joined = g.replace(static, g.idOf(r))
@@ -55,10 +55,10 @@ func (g *group) welcome(r *kmsg.ConsumerGroupHeartbeatRequest) (m *subscribed, j
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
-	case m == nil && len(g.members) >= g.in.config.MaxSize:
-		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.in.config.MaxSize)
+	case m == nil && len(g.members) >= g.service.config.MaxSize:
+		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
 	case m == nil:
-		m = &subscribed{id: g.idOf(r)}
+		m = &groupMember{id: g.idOf(r)}
 		return m, []coordination.Record{}, nil
 	}
 	return m, nil, m.admits(r)
@@ -66,7 +66,7 @@ func (g *group) welcome(r *kmsg.ConsumerGroupHeartbeatRequest) (m *subscribed, j
 
 // claimed returns the static member whose place a heartbeat claims, nil if there is none: itself,
 // or one that it may replace.
-func (g *group) claimed(r *kmsg.ConsumerGroupHeartbeatRequest) (*subscribed, *protocol.Error) {
+func (g *group) claimed(r *kmsg.ConsumerGroupHeartbeatRequest) (*groupMember, *protocol.Error) {
 	if r.InstanceID == nil {
 		return nil, nil
 	}
@@ -89,13 +89,13 @@ func (g *group) idOf(r *kmsg.ConsumerGroupHeartbeatRequest) string {
 	if r.MemberID != "" {
 		return r.MemberID
 	}
-	return g.in.newID()
+	return g.service.newID()
 }
 
 // admits tells why a member may not go on in the epoch that it names. In the one before its own it
 // may if it has no more than it was given: the answer with its epoch was lost. Joining again it has
 // nothing, and is told what it has.
-func (m *subscribed) admits(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
+func (m *groupMember) admits(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	switch {
 	case r.MemberEpoch == m.Epoch, r.MemberEpoch == member.JoinEpoch:
 		return nil
@@ -107,8 +107,8 @@ func (m *subscribed) admits(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Err
 }
 
 // replace gives the place of a static member to one that came for it, with all that is in it.
-func (g *group) replace(old *subscribed, id string) (*subscribed, []coordination.Record) {
-	m := &subscribed{id: id, Metadata: old.Metadata}
+func (g *group) replace(old *groupMember, id string) (*groupMember, []coordination.Record) {
+	m := &groupMember{id: id, Metadata: old.Metadata}
 	m.Assigned = old.Assigned
 	to := &member.TargetAssignment{}
 	if t := g.targets[old.id]; t != nil {
@@ -118,14 +118,14 @@ func (g *group) replace(old *subscribed, id string) (*subscribed, []coordination
 }
 
 // without are the records that say that somebody is no member any more.
-func (g *group) without(m *subscribed) []coordination.Record {
+func (g *group) without(m *groupMember) []coordination.Record {
 	return []coordination.Record{g.Key(currentType, m.id).Record(nil), g.Key(targetType, m.id).Record(nil), g.Key(memberType, m.id).Record(nil)}
 }
 
 // remove takes members out: their partitions are free.
-func (g *group) remove(now int64, gone ...*subscribed) *kerr.Error {
+func (g *group) remove(now int64, gone ...*groupMember) *kerr.Error {
 	var records []coordination.Record
-	leaves := make(map[*subscribed]bool)
+	leaves := make(map[*groupMember]bool)
 	for _, m := range gone {
 		records, leaves[m] = append(records, g.without(m)...), true
 	}
@@ -136,10 +136,10 @@ func (g *group) remove(now int64, gone ...*subscribed) *kerr.Error {
 		}
 	}
 	epoch := g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
-	if err := g.WriteMemberRemovals(append(records, g.unused(left)...), epoch); err != nil {
+	if err := g.WriteMemberRemovals(append(records, g.unusedRegexTombstones(left)...), epoch); err != nil {
 		return err
 	}
-	g.seen, g.free, g.EmptySince = 0, true, now
+	g.metadataVersion, g.hasUnownedPartitions, g.EmptySince = 0, true, now
 	return nil
 }
 
@@ -163,7 +163,7 @@ func (g *group) left(now int64, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.Co
 		away := m.CurrentAssignment
 		away.Epoch, away.State, away.Revoking = member.StaticLeaveEpoch, member.Stable, nil
 		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&away)}); err == nil {
-			m.revokeBy, m.comesAt = 0, 0
+			m.revokeDeadline, m.nextHeartbeatAt = 0, 0
 		}
 	} else {
 		err = g.remove(now, m)

@@ -16,36 +16,36 @@ import (
 
 // JoinAny is Join for a group of any kind. One that was of consumers, or of an application, becomes
 // classic when it has no members; its offsets stay. waits is as classic.Groups has it.
-func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, around func() member.RequestContext, reply coordination.Reply) (waits bool) {
-	g := c.mixed(now, r.Group)
-	kind := c.all.Membership(r.Group)
+func (c *Service) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext, reply coordination.Reply) (waits bool) {
+	g := c.lookupOrDowngrade(now, r.Group)
+	kind := c.manager.Membership(r.Group)
 	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
-		switch err := c.all.DeleteMembership(r.Group); {
+		switch err := c.manager.DeleteMembership(r.Group); {
 		case err == nil:
 			g = nil
 		case g == nil:
-			reply(classic.RefuseJoin(r, r.MemberID, err))
+			reply(classic.JoinErrorResponse(r, r.MemberID, err))
 			return false
 		}
 	}
 	if g == nil {
 		return c.classic.Join(now, client, r, reply)
 	}
-	refuse := func(id string, err *kerr.Error) { reply(classic.RefuseJoin(r, id, err)) }
-	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseJoin(r, r.MemberID, err) })
+	reject := func(id string, err *kerr.Error) { reply(classic.JoinErrorResponse(r, id, err)) }
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.JoinErrorResponse(r, r.MemberID, err) })
 	id := r.MemberID
 	if id == "" {
 		id = client.WithTruncatedID().ID + "-" + c.newID()
 	}
-	said, says, err := g.reader(client, r, around().Topics)
+	updated, says, err := g.reader(client, r, ctx().Topics)
 	switch {
 	case err != nil:
-		refuse(r.MemberID, err)
+		reject(r.MemberID, err)
 	case r.MemberID == "" && r.InstanceID == nil && r.Version >= 4:
-		refuse(id, kerr.MemberIDRequired)
+		reject(id, kerr.MemberIDRequired)
 	default:
-		if err := g.joinClassic(now, id, r, said, says, around(), reply); err != nil {
-			refuse(r.MemberID, err)
+		if err := g.joinClassic(now, id, r, updated, says, ctx(), reply); err != nil {
+			reject(r.MemberID, err)
 		}
 	}
 	return false // members wait for the coordinator at most
@@ -53,24 +53,24 @@ func (c *Groups) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupReque
 
 // reader is what a member says by the classic protocol: what it reads, and what it has.
 func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Metadata, owned, *kerr.Error) {
-	if err := g.in.classic.Check(r); err != nil {
+	if err := g.service.classic.ValidateJoin(r); err != nil {
 		return nil, nil, err
 	}
-	protocols := classic.Once(r.Protocols)
-	if g.in.config.Separate || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 || !g.shares(r.MemberID, protocols) {
+	protocols := classic.CloneUniqueProtocols(r.Protocols)
+	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 || !g.shares(r.MemberID, protocols) {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
 	var is kmsg.ConsumerMemberMetadata
 	if err := is.ReadFrom(protocols[0].Metadata); err != nil || len(is.Topics) > member.MaxSubscribedTopics {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
-	said := &member.Metadata{Instance: r.InstanceID, Rack: is.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(is.Topics)}
-	if said.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || said.RebalanceMS < 0 {
-		said.RebalanceMS = r.SessionTimeoutMillis
+	updated := &member.Metadata{Instance: r.InstanceID, Rack: is.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(is.Topics)}
+	if updated.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || updated.RebalanceMS < 0 {
+		updated.RebalanceMS = r.SessionTimeoutMillis
 	}
-	said.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
+	updated.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
 	for _, p := range protocols {
-		said.Classic.Protocols = append(said.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+		updated.Classic.Protocols = append(updated.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	says := owned{}
 	for _, t := range is.OwnedPartitions {
@@ -78,7 +78,7 @@ func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics of
 			says = append(says, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: t.Partitions})
 		}
 	}
-	return said, says, nil
+	return updated, says, nil
 }
 
 // shares reports whether one of the protocols is also that of all others who use the classic
@@ -103,7 +103,7 @@ func (g *group) shares(id string, protocols []kmsg.JoinGroupRequestProtocol) boo
 }
 
 // joinClassic lets a member in, or on, which then asks for its assignment.
-func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said *member.Metadata, says owned, around member.RequestContext, reply coordination.Reply) *kerr.Error {
+func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, says owned, ctx member.RequestContext, reply coordination.Reply) *kerr.Error {
 	m, joined := g.members[id], []coordination.Record(nil)
 	if r.InstanceID != nil {
 		static := g.members[g.static[*r.InstanceID]]
@@ -117,22 +117,22 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said
 		}
 	}
 	if m == nil {
-		if len(g.members) >= g.in.config.MaxSize {
+		if len(g.members) >= g.service.config.MaxSize {
 			return kerr.GroupMaxSizeReached
 		}
-		m, joined = &subscribed{id: id}, []coordination.Record{}
+		m, joined = &groupMember{id: id}, []coordination.Record{}
 	}
 	g.there(now, m, says, int64(r.SessionTimeoutMillis))
-	if err := g.note(now, m, said, joined, around); err != nil {
+	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
 		return err.Kafka
 	}
 	m = g.members[id]
 	m.Touch(now, int64(r.SessionTimeoutMillis))
-	if err := g.advance(now, m, says, around); err != nil {
+	if err := g.reconcileMember(now, m, says, ctx); err != nil {
 		return err
 	}
-	m.RenewThroughCommit(now, g.Group, &m.joinBy)
-	m.joinBy = now + int64(m.RebalanceMS) // or else it has to ask for what it is to have
+	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+	m.joinDeadline = now + int64(m.RebalanceMS) // or else it has to ask for what it is to have
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
 	protocol, kind := m.Classic.Protocols[0].Name, classic.ConsumerType
 	out.MemberID, out.Generation, out.Protocol, out.ProtocolType = id, m.Epoch, &protocol, &kind
@@ -142,7 +142,7 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, said
 }
 
 // byClassic finds a member that uses the classic protocol and names its epoch as the generation.
-func (g *group) byClassic(id string, instance *string, generation int32) (*subscribed, *kerr.Error) {
+func (g *group) byClassic(id string, instance *string, generation int32) (*groupMember, *kerr.Error) {
 	if err := member.ValidateInstanceID(g.static, instance, id); err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (g *group) byClassic(id string, instance *string, generation int32) (*subsc
 
 // behindTarget reports whether a member has to join again: there is another target, it has to give
 // something up, or what it waited for is free.
-func (g *group) behindTarget(m *subscribed) bool {
+func (g *group) behindTarget(m *groupMember) bool {
 	if m.Epoch < g.Epoch || m.State == member.Unrevoked {
 		return true
 	}
@@ -167,16 +167,16 @@ func (g *group) behindTarget(m *subscribed) bool {
 }
 
 // callBack has a member join again, within the time that it gave itself.
-func (m *subscribed) callBack(now int64) *kerr.Error {
-	if m.joinBy == 0 {
-		m.joinBy = now + int64(m.RebalanceMS)
+func (m *groupMember) callBack(now int64) *kerr.Error {
+	if m.joinDeadline == 0 {
+		m.joinDeadline = now + int64(m.RebalanceMS)
 	}
 	return kerr.RebalanceInProgress
 }
 
 // HeartbeatAny is Heartbeat for a group of any kind.
-func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func() member.RequestContext, reply coordination.Reply) {
-	g := c.mixed(now, r.Group)
+func (c *Service) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply) {
+	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		c.classic.Heartbeat(now, r, reply)
 		return
@@ -188,12 +188,12 @@ func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func()
 		}
 		return out
 	}
-	reply = c.all.BeginRequest(r.Group, reply, answer)
+	reply = c.manager.BeginRequest(r.Group, reply, answer)
 	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
-		m.RenewThroughCommit(now, g.Group, &m.joinBy)
-		said := m.Metadata
-		if refused := g.note(now, m, &said, nil, around()); refused != nil {
+		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+		updated := m.Metadata
+		if refused := g.updateSubscription(now, m, &updated, nil, ctx()); refused != nil {
 			err = refused.Kafka
 		} else if g.behindTarget(m) {
 			err = m.callBack(now)
@@ -203,27 +203,27 @@ func (c *Groups) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, around func()
 }
 
 // SyncAny is Sync for a group of any kind. waits is as classic.Groups has it.
-func (c *Groups) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (waits bool) {
-	g := c.mixed(now, r.Group)
+func (c *Service) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (waits bool) {
+	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		return c.classic.Sync(now, r, reply)
 	}
-	refuse := func(err *kerr.Error) { reply(classic.RefuseSync(r, err)) }
-	reply = c.all.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.RefuseSync(r, err) })
+	reject := func(err *kerr.Error) { reply(classic.SyncErrorResponse(r, err)) }
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.SyncErrorResponse(r, err) })
 	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
-		refuse(err)
+		reject(err)
 	case r.ProtocolType != nil && *r.ProtocolType != classic.ConsumerType, r.Protocol != nil && *r.Protocol != m.Classic.Protocols[0].Name:
-		refuse(kerr.InconsistentGroupProtocol)
-	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.seen == 0:
+		reject(kerr.InconsistentGroupProtocol)
+	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.metadataVersion == 0:
 		// There is another target; who has to give something up is told what it keeps first. Or what the
 		// topics are called is not known here yet.
-		m.RenewThroughCommit(now, g.Group, &m.joinBy)
-		refuse(m.callBack(now))
+		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+		reject(m.callBack(now))
 	default:
-		m.joinBy = 0
-		m.RenewThroughCommit(now, g.Group, &m.joinBy)
+		m.joinDeadline = 0
+		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 		out := r.ResponseKind().(*kmsg.SyncGroupResponse)
 		out.Protocol, out.ProtocolType, out.MemberAssignment = r.Protocol, r.ProtocolType, g.toldClassic(m)
 		reply(out)
@@ -232,9 +232,9 @@ func (c *Groups) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination
 }
 
 // toldClassic is what a member has, as a leader would have written it.
-func (g *group) toldClassic(m *subscribed) []byte {
+func (g *group) toldClassic(m *groupMember) []byte {
 	names := make(map[[16]byte]string)
-	for name, id := range g.ids {
+	for name, id := range g.topicIDs {
 		names[id] = name
 	}
 	out := kmsg.NewConsumerMemberAssignment()
@@ -247,18 +247,18 @@ func (g *group) toldClassic(m *subscribed) []byte {
 }
 
 // LeaveAny is Leave for a group of any kind.
-func (c *Groups) LeaveAny(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
-	g := c.mixed(now, r.Group)
+func (c *Service) LeaveAny(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		c.classic.Leave(now, r, reply)
 		return
 	}
-	refuse := func(err *kerr.Error) kmsg.Response {
+	reject := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
 		return out
 	}
-	reply = c.all.BeginRequest(r.Group, reply, refuse)
+	reply = c.manager.BeginRequest(r.Group, reply, reject)
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 	if r.Version < 3 {
 		if err := g.leaveClassic(now, r.MemberID, nil); err != nil {

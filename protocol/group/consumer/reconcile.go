@@ -46,10 +46,10 @@ func (o owned) free(s member.Partitions) bool {
 // What it is to keep it keeps. As long as it has to give something up it stays in its epoch, and is
 // given nothing. Then it has the epoch of its target, and of that all that nobody else has; the
 // rest follows when the others gave it up.
-func (g *group) next(m *subscribed, says owned) member.CurrentAssignment {
+func (g *group) next(m *groupMember, says owned) member.CurrentAssignment {
 	epoch := m.Epoch
 	switch {
-	case m.State == member.Stable && m.Epoch == g.targeted.Epoch:
+	case m.State == member.Stable && m.Epoch == g.targetEpoch.Epoch:
 		return m.CurrentAssignment
 	case m.State == member.Unrevoked && !says.free(m.Revoking):
 		return m.CurrentAssignment
@@ -67,7 +67,7 @@ func (g *group) next(m *subscribed, says owned) member.CurrentAssignment {
 		is.State, is.Assigned, is.Revoking = member.Unrevoked, member.NewPartitions(keeps, since), revoking
 		return is
 	}
-	is := m.WithEpoch(g.targeted.Epoch)
+	is := m.WithEpoch(g.targetEpoch.Epoch)
 	is.State, is.Revoking = member.Stable, nil
 	_, wants := to.SplitBy(m.Assigned)
 	for _, p := range wants {
@@ -81,7 +81,7 @@ func (g *group) next(m *subscribed, says owned) member.CurrentAssignment {
 		if epoch, had := m.Assigned.Epoch(p); had {
 			return epoch
 		}
-		return g.targeted.Epoch
+		return g.targetEpoch.Epoch
 	})
 	return is
 }

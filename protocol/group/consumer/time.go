@@ -14,24 +14,24 @@ func (g *group) Deadline() (next int64) {
 }
 
 // due is when a member is removed unless it does something before, 0 if it is waited for anyhow.
-func (m *subscribed) due() int64 {
+func (m *groupMember) due() int64 {
 	if m.PendingResponses > 0 {
-		return m.revokeBy
+		return m.revokeDeadline
 	}
-	return coordination.EarlierDeadline(m.revokeBy, coordination.EarlierDeadline(m.ExpiresAt, m.joinBy))
+	return coordination.EarlierDeadline(m.revokeDeadline, coordination.EarlierDeadline(m.ExpiresAt, m.joinDeadline))
 }
 
 // overdue reports whether a member was not heard of for its session, or did not give up in time
 // what others wait for.
-func (m *subscribed) overdue(now int64) bool {
+func (m *groupMember) overdue(now int64) bool {
 	late := func(by int64) bool { return by != 0 && by <= now }
-	return late(m.revokeBy) || m.PendingResponses == 0 && (late(m.ExpiresAt) || late(m.joinBy))
+	return late(m.revokeDeadline) || m.PendingResponses == 0 && (late(m.ExpiresAt) || late(m.joinDeadline))
 }
 
 // Expire implements offsets.Kind.
 func (g *group) Expire(now int64) {
-	var gone []*subscribed
-	for _, m := range g.inOrder() {
+	var gone []*groupMember
+	for _, m := range g.sortedMembers() {
 		if m.overdue(now) {
 			gone = append(gone, m)
 		}
@@ -40,7 +40,7 @@ func (g *group) Expire(now int64) {
 		return
 	}
 	for _, m := range gone {
-		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeBy, &m.joinBy)
+		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeDeadline, &m.joinDeadline)
 	}
 }
 
@@ -48,8 +48,8 @@ func (g *group) Expire(now int64) {
 // when it comes. Static members keep their place for all of their session: they are there to come
 // back to it. Only the newest connection that the member was heard by says anything of it: a node
 // may learn minutes later than the client that an older one is gone, also after a new load.
-func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS int64) {
-	g := c.group(group)
+func (c *Service) Lost(now int64, group, id string, connection uint64, intervalMS int64) {
+	g := c.lookupGroup(group)
 	if g == nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS
 	if m == nil || connection != m.connection {
 		return
 	}
-	if m.comesAt = 0; m.Instance == nil {
+	if m.nextHeartbeatAt = 0; m.Instance == nil {
 		m.OnDisconnect(now, intervalMS)
 		g.InvalidateDeadline()
 	}
@@ -66,7 +66,7 @@ func (c *Groups) Lost(now int64, group, id string, connection uint64, intervalMS
 // ShiftDeadlines implements offsets.Kind.
 func (g *group) ShiftDeadlines(by int64) {
 	for _, m := range g.members {
-		for _, due := range []*int64{&m.ExpiresAt, &m.revokeBy, &m.joinBy, &m.comesAt} {
+		for _, due := range []*int64{&m.ExpiresAt, &m.revokeDeadline, &m.joinDeadline, &m.nextHeartbeatAt} {
 			if *due != 0 {
 				*due += by
 			}
@@ -77,7 +77,7 @@ func (g *group) ShiftDeadlines(by int64) {
 // OnLoaded implements offsets.Kind: sessions begin anew, and so does the time to give something up.
 func (g *group) OnLoaded(now int64) {
 	for _, m := range g.members {
-		m.SessionMS = g.in.config.SessionTimeoutMS(g.ID)
+		m.SessionMS = g.service.config.SessionTimeoutMS(g.ID)
 		if m.Classic != nil {
 			m.SessionMS = int64(m.Classic.SessionMS)
 		}
@@ -88,23 +88,23 @@ func (g *group) OnLoaded(now int64) {
 
 // there takes note that a member asks, whatever it is answered. While the log takes no writes it
 // has more time to do what it has to: nobody can note that it did.
-func (g *group) there(now int64, m *subscribed, says owned, sessionMS int64) {
+func (g *group) there(now int64, m *groupMember, says owned, sessionMS int64) {
 	m.Touch(now, sessionMS)
-	if g.in.all.Writable() {
+	if g.service.manager.Writable() {
 		return
 	}
 	if says.free(m.Revoking) {
 		g.watch(now, m)
 	}
-	if m.joinBy != 0 {
-		m.joinBy = now + int64(m.RebalanceMS)
+	if m.joinDeadline != 0 {
+		m.joinDeadline = now + int64(m.RebalanceMS)
 	}
 }
 
 // watch sees that a member gives up in time what it has to.
-func (g *group) watch(now int64, m *subscribed) {
-	m.revokeBy = 0
+func (g *group) watch(now int64, m *groupMember) {
+	m.revokeDeadline = 0
 	if m.State == member.Unrevoked && m.Classic == nil {
-		m.revokeBy = now + int64(m.RebalanceMS)
+		m.revokeDeadline = now + int64(m.RebalanceMS)
 	}
 }

@@ -25,14 +25,14 @@ func apart(now int64, id string, intervalMS int64) int64 {
 
 // byTurn returns the members in the order in which they will be heard. Last are those who should
 // have been heard by now: they may be gone.
-func (g *group) byTurn(now int64) []*subscribed {
-	in := func(m *subscribed) int64 {
-		if m.comesAt < now {
+func (g *group) byTurn(now int64) []*groupMember {
+	in := func(m *groupMember) int64 {
+		if m.nextHeartbeatAt < now {
 			return math.MaxInt64
 		}
-		return m.comesAt
+		return m.nextHeartbeatAt
 	}
-	all := g.inOrder()
-	slices.SortStableFunc(all, func(a, b *subscribed) int { return cmp.Compare(in(a), in(b)) })
+	all := g.sortedMembers()
+	slices.SortStableFunc(all, func(a, b *groupMember) int { return cmp.Compare(in(a), in(b)) })
 	return all
 }

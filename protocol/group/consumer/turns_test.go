@@ -40,13 +40,13 @@ func TestHeartbeatsAreKeptApart(t *testing.T) {
 
 // Members that come together make one assignment. What somebody left does not wait for that, once.
 func TestWhatIsFreeDoesNotWait(t *testing.T) {
-	g := &group{BaseGroup: member.BaseGroup{Group: &offsets.Group{}}, in: &Groups{config: Config{AssignmentInterval: member.FixedInterval(1000)}}, targeted: member.TargetEpoch{Epoch: 1, Timestamp: 5000}}
+	g := &group{BaseGroup: member.BaseGroup{Group: &offsets.Group{}}, service: &Service{config: Config{AssignmentInterval: member.FixedInterval(1000)}}, targetEpoch: member.TargetEpoch{Epoch: 1, Timestamp: 5000}}
 	for _, step := range []struct {
 		now       int64
 		free, due bool
 	}{{5500, false, false}, {5500, true, true}, {5600, true, false}, {6000, false, true}} {
-		g.free = step.free
-		if due := g.due(step.now, &subscribed{}); due != step.due {
+		g.hasUnownedPartitions = step.free
+		if due := g.shouldAssignNow(step.now, &groupMember{}); due != step.due {
 			t.Errorf("at %d, with something free %v: decided %v", step.now, step.free, due)
 		}
 	}

@@ -11,11 +11,11 @@ import (
 // decodes __consumer_offsets, read what is written here.
 func TestConsumerRecordsAreKafkas(t *testing.T) {
 	text := func(s string) *string { return &s }
-	said := member.Metadata{
+	updated := member.Metadata{
 		Instance: text("i"), ClientID: "c", ClientHost: "/h", Topics: []string{"t", "u"}, Regex: text("x.*"), RebalanceMS: 9,
 		Assignor: text("range"),
 	}
-	mixed := said
+	mixed := updated
 	mixed.Classic = &member.ClassicMetadata{SessionMS: 5, Protocols: []member.ClassicProtocol{{Name: "range", Metadata: []byte{1, 2}}}}
 	had := member.TopicPartitions{Topic: [16]byte{1}, Indexes: []int32{0, 2}}
 	has := member.TopicPartitions{Topic: [16]byte{1}, Indexes: []int32{0, 2}, Epochs: []int32{3, 4}}
@@ -26,7 +26,7 @@ func TestConsumerRecordsAreKafkas(t *testing.T) {
 		wants [2]string
 	}{
 		"epoch": {epochType, "", &member.GroupEpoch{Epoch: 7, Hash: 258}, [2]string{"0003000167", "0000000000070100080000000000000102"}},
-		"member": {memberType, "m", &said, [2]string{
+		"member": {memberType, "m", &updated, [2]string{
 			"000500016700016d", "00000269000263032f68030274027504782e2a000000090672616e676500",
 		}},
 		"classic member": {memberType, "m", &mixed, [2]string{
@@ -50,7 +50,7 @@ func TestConsumerRecordsAreKafkas(t *testing.T) {
 		if got := [2]string{hex.EncodeToString(r.Key), hex.EncodeToString(r.Value)}; got != test.wants {
 			t.Errorf("%s: %v, want %v", name, got, test.wants)
 		}
-		change, err := (&Groups{}).Decode(r)
+		change, err := (&Service{}).Decode(r)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if again := change.Record(); hex.EncodeToString(again.Value) != test.wants[1] {

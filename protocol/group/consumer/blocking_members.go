@@ -8,23 +8,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// BlockingMembers returns the members that have yet to give up what others are to have.
-func (g *group) BlockingMembers(named func(id [16]byte) string) (all []offsets.BlockingMember) {
-	for _, m := range g.inOrder() {
-		until := coordination.EarlierDeadline(m.revokeBy, m.joinBy)
-		if m.State != member.Unrevoked || until == 0 {
+// BlockingMembers returns the members with unacknowledged partition revocations.
+func (g *group) BlockingMembers(topicName func(id [16]byte) string) (all []offsets.BlockingMember) {
+	for _, m := range g.sortedMembers() {
+		deadline := coordination.EarlierDeadline(m.revokeDeadline, m.joinDeadline)
+		if m.State != member.Unrevoked || deadline == 0 {
 			continue
 		}
 		var names []string
 		for _, p := range m.Revoking.All() {
-			if topic := named(p.Topic); topic != "" {
+			if topic := topicName(p.Topic); topic != "" {
 				names = append(names, fmt.Sprintf("%s-%d", topic, p.Index))
 			}
 		}
-		if len(names) > 0 { // nobody waits for a topic that is gone
+		if len(names) > 0 { // deleted topics do not block other members
 			all = append(all, offsets.BlockingMember{
 				Group: g.ID, Member: m.id, ClientID: m.ClientID, ClientHost: m.ClientHost, Action: offsets.DescribeRevocation(names),
-				Since: until - int64(m.RebalanceMS), Deadline: until,
+				Since: deadline - int64(m.RebalanceMS), Deadline: deadline,
 			})
 		}
 	}

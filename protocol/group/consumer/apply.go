@@ -4,54 +4,54 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// ApplyRecord implements member.Learner: it takes what a record says.
-func (g *group) ApplyRecord(of string, v member.Value) {
+// ApplyRecord implements member.RecordApplier.
+func (g *group) ApplyRecord(subject string, v member.Value) {
 	switch v := v.(type) {
 	case *member.GroupEpoch:
 		g.GroupEpoch = *v
 	case *member.TargetEpoch:
-		g.targeted = *v
+		g.targetEpoch = *v
 	case *member.TargetAssignment:
-		g.ApplyTombstone(g.Key(targetType, of))
-		g.targets[of] = v
+		g.ApplyTombstone(g.Key(targetType, subject))
+		g.targets[subject] = v
 		g.AdjustMemory(v.Partitions.Size())
 	case *member.ResolvedRegex:
-		g.AdjustMemory(v.Size() - g.matches[of].Size())
-		g.matches[of] = v
+		g.AdjustMemory(v.Size() - g.regexes[subject].Size())
+		g.regexes[subject] = v
 	case *member.Metadata:
-		m := g.member(of)
+		m := g.ensureMember(subject)
 		g.AdjustMemory(v.Size() - m.Metadata.Size())
-		member.UpdateInstanceID(g.static, of, m.Instance, v.Instance)
-		g.count(m, -1)
+		member.UpdateInstanceID(g.static, subject, m.Instance, v.Instance)
+		g.adjustNonClassicCount(m, -1)
 		m.Metadata = *v
-		g.count(m, 1)
+		g.adjustNonClassicCount(m, 1)
 	case *member.CurrentAssignment:
-		m := g.member(of)
-		g.hold(m, v)
+		m := g.ensureMember(subject)
+		g.setCurrentAssignment(m, v)
 	}
 }
 
-// member returns a member, of whom this may be the first that is known.
-func (g *group) member(id string) *subscribed {
+// ensureMember returns member id, creating it if this is its first record.
+func (g *group) ensureMember(id string) *groupMember {
 	m := g.members[id]
 	if m == nil {
-		m = &subscribed{id: id}
+		m = &groupMember{id: id}
 		g.members[id] = m
 		g.AdjustMemory(int64(2*len(id)) + m.Metadata.Size())
-		g.count(m, 1)
+		g.adjustNonClassicCount(m, 1)
 	}
 	return m
 }
 
-// count notes that there is one more member, or less, that uses the consumer protocol.
-func (g *group) count(m *subscribed, by int) {
+// adjustNonClassicCount adds delta to nonClassicCount if m uses the consumer protocol.
+func (g *group) adjustNonClassicCount(m *groupMember, delta int) {
 	if m.Classic == nil {
-		g.modern += by
+		g.nonClassicCount += delta
 	}
 }
 
-// hold gives a member what it has now, and frees what it had.
-func (g *group) hold(m *subscribed, v *member.CurrentAssignment) {
+// setCurrentAssignment replaces the assignment of m and updates the owner index and memory usage.
+func (g *group) setCurrentAssignment(m *groupMember, v *member.CurrentAssignment) {
 	for _, set := range []member.Partitions{m.Assigned, m.Revoking} {
 		for _, p := range set.All() {
 			if g.owners[p] == m.id {
@@ -69,34 +69,33 @@ func (g *group) hold(m *subscribed, v *member.CurrentAssignment) {
 	}
 }
 
-// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
-// said of itself.
+// ApplyTombstone implements member.RecordApplier. A member metadata tombstone removes the member.
 func (g *group) ApplyTombstone(k member.Key) {
 	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()
 	case targetEpochType:
-		g.targeted = member.TargetEpoch{}
+		g.targetEpoch = member.TargetEpoch{}
 	case targetType:
 		if t := g.targets[k.Subject]; t != nil {
 			delete(g.targets, k.Subject)
 			g.AdjustMemory(-t.Partitions.Size())
 		}
 	case regexType:
-		if m := g.matches[k.Subject]; m != nil {
-			delete(g.matches, k.Subject)
-			delete(g.looks, k.Subject)
+		if m := g.regexes[k.Subject]; m != nil {
+			delete(g.regexes, k.Subject)
+			delete(g.regexCache, k.Subject)
 			g.AdjustMemory(-m.Size())
 		}
 	case currentType:
 		if m := g.members[k.Subject]; m != nil {
-			g.hold(m, &member.CurrentAssignment{})
+			g.setCurrentAssignment(m, &member.CurrentAssignment{})
 		}
 	case memberType:
 		if m := g.members[k.Subject]; m != nil {
-			g.hold(m, &member.CurrentAssignment{})
+			g.setCurrentAssignment(m, &member.CurrentAssignment{})
 			g.AdjustMemory(-int64(2*len(m.id)) - m.Metadata.Size())
-			g.count(m, -1)
+			g.adjustNonClassicCount(m, -1)
 			delete(g.members, k.Subject)
 			member.UpdateInstanceID(g.static, m.id, m.Instance, nil)
 		}

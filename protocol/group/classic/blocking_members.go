@@ -2,16 +2,16 @@ package classic
 
 import "github.com/troupe-mq/troupe/protocol/group/offsets"
 
-// BlockingMembers returns the members that have yet to join again before the others go on.
+// BlockingMembers returns the members that must rejoin before the rebalance can complete.
 func (g *Group) BlockingMembers(func(id [16]byte) string) (all []offsets.BlockingMember) {
-	if g.state != preparing || g.initial {
+	if g.state != preparingRebalance || g.inInitialDelay {
 		return nil
 	}
-	for _, m := range g.inOrder() {
-		if m.join == nil {
+	for _, m := range g.sortedMembers() {
+		if m.pendingJoin == nil {
 			all = append(all, offsets.BlockingMember{
 				Group: g.ID, Member: m.ID, ClientID: m.ClientID, ClientHost: m.ClientHost, Action: "join again",
-				Since: g.since, Deadline: g.joinBy,
+				Since: g.stateTime, Deadline: g.joinDeadline,
 			})
 		}
 	}
