@@ -12,10 +12,10 @@ import (
 // retention.ms, while it leads its share of the partitions. Nothing is deleted that clients have
 // not asked to be deleted.
 func TestAClockAheadDeletesNothing(t *testing.T) {
-	r := run(world.Options{Seed: 1, World: "plain"}, func(w *scene) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "plain"}, func(w *scene) []Fault {
 		w.Settings = map[string]string{"log.retention.check.interval.ms": "500"}
 		w.begun()
-		w.Pace = 1
+		w.TimeScale = 1
 		w.Run(world.Instant(5 * time.Second))
 		w.Machines[0].Skew = 10 * 365 * 24 * time.Hour
 		led := 0
@@ -38,13 +38,13 @@ func TestAClockAheadDeletesNothing(t *testing.T) {
 // TestJobsWaitForAClockThatIsBehind: whatever the clocks of nodes show when everything is healed,
 // jobs that are for later are done once they are due by them.
 func TestJobsWaitForAClockThatIsBehind(t *testing.T) {
-	r := run(world.Options{Seed: 1, World: "plain+shares"}, func(w *scene) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "plain+shares"}, func(w *scene) []Fault {
 		w.begun()
 		w.Run(world.Instant(15 * time.Second))
 		for _, m := range w.Machines {
 			m.Skew = -10 * time.Minute
 		}
-		w.Wandered(-10 * time.Minute)
+		w.OnClockSkew(-10 * time.Minute)
 		w.heal()
 		w.converge()
 		return nil

@@ -13,7 +13,7 @@ const admin = -5
 // direct runs a world in which only what a story says goes wrong. Some clients can be left out.
 func direct(t *testing.T, story func(*scene), without ...int) {
 	t.Helper()
-	r := run(world.Options{Seed: 1, World: "plain", Story: true, Without: without}, func(w *scene) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "plain", Trace: true, Exclude: without}, func(w *scene) []Fault {
 		w.begun()
 		story(w)
 		return nil
@@ -38,7 +38,7 @@ func TestASetClockEndsNoSessionAndKeepsNone(t *testing.T) {
 				m.Skew = skew
 			}
 		}
-		w.Pace = 1
+		w.TimeScale = 1
 		w.Run(world.Instant(20 * time.Second))
 		set(30 * time.Minute)
 		w.Run(world.Instant(40 * time.Second))
@@ -63,7 +63,7 @@ func TestASetClockEndsNoSessionAndKeepsNone(t *testing.T) {
 // acknowledged.
 func TestAFoundingReplicaBeginsOnce(t *testing.T) {
 	direct(t, func(w *scene) {
-		w.Pace = 1
+		w.TimeScale = 1
 		w.Run(world.Instant(20 * time.Second))
 		forgets(t, w, w.Machines[0])
 	})
@@ -73,10 +73,10 @@ func TestAFoundingReplicaBeginsOnce(t *testing.T) {
 // and its note of them is gone. It must be there again when the disk forgets them.
 func TestAFoundingReplicaBeginsOnceThoughNobodyNotedIt(t *testing.T) {
 	direct(t, func(w *scene) {
-		w.Pace = 1
+		w.TimeScale = 1
 		m := w.Machines[0]
 		w.Run(world.Instant(20 * time.Second))
-		w.Crash(m, world.KeepsSome, "its disk loses the note of which replicas began")
+		w.Crash(m, world.KeepUnsyncedPrefix, "its disk loses the note of which replicas began")
 		m.Disk.Store.Reopen()
 		if err := m.Disk.Store.SetMaxCreatedReplica(0); err != nil {
 			t.Fatal(err)
@@ -90,8 +90,8 @@ func TestAFoundingReplicaBeginsOnceThoughNobodyNotedIt(t *testing.T) {
 // forgets has a disk lose all replicas of partitions, and expects that others take their place.
 func forgets(t *testing.T, w *scene, m *world.Machine) {
 	t.Helper()
-	w.Crash(m, world.KeepsSome, "its disk loses what was written last")
-	if n := w.Forget(m); n == 0 {
+	w.Crash(m, world.KeepUnsyncedPrefix, "its disk loses what was written last")
+	if n := w.LosePartitionReplicas(m); n == 0 {
 		t.Fatal("there was no replica to be forgotten")
 	}
 	w.Start(m)
@@ -107,22 +107,22 @@ func forgets(t *testing.T, w *scene, m *world.Machine) {
 // not come to the same end again and again.
 func TestADiskThatWentBackIsGivenUpOnce(t *testing.T) {
 	direct(t, func(w *scene) {
-		w.Pace = 1
+		w.TimeScale = 1
 		m := w.Machines[0]
-		for w.Checks.Cluster == "" {
+		for w.Checks.ClusterID == "" {
 			w.Run(w.Now.Plus(100 * time.Millisecond))
 		}
 		copied := m.Disk.Store.Backup()
 		w.Run(world.Instant(40 * time.Second))
-		w.Crash(m, world.KeepsSome, "its disk is replaced by an older copy")
+		w.Crash(m, world.KeepUnsyncedPrefix, "its disk is replaced by an older copy")
 		before := m.Disk.Store.Backup()
 		m.Disk.Store.RestoreBackup(copied)
-		w.Loses(m, before, "its disk is an older copy")
-		m.Excused, m.Joins = true, true
-		lives := m.Lives
+		w.RecordStateLoss(m, before, "its disk is an older copy")
+		m.MayExit, m.UseJoin = true, true
+		lives := m.StartCount
 		w.Start(m)
 		w.Run(world.Instant(70 * time.Second))
-		if again := m.Lives - lives; again > 3 || m.Process == nil || !m.Process.Open {
+		if again := m.StartCount - lives; again > 3 || m.Process == nil || !m.Process.Serving {
 			t.Errorf("it was started %d times", again)
 		}
 	})
@@ -131,15 +131,15 @@ func TestADiskThatWentBackIsGivenUpOnce(t *testing.T) {
 // A node that still hands its leaderships over when its time off has passed is not off for ever.
 func TestANodeThatIsSlowToShutDownIsStartedAgain(t *testing.T) {
 	direct(t, func(w *scene) {
-		w.Pace = 1
+		w.TimeScale = 1
 		w.Run(world.Instant(20 * time.Second))
 		m, f := w.Machines[0], shutdown(0, 0)
-		lives := m.Lives
+		lives := m.StartCount
 		f.begin(w)
 		f.end(w)
 		w.Run(w.Now.Plus(10 * time.Second))
-		if m.Process == nil || m.Lives != lives+1 {
-			t.Errorf("it runs: %v, and was started %d times", m.Process != nil, m.Lives-lives)
+		if m.Process == nil || m.StartCount != lives+1 {
+			t.Errorf("it runs: %v, and was started %d times", m.Process != nil, m.StartCount-lives)
 		}
 	})
 }

@@ -21,12 +21,12 @@ const crowdedTopic, crowdedPartitions = "many", 120
 // leader is given, and no other partition changes its leader.
 func TestADeadNodesPartitionsAreLedAgain(t *testing.T) {
 	for seed := range uint64(2) {
-		r := run(world.Options{Seed: seed, World: "plain", Without: everybody()}, func(w *scene) []Fault {
-			w.Pace = 1
+		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+			w.TimeScale = 1
 			before := w.crowded(t)
-			dead := w.Machines[w.Order[0]]
+			dead := w.Machines[w.NodeIDs[0]]
 			killed := w.Now
-			w.Crash(dead, world.KeepsSome, "it is killed")
+			w.Crash(dead, world.KeepUnsyncedPrefix, "it is killed")
 			for w.Now < killed.Plus(time.Second) {
 				w.Run(w.Now.Plus(10 * time.Millisecond))
 				for s, leader := range w.leaders() {
@@ -49,14 +49,14 @@ func TestADeadNodesPartitionsAreLedAgain(t *testing.T) {
 
 // TestShardsRestWhileANodeIsAway: the replicas that are left are idle while a node is dead.
 func TestShardsRestWhileANodeIsAway(t *testing.T) {
-	r := run(world.Options{World: "plain", Without: everybody()}, func(w *scene) []Fault {
-		w.Pace = 1
-		raftGroups, dead := w.crowded(t), w.Machines[w.Order[0]]
-		w.Crash(dead, world.KeepsSome, "it is killed")
+	r := run(world.Options{Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+		w.TimeScale = 1
+		raftGroups, dead := w.crowded(t), w.Machines[w.NodeIDs[0]]
+		w.Crash(dead, world.KeepUnsyncedPrefix, "it is killed")
 		w.Run(w.Now.Plus(5 * time.Second))
 		awake := 0
 		for end := w.Now.Plus(3 * time.Second); w.Now < end; w.Run(w.Now.Plus(50 * time.Millisecond)) {
-			for _, m := range w.Up() {
+			for _, m := range w.RunningMachines() {
 				for s := range raftGroups {
 					if !m.Process.Node.Replica(s).IsIdle() {
 						awake++
@@ -79,12 +79,12 @@ func TestShardsRestWhileANodeIsAway(t *testing.T) {
 // the nodes busy for ever.
 func TestABusyClusterKeepsItsLeaders(t *testing.T) {
 	const cost, busy = 20 * time.Millisecond, 15 * time.Second
-	run(world.Options{World: "plain", Without: everybody()}, func(w *scene) []Fault {
-		w.Pace = 1
+	run(world.Options{Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+		w.TimeScale = 1
 		before := w.crowded(t)
-		w.TurnCost = cost
+		w.BatchCost = cost
 		for end := w.Now.Plus(busy); w.Now < end; w.Run(w.Now.Plus(crowdedPartitions * cost / 2)) {
-			for _, m := range w.Up() {
+			for _, m := range w.RunningMachines() {
 				for s := range before {
 					m.Process.Node.Replica(s).Send(&replica.SetDraining{}) // it wakes, and changes nothing
 				}
@@ -117,8 +117,8 @@ func (w *scene) crowded(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
 		for w.Image().Topics[crowdedTopic] == nil {
-			c.Ask(c.Anyone(), r)
-			c.Rest(time.Second)
+			c.Request(c.RandomNode(), r)
+			c.SleepUpTo(time.Second)
 		}
 	})
 	w.Run(world.Instant(20 * time.Second))
@@ -130,8 +130,8 @@ func (w *scene) crowded(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
 	for _, n := range led {
 		each[n]++
 	}
-	if n := each[w.Order[0]]; n != crowdedPartitions/3 {
-		t.Fatalf("n%d leads %d of %d partitions", w.Order[0], n, crowdedPartitions)
+	if n := each[w.NodeIDs[0]]; n != crowdedPartitions/3 {
+		t.Fatalf("n%d leads %d of %d partitions", w.NodeIDs[0], n, crowdedPartitions)
 	}
 	return led
 }
@@ -139,7 +139,7 @@ func (w *scene) crowded(t *testing.T) map[storage.RaftGroupID]metadata.NodeID {
 // leaders tells where the partitions of the crowded topic are led.
 func (w *scene) leaders() map[storage.RaftGroupID]metadata.NodeID {
 	led := make(map[storage.RaftGroupID]metadata.NodeID)
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		topic := m.Process.Node.Image().Topics[crowdedTopic]
 		if topic == nil {
 			continue

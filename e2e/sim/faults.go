@@ -57,9 +57,9 @@ func (w *scene) plan() []Fault {
 // trouble draws the faults of a world with an operator.
 func (w *scene) trouble(operations []Fault) (plan []Fault) {
 	// some seeds are wild, some calm
-	gap := (1500*time.Millisecond + w.UpTo(9*time.Second)) * time.Duration(w.Pace)
-	for at := 4*time.Second + w.UpTo(gap); at < w.Options.For; at += w.UpTo(2 * gap) {
-		there := slices.Clone(w.Order)
+	gap := (1500*time.Millisecond + w.RandDuration(9*time.Second)) * time.Duration(w.TimeScale)
+	for at := 4*time.Second + w.RandDuration(gap); at < w.Options.Duration; at += w.RandDuration(2 * gap) {
+		there := slices.Clone(w.NodeIDs)
 		for _, f := range operations {
 			if f.operation.Kind == "join" && f.At < at {
 				there = append(there, metadata.NodeID(f.operation.Node))
@@ -70,7 +70,7 @@ func (w *scene) trouble(operations []Fault) (plan []Fault) {
 		plan = append(plan, f)
 	}
 	if f, ok := w.late(); ok {
-		f.At = w.Options.For
+		f.At = w.Options.Duration
 		plan = append(plan, f)
 	}
 	return plan
@@ -78,21 +78,21 @@ func (w *scene) trouble(operations []Fault) (plan []Fault) {
 
 // draw draws a fault of machines that are there, of those that this kind of world has.
 func (w *scene) draw(there []metadata.NodeID) Fault {
-	n := there[w.Pick(len(there))]
-	other := there[w.Pick(len(there))]
-	long := 200*time.Millisecond + w.UpTo(12*time.Second)
+	n := there[w.RandIntN(len(there))]
+	other := there[w.RandIntN(len(there))]
+	long := 200*time.Millisecond + w.RandDuration(12*time.Second)
 	troubles := w.kind.faults
 	if troubles == nil {
 		troubles = everyFault
 	}
-	if w.kind.transacts && w.Chance(6) {
+	if w.kind.transacts && w.OneIn(6) {
 		return ambush(w)
 	}
-	switch t := troubles[w.Pick(len(troubles))]; {
+	switch t := troubles[w.RandIntN(len(troubles))]; {
 	case t == powerLoss, t.tampers() && !w.robust():
-		return crashOf(n, world.KeepsNone, long)
+		return crashOf(n, world.LoseUnsynced, long)
 	case t == killing:
-		return crashOf(n, world.KeepsSome, long)
+		return crashOf(n, world.KeepUnsyncedPrefix, long)
 	case t == splitting:
 		return split(w, there, long)
 	case t == cutOneWay:
@@ -112,13 +112,13 @@ func (w *scene) simple(t trouble, n metadata.NodeID, long time.Duration) Fault {
 	case flappingLinks:
 		return flapping(n, long)
 	case badNetwork:
-		return noisy(world.Noise{Loss: w.Pick(60), Repeat: w.Pick(40), Reorder: w.Pick(100), Delay: w.UpTo(30 * time.Millisecond)}, long)
+		return noisy(world.Noise{Loss: w.RandIntN(60), Repeat: w.RandIntN(40), Reorder: w.RandIntN(100), Delay: w.RandDuration(30 * time.Millisecond)}, long)
 	case slowingDisk:
 		return slowDisk(n, long)
 	case fillingDisk:
 		return fullDisk(n, long)
 	case losingAnswers:
-		return deaf(20+w.Pick(300), long)
+		return deaf(20+w.RandIntN(300), long)
 	case rotting:
 		return rot(w, long)
 	case stumblingNodes:
@@ -128,9 +128,9 @@ func (w *scene) simple(t trouble, n metadata.NodeID, long time.Duration) Fault {
 	case pausing:
 		return pause(n, long)
 	case tearing:
-		return tornWrite(n, world.KeepsSome, long)
+		return tornWrite(n, world.KeepUnsyncedPrefix, long)
 	case lyingDisk:
-		return tornWrite(w.victim(), world.KeepsHalf, long)
+		return tornWrite(w.victim(), world.TornWrite, long)
 	case shuttingDown:
 		return shutdown(n, long)
 	default:
@@ -141,23 +141,23 @@ func (w *scene) simple(t trouble, n metadata.NodeID, long time.Duration) Fault {
 // schedule puts the plan on the agenda.
 func (w *scene) schedule(plan []Fault) {
 	for _, f := range plan {
-		if w.Left(f.Number) || f.late || f.At == never {
+		if w.IsExcluded(f.Number) || f.late || f.At == never {
 			continue
 		}
 		w.After(f.At, func() {
 			if w.Healed {
 				return
 			}
-			w.Event(w.Clients, "fault begins")
-			w.Note(w.Clients, "FAULT %s", f)
+			w.RecordEvent(w.Clients, "fault begins")
+			w.Tracef(w.Clients, "FAULT %s", f)
 			f.begin(w)
 			if f.end != nil {
 				w.After(f.For, func() {
 					if w.Healed {
 						return
 					}
-					w.Event(w.Clients, "fault ends")
-					w.Note(w.Clients, "end of fault #%d: %s", f.Number, f.What)
+					w.RecordEvent(w.Clients, "fault ends")
+					w.Tracef(w.Clients, "end of fault #%d: %s", f.Number, f.What)
 					f.end(w)
 				})
 			}
@@ -165,9 +165,9 @@ func (w *scene) schedule(plan []Fault) {
 	}
 }
 
-func crashOf(n metadata.NodeID, l world.Loss, d time.Duration) Fault {
+func crashOf(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
 	what := fmt.Sprintf("n%d loses its power", n)
-	if l == world.KeepsSome {
+	if l == world.KeepUnsyncedPrefix {
 		what = fmt.Sprintf("n%d is killed", n)
 	}
 	return Fault{What: what, For: d,
@@ -179,13 +179,13 @@ func crashOf(n metadata.NodeID, l world.Loss, d time.Duration) Fault {
 func blackout(d time.Duration) Fault {
 	return Fault{What: "all nodes lose their power", For: d,
 		begin: func(w *scene) {
-			for _, n := range w.Order {
-				w.Crash(w.Machines[n], world.KeepsNone, "blackout")
+			for _, n := range w.NodeIDs {
+				w.Crash(w.Machines[n], world.LoseUnsynced, "blackout")
 			}
 		},
 		end: func(w *scene) {
-			for _, n := range w.Order {
-				w.After(w.UpTo(2*time.Second), func() { w.Start(w.Machines[n]) })
+			for _, n := range w.NodeIDs {
+				w.After(w.RandDuration(2*time.Second), func() { w.Start(w.Machines[n]) })
 			}
 		},
 	}
@@ -195,13 +195,13 @@ func blackout(d time.Duration) Fault {
 func split(w *scene, there []metadata.NodeID, d time.Duration) Fault {
 	side := make(map[metadata.NodeID]bool)
 	for _, n := range there {
-		side[n] = w.Chance(2)
+		side[n] = w.OneIn(2)
 	}
 	each := func(w *scene, by int) {
 		for _, a := range there {
 			for _, b := range there {
 				if a != b && side[a] != side[b] {
-					w.Sever(a, b, by)
+					w.AdjustBlockCount(a, b, by)
 				}
 			}
 		}
@@ -211,7 +211,7 @@ func split(w *scene, there []metadata.NodeID, d time.Duration) Fault {
 
 func oneWay(a, b metadata.NodeID, d time.Duration) Fault {
 	return Fault{What: fmt.Sprintf("nothing of n%d reaches n%d", a, b), For: d,
-		begin: func(w *scene) { w.Sever(a, b, 1) }, end: func(w *scene) { w.Sever(a, b, -1) }}
+		begin: func(w *scene) { w.AdjustBlockCount(a, b, 1) }, end: func(w *scene) { w.AdjustBlockCount(a, b, -1) }}
 }
 
 // flapping cuts a machine off and connects it again, several times.
@@ -220,7 +220,7 @@ func flapping(n metadata.NodeID, d time.Duration) Fault {
 	return Fault{What: fmt.Sprintf("the network of n%d flaps", n), begin: func(w *scene) {
 		for i := range times {
 			begin := d * time.Duration(i) / times
-			end := begin + w.UpTo(d/times)
+			end := begin + w.RandDuration(d/times)
 			w.After(begin, func() {
 				if !w.Healed {
 					w.After(end-begin, w.Isolate(n))
@@ -253,11 +253,11 @@ func slowDisk(n metadata.NodeID, d time.Duration) Fault {
 func fullDisk(n metadata.NodeID, d time.Duration) Fault {
 	return Fault{What: fmt.Sprintf("the disk of n%d is full", n), For: d,
 		begin: func(w *scene) {
-			w.Machines[n].Excused = true
-			w.Machines[n].Disk.Fill(true)
+			w.Machines[n].MayExit = true
+			w.Machines[n].Disk.SetFull(true)
 		},
 		end: func(w *scene) {
-			w.Machines[n].Disk.Fill(false)
+			w.Machines[n].Disk.SetFull(false)
 			w.Start(w.Machines[n])
 		},
 	}
@@ -265,16 +265,16 @@ func fullDisk(n metadata.NodeID, d time.Duration) Fault {
 
 // stumbling has machines die again and again right after they started, in the middle of elections.
 func stumbling(w *scene, d time.Duration) Fault {
-	times := 4 + w.Pick(8)
+	times := 4 + w.RandIntN(8)
 	return Fault{What: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *scene) {
 		for range times {
-			at, n := w.UpTo(d/2), w.Machines[w.Order[w.Pick(len(w.Order))]]
+			at, n := w.RandDuration(d/2), w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
 			w.After(at, func() {
 				if w.Healed || n.Process == nil {
 					return
 				}
-				w.Crash(n, world.Loss(w.Pick(2)), "it stumbles")
-				w.After(w.UpTo(30*time.Millisecond), func() { w.Start(n) })
+				w.Crash(n, world.CrashMode(w.RandIntN(2)), "it stumbles")
+				w.After(w.RandDuration(30*time.Millisecond), func() { w.Start(n) })
 			})
 		}
 	}}
@@ -284,13 +284,13 @@ func stumbling(w *scene, d time.Duration) Fault {
 func transfers(d time.Duration) Fault {
 	return Fault{What: "leaderships are handed around", begin: func(w *scene) {
 		for range 6 {
-			w.After(w.UpTo(d), func() {
-				m := w.Machines[w.Order[w.Pick(len(w.Order))]]
+			w.After(w.RandDuration(d), func() {
+				m := w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
 				if w.Healed || m.Process == nil || m.Process.Node == nil || m.Process.Paused {
 					return
 				}
 				p := m.Process
-				w.Within(p, func() {
+				w.RunInProcess(p, func() {
 					for _, at := range w.Partitions() {
 						part := p.Node.Image().Partition(at.Topic, at.Number)
 						if part == nil {
@@ -317,35 +317,35 @@ func deaf(permille int, d time.Duration) Fault {
 // with it.
 func rot(w *scene, d time.Duration) Fault {
 	n := w.victim()
-	vanish, near := w.Chance(2), w.Chance(2)
+	vanish, near := w.OneIn(2), w.OneIn(2)
 	what := fmt.Sprintf("bits flip on the disk of n%d", n)
 	if vanish {
 		what = fmt.Sprintf("entries vanish from the disk of n%d", n)
 	}
 	return Fault{What: what, For: d,
 		begin: func(w *scene) {
-			w.Crash(w.Machines[n], world.KeepsNone, what)
-			w.Damage(w.Machines[n], vanish, near)
+			w.Crash(w.Machines[n], world.LoseUnsynced, what)
+			w.CorruptEntries(w.Machines[n], vanish, near)
 		},
 		end: func(w *scene) { w.Start(w.Machines[n]) },
 	}
 }
 
 // tornWrite takes a machine's power in the middle of its next write.
-func tornWrite(n metadata.NodeID, l world.Loss, d time.Duration) Fault {
+func tornWrite(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
 	what := fmt.Sprintf("n%d loses its power in the middle of a write", n)
-	if l == world.KeepsHalf {
+	if l == world.TornWrite {
 		what += " that its disk had said to be synced"
 	}
 	return Fault{What: what, For: d,
 		begin: func(w *scene) {
 			d := w.Machines[n].Disk
-			d.Tears, d.Loss = true, l
+			d.CrashOnWrite, d.CrashMode = true, l
 		},
 		end: func(w *scene) {
-			w.Machines[n].Disk.Tears = false
+			w.Machines[n].Disk.CrashOnWrite = false
 			// what it knew of the members may be torn, and those of its configuration gone
-			w.Readdress(w.Machines[n])
+			w.UseJoinIfPeersRetired(w.Machines[n])
 			w.Start(w.Machines[n])
 		},
 	}
@@ -353,6 +353,6 @@ func tornWrite(n metadata.NodeID, l world.Loss, d time.Duration) Fault {
 
 // ambush has brokers killed or cut off that are asked something about a transaction.
 func ambush(w *scene) Fault {
-	times := 2 + w.Pick(6)
+	times := 2 + w.RandIntN(6)
 	return Fault{What: fmt.Sprintf("%d times whoever works on a transaction is killed or cut off", times), begin: func(w *scene) { w.Ambushes += times }}
 }

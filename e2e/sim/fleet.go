@@ -202,12 +202,12 @@ func Tell(out io.Writer, o world.Options, tries int) Report {
 	}
 	fmt.Fprintf(out, "of %d faults and clients these are left:\n", len(r.parts()))
 	for _, f := range told.Plan {
-		if !contains(small.Without, f.Number) {
+		if !contains(small.Exclude, f.Number) {
 			fmt.Fprintf(out, "  %s\n", f)
 		}
 	}
 	for i, name := range told.Clients {
-		if !contains(small.Without, -1-i) {
+		if !contains(small.Exclude, -1-i) {
 			fmt.Fprintf(out, "  #%d client %s\n", -1-i, name)
 		}
 	}
@@ -215,7 +215,7 @@ func Tell(out io.Writer, o world.Options, tries int) Report {
 	if o.Operations > 0 {
 		again = fmt.Sprintf("--operations %d", o.Operations)
 	}
-	fmt.Fprintf(out, "again: --seed %d --nodes %d %s --without %s --story\n", o.Seed, told.Nodes, again, numbers(small.Without))
+	fmt.Fprintf(out, "again: --seed %d --nodes %d %s --without %s --story\n", o.Seed, told.Nodes, again, numbers(small.Exclude))
 	return r
 }
 

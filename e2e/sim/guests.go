@@ -65,7 +65,7 @@ func invited(o *world.Options, transacts bool) (names string) {
 	r := rand.New(rand.NewPCG(o.Seed, 0x677565737473))
 	newer := r.IntN(besideOdds) == 0
 	for i, g := range guests {
-		if o.Everything || i == 0 && transacts || i > 0 && newer {
+		if o.AllWorkloads || i == 0 && transacts || i > 0 && newer {
 			names += "+" + g.Name
 		}
 	}

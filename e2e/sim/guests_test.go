@@ -20,7 +20,7 @@ func TestGuests(t *testing.T) {
 		} else {
 			plain++
 		}
-		all := world.Options{Seed: seed, Everything: true}
+		all := world.Options{Seed: seed, AllWorkloads: true}
 		more, _ := shape(&all)
 		of, _, _ := strings.Cut(more.Name, "+")
 		for _, g := range guests {

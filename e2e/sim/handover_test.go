@@ -16,8 +16,8 @@ func pulse(c *clients.Client, at clients.Partition, over *bool) (longest time.Du
 	w := c.World
 	last := world.Instant(0)
 	for !*over && !w.Quiet {
-		if n, ok := c.Leaders[at]; !ok || w.Machines[n].Process == nil || !w.Machines[n].Process.Open {
-			c.Refresh()
+		if n, ok := c.Leaders[at]; !ok || w.Machines[n].Process == nil || !w.Machines[n].Process.Serving {
+			c.RefreshMetadata()
 		}
 		if _, ok := c.Leaders[at]; !ok {
 			c.Wait(3 * time.Millisecond)
@@ -49,8 +49,8 @@ func TestPlannedHandOversAreShort(t *testing.T) {
 	longtest.Require(t)
 	planned := []string{"join", "decommission", "maintenance", "reassign", "readers", "restart"}
 	for seed := range seeds(4) {
-		r := run(world.Options{Seed: seed, World: "plain", Operations: 12}, func(w *scene) []Fault {
-			w.Pace = 1
+		r := run(world.Options{Seed: seed, Scenario: "plain", Operations: 12}, func(w *scene) []Fault {
+			w.TimeScale = 1
 			plan := w.arranged(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
 			for i := range plan {
 				plan[i].Number = i + 1
@@ -90,8 +90,8 @@ func TestMovesAreShort(t *testing.T) {
 	longtest.Require(t)
 	for seed := range seeds(2) {
 		moves := 0
-		r := run(world.Options{Seed: seed, World: "plain", Nodes: 5}, func(w *scene) []Fault {
-			w.Pace = 1
+		r := run(world.Options{Seed: seed, Scenario: "plain", Nodes: 5}, func(w *scene) []Fault {
+			w.TimeScale = 1
 			w.begun()
 			w.Run(world.Instant(15 * time.Second))
 			over := false
@@ -99,7 +99,7 @@ func TestMovesAreShort(t *testing.T) {
 			w.Spawn("mover", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, patience: briefly}
 				for ; !over; c.Wait(400 * time.Millisecond) {
-					op := opsplan.Operation{Partition: int32(w.Pick(clients.MainPartitions)), Replicas: w.anyNodes()}
+					op := opsplan.Operation{Partition: int32(w.RandIntN(clients.MainPartitions)), Replicas: w.anyNodes()}
 					if o.reassignTo(clients.MainTopic, op) == nil {
 						moves++
 					}

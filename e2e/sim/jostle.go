@@ -17,14 +17,14 @@ func jostle() Fault {
 		w.slowDisks(true)
 		w.After(6*time.Second, func() { w.slowDisks(false) })
 		for range 8 {
-			w.After(w.UpTo(5*time.Second), func() {
-				at := clients.Partition{Topic: w.kind.topics[0].Name, Number: int32(w.Pick(int(w.kind.topics[0].Partitions)))}
+			w.After(w.RandDuration(5*time.Second), func() {
+				at := clients.Partition{Topic: w.kind.topics[0].Name, Number: int32(w.RandIntN(int(w.kind.topics[0].Partitions)))}
 				w.Spawn("operator", func(c *clients.Client) {
 					o := &operator{Client: c, world: w, patience: briefly}
 					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.anyNodes()})
 				})
 				for range 3 {
-					w.After(w.UpTo(2*time.Second), func() { w.handOver(at) })
+					w.After(w.RandDuration(2*time.Second), func() { w.handOver(at) })
 				}
 			})
 		}
@@ -41,7 +41,7 @@ func (w *scene) slowDisks(slow bool) {
 func (w *scene) anyNodes() (nodes []int) {
 	var home []metadata.NodeID
 	image := w.AnImage()
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		if n := image.Nodes[id]; n != nil && n.AcceptsReplicas() {
 			home = append(home, id)
 		}
@@ -54,12 +54,12 @@ func (w *scene) anyNodes() (nodes []int) {
 
 // handOver has the leader of a partition hand it over.
 func (w *scene) handOver(at clients.Partition) {
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		p := m.Process
 		if p.Node == nil || p.Paused {
 			continue
 		}
-		w.Within(p, func() {
+		w.RunInProcess(p, func() {
 			part := p.Node.Image().Partition(at.Topic, at.Number)
 			if part == nil {
 				return

@@ -106,7 +106,7 @@ var Kinds = []Kind{
 		Name: "rush", Text: "a crowd whose transactions begin at the same moments, and write to all partitions at once", fewest: 3, most: 3,
 		transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
 		settings: map[string]string{"transaction.marker.linger.ms": "20"},
-		crew:     append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.Admin}),
+		crew:     append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.RunAdmin}),
 	},
 }
 
@@ -143,7 +143,7 @@ var logsTopics = []clients.TopicPlan{
 
 // everyday are the clients of most worlds.
 var everyday = []role{
-	{"plain", clients.PlainProducer}, {"idem-a", clients.IdempotentProducer}, {"idem-b", clients.IdempotentProducer}, {"reader", clients.Consumer}, {"admin", clients.Admin},
+	{"plain", clients.PlainProducer}, {"idem-a", clients.IdempotentProducer}, {"idem-b", clients.IdempotentProducer}, {"reader", clients.Consumer}, {"admin", clients.RunAdmin},
 	{"member-a", clients.GroupMember}, {"member-b", clients.GroupMember}, {"java", clients.JavaConsumer},
 }
 
@@ -194,13 +194,13 @@ func shape(o *world.Options) (k Kind, replicas int) {
 	if o.Operations > 0 {
 		drawn = 0 // an operator's cluster is not the place for other trouble
 	}
-	if o.World == "" {
-		o.World = Kinds[drawn].Name
+	if o.Scenario == "" {
+		o.Scenario = Kinds[drawn].Name
 		if transacts := r.IntN(besideOdds) == 0; o.Operations == 0 {
-			o.World += invited(o, transacts)
+			o.Scenario += invited(o, transacts)
 		}
 	}
-	k, err := KindOf(o.World)
+	k, err := KindOf(o.Scenario)
 	if err != nil {
 		panic(err)
 	}

@@ -19,16 +19,16 @@ func (w *scene) late() (Fault, bool) {
 		return jostle(), true
 	case !w.robust():
 		return Fault{}, false
-	case w.Chance(4):
+	case w.OneIn(4):
 		return rollBack(w, n), true
-	case w.Chance(6):
+	case w.OneIn(6):
 		return wipe(n), true
 	}
 	return Fault{}, false
 }
 
 // victim is the machine whose disk is tampered with: one in each world.
-func (w *scene) victim() metadata.NodeID { return w.Order[int(w.Options.Seed)%len(w.Order)] }
+func (w *scene) victim() metadata.NodeID { return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)] }
 
 // noted is how long a process, and one that hears of it, have to live for the other to have kept
 // durably how far its store was (docs/adr, Nodes remember how far each other's disks were).
@@ -43,7 +43,7 @@ const looks = 12
 func (w *scene) witnessed(m *world.Machine, long time.Duration, f func()) {
 	p := m.Process
 	witnesses := make(map[metadata.NodeID]*world.Process)
-	for _, other := range w.Up() {
+	for _, other := range w.RunningMachines() {
 		if other != m {
 			witnesses[other.ID] = other.Process
 		}
@@ -67,7 +67,7 @@ func (w *scene) witnessed(m *world.Machine, long time.Duration, f func()) {
 func rollBack(w *scene, n metadata.NodeID) Fault {
 	var copied *memory.Backup
 	var of *world.Disk
-	at := w.UpTo(w.Options.For)
+	at := w.RandDuration(w.Options.Duration)
 	w.After(at, func() {
 		b := w.Machines[n].Disk.Store.Backup()
 		of = w.Machines[n].Disk
@@ -77,16 +77,16 @@ func rollBack(w *scene, n metadata.NodeID) Fault {
 	return Fault{What: what, late: true, begin: func(w *scene) {
 		m := w.Machines[n]
 		// a copy of a disk that the node gave up since: it is refused for good
-		if m.Gone || copied == nil || m.Disk != of {
+		if m.Retired || copied == nil || m.Disk != of {
 			return
 		}
-		w.Crash(m, world.KeepsSome, what)
+		w.Crash(m, world.KeepUnsyncedPrefix, what)
 		before := m.Disk.Store.Backup()
 		m.Disk.Store.RestoreBackup(*copied)
-		m.Excused = true
-		w.Loses(m, before, what)
-		w.Readdress(m)
-		w.After(w.UpTo(2*time.Second), func() { w.Start(m) })
+		m.MayExit = true
+		w.RecordStateLoss(m, before, what)
+		w.UseJoinIfPeersRetired(m)
+		w.After(w.RandDuration(2*time.Second), func() { w.Start(m) })
 		if _, err := m.Disk.Store.Node(); err != nil { // the copy is of before it was first used
 			w.After(3*time.Second, func() { w.declareLost(m) })
 		}
@@ -98,13 +98,13 @@ func wipe(n metadata.NodeID) Fault {
 	what := fmt.Sprintf("the disk of n%d is replaced by an empty one", n)
 	return Fault{What: what, late: true, begin: func(w *scene) {
 		m := w.Machines[n]
-		if m.Gone {
+		if m.Retired {
 			return
 		}
-		w.Crash(m, world.KeepsSome, what)
-		m.Excused = true
-		w.Empty(m, what)
-		w.After(w.UpTo(2*time.Second), func() { w.Start(m) })
+		w.Crash(m, world.KeepUnsyncedPrefix, what)
+		m.MayExit = true
+		w.ReplaceDisk(m, what)
+		w.After(w.RandDuration(2*time.Second), func() { w.Start(m) })
 		w.After(3*time.Second, func() { w.declareLost(m) })
 	}}
 }
@@ -120,12 +120,12 @@ func (w *scene) declareLost(m *world.Machine) {
 	if now, err := m.Disk.Store.Node(); lost == nil || err == nil && now.Incarnation == lost.Incarnation {
 		return // the old one was of no member any more
 	}
-	w.Within(p, func() {
+	w.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
 			r, err := p.Node.Submit(ctx, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID, Incarnation: lost.Incarnation}})
-			w.Note(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
+			w.Tracef(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
 			if err != nil {
 				w.After(time.Second, func() { w.declareLost(m) })
 			}
@@ -136,9 +136,9 @@ func (w *scene) declareLost(m *world.Machine) {
 // newest returns the process of another machine that serves clients and has the newest metadata,
 // nil if there is none.
 func (w *scene) newest(than *world.Machine) (p *world.Process) {
-	for _, other := range w.Up() {
+	for _, other := range w.RunningMachines() {
 		q := other.Process
-		if other != than && q.Node != nil && q.Open && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
+		if other != than && q.Node != nil && q.Serving && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
 			p = q
 		}
 	}
@@ -149,13 +149,13 @@ func (w *scene) newest(than *world.Machine) (p *world.Process) {
 // a cluster.
 func intruder(w *scene, d time.Duration) Fault {
 	const id metadata.NodeID = 90
-	other := w.Order[w.Pick(len(w.Order))]
+	other := w.NodeIDs[w.RandIntN(len(w.NodeIDs))]
 	return Fault{What: fmt.Sprintf("a node n%d starts that takes n%d for its only peer", id, other), For: d,
 		begin: func(w *scene) {
 			if w.Machines[id] != nil {
 				return
 			}
-			m := &world.Machine{ID: id, Disk: world.NewDisk(), Excused: true, Intruder: true, Peers: map[metadata.NodeID]transport.Address{
+			m := &world.Machine{ID: id, Disk: world.NewDisk(), MayExit: true, Misconfigured: true, Peers: map[metadata.NodeID]transport.Address{
 				id: {Control: "n90:9093", Bulk: "n90:9095"}, other: w.Machines[other].Peers[other],
 			}}
 			w.Machines[id] = m
@@ -163,8 +163,8 @@ func intruder(w *scene, d time.Duration) Fault {
 		},
 		end: func(w *scene) {
 			if m := w.Machines[id]; m != nil {
-				m.Gone = true
-				w.Crash(m, world.KeepsNone, "it leaves")
+				m.Retired = true
+				w.Crash(m, world.LoseUnsynced, "it leaves")
 			}
 		},
 	}
@@ -175,13 +175,13 @@ func intruder(w *scene, d time.Duration) Fault {
 // (message.timestamp.after.max.ms), so no record is refused for it.
 func setClock(w *scene, n metadata.NodeID, d time.Duration) Fault {
 	most := 20 * time.Second
-	if w.Chance(2) {
+	if w.OneIn(2) {
 		most = time.Hour
 	}
-	by := w.UpTo(most) - most/2
+	by := w.RandDuration(most) - most/2
 	return Fault{What: fmt.Sprintf("the clock of n%d is set %s off", n, by.Round(time.Millisecond)), For: d,
 		begin: func(w *scene) {
 			w.Machines[n].Skew = by
-			w.Wandered(by)
+			w.OnClockSkew(by)
 		}, end: func(w *scene) { w.Machines[n].Skew = by / 1000 }}
 }

@@ -19,7 +19,7 @@ func Minimise(o world.Options, failed Report, tries int) (world.Options, Report)
 			size /= 2
 		}
 	}
-	m.options.Story = true
+	m.options.Trace = true
 	return m.options, Run(m.options)
 }
 
@@ -73,7 +73,7 @@ func (m *minimiser) drop(parts []int) bool {
 	}
 	m.tries--
 	o := m.options
-	o.Without = append(slices.Clone(o.Without), parts...)
+	o.Exclude = append(slices.Clone(o.Exclude), parts...)
 	r := Run(o)
 	if len(r.Violations) == 0 || r.Violations[0].Invariant != m.want {
 		return false

@@ -19,25 +19,25 @@ func (w *scene) operating() []Fault {
 		return nil
 	}
 	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas}
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		c.Members = append(c.Members, int(id))
 	}
 	if n := w.Options.Operations; n > 0 {
 		return w.arranged(opsplan.Plan(w.Random, c, n, opsplan.Names()))
 	}
-	if w.Chance(3) && !w.kind.restless {
+	if w.OneIn(3) && !w.kind.restless {
 		return nil
 	}
-	gap := (10*time.Second + w.UpTo(30*time.Second)) * time.Duration(w.Pace)
+	gap := (10*time.Second + w.RandDuration(30*time.Second)) * time.Duration(w.TimeScale)
 	// faults do the rest
 	kinds := []string{"join", "decommission", "cancel", "maintenance", "reassign", "readers"}
 	if w.kind.restless {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
-	plan := w.arranged(opsplan.Plan(w.Random, c, int(w.Options.For/gap), kinds))
+	plan := w.arranged(opsplan.Plan(w.Random, c, int(w.Options.Duration/gap), kinds))
 	for i := range plan {
-		plan[i].At = 6*time.Second + gap*time.Duration(i) + w.UpTo(gap)
+		plan[i].At = 6*time.Second + gap*time.Duration(i) + w.RandDuration(gap)
 	}
 	return plan
 }
@@ -48,13 +48,13 @@ func (w *scene) arranged(ops []opsplan.Operation) (plan []Fault) {
 		w.operated = true
 		id := metadata.NodeID(op.Node)
 		if op.Kind == "join" {
-			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, Joins: true}
+			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
 		plan = append(plan, Fault{At: never, What: "an operator's " + op.String(), operation: &op, begin: func(w *scene) {
 			w.Spawn("operator", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, patience: briefly}
 				err := o.perform(op)
-				w.Note(w.Clients, "an operator's %s: %v", op, err)
+				w.Tracef(w.Clients, "an operator's %s: %v", op, err)
 			})
 		}})
 	}
@@ -67,18 +67,18 @@ func (w *scene) operate(plan []Fault) {
 	over := false
 	w.Spawn("operator", func(c *clients.Client) {
 		o := &operator{Client: c, world: w, thorough: true, patience: thoroughly}
-		for c.IDs[clients.MainTopic] == [16]byte{} {
-			c.Refresh()
+		for c.TopicIDs[clients.MainTopic] == [16]byte{} {
+			c.RefreshMetadata()
 			c.Wait(time.Second)
 		}
 		for i := range plan {
-			if f := &plan[i]; !w.Left(f.Number) {
+			if f := &plan[i]; !w.IsExcluded(f.Number) {
 				f.At = time.Duration(w.Now)
-				w.Event(w.Clients, "operation")
-				w.Note(w.Clients, "OPERATION %s", *f)
+				w.RecordEvent(w.Clients, "operation")
+				w.Tracef(w.Clients, "OPERATION %s", *f)
 				o.must(f.What, o.perform(*f.operation))
 				// some begin while what the one before has brought about is not yet over
-				o.Rest(2 * time.Second)
+				o.SleepUpTo(2 * time.Second)
 				o.must("calm after "+f.String(), o.until(o.calm))
 			}
 		}
@@ -88,7 +88,7 @@ func (w *scene) operate(plan []Fault) {
 		o.must("an even cluster at the end", o.until(o.even))
 		over = true
 	})
-	for !over && !w.Over {
+	for !over && !w.Stopped {
 		w.Run(w.Now.Plus(time.Second))
 	}
 }
@@ -96,9 +96,9 @@ func (w *scene) operate(plan []Fault) {
 // must ends the world if something did not come about. In a plan that parts were left out of, some
 // is impossible: it is refused.
 func (o *operator) must(what string, err error) {
-	if w := o.world; err != nil && !(refused(err) && len(w.Options.Without) > 0) {
+	if w := o.world; err != nil && !(refused(err) && len(w.Options.Exclude) > 0) {
 		w.survey()
-		w.Violate(world.Converges, "%s: %v", what, err)
+		w.ReportViolation(world.Converges, "%s: %v", what, err)
 	}
 }
 

@@ -58,26 +58,26 @@ func (o *operator) finally(f func() error) error {
 // order has another node than one do something, as its endpoint for operators does.
 func (o *operator) order(but metadata.NodeID, f func(context.Context, *node.Node) error) error {
 	w := o.world
-	up := slices.DeleteFunc(w.Up(), func(m *world.Machine) bool { return m.ID == but || m.Process.Node == nil || !m.Process.Open })
+	up := slices.DeleteFunc(w.RunningMachines(), func(m *world.Machine) bool { return m.ID == but || m.Process.Node == nil || !m.Process.Serving })
 	if len(up) == 0 {
 		return clients.ErrRefused
 	}
-	p := up[w.Pick(len(up))].Process
+	p := up[w.RandIntN(len(up))].Process
 	done := make(chan struct{})
 	var answer error
-	p.After(world.LatencyLeast+w.UpTo(world.LatencyMore), func() {
+	p.After(world.MinLatency+w.RandDuration(world.MaxJitter), func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, orderTime)
 			defer cancel()
 			err := f(ctx, p.Node)
-			w.After(world.LatencyLeast+w.UpTo(world.LatencyMore), func() {
+			w.After(world.MinLatency+w.RandDuration(world.MaxJitter), func() {
 				answer = err
 				close(done)
 			})
 		})
 	})
 	if o.Wait(orderTime+time.Second, done) < 0 {
-		return clients.ErrLate
+		return clients.ErrTimeout
 	}
 	return answer
 }
@@ -97,19 +97,19 @@ func (o *operator) perform(op opsplan.Operation) error {
 	m := o.world.Machines[metadata.NodeID(op.Node)]
 	switch op.Kind {
 	case "join":
-		o.world.Arrive(m)
+		o.world.AddMachine(m)
 		return o.finally(func() error { return o.serves(m) })
 	case "decommission":
 		return o.decommission(m)
 	case "cancel":
 		return o.cancel(m, op.Duration)
 	case "lose":
-		o.world.Bury(m, "it dies for good")
+		o.world.Retire(m, "it dies for good")
 		return o.decommission(m)
 	case "replace":
 		return o.replace(m)
 	case "kill":
-		o.world.Crash(m, world.KeepsSome, "it is killed")
+		o.world.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
 		o.Wait(op.Duration)
 		o.world.Start(m)
 		return nil
@@ -135,7 +135,7 @@ func (o *operator) perform(op opsplan.Operation) error {
 }
 
 func (o *operator) serves(m *world.Machine) error {
-	if m.Process == nil || !m.Process.Open {
+	if m.Process == nil || !m.Process.Serving {
 		return fmt.Errorf("%s does not serve clients", m.Name())
 	}
 	return nil
@@ -143,12 +143,12 @@ func (o *operator) serves(m *world.Machine) error {
 
 // decommission has a node, dead or alive, emptied and removed. A live one ends then.
 func (o *operator) decommission(m *world.Machine) error {
-	m.Leaves = true
+	m.Decommissioning = true
 	if err := o.command(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
 	return o.finally(func() error {
-		if !m.Gone {
+		if !m.Retired {
 			return fmt.Errorf("%s was to be emptied, and is still there", m.Name())
 		}
 		return o.order(m.ID, func(_ context.Context, n *node.Node) error {
@@ -162,40 +162,40 @@ func (o *operator) decommission(m *world.Machine) error {
 
 // cancel has a node stay that was told to leave. If it has left already, it joins anew.
 func (o *operator) cancel(m *world.Machine, after time.Duration) error {
-	m.Leaves = true
+	m.Decommissioning = true
 	if err := o.command(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
 	o.Wait(after)
 	err := o.until(func() error {
-		if m.Gone {
+		if m.Retired {
 			return nil
 		}
 		return o.order(nobody, func(ctx context.Context, n *node.Node) error {
 			return n.SubmitAdminCommand(ctx, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID, Cancel: true}})
 		})
 	})
-	if err != nil || !m.Gone {
+	if err != nil || !m.Retired {
 		return err
 	}
-	o.world.Empty(m, "it was removed, and joins anew")
-	m.Gone, m.Joins = false, true
+	o.world.ReplaceDisk(m, "it was removed, and joins anew")
+	m.Retired, m.UseJoin = false, true
 	o.world.Start(m)
 	return nil
 }
 
 // replace gives a node another disk.
 func (o *operator) replace(m *world.Machine) error {
-	o.world.Crash(m, world.KeepsNone, "its disk dies")
-	m.Excused = true
-	o.world.Empty(m, "its disk was replaced")
+	o.world.Crash(m, world.LoseUnsynced, "its disk dies")
+	m.MayExit = true
+	o.world.ReplaceDisk(m, "its disk was replaced")
 	err := o.command(m.ID, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID}})
 	o.world.Start(m)
 	if err != nil {
 		return err
 	}
 	err = o.finally(func() error { return o.serves(m) })
-	m.Excused = !o.thorough
+	m.MayExit = !o.thorough
 	return err
 }
 
@@ -273,7 +273,7 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	}
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	answer, err := o.Ask(o.Anyone(), r)
+	answer, err := o.Request(o.RandomNode(), r)
 	if err != nil {
 		return err
 	}

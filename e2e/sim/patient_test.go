@@ -38,7 +38,7 @@ func (p *patient) live() {
 func (p *patient) find() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, "patients"
-	answer, err := p.Ask(p.Anyone(), r)
+	answer, err := p.Request(p.RandomNode(), r)
 	if err != nil || answer.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
 	}
@@ -99,7 +99,7 @@ func (p *patient) commit() bool {
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic, t.Partitions = clients.MainTopic, []kmsg.OffsetCommitRequestTopicPartition{kmsg.NewOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
-	answer, err := p.Ask(p.coordinator, r)
+	answer, err := p.Request(p.coordinator, r)
 	if err != nil || !p.told(answer.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
 		return false
 	}
@@ -110,7 +110,7 @@ func (p *patient) commit() bool {
 func (p *patient) beat() bool {
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.Generation, r.MemberID = 3, "patients", p.generation, p.id
-	answer, err := p.Ask(p.coordinator, r)
+	answer, err := p.Request(p.coordinator, r)
 	return err == nil && p.told(answer.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
@@ -120,9 +120,9 @@ func (p *patient) beat() bool {
 func TestAGroupGetsOnWhileNodesDie(t *testing.T) {
 	longtest.Require(t)
 	for seed := range uint64(3) {
-		r := run(world.Options{Seed: seed, World: "plain", Without: everybody()}, func(w *scene) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
 			w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}
-			w.Pace = 1
+			w.TimeScale = 1
 			w.begun()
 			w.Run(world.Instant(15 * time.Second))
 			members := make([]*patient, 3)
@@ -135,8 +135,8 @@ func TestAGroupGetsOnWhileNodesDie(t *testing.T) {
 				if i == 40 {
 					come(2)
 				}
-				m := w.Machines[w.Order[i%len(w.Order)]]
-				w.Crash(m, world.KeepsSome, "it is killed")
+				m := w.Machines[w.NodeIDs[i%len(w.NodeIDs)]]
+				w.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
 				w.After(time.Second, func() { w.Start(m) })
 				w.Run(w.Now.Plus(3 * time.Second))
 			}

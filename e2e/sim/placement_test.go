@@ -22,9 +22,9 @@ func TestPlacementBalancesConcurrentCreation(t *testing.T) {
 	for seed := range uint64(3) {
 		runPlacement(t, seed, func(w *scene) {
 			for partitions := 1; partitions <= 2; partitions++ {
-				w.After(0, func() { w.growTopics(w.Order, partitions) })
+				w.After(0, func() { w.growTopics(w.NodeIDs, partitions) })
 				w.Run(w.Now.Plus(10 * time.Second))
-				w.checkInitialPlacement(t, w.Order, partitions)
+				w.checkInitialPlacement(t, w.NodeIDs, partitions)
 			}
 		})
 	}
@@ -34,8 +34,8 @@ func TestPlacementBalancesConcurrentCreation(t *testing.T) {
 func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 	for seed, created := range []int{0, 1, concurrentTopics / 2} {
 		runPlacement(t, uint64(seed), func(w *scene) {
-			leader := w.Machines[w.Up()[0].Process.Node.MetaLeader()]
-			survivors := slices.DeleteFunc(slices.Clone(w.Order), func(id metadata.NodeID) bool {
+			leader := w.Machines[w.RunningMachines()[0].Process.Node.MetaLeader()]
+			survivors := slices.DeleteFunc(slices.Clone(w.NodeIDs), func(id metadata.NodeID) bool {
 				return id == leader.ID
 			})
 			w.After(0, func() { w.growTopics(survivors, 1) })
@@ -43,7 +43,7 @@ func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 			for len(leader.Process.Node.Image().Topics) < created && w.Now < deadline {
 				w.Run(w.Now.Plus(50 * time.Microsecond))
 			}
-			w.Crash(leader, world.KeepsSome, "metadata leader crashes during topic creation")
+			w.Crash(leader, world.KeepUnsyncedPrefix, "metadata leader crashes during topic creation")
 			w.Run(w.Now.Plus(20 * time.Second))
 			for _, id := range survivors {
 				if got := len(w.Machines[id].Process.Node.Image().Topics); got != concurrentTopics {
@@ -56,9 +56,9 @@ func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 
 // runPlacement runs test on an idle five-node cluster.
 func runPlacement(t *testing.T, seed uint64, test func(*scene)) {
-	r := run(world.Options{Seed: seed, World: "five", Nodes: 5}, func(w *scene) []Fault {
-		w.Pace = 1
-		for _, id := range w.Order {
+	r := run(world.Options{Seed: seed, Scenario: "five", Nodes: 5}, func(w *scene) []Fault {
+		w.TimeScale = 1
+		for _, id := range w.NodeIDs {
 			w.Start(w.Machines[id])
 		}
 		w.Run(world.Instant(15 * time.Second))
@@ -87,12 +87,12 @@ func (w *scene) growTopics(nodes []metadata.NodeID, partitions int) {
 		}
 		w.Spawn(fmt.Sprint(name, "-", partitions), func(c *clients.Client) {
 			for {
-				c.Ask(node, request)
+				c.Request(node, request)
 				topic := w.Machines[node].Process.Node.Image().Topics[name]
 				if topic != nil && len(topic.Partitions) == partitions {
 					return
 				}
-				c.Rest(100 * time.Millisecond)
+				c.SleepUpTo(100 * time.Millisecond)
 			}
 		})
 	}

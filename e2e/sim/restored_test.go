@@ -27,10 +27,10 @@ func TestDisksSavedOneAfterTheOther(t *testing.T) {
 
 func restoreAll(t *testing.T, seed uint64) {
 	t.Helper()
-	r := run(world.Options{Seed: seed, World: "plain"}, func(w *scene) []Fault {
+	r := run(world.Options{Seed: seed, Scenario: "plain"}, func(w *scene) []Fault {
 		w.begun()
-		w.Pace = 1
-		for w.Checks.Cluster == "" {
+		w.TimeScale = 1
+		for w.Checks.ClusterID == "" {
 			w.Run(w.Now.Plus(100 * time.Millisecond))
 		}
 		w.Run(w.Now.Plus(10 * time.Second))
@@ -44,8 +44,8 @@ func restoreAll(t *testing.T, seed uint64) {
 		}
 		stop := func(why string) {
 			for _, m := range w.Members() {
-				w.Crash(m, world.KeepsSome, why)
-				m.Excused = true
+				w.Crash(m, world.KeepUnsyncedPrefix, why)
+				m.MayExit = true
 			}
 		}
 		start := func(howLong time.Duration) {
@@ -64,7 +64,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		for m, copied := range saved {
 			before := m.Disk.Store.Backup()
 			m.Disk.Store.RestoreBackup(copied)
-			w.Loses(m, before, "its disk is an older copy")
+			w.RecordStateLoss(m, before, "its disk is an older copy")
 		}
 		start(30 * time.Second)
 		if n := condemned(); n > 0 {
@@ -79,11 +79,11 @@ func restoreAll(t *testing.T, seed uint64) {
 			}
 			m.Disk.Store.Sync(m.Disk.Store.Pending())
 		}
-		w.Rewind()
+		w.ResetHistory()
 		start(10 * time.Second)
 		w.topic("after") // under ids that no disk has seen
 		why := w.unrest()
-		for ; why != "" && !w.Over && w.Now < stopped.Plus(clients.Resting); why = w.unrest() {
+		for ; why != "" && !w.Stopped && w.Now < stopped.Plus(clients.Resting); why = w.unrest() {
 			w.Run(w.Now.Plus(time.Second))
 		}
 		if n := condemned(); n > 0 || why != "" {
@@ -113,11 +113,11 @@ func (w *scene) topic(name string) {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
 		for !made() {
-			c.Ask(c.Anyone(), r)
-			c.Rest(time.Second)
+			c.Request(c.RandomNode(), r)
+			c.SleepUpTo(time.Second)
 		}
 	})
-	for !made() && !w.Over {
+	for !made() && !w.Stopped {
 		w.Run(w.Now.Plus(time.Second))
 	}
 }

@@ -73,7 +73,7 @@ func run(o world.Options, live func(*scene) []Fault) Report {
 	w.end()
 	return Report{
 		Seed: o.Seed, World: w.kind.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), Ends: w.Ended(),
-		Nodes: w.Options.Nodes, For: w.Options.For, Plan: plan, Clients: w.names(), Violations: w.Violations, Story: w.Story,
+		Nodes: w.Options.Nodes, For: w.Options.Duration, Plan: plan, Clients: w.names(), Violations: w.Violations, Story: w.Trace,
 	}
 }
 
@@ -107,14 +107,14 @@ func (w *scene) live() []Fault {
 	if w.Options.Operations > 0 {
 		w.operate(plan)
 	} else {
-		w.Run(world.Instant(w.Options.For))
+		w.Run(world.Instant(w.Options.Duration))
 	}
-	if !w.Over {
+	if !w.Stopped {
 		w.heal()
 		for _, f := range plan {
-			if f.late && !w.Left(f.Number) {
-				w.Event(w.Clients, "late fault")
-				w.Note(w.Clients, "FAULT %s", f)
+			if f.late && !w.IsExcluded(f.Number) {
+				w.RecordEvent(w.Clients, "late fault")
+				w.Tracef(w.Clients, "FAULT %s", f)
 				f.begin(w)
 			}
 		}
@@ -128,8 +128,8 @@ func (w *scene) begun() {
 	if w.kind.young {
 		w.birth()
 	} else {
-		for _, id := range w.Order {
-			w.After(w.UpTo(2*time.Second), func() { w.Start(w.Machines[id]) })
+		for _, id := range w.NodeIDs {
+			w.After(w.RandDuration(2*time.Second), func() { w.Start(w.Machines[id]) })
 		}
 	}
 	w.crowd()
@@ -137,18 +137,18 @@ func (w *scene) begun() {
 
 // end kills everything.
 func (w *scene) end() {
-	for _, m := range w.Up() {
-		m.Process.End()
+	for _, m := range w.RunningMachines() {
+		m.Process.Kill()
 		m.Process = nil
 	}
-	w.Clients.End()
-	w.End()
+	w.Clients.Kill()
+	w.Close()
 }
 
 // has reports whether a client of this world is there, and was not left out.
 func (w *scene) has(client string) bool {
 	i := slices.Index(w.names(), client)
-	return i >= 0 && !w.Left(-1-i)
+	return i >= 0 && !w.IsExcluded(-1-i)
 }
 
 func (w *scene) names() (all []string) {
@@ -163,7 +163,7 @@ func (w *scene) crowd() {
 	w.Spawn("setup", func(c *clients.Client) {
 		w.Begin(c)
 		for i, member := range w.kind.crew {
-			if !w.Left(-1 - i) {
+			if !w.IsExcluded(-1 - i) {
 				w.Spawn(member.name, member.do)
 			}
 		}
@@ -172,21 +172,21 @@ func (w *scene) crowd() {
 
 // heal ends every fault.
 func (w *scene) heal() {
-	w.Event(w.Clients, "everything is healed")
+	w.RecordEvent(w.Clients, "everything is healed")
 	w.Healed = true
-	clear(w.Network.Cut)
+	clear(w.Network.Blocked)
 	w.Network.Noise = nil
 	w.Deaf = 0
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		m := w.Machines[id]
-		m.Disk.Slow, m.Disk.Tears = false, false
-		m.Disk.Fill(false)
+		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
+		m.Disk.SetFull(false)
 		if m.Process != nil {
 			w.goOn(m.Process)
 		}
 		w.Start(m)
 	}
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		w.watchAll(id)
 	}
 	if m := w.resting; m != nil {
@@ -200,7 +200,7 @@ func (w *scene) heal() {
 func (w *scene) converge() {
 	w.served()
 	w.Quiet = true
-	w.Run(w.Now.Plus(2 * clients.Patience)) // clients end
+	w.Run(w.Now.Plus(2 * clients.RequestTimeout)) // clients end
 	if !w.rests() {
 		return
 	}
@@ -213,21 +213,21 @@ func (w *scene) converge() {
 	}
 	w.verify()
 	w.WaitForResponses()
-	w.GivenBack()
+	w.CheckResourcesReleased()
 	w.CleanedInTheEnd()
 }
 
 // rests waits until everything is at rest; false if it does not come to that.
 func (w *scene) rests() bool {
 	until, why := w.Now.Plus(clients.Resting), w.unrest()
-	for ; why != "" && !w.Over && w.Now < until; why = w.unrest() {
+	for ; why != "" && !w.Stopped && w.Now < until; why = w.unrest() {
 		w.Run(w.Now.Plus(500 * time.Millisecond))
 	}
-	if why != "" && !w.Over {
+	if why != "" && !w.Stopped {
 		w.survey()
-		w.Violate(world.Converges, "%s", why)
+		w.ReportViolation(world.Converges, "%s", why)
 	}
-	return why == "" && !w.Over
+	return why == "" && !w.Stopped
 }
 
 // served gives clients the time to go on, and the group that to balance: what of it is gone is so
@@ -238,9 +238,9 @@ func (w *scene) served() {
 	members := w.has("member-a") || w.has("member-b")
 	for w.Topic && members && w.Assigned < healed {
 		if w.Now > healed.Plus(clients.Resting) {
-			w.Violate(world.Converges, "no member of the group was given its partitions since everything is healed, for %s", clients.Resting)
+			w.ReportViolation(world.Converges, "no member of the group was given its partitions since everything is healed, for %s", clients.Resting)
 		}
-		if w.Over {
+		if w.Stopped {
 			return
 		}
 		w.Run(w.Now.Plus(time.Second))
@@ -249,16 +249,16 @@ func (w *scene) served() {
 
 // survey writes into the story what every replica shows.
 func (w *scene) survey() {
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		image := m.Process.Node.Image()
 		for _, s := range slices.Sorted(maps.Keys(w.Checks.RaftGroups)) {
 			if ref := m.Process.Node.Replica(s); ref != nil {
 				v := ref.View()
-				w.Note(m.Process, "shard %d: replica %d, role %d in epoch %d, leader %d, shows %d to %d, entry %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
+				w.Tracef(m.Process, "shard %d: replica %d, role %d in epoch %d, leader %d, shows %d to %d, entry %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
 					v.LogStart, v.HighWatermark, v.Applied(), v.Conf)
 			}
 			if p := image.RaftGroup(s); p != nil {
-				w.Note(m.Process, "shard %d in its image: %+v", s, *p)
+				w.Tracef(m.Process, "shard %d in its image: %+v", s, *p)
 			}
 		}
 	}
@@ -271,9 +271,9 @@ func (w *scene) unrest() string {
 		switch {
 		case p == nil || p.Node == nil:
 			return fmt.Sprintf("%s is down", m.Name())
-		case p.Node.Status().Quarantined > 0 && !m.Excused:
+		case p.Node.Status().Quarantined > 0 && !m.MayExit:
 			return fmt.Sprintf("%s has a replica in quarantine", m.Name())
-		case !p.Open:
+		case !p.Serving:
 			return fmt.Sprintf("%s does not serve clients", m.Name())
 		}
 	}
@@ -325,7 +325,7 @@ func (w *scene) uneven(s storage.RaftGroupID, replicas map[storage.ReplicaID]met
 				return fmt.Sprintf("shard %d is in the middle of a change of members: %v", s, conf)
 			}
 		}
-		if w.OutOfService(r) {
+		if w.IsReplicaCorrupt(r) {
 			continue // what is damaged and was not read yet may still lead
 		}
 		if ref == nil {

@@ -28,7 +28,7 @@ func TestSeeds(t *testing.T) {
 		count = 6
 	}
 	for seed := range seeds(count) {
-		r := Run(world.Options{Seed: seed, For: 2 * time.Minute})
+		r := Run(world.Options{Seed: seed, Duration: 2 * time.Minute})
 		acked += r.Acked
 		commits += r.Commits
 		simulated += r.Simulated
@@ -82,10 +82,10 @@ func many(n uint64) (all []uint64) {
 func TestASeedRepeats(t *testing.T) {
 	var before Report
 	for seed := uint64(100); seed < 107; seed++ {
-		o := world.Options{Seed: seed, For: time.Minute}
+		o := world.Options{Seed: seed, Duration: time.Minute}
 		switch {
 		case seed == 106:
-			o.World = "transactions"
+			o.Scenario = "transactions"
 		case seed >= 104:
 			o.Operations = 25
 		}
@@ -97,7 +97,7 @@ func TestASeedRepeats(t *testing.T) {
 			t.Errorf("seeds %d and %d have the same hash", before.Seed, seed)
 		}
 		before = a
-		o.Story = true
+		o.Trace = true
 		if told := Run(o); told.Hash != a.Hash || len(told.Story) == 0 {
 			t.Errorf("seed %d: the hash is %x with the story and %x without", seed, told.Hash, a.Hash)
 		}
@@ -106,9 +106,9 @@ func TestASeedRepeats(t *testing.T) {
 
 // TestWithoutLeavesOut: a plan without its faults and clients is still the same plan.
 func TestWithoutLeavesOut(t *testing.T) {
-	o := world.Options{Seed: 3, For: time.Minute, Story: true}
+	o := world.Options{Seed: 3, Duration: time.Minute, Trace: true}
 	all := Run(o)
-	o.Without = all.parts()
+	o.Exclude = all.parts()
 	none := Run(o)
 	if len(none.Plan) != len(all.Plan) || len(all.Plan) == 0 || none.Acked != 0 {
 		t.Errorf("%d faults planned, then %d; %d records acknowledged without clients", len(all.Plan), len(none.Plan), none.Acked)

@@ -24,13 +24,13 @@ type retentionScene struct {
 }
 
 func runRetentionScene(t *testing.T, replicas int16, test func(retentionScene)) {
-	r := run(world.Options{Seed: 1, World: "plain", Without: everybody()}, func(w *scene) []Fault {
-		w.Settings, w.Pace = map[string]string{"log.retention.check.interval.ms": "500"}, 1
+	r := run(world.Options{Seed: 1, Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+		w.Settings, w.TimeScale = map[string]string{"log.retention.check.interval.ms": "500"}, 1
 		w.begun()
 		s := retentionScene{scene: w, t: t}
 		s.advance(8 * time.Second)
-		s.metaLeader = w.Up()[0].Process.Node.MetaLeader()
-		s.follower = w.Order[(slices.Index(w.Order, s.metaLeader)+1)%len(w.Order)]
+		s.metaLeader = w.RunningMachines()[0].Process.Node.MetaLeader()
+		s.follower = w.NodeIDs[(slices.Index(w.NodeIDs, s.metaLeader)+1)%len(w.NodeIDs)]
 		s.request(s.metaLeader, &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
 			{Topic: crowdedTopic, NumPartitions: 3, ReplicationFactor: replicas},
 		}})
@@ -55,13 +55,13 @@ func (s retentionScene) request(to metadata.NodeID, r kmsg.Request) (response km
 	done := false
 	send := func(c *clients.Client) {
 		var err error
-		if response, err = c.Ask(to, r); err != nil {
+		if response, err = c.Request(to, r); err != nil {
 			s.t.Logf("%T to node %d: %v", r, to, err)
 		}
 		done = true
 	}
 	s.After(0, func() { s.Spawn("client", send) })
-	for !done && !s.Over {
+	for !done && !s.Stopped {
 		s.advance(10 * time.Millisecond)
 	}
 	return response
@@ -97,8 +97,8 @@ func (s retentionScene) produceToAll() {
 
 // sever cuts the link between two nodes if by is 1, and restores it if by is -1.
 func (s retentionScene) sever(a, b metadata.NodeID, by int) {
-	s.Sever(a, b, by)
-	s.Sever(b, a, by)
+	s.AdjustBlockCount(a, b, by)
+	s.AdjustBlockCount(b, a, by)
 }
 
 func (s retentionScene) followerLeads() bool {
@@ -161,7 +161,7 @@ func TestBriefMetadataLagCausesNoFailover(t *testing.T) {
 func TestMetadataChecksTolerateOverload(t *testing.T) {
 	runRetentionScene(t, 3, func(s retentionScene) {
 		before := s.leaders()
-		s.TurnCost = 50 * time.Millisecond
+		s.BatchCost = 50 * time.Millisecond
 		for i := range 30 {
 			s.configure("retention.ms", strconv.Itoa(6000+i))
 			s.advance(2 * time.Second)
@@ -177,8 +177,8 @@ func TestMetadataChecksTolerateOverload(t *testing.T) {
 func TestMetadataQuorumLossSuspendsDeletionButNotService(t *testing.T) {
 	runRetentionScene(t, 1, func(s retentionScene) {
 		severAll := func(by int) {
-			for i, id := range s.Order {
-				s.sever(id, s.Order[(i+1)%len(s.Order)], by)
+			for i, id := range s.NodeIDs {
+				s.sever(id, s.NodeIDs[(i+1)%len(s.NodeIDs)], by)
 			}
 		}
 		// Retention by size, unlike retention by time, does not depend on the clocks of peers.

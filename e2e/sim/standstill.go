@@ -30,7 +30,7 @@ func (w *scene) goOn(p *world.Process) {
 	p.Paused = false
 	for _, e := range p.Delayed {
 		e.At = w.Now
-		w.Agenda.Add(e)
+		w.Events.Add(e)
 	}
 	p.Delayed = nil
 	if p.Alive {
@@ -39,10 +39,10 @@ func (w *scene) goOn(p *world.Process) {
 }
 
 func (w *scene) watchAll(n metadata.NodeID) {
-	for _, other := range w.Order {
+	for _, other := range w.NodeIDs {
 		if other != n {
-			w.WatchLink(n, other)
-			w.WatchLink(other, n)
+			w.SchedulePeerCheck(n, other)
+			w.SchedulePeerCheck(other, n)
 		}
 	}
 }
@@ -69,14 +69,14 @@ func (w *scene) shutDown(m *world.Machine, wanted func() bool) {
 	if p == nil || p.Node == nil || p.Paused {
 		return
 	}
-	w.Within(p, func() {
+	w.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
 			p.Node.Drain(ctx)
 			w.After(0, func() {
 				if p.Alive {
-					w.Crash(m, world.KeepsSome, "it was shut down")
+					w.Crash(m, world.KeepUnsyncedPrefix, "it was shut down")
 					if w.Healed || wanted() {
 						w.After(time.Second, func() { w.Start(m) })
 					}

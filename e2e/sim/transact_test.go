@@ -16,7 +16,7 @@ func TestTransactions(t *testing.T) {
 	longtest.Require(t)
 	ends := map[history.TxnOutcome]int{}
 	for seed := range seeds(3) {
-		r := Run(world.Options{Seed: seed, World: "transactions", For: time.Minute})
+		r := Run(world.Options{Seed: seed, Scenario: "transactions", Duration: time.Minute})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)
 		}
@@ -36,7 +36,7 @@ func TestTransactionsWhereOffsetsExpire(t *testing.T) {
 	for _, kind := range []string{"many+transactions", "scant+transactions"} {
 		committed := 0
 		for seed := range seeds(1) {
-			r := Run(world.Options{Seed: seed, World: kind, For: 90 * time.Second})
+			r := Run(world.Options{Seed: seed, Scenario: kind, Duration: 90 * time.Second})
 			for _, v := range r.Violations {
 				t.Errorf("%s, seed %d: %v", kind, seed, v)
 			}
@@ -53,12 +53,12 @@ func TestTransactionsWhereOffsetsExpire(t *testing.T) {
 // transaction ends there, too, and committed readers go on.
 func TestAPartitionIsAwayForAnHour(t *testing.T) {
 	longtest.Require(t)
-	r := run(world.Options{Seed: 1, World: "transactions", Nodes: 3, For: 30 * time.Second}, func(w *scene) []Fault {
-		w.Pace, w.Replicas = 1, 1
+	r := run(world.Options{Seed: 1, Scenario: "transactions", Nodes: 3, Duration: 30 * time.Second}, func(w *scene) []Fault {
+		w.TimeScale, w.Replicas = 1, 1
 		w.begun()
 		w.Run(world.Instant(30 * time.Second))
 		m := w.Machines[2]
-		w.Crash(m, world.KeepsNone, "it is away for an hour")
+		w.Crash(m, world.LoseUnsynced, "it is away for an hour")
 		w.Run(w.Now.Plus(time.Hour))
 		held := ""
 		w.Spawn("observer", func(c *clients.Client) { held = c.Unfinished() })

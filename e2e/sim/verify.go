@@ -36,7 +36,7 @@ func (w *scene) verify() {
 	h := w.History
 	h.Sends = keptSends(h.Sends, starts)
 	for _, v := range history.Check(h, final) {
-		w.Violate(world.Kept, "%v", v)
+		w.ReportViolation(world.NoDataLoss, "%v", v)
 	}
 }
 
@@ -58,7 +58,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 	var first []byte
 	start, from := int64(-1), metadata.NodeID(-1)
 	for _, r := range part.Replicas {
-		if w.OutOfService(r.ID) {
+		if w.IsReplicaCorrupt(r.ID) {
 			continue
 		}
 		v := w.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
@@ -72,7 +72,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 		case from < 0:
 			first, start, from = all, v.LogStart, r.Node
 		case !bytes.Equal(first, all):
-			w.Violate(world.SameBytes, "%s-%d differs between n%d and n%d", p.Topic, p.Number, from, r.Node)
+			w.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d", p.Topic, p.Number, from, r.Node)
 		}
 	}
 	for offset, value := range w.At[p] {
@@ -90,8 +90,8 @@ func (w *scene) readAll(p clients.Partition, v *replica.View, n metadata.NodeID)
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
 			s, _ := w.Machines[n].Disk.Store.State(memory.Live, v.Replica)
-			w.Note(w.Clients, "view %+v state %+v", v, s)
-			w.Violate(world.Kept, "%s-%d cannot be read at offset %d on n%d: %v", p.Topic, p.Number, offset, n, err)
+			w.Tracef(w.Clients, "view %+v state %+v", v, s)
+			w.ReportViolation(world.NoDataLoss, "%s-%d cannot be read at offset %d on n%d: %v", p.Topic, p.Number, offset, n, err)
 			return nil, false
 		}
 		for _, c := range chunks {

@@ -20,15 +20,15 @@ const autoTopics = "auto"
 func impatient(c *clients.Client) {
 	w := c.World
 	for n := 0; !w.Quiet; n++ {
-		c.Send(c.Anyone(), asksFor(fmt.Sprintf("%s%d", autoTopics, w.Pick(3))))
+		c.Send(c.RandomNode(), asksFor(fmt.Sprintf("%s%d", autoTopics, w.RandIntN(3))))
 		r := kmsg.NewPtrFindCoordinatorRequest()
 		r.Version, r.CoordinatorKey = 3, clients.GroupName
-		c.Send(c.Anyone(), r)
+		c.Send(c.RandomNode(), r)
 		if n < 500 {
-			c.Wait(w.UpTo(40 * time.Millisecond))
+			c.Wait(w.RandDuration(40 * time.Millisecond))
 			continue
 		}
-		c.Rest(10 * w.Think())
+		c.SleepUpTo(10 * w.Think())
 	}
 }
 
@@ -46,9 +46,9 @@ func asksFor(topic string) *kmsg.MetadataRequest {
 // middle of it.
 func (w *scene) birth() {
 	w.Spawn("impatient", impatient)
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		m := w.Machines[id]
-		w.After(w.UpTo(8*time.Second), func() { w.Start(m) })
+		w.After(w.RandDuration(8*time.Second), func() { w.Start(m) })
 	}
 	w.killUnregistered(4)
 }
@@ -58,8 +58,8 @@ func (w *scene) birth() {
 func (w *scene) killUnregistered(outOf int) {
 	w.After(time.Millisecond, func() {
 		open, late := 0, []*world.Machine(nil)
-		for _, m := range w.Up() {
-			if m.Process.Open {
+		for _, m := range w.RunningMachines() {
+			if m.Process.Serving {
 				open++
 			} else {
 				late = append(late, m)
@@ -67,12 +67,12 @@ func (w *scene) killUnregistered(outOf int) {
 		}
 		switch {
 		case w.Healed || open > 0 && len(late) == 0:
-		case open == 0 || len(w.Up()) < len(w.Order):
+		case open == 0 || len(w.RunningMachines()) < len(w.NodeIDs):
 			w.killUnregistered(outOf)
-		case !w.Chance(outOf):
-			m := late[w.Pick(len(late))]
-			w.Crash(m, world.KeepsSome, "it is killed while the cluster forms")
-			w.After(w.UpTo(10*time.Second), func() { w.Start(m) })
+		case !w.OneIn(outOf):
+			m := late[w.RandIntN(len(late))]
+			w.Crash(m, world.KeepUnsyncedPrefix, "it is killed while the cluster forms")
+			w.After(w.RandDuration(10*time.Second), func() { w.Start(m) })
 		}
 	})
 }

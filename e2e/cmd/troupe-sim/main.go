@@ -49,12 +49,12 @@ that is printed shows. A seed that fails is made as small as it can be, and its 
 	f.Uint64Var(&s.Options.Seed, "seed", 1, "the first seed")
 	f.Uint64Var(&s.Seeds, "seeds", 0, "how many seeds; 1 unless --hours is given")
 	f.Float64Var(&s.Hours, "hours", 0, "simulated hours, over as many seeds as that takes")
-	f.StringVar(&s.Options.World, "world", "", "the kind of all worlds; drawn by the seed by default. Kinds: "+sim.KindNames())
-	f.BoolVar(&s.Options.Everything, "everything", false, "have transactions and members of every kind of group in every world that is drawn")
+	f.StringVar(&s.Options.Scenario, "world", "", "the kind of all worlds; drawn by the seed by default. Kinds: "+sim.KindNames())
+	f.BoolVar(&s.Options.AllWorkloads, "everything", false, "have transactions and members of every kind of group in every world that is drawn")
 	f.IntVar(&s.Options.Nodes, "nodes", 0, "nodes of each cluster; drawn by the seed by default")
 	f.IntVar(&s.Options.Operations, "operations", 0, "instead of faults: so many operations of an operator, after each of which the cluster must become calm")
-	f.DurationVar(&s.Options.For, "for", s.Options.For, "how long the trouble of one seed lasts; by default 2m, or 20m in the seeds of calm worlds")
-	f.IntSliceVar(&s.Options.Without, "without", nil, "faults and clients of the plan to leave out, by number")
+	f.DurationVar(&s.Options.Duration, "for", s.Options.Duration, "how long the trouble of one seed lasts; by default 2m, or 20m in the seeds of calm worlds")
+	f.IntSliceVar(&s.Options.Exclude, "without", nil, "faults and clients of the plan to leave out, by number")
 	f.BoolVar(&s.story, "story", false, "run one seed and print everything that happens")
 	f.IntVar(&s.Jobs, "jobs", runtime.NumCPU(), "processes at once")
 	f.IntVar(&s.Tries, "tries", s.Tries, "runs to spend on making a failing seed small")
@@ -68,11 +68,11 @@ that is printed shows. A seed that fails is made as small as it can be, and its 
 }
 
 func (s *simulation) validate() error {
-	if _, err := sim.KindOf(s.Options.World); err != nil {
+	if _, err := sim.KindOf(s.Options.Scenario); err != nil {
 		return err
 	}
 	switch {
-	case s.Options.Everything && (s.Options.World != "" || s.Options.Operations > 0):
+	case s.Options.AllWorkloads && (s.Options.Scenario != "" || s.Options.Operations > 0):
 		return fmt.Errorf("--everything is about worlds that are drawn: leave out --world and --operations, or add to the kind: --world plain%s", sim.Guests())
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
@@ -91,7 +91,7 @@ func (s *simulation) run(c *cobra.Command) error {
 	case s.worker:
 		return sim.Work(s.Options, s.step, os.Stdout)
 	case s.story || s.Hours == 0 && s.Seeds <= 1:
-		s.Options.Story = s.story
+		s.Options.Trace = s.story
 		r := sim.Tell(out, s.Options, s.Tries)
 		if s.story && len(r.Violations) == 0 {
 			for _, line := range r.Story {
@@ -111,8 +111,8 @@ func (s *simulation) run(c *cobra.Command) error {
 	s.Out = out
 	s.Worker = func(ctx context.Context, first, step uint64) *exec.Cmd {
 		return exec.CommandContext(ctx, self, "--worker", "--seed", strconv.FormatUint(first, 10), "--step", strconv.FormatUint(step, 10),
-			"--world", s.Options.World, "--nodes", strconv.Itoa(s.Options.Nodes), "--for", s.Options.For.String(), "--operations", strconv.Itoa(s.Options.Operations),
-			"--everything="+strconv.FormatBool(s.Options.Everything))
+			"--world", s.Options.Scenario, "--nodes", strconv.Itoa(s.Options.Nodes), "--for", s.Options.Duration.String(), "--operations", strconv.Itoa(s.Options.Operations),
+			"--everything="+strconv.FormatBool(s.Options.AllWorkloads))
 	}
 	sum, err := s.Fleet.Run(ctx)
 	if err != nil {

@@ -9,24 +9,24 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Admin creates, grows and deletes topics under few names, writes to them, and deletes records of
-// the main topic.
-func Admin(c *Client) {
+// RunAdmin repeatedly creates, writes to and deletes two side topics, and deletes records from the
+// main topic.
+func RunAdmin(c *Client) {
 	w := c.World
 	for !w.Quiet {
-		switch w.Pick(7) {
+		switch w.RandIntN(7) {
 		case 0:
-			c.createTopic(fmt.Sprintf("side%d", w.Pick(2)))
+			c.createTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		case 1:
-			c.deleteTopic(fmt.Sprintf("side%d", w.Pick(2)))
+			c.deleteTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		case 2:
 			c.deleteRecords(w.aMain())
 		case 3:
-			c.askSide(Partition{fmt.Sprintf("side%d", w.Pick(2)), 0})
+			c.querySideTopic(Partition{fmt.Sprintf("side%d", w.RandIntN(2)), 0})
 		default:
-			c.writeSide(fmt.Sprintf("side%d", w.Pick(2)))
+			c.produceToSideTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		}
-		c.Rest(6 * w.Think())
+		c.SleepUpTo(6 * w.Think())
 	}
 }
 
@@ -36,62 +36,61 @@ func (c *Client) createTopic(name string) {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, int16(c.World.Replicas)
 	r.Topics = append(r.Topics, t)
-	c.Ask(c.Anyone(), r)
+	c.Request(c.RandomNode(), r)
 }
 
 func (c *Client) deleteTopic(name string) {
-	c.Ask(c.Anyone(), deletionOf(name))
+	c.Request(c.RandomNode(), newDeleteTopicRequest(name))
 }
 
-func deletionOf(name string) *kmsg.DeleteTopicsRequest {
+func newDeleteTopicRequest(name string) *kmsg.DeleteTopicsRequest {
 	r := kmsg.NewPtrDeleteTopicsRequest()
 	r.Version, r.TimeoutMillis, r.TopicNames = 5, 5000, []string{name}
 	return r
 }
 
-// writeSide writes to a topic that may be gone or another one meanwhile: only that nothing breaks
-// is looked at.
-func (c *Client) writeSide(name string) {
-	if !c.Refresh() || c.IDs[name] == [16]byte{} {
+// produceToSideTopic writes to a topic that may be concurrently deleted or recreated. The records
+// are not verified.
+func (c *Client) produceToSideTopic(name string) {
+	if !c.RefreshMetadata() || c.TopicIDs[name] == [16]byte{} {
 		return
 	}
 	p := c.Pack(Partition{name, 0}, false)
-	acks := int16(c.World.Pick(3) - 1)
+	acks := int16(c.World.RandIntN(3) - 1)
 	if c.shipWith(p, acks) && acks != 0 {
 		c.Outcome(p)
 	}
 }
 
-// askSide asks about a topic that may be deleted at this moment, without waiting for what becomes
-// of it.
-func (c *Client) askSide(p Partition) {
+// querySideTopic sends a request without awaiting the response, and sometimes deletes the topic
+// concurrently.
+func (c *Client) querySideTopic(p Partition) {
 	w := c.World
-	leader, ok := c.leader(p)
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return
 	}
-	c.Send(leader, c.aSideRequest(p))
-	if w.Chance(2) {
-		c.Wait(w.UpTo(2 * time.Millisecond))
-		c.Send(c.Anyone(), deletionOf(p.Topic))
-		c.writeOn(p)
+	c.Send(leader, c.randomSideRequest(p))
+	if w.OneIn(2) {
+		c.Wait(w.RandDuration(2 * time.Millisecond))
+		c.Send(c.RandomNode(), newDeleteTopicRequest(p.Topic))
+		c.produceDuringDeletion(p)
 	}
 }
 
-// writeOn writes to a topic while its deletion is under way, for as long as that takes, without
-// acknowledgements.
-func (c *Client) writeOn(p Partition) {
+// produceDuringDeletion sends a burst of acks=0 requests while the topic is being deleted.
+func (c *Client) produceDuringDeletion(p Partition) {
 	w := c.World
 	for range 20 {
 		c.shipWith(c.Pack(p, false), 0)
-		c.Wait(w.UpTo(2 * time.Millisecond))
+		c.Wait(w.RandDuration(2 * time.Millisecond))
 	}
 }
 
-func (c *Client) aSideRequest(p Partition) kmsg.Request {
-	switch c.World.Pick(3) {
+func (c *Client) randomSideRequest(p Partition) kmsg.Request {
+	switch c.World.RandIntN(3) {
 	case 0:
-		return c.trimming(p, 1)
+		return c.newDeleteRecordsRequest(p, 1)
 	case 1:
 		r := kmsg.NewPtrFetchRequest()
 		r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = 12, 20_000, 1<<20, 1<<20, -1
@@ -109,24 +108,23 @@ func (c *Client) aSideRequest(p Partition) kmsg.Request {
 	}
 }
 
-// deleteRecords trims a log to a place that was seen.
+// deleteRecords trims a partition to a previously observed offset.
 func (c *Client) deleteRecords(p Partition) {
 	w := c.World
-	leader, ok := c.leader(p)
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return
 	}
-	to := int64(len(w.At[p])) // about as many as were seen
-	to = max(to-int64(w.Pick(60))-20, 0)
+	to := int64(len(w.At[p])) // approximates the end offset
+	to = max(to-int64(w.RandIntN(60))-20, 0)
 	if to == 0 {
 		return
 	}
-	c.Ask(leader, c.trimming(p, to))
+	c.Request(leader, c.newDeleteRecordsRequest(p, to))
 }
 
-// trimming is the request that deletes a partition's records below an offset, and notes that it
-// may.
-func (c *Client) trimming(p Partition, to int64) *kmsg.DeleteRecordsRequest {
+// newDeleteRecordsRequest builds a request and records that offsets below to may be deleted.
+func (c *Client) newDeleteRecordsRequest(p Partition, to int64) *kmsg.DeleteRecordsRequest {
 	c.World.Trimmed[p] = max(c.World.Trimmed[p], to)
 	r := kmsg.NewPtrDeleteRecordsRequest()
 	r.Version, r.TimeoutMillis = 2, 5000
@@ -139,13 +137,13 @@ func (c *Client) trimming(p Partition, to int64) *kmsg.DeleteRecordsRequest {
 	return r
 }
 
-// raise does what an operator has to after a cluster was formed while one of its founders was
-// silent: it begins at the level of the first builds, and refuses what they do not know.
-func (c *Client) raise() {
+// upgradeFeatureLevel raises the cluster feature level. A cluster that bootstraps while an initial
+// member is unreachable starts at the lowest level and rejects newer features.
+func (c *Client) upgradeFeatureLevel() {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
 	r.Version, r.TimeoutMillis = 1, 5000
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = metadata.ClusterVersion, metadata.LevelExtended, 1
 	r.FeatureUpdates = append(r.FeatureUpdates, u)
-	c.Ask(c.Anyone(), r)
+	c.Request(c.RandomNode(), r)
 }

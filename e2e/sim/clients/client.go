@@ -15,14 +15,14 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Client is a Kafka client: a task of the clients' process with connections to the machines.
+// Client is a simulated Kafka client that runs as a task in the client process.
 type Client struct {
-	World   *Load
-	name    string
-	conns   map[metadata.NodeID]*connection
-	Leaders map[Partition]metadata.NodeID
-	epochs  map[Partition]int32 // of the leaders
-	IDs     map[string]metadata.TopicID
+	World    *Load
+	name     string
+	conns    map[metadata.NodeID]*connection
+	Leaders  map[Partition]metadata.NodeID
+	epochs   map[Partition]int32 // leader epochs
+	TopicIDs map[string]metadata.TopicID
 }
 
 // Partition names a partition.
@@ -31,39 +31,41 @@ type Partition struct {
 	Number int32
 }
 
-// connection is a client's connection to one life of a node.
+// connection is a client connection to one node process.
 type connection struct {
-	to     *world.Process
-	closed chan struct{}
-	state  *server.Connection
-	last   world.Instant // when what was sent last arrives
-	back   world.Instant
+	to             *world.Process
+	closed         chan struct{}
+	state          *server.Connection
+	lastRequestAt  world.Instant // arrival time of the latest request
+	lastResponseAt world.Instant
 }
 
 func (w *Load) NewClient(name string) *Client {
 	return &Client{
 		World: w, name: name, conns: make(map[metadata.NodeID]*connection),
-		Leaders: make(map[Partition]metadata.NodeID), epochs: make(map[Partition]int32), IDs: make(map[string]metadata.TopicID),
+		Leaders: make(map[Partition]metadata.NodeID), epochs: make(map[Partition]int32), TopicIDs: make(map[string]metadata.TopicID),
 	}
 }
 
-// Why a question has no answer. All of them leave open what became of it, but errRefused.
+// Request errors. All except ErrRefused leave the outcome unknown.
 var (
-	ErrRefused = errors.New("connection refused")
-	errGone    = errors.New("connection lost")
-	ErrLate    = errors.New("no answer in time")
+	ErrRefused        = errors.New("connection refused")
+	errConnectionLost = errors.New("connection lost")
+	ErrTimeout        = errors.New("request timed out")
 )
 
-func (c *Client) Rest(most time.Duration) { c.Wait(c.World.UpTo(most) + time.Millisecond) }
-
-func (c *Client) Wait(d time.Duration, news ...<-chan struct{}) int {
-	return world.Runtime{Process: c.World.Clients}.Wait(d, news...)
+func (c *Client) SleepUpTo(upper time.Duration) {
+	c.Wait(c.World.RandDuration(upper) + time.Millisecond)
 }
 
-// connect returns the connection to a machine, a new one if there is none that works.
+func (c *Client) Wait(d time.Duration, channels ...<-chan struct{}) int {
+	return world.Runtime{Process: c.World.Clients}.Wait(d, channels...)
+}
+
+// connect returns an open connection to a node, or nil if the node is not serving.
 func (c *Client) connect(n metadata.NodeID) *connection {
 	m := c.World.Machines[n]
-	if m == nil || m.Process == nil || !m.Process.Open {
+	if m == nil || m.Process == nil || !m.Process.Serving {
 		return nil
 	}
 	p := m.Process
@@ -87,63 +89,63 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// hangUp closes a connection.
-func (k *connection) hangUp() {
+// close closes the connection. It is idempotent.
+func (k *connection) close() {
 	if !isClosed(k.closed) {
 		close(k.closed)
 	}
 }
 
-// Disconnect implements Above: it ends all connections to a machine whose process ended.
+// Disconnect implements world.Observer.
 func (w *Load) Disconnect(n metadata.NodeID) {
-	kept := w.connections[:0]
+	remaining := w.connections[:0]
 	for _, k := range w.connections {
 		switch {
 		case isClosed(k.closed):
 		case k.to.Machine.ID == n && !k.to.Alive:
-			w.After(w.UpTo(world.ResetAfter), k.hangUp)
+			w.After(w.RandDuration(world.MaxResetDelay), k.close)
 		default:
-			kept = append(kept, k)
+			remaining = append(remaining, k)
 		}
 	}
-	w.connections = kept
+	w.connections = remaining
 }
 
-// question is a request that was sent.
-type question struct {
-	done     chan struct{}
-	response kmsg.Response
-	failed   error
-	on       *connection
-	silent   bool // it has no answer
+// call is an in-flight request.
+type call struct {
+	done       chan struct{}
+	response   kmsg.Response
+	err        error
+	conn       *connection
+	noResponse bool // no response is expected (acks=0)
 }
 
-// Send sends a request; what is sent on one connection arrives in order.
-func (c *Client) Send(n metadata.NodeID, r kmsg.Request) *question {
+// Send sends a request asynchronously. Requests on one connection arrive in order.
+func (c *Client) Send(n metadata.NodeID, r kmsg.Request) *call {
 	w := c.World
-	q := &question{done: make(chan struct{})}
+	q := &call{done: make(chan struct{})}
 	k := c.connect(n)
 	if k == nil {
-		q.failed = ErrRefused
+		q.err = ErrRefused
 		close(q.done)
 		return q
 	}
-	q.on = k
+	q.conn = k
 	header := protocol.Header{Key: kmsg.Key(r.Key()), Version: r.GetVersion()}
 	body := r.AppendTo(nil)
-	k.last = max(w.Now.Plus(world.LatencyLeast+w.UpTo(world.LatencyMore)), k.last+1)
-	w.Agenda.Add(world.Event{At: k.last, On: k.to, Do: func() {
+	k.lastRequestAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastRequestAt+1)
+	w.Events.Add(world.Event{At: k.lastRequestAt, Process: k.to, Do: func() {
 		if isClosed(k.closed) {
 			return
 		}
-		w.Mix(uint64(r.Key()))
-		w.MixBytes(body)
-		w.handle(k, header, body, q)
+		w.HashUint64(uint64(r.Key()))
+		w.HashBytes(body)
+		w.dispatchRequest(k, header, body, q)
 	}})
 	return q
 }
 
-// addr is where a client comes from.
+// addr is a simulated client address.
 type addr string
 
 func (a addr) Network() string { return "sim" }
@@ -151,29 +153,29 @@ func (a addr) String() string  { return string(a) }
 
 var _ net.Addr = addr("")
 
-// handle has a node answer a request.
-func (w *Load) handle(k *connection, h protocol.Header, body []byte, q *question) {
+// dispatchRequest passes a request to the node's handler and schedules delivery of the response.
+func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q *call) {
 	request, err := protocol.ParseBody(h, body)
 	if err != nil {
-		panic(err) // the simulator's client is wrong
+		panic(err) // bug in the simulated client
 	}
 	p := k.to
 	pending := server.NewPending()
-	p.Pending = append(p.Pending, world.Asked{Pending: pending, What: request, Since: w.Now, Answer: func(answered *server.Pending) {
-		w.answered(p, request, answered)
-		k.back = max(w.Now.Plus(world.LatencyLeast+w.UpTo(world.LatencyMore)), k.back+1)
-		w.Agenda.Add(world.Event{At: k.back, On: w.Clients, Do: func() {
+	p.Pending = append(p.Pending, world.PendingRequest{Pending: pending, Request: request, Since: w.Now, OnResponse: func(completed *server.Pending) {
+		w.checkResponse(p, request, completed)
+		k.lastResponseAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
+		w.Events.Add(world.Event{At: k.lastResponseAt, Process: w.Clients, Do: func() {
 			if isClosed(k.closed) || isClosed(q.done) {
 				return
 			}
 			if w.Permille(w.Deaf) {
-				k.hangUp()
+				k.close()
 				return
 			}
-			q.response = answered.Response()
-			if q.response == nil && !q.silent || answered.RejectCause() != nil {
-				q.failed = errGone
-				k.hangUp()
+			q.response = completed.Response()
+			if q.response == nil && !q.noResponse || completed.RejectCause() != nil {
+				q.err = errConnectionLost
+				k.close()
 			}
 			close(q.done)
 		}})
@@ -181,28 +183,28 @@ func (w *Load) handle(k *connection, h protocol.Header, body []byte, q *question
 	p.Handler.Handle(&server.Request{Body: request, ClientID: "sim", Client: addr("10.0.0.1:1"), Listener: "PLAINTEXT", Connection: k.state}, pending)
 }
 
-// answered looks at an answer that leaves a process.
-func (w *Load) answered(p *world.Process, request kmsg.Request, pending *server.Pending) {
+// checkResponse adds a response to the run hash and validates Produce acknowledgements.
+func (w *Load) checkResponse(p *world.Process, request kmsg.Request, pending *server.Pending) {
 	r := pending.Response()
 	if r == nil {
 		return
 	}
-	w.MixBytes(r.AppendTo(nil))
+	w.HashBytes(r.AppendTo(nil))
 	produced, ok := r.(*kmsg.ProduceResponse)
 	if !ok {
 		return
 	}
 	for i, t := range produced.Topics {
 		for k, part := range t.Partitions {
-			b, _, whole := batch.Next(request.(*kmsg.ProduceRequest).Topics[i].Partitions[k].Records)
-			if part.ErrorCode == 0 && whole {
-				w.promised(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition}, part.BaseOffset+int64(b.LastOffsetDelta())+1)
+			b, _, complete := batch.Next(request.(*kmsg.ProduceRequest).Topics[i].Partitions[k].Records)
+			if part.ErrorCode == 0 && complete {
+				w.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition}, part.BaseOffset+int64(b.LastOffsetDelta())+1)
 			}
 		}
 	}
 }
 
-// topicName is the name of a topic that is named, or has an id.
+// topicName returns name, or resolves id if name is empty.
 func topicName(p *world.Process, name string, id metadata.TopicID) string {
 	if name != "" {
 		return name
@@ -215,66 +217,66 @@ func topicName(p *world.Process, name string, id metadata.TopicID) string {
 	return ""
 }
 
-// promised holds an acknowledgement against what was committed: all that is below the high
-// watermark of a leader was durable on a majority then.
-func (w *Load) promised(p *world.Process, at Partition, end int64) {
+// checkAckCommitted verifies that acknowledged offsets are below a leader's published high
+// watermark, and thus durable on a quorum.
+func (w *Load) checkAckCommitted(p *world.Process, at Partition, end int64) {
 	part := p.Node.Image().Partition(at.Topic, at.Number)
 	if part == nil {
 		return
 	}
 	high := int64(0)
-	for _, m := range w.Checks.RaftGroup(part.RaftGroup).Marks {
-		high = max(high, m.High)
+	for _, m := range w.Checks.RaftGroup(part.RaftGroup).Epochs {
+		high = max(high, m.HighWatermark)
 	}
 	if end > high {
-		w.Violate(world.DurableFirst, "%s acknowledges %s-%d up to offset %d, but no more than %d was ever committed", p.Name(), at.Topic, at.Number, end, high)
+		w.ReportViolation(world.DurableBeforeAck, "%s acknowledged %s-%d up to offset %d, but the maximum high watermark is %d", p.Name(), at.Topic, at.Number, end, high)
 	}
 }
 
-// Await waits for the answer to a question.
-func (c *Client) Await(q *question, d time.Duration) (kmsg.Response, error) {
+// Await waits up to d for the response. It closes the connection on timeout.
+func (c *Client) Await(q *call, d time.Duration) (kmsg.Response, error) {
 	var closed chan struct{}
-	if q.on != nil {
-		closed = q.on.closed
+	if q.conn != nil {
+		closed = q.conn.closed
 	}
 	switch c.Wait(d, q.done, closed) {
 	case 0:
-		return q.response, q.failed
+		return q.response, q.err
 	case 1:
-		return nil, errGone
+		return nil, errConnectionLost
 	}
-	q.on.hangUp()
-	return nil, ErrLate
+	q.conn.close()
+	return nil, ErrTimeout
 }
 
-// Patience is how long a client waits for an answer.
-const Patience = 8 * time.Second
+// RequestTimeout is the default client timeout.
+const RequestTimeout = 8 * time.Second
 
-func (c *Client) Ask(n metadata.NodeID, r kmsg.Request) (kmsg.Response, error) {
-	return c.Await(c.Send(n, r), Patience)
+func (c *Client) Request(n metadata.NodeID, r kmsg.Request) (kmsg.Response, error) {
+	return c.Await(c.Send(n, r), RequestTimeout)
 }
 
-// Anyone is a machine to ask.
-func (c *Client) Anyone() metadata.NodeID {
-	return c.World.Order[c.World.Pick(len(c.World.Order))]
+// RandomNode returns a random node ID.
+func (c *Client) RandomNode() metadata.NodeID {
+	return c.World.NodeIDs[c.World.RandIntN(len(c.World.NodeIDs))]
 }
 
-// Refresh learns who leads what from a node.
-func (c *Client) Refresh() bool {
+// RefreshMetadata fetches metadata from a random node and reports whether it succeeded.
+func (c *Client) RefreshMetadata() bool {
 	r := kmsg.NewPtrMetadataRequest()
-	r.Version = c.World.version(10, 13) // with ids and epochs
-	answer, err := c.Ask(c.Anyone(), r)
+	r.Version = c.World.randomVersion(10, 13) // versions with topic IDs and leader epochs
+	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return false
 	}
 	clear(c.Leaders)
 	clear(c.epochs)
-	clear(c.IDs)
-	for _, t := range answer.(*kmsg.MetadataResponse).Topics {
+	clear(c.TopicIDs)
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
 		if t.ErrorCode != 0 || t.Topic == nil {
 			continue
 		}
-		c.IDs[*t.Topic] = t.TopicID
+		c.TopicIDs[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.Leader >= 0 {
 				c.Leaders[Partition{*t.Topic, p.Partition}], c.epochs[Partition{*t.Topic, p.Partition}] = metadata.NodeID(p.Leader), p.LeaderEpoch
@@ -284,26 +286,28 @@ func (c *Client) Refresh() bool {
 	return true
 }
 
-// leader returns who leads a partition, asking around until somebody knows; false if nobody does.
-func (c *Client) leader(p Partition) (metadata.NodeID, bool) {
+// findLeader returns a partition's leader, refreshing metadata up to three times.
+func (c *Client) findLeader(p Partition) (metadata.NodeID, bool) {
 	for range 3 {
 		if n, ok := c.Leaders[p]; ok {
 			return n, true
 		}
-		c.Refresh()
+		c.RefreshMetadata()
 		if n, ok := c.Leaders[p]; ok {
 			return n, true
 		}
-		c.Rest(300 * time.Millisecond)
+		c.SleepUpTo(300 * time.Millisecond)
 	}
 	return 0, false
 }
 
-// version is one of those that are spoken.
-func (w *Load) version(least, most int16) int16 { return least + int16(w.Pick(int(most-least)+1)) }
+// randomVersion returns an API version in [lower, upper].
+func (w *Load) randomVersion(lower, upper int16) int16 {
+	return lower + int16(w.RandIntN(int(upper-lower)+1))
+}
 
-// retriable reports whether an error invites another try.
-func retriable(code int16) bool {
+// isRetriable reports whether a Kafka error code is retriable.
+func isRetriable(code int16) bool {
 	e := kerr.TypedErrorForCode(code)
 	return e != nil && e.Retriable
 }

@@ -23,40 +23,40 @@ func CommittedReader(c *Client) {
 	w := c.World
 	position := make(map[Partition]int64)
 	for !w.Quiet {
-		p := Partition{copiesTopic, int32(w.Pick(copiesPartitions))}
+		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
 		if seen, next, ok := c.fetchCommitted(p, position[p]); ok {
 			position[p] = next
 			w.committed = append(w.committed, seen...)
 		}
-		if w.Chance(20) {
+		if w.OneIn(20) {
 			position[p] = 0
 		}
-		c.Rest(w.Think())
+		c.SleepUpTo(w.Think())
 	}
 }
 
 // fetchCommitted returns the records of committed transactions from an offset on, and where to go
 // on.
 func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.ConsumedRecord, next int64, ok bool) {
-	leader, ok := c.leader(p)
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return nil, offset, false
 	}
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.version(4, 18), 300, 1, 16<<10
+	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), 300, 1, 16<<10
 	r.SessionEpoch, r.IsolationLevel = -1, 1
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = p.Topic, c.IDs[p.Topic]
+	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Number, offset, int32(200+c.World.Pick(8<<10))
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Number, offset, int32(200+c.World.RandIntN(8<<10))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	answer, err := c.Ask(leader, r)
+	resp, err := c.Request(leader, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return nil, offset, false
 	}
-	a := answer.(*kmsg.FetchResponse)
+	a := resp.(*kmsg.FetchResponse)
 	if a.ErrorCode != 0 || len(a.Topics) == 0 {
 		return nil, offset, false
 	}
@@ -79,7 +79,7 @@ func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPa
 	next = offset
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		if b.NextOffset() > got.LastStableOffset {
-			c.World.Violate(world.NeverBack, "%s-%d: offset %d was given to a committed reader, the last stable offset is %d", p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
+			c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: offset %d was given to a committed reader, the last stable offset is %d", p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
 		}
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
 			gone[aborted[0].ProducerID], aborted = true, aborted[1:]
@@ -93,7 +93,7 @@ func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPa
 		}
 		records, err := b.Records()
 		if err != nil {
-			c.World.Violate(world.SameBytes, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
+			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
 			return seen, next
 		}
 		for _, r := range records {
@@ -118,7 +118,7 @@ func (w *Load) decides(t history.Transaction) {
 // mayRead holds what a committed reader is given against what can be committed by now.
 func (c *Client) mayRead(p Partition, offset int64, value string) {
 	if p.Topic == copiesTopic && !c.World.asked[value] {
-		c.World.Violate(world.Whole, "%s-%d: a committed reader is given %q at offset %d, and nobody has asked for its commit", p.Topic, p.Number, value, offset)
+		c.World.ReportViolation(world.AtomicTransactions, "%s-%d: a committed reader is given %q at offset %d, and nobody has asked for its commit", p.Topic, p.Number, value, offset)
 	}
 }
 
@@ -159,21 +159,21 @@ func (w *Load) Atomic() {
 		}
 		offsets = c.finalOffsets()
 		for open = c.Unfinished(); open != ""; open = c.Unfinished() {
-			c.Rest(time.Second)
+			c.SleepUpTo(time.Second)
 		}
 		done = true
 	}
 	w.After(time.Millisecond, func() { w.Spawn("judge", judge) })
-	for until := w.Now.Plus(Resting); !done && !w.Over && w.Now < until; {
+	for deadline := w.Now.Plus(Resting); !done && !w.Stopped && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if !done {
-		w.Violate(world.Converges, "what transactions came to cannot be read for %s after everything is healed; %s", Resting, open)
+		w.ReportViolation(world.Converges, "what transactions came to cannot be read for %s after everything is healed; %s", Resting, open)
 		return
 	}
 	found := history.CheckTransactions(w.transactions, final, w.committed, offsets)
 	for _, v := range append(found, history.Anomalies(w.transactions, final, false)...) {
-		w.Violate(world.Whole, "%v", v)
+		w.ReportViolation(world.AtomicTransactions, "%v", v)
 	}
 }
 
@@ -181,11 +181,11 @@ func (w *Load) Atomic() {
 func (c *Client) Unfinished() string {
 	for _, m := range c.World.Members() {
 		r := kmsg.NewPtrListTransactionsRequest()
-		answer, err := c.Ask(m.ID, r)
+		resp, err := c.Request(m.ID, r)
 		if err != nil {
 			return fmt.Sprintf("%s does not tell its transactions: %v", m.Name(), err)
 		}
-		a := answer.(*kmsg.ListTransactionsResponse)
+		a := resp.(*kmsg.ListTransactionsResponse)
 		if a.ErrorCode != 0 {
 			return fmt.Sprintf("%s does not tell its transactions: %v", m.Name(), kerr.ErrorForCode(a.ErrorCode))
 		}
@@ -212,7 +212,7 @@ func (c *Client) allCommitted(p Partition) (all []history.ConsumedRecord) {
 		if ok && at >= end {
 			return all
 		}
-		c.Rest(time.Second)
+		c.SleepUpTo(time.Second)
 	}
 }
 
@@ -238,6 +238,6 @@ func (c *Client) finalOffset(group string) int64 {
 		if at, ok := c.stableOffset(group); ok {
 			return at
 		}
-		c.Rest(time.Second)
+		c.SleepUpTo(time.Second)
 	}
 }

@@ -32,40 +32,40 @@ type fetching struct {
 }
 
 // fetch reads a partition from an offset on at its leader; what it reads is noted.
-func (c *Client) fetch(p Partition, offset int64, most time.Duration) (Fetched, bool) {
-	leader, ok := c.leader(p)
+func (c *Client) fetch(p Partition, offset int64, upper time.Duration) (Fetched, bool) {
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return Fetched{}, false
 	}
-	return c.fetchFrom(leader, p, fetching{offset: offset, epoch: -1, last: -1, wait: most})
+	return c.fetchFrom(leader, p, fetching{offset: offset, epoch: -1, last: -1, wait: upper})
 }
 
 // fetchFrom reads a partition on a node, in any version.
 func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetching) (Fetched, bool) {
 	offset := f.offset
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.version(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
-	r.SessionEpoch, r.IsolationLevel, r.Rack = -1, int8(c.World.Pick(2)), f.rack
+	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
+	r.SessionEpoch, r.IsolationLevel, r.Rack = -1, int8(c.World.RandIntN(2)), f.rack
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = p.Topic, c.IDs[p.Topic]
+	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.Number, offset, 8<<10, f.epoch
 	part.LastFetchedEpoch = f.last
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	answer, err := c.Ask(n, r)
+	resp, err := c.Request(n, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return Fetched{}, false
 	}
-	a := answer.(*kmsg.FetchResponse)
+	a := resp.(*kmsg.FetchResponse)
 	if a.ErrorCode != 0 || len(a.Topics) == 0 {
 		return Fetched{}, false
 	}
 	got := a.Topics[0].Partitions[0]
 	out := Fetched{code: got.ErrorCode, start: got.LogStartOffset, End: got.HighWatermark, Next: offset, epoch: -1, near: metadata.NodeID(got.PreferredReadReplica)}
 	if d := got.DivergingEpoch; d.Epoch >= 0 {
-		c.World.Violate(world.Kept, "%s-%d is said to part at epoch %d, offset %d from what a reader at offset %d has of epoch %d", p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.last)
+		c.World.ReportViolation(world.NoDataLoss, "%s-%d is said to part at epoch %d, offset %d from what a reader at offset %d has of epoch %d", p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.last)
 	}
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
@@ -84,7 +84,7 @@ func (c *Client) Read(p Partition, offset int64, b []byte, f *Fetched) {
 		}
 		records, err := one.Records()
 		if err != nil {
-			c.World.Violate(world.SameBytes, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, one.BaseOffset(), err)
+			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, one.BaseOffset(), err)
 			return
 		}
 		for _, r := range records {
@@ -92,10 +92,10 @@ func (c *Client) Read(p Partition, offset int64, b []byte, f *Fetched) {
 				continue
 			}
 			if r.Offset > f.Next && !c.World.compacts(p.Topic) {
-				c.World.Violate(world.Kept, "%s-%d: a reader at offset %d is given %d, and nothing of what lies between", p.Topic, p.Number, f.Next, r.Offset)
+				c.World.ReportViolation(world.NoDataLoss, "%s-%d: a reader at offset %d is given %d, and nothing of what lies between", p.Topic, p.Number, f.Next, r.Offset)
 			}
 			if r.Offset >= f.End {
-				c.World.Violate(world.NeverBack, "%s-%d: offset %d was given out, the high watermark is %d", p.Topic, p.Number, r.Offset, f.End)
+				c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: offset %d was given out, the high watermark is %d", p.Topic, p.Number, r.Offset, f.End)
 			}
 			if c.World.compacts(p.Topic) {
 				c.World.sawKeyed(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
@@ -105,7 +105,7 @@ func (c *Client) Read(p Partition, offset int64, b []byte, f *Fetched) {
 			f.Next, f.any = r.Offset+1, true
 		}
 		if one.NextOffset() > f.Next && !c.World.compacts(p.Topic) {
-			c.World.Violate(world.Kept, "%s-%d: a reader at offset %d is given a batch up to %d that has no records for it", p.Topic, p.Number, f.Next, one.NextOffset())
+			c.World.ReportViolation(world.NoDataLoss, "%s-%d: a reader at offset %d is given a batch up to %d that has no records for it", p.Topic, p.Number, f.Next, one.NextOffset())
 		}
 		f.Next, f.epoch = max(f.Next, one.NextOffset()), one.LeaderEpoch()
 		b = rest
@@ -124,24 +124,24 @@ func valueOf(v []byte) string {
 
 // offsetOf asks for the offset that a timestamp stands for.
 func (c *Client) offsetOf(p Partition, timestamp int64) (int64, bool) {
-	leader, ok := c.leader(p)
+	leader, ok := c.findLeader(p)
 	if !ok {
 		return 0, false
 	}
 	r := kmsg.NewPtrListOffsetsRequest()
-	r.Version = c.World.version(1, 10)
+	r.Version = c.World.randomVersion(1, 10)
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewListOffsetsRequestTopicPartition()
 	part.Partition, part.Timestamp, part.CurrentLeaderEpoch = p.Number, timestamp, -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	answer, err := c.Ask(leader, r)
+	resp, err := c.Request(leader, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return 0, false
 	}
-	got := answer.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+	got := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
 	}
@@ -154,7 +154,7 @@ func Consumer(c *Client) {
 	position := map[Partition]int64{}
 	for !w.Quiet {
 		p := w.aPartition()
-		f, ok := c.fetch(p, position[p], w.UpTo(time.Second))
+		f, ok := c.fetch(p, position[p], w.RandDuration(time.Second))
 		switch {
 		case ok && f.code == 0:
 			position[p] = f.Next
@@ -163,12 +163,12 @@ func Consumer(c *Client) {
 				position[p] = at
 			}
 		}
-		if w.Chance(30) {
+		if w.OneIn(30) {
 			position[p] = 0 // begins anew
 		}
-		if w.Chance(10) {
-			c.offsetOf(p, w.Now.Time().Add(-w.UpTo(time.Minute)).UnixMilli())
+		if w.OneIn(10) {
+			c.offsetOf(p, w.Now.Time().Add(-w.RandDuration(time.Minute)).UnixMilli())
 		}
-		c.Rest(c.World.Think())
+		c.SleepUpTo(c.World.Think())
 	}
 }

@@ -43,13 +43,13 @@ func (a *attempts) since(at world.Instant) (n int) {
 // higher. It is durable once a report is said to count: what was released comes with a higher one.
 func (j *jobs) counts(w *Load, t taken, sent world.Instant) {
 	is := j.at(t.at, t.offset)
-	least, most := is.counted+1, len(is.had)+j.asked.since(sent)
+	lower, upper := is.counted+1, len(is.had)+j.asked.since(sent)
 	if is.released >= t.asked {
-		least = 1
+		lower = 1
 	}
-	if n := int(t.count); n < least || n > most {
-		w.Violate(world.Shared, "%s is told that the record at %s-%d offset %d is delivered for time %d; it is time %d at least, and %d at most", t.by, t.at.Topic, t.at.Number,
-			t.offset, n, least, most)
+	if n := int(t.count); n < lower || n > upper {
+		w.ReportViolation(world.ExclusiveOwnership, "%s is told that the record at %s-%d offset %d is delivered for time %d; it is time %d at least, and %d at most", t.by, t.at.Topic, t.at.Number,
+			t.offset, n, lower, upper)
 	}
 }
 

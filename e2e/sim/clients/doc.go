@@ -1,6 +1,6 @@
-// Package clients are those who live in a simulated world: producers, consumers, members of groups,
-// programs that work in transactions, and who makes topics. A [Load] is a world with them; it has
-// what they recorded, which is checked when all is at rest.
+// Package clients implements the simulator's Kafka clients: producers, consumers, group members,
+// transactional applications and admin clients. A [Load] combines a World with its clients and
+// their recorded history, which is verified after the cluster stabilizes.
 //
-// A [Client] is one task. What it does is a function in a file of its own.
+// Each [Client] is a single task that runs one workload function.
 package clients

@@ -60,7 +60,7 @@ func (w *Load) feedOf(partition int32) *feed {
 func (w *Load) owns(partition int32, by string, asked world.Instant) {
 	o := &w.feedOf(partition).owner
 	if o.by != by && w.Now < o.until {
-		w.Violate(world.Shared, "%s is to read %s-%d, which %s reads since %s", by, feedTopic, partition, o.by, o.since.Time().Sub(world.Instant(0).Time()))
+		w.ReportViolation(world.ExclusiveOwnership, "%s is to read %s-%d, which %s reads since %s", by, feedTopic, partition, o.by, o.since.Time().Sub(world.Instant(0).Time()))
 	}
 	if o.by != by || w.Now >= o.until {
 		o.by, o.since = by, w.Now
@@ -76,10 +76,10 @@ func (w *Load) gaveUp(partition int32, by string) {
 }
 
 // hasUntil notes that a member may lose what it has at a moment, if it is not heard of before.
-func (w *Load) hasUntil(by string, until world.Instant) {
+func (w *Load) hasUntil(by string, deadline world.Instant) {
 	for _, f := range w.feeds {
 		if f.owner.by == by {
-			f.owner.until = min(f.owner.until, until)
+			f.owner.until = min(f.owner.until, deadline)
 		}
 	}
 }
@@ -89,10 +89,10 @@ func (w *Load) hasUntil(by string, until world.Instant) {
 func (w *Load) counted(partition int32, by string, offset int64, asked world.Instant) {
 	f := w.feedOf(partition)
 	if o := f.owner; o.by != by && o.since < asked && w.Now < o.until {
-		w.Violate(world.Shared, "the commit of %s for %s-%d counts, which %s reads", by, feedTopic, partition, o.by)
+		w.ReportViolation(world.ExclusiveOwnership, "the commit of %s for %s-%d counts, which %s reads", by, feedTopic, partition, o.by)
 	}
 	if offset < f.committed && f.committedAt < asked {
-		w.Violate(world.Kept, "%s goes back from offset %d of %s-%d to %d", by, f.committed, feedTopic, partition, offset)
+		w.ReportViolation(world.NoDataLoss, "%s goes back from offset %d of %s-%d to %d", by, f.committed, feedTopic, partition, offset)
 	}
 	if offset >= f.committed {
 		f.committed, f.committedAt = offset, w.Now
@@ -103,7 +103,7 @@ func (w *Load) counted(partition int32, by string, offset int64, asked world.Ins
 // asked.
 func (w *Load) begins(partition int32, by string, offset int64, asked world.Instant) {
 	if f := w.feedOf(partition); offset < f.committed && f.committedAt < asked {
-		w.Violate(world.Kept, "%s is told that %s-%d is committed up to offset %d; it was up to %d", by, feedTopic, partition, offset, f.committed)
+		w.ReportViolation(world.NoDataLoss, "%s is told that %s-%d is committed up to offset %d; it was up to %d", by, feedTopic, partition, offset, f.committed)
 	}
 }
 
@@ -111,7 +111,7 @@ func (w *Load) begins(partition int32, by string, offset int64, asked world.Inst
 func (w *Load) wasGiven(partition int32, by string, from, to int64) {
 	f := w.feedOf(partition)
 	if from > f.read {
-		w.Violate(world.Kept, "%s reads %s-%d from offset %d on, and nobody of its group was given what lies before from %d on", by, feedTopic, partition, from, f.read)
+		w.ReportViolation(world.NoDataLoss, "%s reads %s-%d from offset %d on, and nobody of its group was given what lies before from %d on", by, feedTopic, partition, from, f.read)
 	}
 	f.read = max(f.read, to)
 }
@@ -119,15 +119,15 @@ func (w *Load) wasGiven(partition int32, by string, from, to int64) {
 // Feeder writes to the topic that the group reads, and has it grow.
 func Feeder(c *Client) {
 	w := c.World
-	for partitions := FeedPlan.Partitions; !w.Quiet; c.Rest(w.Think()) {
-		if partitions < feedMost && w.Chance(60) {
+	for partitions := FeedPlan.Partitions; !w.Quiet; c.SleepUpTo(w.Think()) {
+		if partitions < feedMost && w.OneIn(60) {
 			partitions++
 			c.grow(feedTopic, partitions)
 		}
-		at := int32(w.Pick(int(partitions)))
+		at := int32(w.RandIntN(int(partitions)))
 		p := &sending{at: Partition{feedTopic, at}}
 		var records []batch.Record
-		for range 1 + w.Pick(4) {
+		for range 1 + w.RandIntN(4) {
 			w.values++
 			records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Value: []byte(c.name + "-" + strconv.Itoa(w.values))})
 		}
@@ -149,7 +149,7 @@ func (c *Client) grow(topic string, partitions int32) {
 	t := kmsg.NewCreatePartitionsRequestTopic()
 	t.Topic, t.Count = topic, partitions
 	r.Topics = append(r.Topics, t)
-	c.Ask(c.Anyone(), r)
+	c.Request(c.RandomNode(), r)
 }
 
 // Followed sees that the group converges, once everything is at rest: each partition is read by one
@@ -160,25 +160,25 @@ func (w *Load) Followed() {
 		return
 	}
 	last := []*subscriber{newSubscriber(w.NewClient("last-a"), 0, false), newSubscriber(w.NewClient("last-b"), 0, false)}
-	why := w.behind(last, len(topic.Partitions))
+	reason := w.behind(last, len(topic.Partitions))
 	for _, s := range last {
 		w.After(time.Millisecond, func() {
 			w.Spawn(s.name, func(*Client) {
-				for why != "" {
+				for reason != "" {
 					s.round()
-					s.Rest(time.Second)
+					s.SleepUpTo(time.Second)
 				}
 				s.leave()
 			})
 		})
 	}
-	for until := w.Now.Plus(Resting); why != "" && !w.Over && w.Now < until; why = w.behind(last, len(topic.Partitions)) {
+	for deadline := w.Now.Plus(Resting); reason != "" && !w.Stopped && w.Now < deadline; reason = w.behind(last, len(topic.Partitions)) {
 		w.Run(w.Now.Plus(time.Second))
 	}
-	if why != "" {
-		w.Violate(world.Converges, "%s after everything is healed: %s", Resting, why)
+	if reason != "" {
+		w.ReportViolation(world.Converges, "%s after everything is healed: %s", Resting, reason)
 	}
-	w.Run(w.Now.Plus(Patience))
+	w.Run(w.Now.Plus(RequestTimeout))
 }
 
 // behind tells why the last members of the group are not done.

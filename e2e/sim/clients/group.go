@@ -34,7 +34,7 @@ func GroupMember(c *Client) {
 			c.World.Assigned = c.World.Now
 			m.consume()
 		}
-		c.Rest(c.World.Think())
+		c.SleepUpTo(c.World.Think())
 	}
 }
 
@@ -42,27 +42,27 @@ func GroupMember(c *Client) {
 func (m *member) find() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, m.group
-	answer, err := m.Ask(m.Anyone(), r)
-	if err != nil || answer.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
+	resp, err := m.Request(m.RandomNode(), r)
+	if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
 	}
-	m.coordinator = metadata.NodeID(answer.(*kmsg.FindCoordinatorResponse).NodeID)
+	m.coordinator = metadata.NodeID(resp.(*kmsg.FindCoordinatorResponse).NodeID)
 	return true
 }
 
 // join becomes a member of the next generation and learns what it owns.
 func (m *member) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.ProtocolType = m.World.version(2, 9), m.group, m.id, "consumer"
+	r.Version, r.Group, r.MemberID, r.ProtocolType = m.World.randomVersion(2, 9), m.group, m.id, "consumer"
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 4000, 3000
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = "range", []byte{}
 	r.Protocols = append(r.Protocols, p)
-	answer, err := m.Ask(m.coordinator, r)
+	resp, err := m.Request(m.coordinator, r)
 	if err != nil {
 		return false
 	}
-	a := answer.(*kmsg.JoinGroupResponse)
+	a := resp.(*kmsg.JoinGroupResponse)
 	switch {
 	case a.ErrorCode == kerr.MemberIDRequired.Code:
 		m.id = a.MemberID
@@ -83,7 +83,7 @@ func (m *member) join() bool {
 // partitions, a byte each.
 func (m *member) sync(all []string) bool {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = m.World.version(0, 4), m.group, m.id, m.generation
+	r.Version, r.Group, r.MemberID, r.Generation = m.World.randomVersion(0, 4), m.group, m.id, m.generation
 	slices.Sort(all)
 	for i, id := range all {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
@@ -93,12 +93,12 @@ func (m *member) sync(all []string) bool {
 		}
 		r.GroupAssignment = append(r.GroupAssignment, a)
 	}
-	answer, err := m.Ask(m.coordinator, r)
-	if err != nil || answer.(*kmsg.SyncGroupResponse).ErrorCode != 0 {
+	resp, err := m.Request(m.coordinator, r)
+	if err != nil || resp.(*kmsg.SyncGroupResponse).ErrorCode != 0 {
 		return false
 	}
 	m.owned = nil
-	for _, n := range answer.(*kmsg.SyncGroupResponse).MemberAssignment {
+	for _, n := range resp.(*kmsg.SyncGroupResponse).MemberAssignment {
 		m.owned = append(m.owned, Partition{MainTopic, int32(n)})
 	}
 	return true
@@ -107,7 +107,7 @@ func (m *member) sync(all []string) bool {
 // resume asks how far the group has got.
 func (m *member) resume() bool {
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group = m.World.version(2, 7), m.group
+	r.Version, r.Group = m.World.randomVersion(2, 7), m.group
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic = MainTopic
 	for _, p := range m.owned {
@@ -115,12 +115,12 @@ func (m *member) resume() bool {
 	}
 	r.Topics = append(r.Topics, t)
 	asked := m.World.Now.Time()
-	answer, err := m.Ask(m.coordinator, r)
-	if err != nil || answer.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
+	resp, err := m.Request(m.coordinator, r)
+	if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 		return false
 	}
 	m.position = map[Partition]int64{}
-	for _, t := range answer.(*kmsg.OffsetFetchResponse).Topics {
+	for _, t := range resp.(*kmsg.OffsetFetchResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode != 0 {
 				return false
@@ -145,20 +145,20 @@ func (m *member) noteOffset(of map[history.GroupPartition][]history.OffsetObserv
 // is killed, and comes back as another one.
 func (m *member) consume() {
 	w := m.World
-	for rounds := 5 + w.Pick(60); rounds > 0 && !w.Quiet && !w.Killing; rounds-- {
+	for rounds := 5 + w.RandIntN(60); rounds > 0 && !w.Quiet && !w.Killing; rounds-- {
 		if len(m.owned) > 0 {
-			p := m.owned[w.Pick(len(m.owned))]
+			p := m.owned[w.RandIntN(len(m.owned))]
 			m.read(p)
-			if w.Chance(3) && !m.commit(p) {
+			if w.OneIn(3) && !m.commit(p) {
 				return
 			}
 		}
 		if !m.heartbeat() {
 			return
 		}
-		m.Rest(w.Think())
+		m.SleepUpTo(w.Think())
 	}
-	if w.Killing || w.Chance(3) {
+	if w.Killing || w.OneIn(3) {
 		m.id = ""
 		return
 	}
@@ -181,7 +181,7 @@ func (m *member) read(p Partition) {
 // commit tells how far the member is.
 func (m *member) commit(p Partition) bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = m.World.version(2, 9), m.group, m.generation, m.id
+	r.Version, r.Group, r.Generation, r.MemberID = m.World.randomVersion(2, 9), m.group, m.generation, m.id
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewOffsetCommitRequestTopicPartition()
@@ -189,8 +189,8 @@ func (m *member) commit(p Partition) bool {
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	asked := m.World.Now.Time()
-	answer, err := m.Ask(m.coordinator, r)
-	if err != nil || answer.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+	resp, err := m.Request(m.coordinator, r)
+	if err != nil || resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
 	m.noteOffset(m.World.History.Commits, p, part.Offset, asked)
@@ -199,14 +199,14 @@ func (m *member) commit(p Partition) bool {
 
 func (m *member) heartbeat() bool {
 	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = m.World.version(0, 4), m.group, m.generation, m.id
-	answer, err := m.Ask(m.coordinator, r)
-	return err == nil && answer.(*kmsg.HeartbeatResponse).ErrorCode == 0
+	r.Version, r.Group, r.Generation, r.MemberID = m.World.randomVersion(0, 4), m.group, m.generation, m.id
+	resp, err := m.Request(m.coordinator, r)
+	return err == nil && resp.(*kmsg.HeartbeatResponse).ErrorCode == 0
 }
 
 func (m *member) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Version, r.Group, r.MemberID = 2, m.group, m.id
-	m.Ask(m.coordinator, r)
+	m.Request(m.coordinator, r)
 	m.id = ""
 }

@@ -27,7 +27,7 @@ func ManyGroups(c *Client) {
 	owner := &groupOwner{member: &member{Client: c}, groups: map[string]*groupModel{}}
 	for !w.Quiet {
 		owner.turn()
-		c.Rest(w.Think() / 4)
+		c.SleepUpTo(w.Think() / 4)
 	}
 }
 
@@ -61,7 +61,7 @@ type maybe struct {
 // turn does something to one of the groups.
 func (o *groupOwner) turn() {
 	w := o.World
-	if o.coordinator < 0 || w.Chance(50) || o.group == "" {
+	if o.coordinator < 0 || w.OneIn(50) || o.group == "" {
 		o.group = "any"
 		if !o.find() {
 			o.coordinator = -1
@@ -75,8 +75,8 @@ func (o *groupOwner) turn() {
 		o.check(name)
 		return
 	}
-	name := fmt.Sprintf("%s-%d", o.name, w.Pick(groupsEach))
-	switch w.Pick(12) {
+	name := fmt.Sprintf("%s-%d", o.name, w.RandIntN(groupsEach))
+	switch w.RandIntN(12) {
 	case 0, 1, 2, 3:
 		o.commits(name)
 	case 4:
@@ -109,15 +109,15 @@ func (o *groupOwner) commits(name string) {
 	w, g := o.World, o.model(name)
 	o.next++
 	asked := w.Now
-	code, err := o.commitAs(name, o.next, w.Pick(64))
+	code, err := o.commitAs(name, o.next, w.RandIntN(64))
 	switch {
-	case err != nil || code != 0 && retriable(code):
+	case err != nil || code != 0 && isRetriable(code):
 		g.maybe = append(g.maybe, maybe{o.next, asked})
 		o.coordinator = -1
 	case code == 0:
 		g.offset, g.at = o.next, asked
 		g.forget(w.Now)
-		o.due = append(o.due, dueGroup{name, asked.Plus(offsetsKept + w.UpTo(1500*time.Millisecond))})
+		o.due = append(o.due, dueGroup{name, asked.Plus(offsetsKept + w.RandDuration(1500*time.Millisecond))})
 	}
 }
 
@@ -125,36 +125,36 @@ func (o *groupOwner) commits(name string) {
 // the error code.
 func (o *groupOwner) commitAs(group string, offset int64, bytes int) (int16, error) {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = o.World.version(2, 9), group, -1
+	r.Version, r.Group, r.Generation = o.World.randomVersion(2, 9), group, -1
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = MainTopic
 	part := kmsg.NewOffsetCommitRequestTopicPartition()
 	part.Offset, part.LeaderEpoch, part.Metadata = offset, -1, kmsg.StringPtr(strings.Repeat("m", bytes))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	answer, err := o.Ask(o.coordinator, r)
+	resp, err := o.Request(o.coordinator, r)
 	if err != nil {
 		return 0, err
 	}
-	return answer.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, nil
+	return resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, nil
 }
 
 // check asks what a group has committed and holds it against what it may have.
 func (o *groupOwner) check(name string) {
 	g := o.model(name)
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group = o.World.version(2, 7), name
+	r.Version, r.Group = o.World.randomVersion(2, 7), name
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic, t.Partitions = MainTopic, []int32{0}
 	r.Topics = append(r.Topics, t)
-	answer, err := o.Ask(o.coordinator, r)
-	if err != nil || answer.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
+	resp, err := o.Request(o.coordinator, r)
+	if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 		o.coordinator = -1
 		return
 	}
-	got := answer.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
+	got := resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
 	if got.ErrorCode == 0 && !o.may(g, got.Offset) {
-		o.World.Violate(world.Kept, "group %s is told offset %d; it committed %d at %s (or maybe %v), and nobody deleted that", name, got.Offset, g.offset,
+		o.World.ReportViolation(world.NoDataLoss, "group %s is told offset %d; it committed %d at %s (or maybe %v), and nobody deleted that", name, got.Offset, g.offset,
 			time.Duration(g.at), g.maybe)
 	}
 }
@@ -176,18 +176,18 @@ func deletion(name string) *kmsg.DeleteGroupsRequest {
 func (o *groupOwner) deletes(name string) {
 	w, g := o.World, o.model(name)
 	asked := w.Now
-	answer, err := o.Ask(o.coordinator, deletion(name))
+	resp, err := o.Request(o.coordinator, deletion(name))
 	if err != nil {
 		g.maybe = append(g.maybe, maybe{-1, asked})
 		o.coordinator = -1
 		return
 	}
-	switch code := answer.(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode; {
+	switch code := resp.(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode; {
 	case code == 0:
 		g.offset = -1
 		g.forget(w.Now)
 	case code == kerr.GroupIDNotFound.Code && !o.may(g, -1):
-		w.Violate(world.Kept, "group %s is said not to be there; it committed offset %d at %s", name, g.offset, time.Duration(g.at))
+		w.ReportViolation(world.NoDataLoss, "group %s is said not to be there; it committed offset %d at %s", name, g.offset, time.Duration(g.at))
 	case code != kerr.GroupIDNotFound.Code && code != kerr.NonEmptyGroup.Code:
 		g.maybe = append(g.maybe, maybe{-1, asked})
 		o.coordinator = -1
@@ -211,7 +211,7 @@ func (o *groupOwner) joins(name string) {
 		g.offset, g.at = o.next, asked
 		g.forget(w.Now)
 	}
-	if w.Chance(2) {
+	if w.OneIn(2) {
 		m.leave()
 	}
 }
@@ -221,7 +221,7 @@ func (o *groupOwner) joinsDeleted(name string) {
 	w, g := o.World, o.model(name)
 	g.maybe = append(g.maybe, maybe{-1, w.Now})
 	o.Send(o.coordinator, deletion(name))
-	o.Wait(w.UpTo(2 * time.Millisecond))
+	o.Wait(w.RandDuration(2 * time.Millisecond))
 	m := &member{Client: o.Client, group: name, coordinator: o.coordinator, position: map[Partition]int64{}}
 	if m.join() {
 		m.leave()
@@ -232,11 +232,11 @@ func (o *groupOwner) joinsDeleted(name string) {
 // others are not to notice.
 func (o *groupOwner) unusual() {
 	w := o.World
-	if !w.Chance(4) {
+	if !w.OneIn(4) {
 		return
 	}
-	length := []int{1, 249, 32_766, 32_767}[w.Pick(4)]
-	_, err := o.commitAs(strings.Repeat("n", length), 1, []int{0, 4096, 4097, 32_767}[w.Pick(4)])
+	length := []int{1, 249, 32_766, 32_767}[w.RandIntN(4)]
+	_, err := o.commitAs(strings.Repeat("n", length), 1, []int{0, 4096, 4097, 32_767}[w.RandIntN(4)])
 	if err != nil {
 		o.coordinator = -1
 	}

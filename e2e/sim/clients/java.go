@@ -32,23 +32,23 @@ type position struct {
 // than records are kept.
 func JavaConsumer(c *Client) {
 	w := c.World
-	f := &follower{Client: c, rack: world.Rack(c.Anyone()), at: map[Partition]*position{}}
+	f := &follower{Client: c, rack: world.Rack(c.RandomNode()), at: map[Partition]*position{}}
 	for !w.Quiet {
 		p := w.anyPartition()
 		if f.at[p] == nil {
 			f.at[p] = &position{epoch: -1, validated: -1}
 		}
 		f.turn(p, f.at[p])
-		if w.Chance(40) {
-			c.Rest(20 * w.Think())
+		if w.OneIn(40) {
+			c.SleepUpTo(20 * w.Think())
 		}
-		c.Rest(w.Think())
+		c.SleepUpTo(w.Think())
 	}
 }
 
 // turn brings the reader one step on in a partition.
 func (f *follower) turn(p Partition, at *position) {
-	leader, ok := f.leader(p)
+	leader, ok := f.findLeader(p)
 	if !ok {
 		return
 	}
@@ -91,8 +91,8 @@ func (f *follower) turn(p Partition, at *position) {
 // asks is the next fetch of a position. In half of them the leader is to hold the epoch of the last
 // record against its log, as followers have it do.
 func (f *follower) asks(at *position, epoch int32) fetching {
-	out := fetching{offset: at.offset, epoch: epoch, last: -1, rack: f.rack, wait: f.World.UpTo(f.World.Think())}
-	if f.World.Chance(2) {
+	out := fetching{offset: at.offset, epoch: epoch, last: -1, rack: f.rack, wait: f.World.RandDuration(f.World.Think())}
+	if f.World.OneIn(2) {
 		out.last = at.epoch
 	}
 	return out
@@ -103,25 +103,25 @@ func (f *follower) asks(at *position, epoch int32) fetching {
 // deleted since, its epoch ends where the next one begins.
 func (f *follower) validate(p Partition, at *position, leader metadata.NodeID, epoch int32) bool {
 	r := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	r.Version, r.ReplicaID = f.World.version(2, 4), -1
+	r.Version, r.ReplicaID = f.World.randomVersion(2, 4), -1
 	t := kmsg.NewOffsetForLeaderEpochRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = p.Number, epoch, at.epoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	answer, err := f.Ask(leader, r)
+	resp, err := f.Request(leader, r)
 	if err != nil {
 		delete(f.Leaders, p)
 		return false
 	}
-	got := answer.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
+	got := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
 	switch {
 	case got.ErrorCode != 0:
 		delete(f.Leaders, p)
 		return false
 	case got.LeaderEpoch < 0 || got.EndOffset < 0 || got.EndOffset < at.offset:
-		f.World.Violate(world.Kept, "%s is told that %s-%d was truncated: it read up to offset %d in epoch %d, and the answer is that epoch %d ends at %d", f.name,
+		f.World.ReportViolation(world.NoDataLoss, "%s is told that %s-%d was truncated: it read up to offset %d in epoch %d, and the answer is that epoch %d ends at %d", f.name,
 			p.Topic, p.Number, at.offset, at.epoch, got.LeaderEpoch, got.EndOffset)
 	}
 	return true
@@ -132,7 +132,7 @@ func (f *follower) validate(p Partition, at *position, leader metadata.NodeID, e
 func (f *follower) outOfRange(p Partition, at *position, epoch int32) {
 	w := f.World
 	if at.offset >= w.startOf(p) {
-		w.Violate(world.Kept, "%s is told in epoch %d that offset %d of %s-%d is out of range; the log never started above %d", f.name, epoch, at.offset, p.Topic, p.Number,
+		w.ReportViolation(world.NoDataLoss, "%s is told in epoch %d that offset %d of %s-%d is out of range; the log never started above %d", f.name, epoch, at.offset, p.Topic, p.Number,
 			w.startOf(p))
 	}
 	if start, ok := f.offsetOf(p, -2); ok && start > at.offset {
@@ -146,16 +146,16 @@ func (w *Load) startOf(p Partition) int64 {
 	if part == nil {
 		return 0
 	}
-	return w.Checks.RaftGroup(part.RaftGroup).Start
+	return w.Checks.RaftGroup(part.RaftGroup).LogStart
 }
 
 // AnImage is the newest image that a running node has, or that one had when none runs.
 func (w *Load) AnImage() *metadata.Image {
 	newest := &metadata.Image{}
-	if len(w.Up()) == 0 {
-		newest = w.Checks.Newest
+	if len(w.RunningMachines()) == 0 {
+		newest = w.Checks.LatestImage
 	}
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		if n := m.Process.Node; n != nil && n.Image().Index >= newest.Index {
 			newest = n.Image()
 		}

@@ -90,11 +90,11 @@ func (j *jobs) at(p Partition, offset int64) *job {
 func (j *jobs) took(w *Load, t taken, value string) {
 	is := j.at(t.at, t.offset)
 	if due := j.due[value]; due.After(w.Now.Time().Add(w.strayed)) {
-		w.Violate(world.Shared, "%s is given the record at %s-%d offset %d, which is due in %s; clocks were wrong by up to %s", t.by, t.at.Topic, t.at.Number, t.offset,
+		w.ReportViolation(world.ExclusiveOwnership, "%s is given the record at %s-%d offset %d, which is due in %s; clocks were wrong by up to %s", t.by, t.at.Topic, t.at.Number, t.offset,
 			due.Sub(w.Now.Time()), w.strayed)
 	}
 	if is.over > 0 && t.asked > is.over {
-		w.Violate(world.Shared, "%s is given the record at %s-%d offset %d, which was done with at %s (accepted: %v)", t.by, t.at.Topic, t.at.Number, t.offset, is.over.Time(), is.done)
+		w.ReportViolation(world.ExclusiveOwnership, "%s is given the record at %s-%d offset %d, which was done with at %s (accepted: %v)", t.by, t.at.Topic, t.at.Number, t.offset, is.over.Time(), is.done)
 	}
 	is.had = append(is.had, t)
 }
@@ -118,7 +118,7 @@ func (j *jobs) judged(w *Load, t taken, v sharedelivery.Verdict, asked world.Ins
 	}
 	for _, o := range is.had {
 		if o.by != t.by && o.asked > t.got && o.got < asked {
-			w.Violate(world.Shared, "%s has the record at %s-%d offset %d, and so has %s", t.by, t.at.Topic, t.at.Number, t.offset, o.by)
+			w.ReportViolation(world.ExclusiveOwnership, "%s has the record at %s-%d offset %d, and so has %s", t.by, t.at.Topic, t.at.Number, t.offset, o.by)
 		}
 	}
 	is.over, is.done = w.Now, v == sharedelivery.Accept
@@ -128,16 +128,16 @@ func (j *jobs) judged(w *Load, t taken, v sharedelivery.Verdict, asked world.Ins
 func JobProducer(c *Client) {
 	w := c.World
 	for !w.Quiet && !c.setUp() {
-		c.Rest(w.Think())
+		c.SleepUpTo(w.Think())
 	}
-	for w.jobs.open = true; !w.Quiet; c.Rest(w.Think()) {
-		p := &sending{at: Partition{jobsTopic, int32(w.Pick(jobsPartitions))}}
+	for w.jobs.open = true; !w.Quiet; c.SleepUpTo(w.Think()) {
+		p := &sending{at: Partition{jobsTopic, int32(w.RandIntN(jobsPartitions))}}
 		var records []batch.Record
-		for range 1 + w.Pick(4) {
+		for range 1 + w.RandIntN(4) {
 			w.values++
 			r := batch.Record{Timestamp: w.Now.Time().UnixMilli(), Value: []byte(c.name + "-" + strconv.Itoa(w.values))}
-			if w.Chance(3) {
-				due := w.Now.Time().Add(w.UpTo(latest)).Truncate(time.Millisecond)
+			if w.OneIn(3) {
+				due := w.Now.Time().Add(w.RandDuration(latest)).Truncate(time.Millisecond)
 				w.jobs.due[string(r.Value)] = due
 				r.Headers = []batch.Header{{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
 			}
@@ -161,13 +161,13 @@ func (c *Client) setUp() bool {
 		of.Configs = append(of.Configs, s)
 	}
 	r.Resources = append(r.Resources, of)
-	answer, err := c.Ask(c.Anyone(), r)
+	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return false
 	}
-	code := answer.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+	code := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 	if code == kerr.UnsupportedVersion.Code {
-		c.raise()
+		c.upgradeFeatureLevel()
 	}
 	return code == 0
 }
@@ -178,31 +178,31 @@ func (w *Load) Shared() {
 	if w.jobs == nil || !w.jobs.open {
 		return
 	}
-	why := "nobody was asked"
+	reason := "nobody was asked"
 	w.After(time.Millisecond, func() {
 		w.Spawn("last", func(c *Client) {
 			s := &sharer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), diligent: true}
-			for why = s.left(); why != ""; why = s.left() {
+			for reason = s.left(); reason != ""; reason = s.left() {
 				if s.heartbeat() {
 					s.round()
 				}
-				c.Rest(time.Second)
+				c.SleepUpTo(time.Second)
 			}
 			s.leave(true)
 		})
 	})
 	within := Resting + w.strayed // a job is due by the clock of a node, which may be behind
-	for until := w.Now.Plus(within); why != "" && !w.Over && w.Now < until; {
+	for deadline := w.Now.Plus(within); reason != "" && !w.Stopped && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
-	if why != "" {
-		w.Violate(world.Shared, "%s after everything is healed: %s", within, why)
+	if reason != "" {
+		w.ReportViolation(world.ExclusiveOwnership, "%s after everything is healed: %s", within, reason)
 	}
 }
 
 // left tells of a job that is neither done nor has a dead letter, and holds the letters against
 // what was done.
-func (s *sharer) left() (why string) {
+func (s *sharer) left() (reason string) {
 	w, letters := s.World, make(map[string]bool)
 	for _, l := range s.allCommitted(Partition{lettersTopic, 0}) {
 		letters[l.Value] = true
@@ -212,11 +212,11 @@ func (s *sharer) left() (why string) {
 		for _, r := range s.allCommitted(p) {
 			switch is := w.jobs.at(p, r.Offset); {
 			case letters[r.Value] && is.done:
-				w.Violate(world.Shared, "%s-%d offset %d was accepted, and there is a dead letter of it", p.Topic, n, r.Offset)
+				w.ReportViolation(world.ExclusiveOwnership, "%s-%d offset %d was accepted, and there is a dead letter of it", p.Topic, n, r.Offset)
 			case !letters[r.Value] && !is.done && (is.over > 0 || len(is.said) == 0):
-				why = "nothing became of " + r.Value + " in " + p.Topic + "-" + strconv.Itoa(int(n)) + " at offset " + strconv.FormatInt(r.Offset, 10)
+				reason = "nothing became of " + r.Value + " in " + p.Topic + "-" + strconv.Itoa(int(n)) + " at offset " + strconv.FormatInt(r.Offset, 10)
 			}
 		}
 	}
-	return why
+	return reason
 }

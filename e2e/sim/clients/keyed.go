@@ -35,12 +35,12 @@ func KeyedProducer(c *Client) {
 	for !w.Quiet {
 		at := w.aCompacted()
 		var records []batch.Record
-		for range 1 + w.Pick(4) {
+		for range 1 + w.RandIntN(4) {
 			w.values++
-			r := batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: fmt.Appendf(nil, "key-%d", w.Pick(keys)), Value: fmt.Appendf(nil, "%s-%d", c.name, w.values)}
-			if w.Chance(4) {
+			r := batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: fmt.Appendf(nil, "key-%d", w.RandIntN(keys)), Value: fmt.Appendf(nil, "%s-%d", c.name, w.values)}
+			if w.OneIn(4) {
 				r.Value = nil
-			} else if w.Chance(12) {
+			} else if w.OneIn(12) {
 				r.Value = append(r.Value, make([]byte, 3000)...)
 			}
 			records = append(records, r)
@@ -53,7 +53,7 @@ func KeyedProducer(c *Client) {
 				}
 			}
 		}
-		c.Rest(w.Think())
+		c.SleepUpTo(w.Think())
 	}
 }
 
@@ -64,10 +64,10 @@ func keyedValue(v []byte) string {
 	return valueOf(v)
 }
 
-// Committed implements Above: it notes the records of a compacted partition as they are committed.
+// OnCommit implements Above: it notes the records of a compacted partition as they are committed.
 // Clients do not know them all: a tombstone whose producer was told nothing, or an error, may be
 // written, delete its key and be cleaned away before anybody reads it.
-func (w *Load) Committed(p *world.Process, s storage.RaftGroupID, data []byte) {
+func (w *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 	if p.Node == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (w *Load) Committed(p *world.Process, s storage.RaftGroupID, data []byte) {
 	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			w.Violate(world.SameBytes, "%s-%d: a batch that cannot be read is committed at offset %d: %v", at.Topic, at.Number, b.BaseOffset(), err)
+			w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch that cannot be read is committed at offset %d: %v", at.Topic, at.Number, b.BaseOffset(), err)
 		}
 		for _, r := range records {
 			w.sawKeyed(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
@@ -115,7 +115,7 @@ func (w *Load) CompactedRight(p Partition, v *replica.View, n metadata.NodeID) {
 	for offset < v.HighWatermark {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
-			w.Violate(world.Kept, "%s-%d ends at %d on n%d, and a reader comes no further than %d: %v", p.Topic, p.Number, v.HighWatermark, n, offset, err)
+			w.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, and a reader comes no further than %d: %v", p.Topic, p.Number, v.HighWatermark, n, offset, err)
 			return
 		}
 		for _, c := range chunks {
@@ -126,7 +126,7 @@ func (w *Load) CompactedRight(p Partition, v *replica.View, n metadata.NodeID) {
 				}
 				records, err := b.Records()
 				if err != nil {
-					w.Violate(world.SameBytes, "%s-%d: a batch at offset %d on n%d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), n, err)
+					w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d on n%d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), n, err)
 					return
 				}
 				for _, r := range records {
@@ -141,7 +141,7 @@ func (w *Load) CompactedRight(p Partition, v *replica.View, n metadata.NodeID) {
 	}
 	w.keptLast(p, n, left)
 	if known := w.ends[p]; v.HighWatermark < known {
-		w.Violate(world.Kept, "%s-%d ends at %d on n%d, but offset %d was committed", p.Topic, p.Number, v.HighWatermark, n, known-1)
+		w.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed", p.Topic, p.Number, v.HighWatermark, n, known-1)
 	}
 	w.rows[p] = rows
 }
@@ -156,7 +156,7 @@ func (w *Load) keptLast(p Partition, n metadata.NodeID, left map[string]keyedRec
 		case there && got.offset >= last.offset:
 		case last.value == tombstone && !there:
 		default:
-			w.Violate(world.Kept, "%s-%d on n%d: the last record of %s is %q at offset %d, what is left of it is %q at offset %d (any: %t)", p.Topic, p.Number, n, key,
+			w.ReportViolation(world.NoDataLoss, "%s-%d on n%d: the last record of %s is %q at offset %d, what is left of it is %q at offset %d (any: %t)", p.Topic, p.Number, n, key,
 				last.value, last.offset, got.value, got.offset, there)
 			return
 		}
@@ -166,16 +166,16 @@ func (w *Load) keptLast(p Partition, n metadata.NodeID, left map[string]keyedRec
 // CleanedInTheEnd waits until compacted partitions, which nobody writes to any more, hold few
 // records more than they have keys: the cleaners still work.
 func (w *Load) CleanedInTheEnd() {
-	if w.Over || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Compacted }) {
+	if w.Stopped || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Compacted }) {
 		return
 	}
-	why := ""
-	for until := w.Now.Plus(Resting); w.Now < until; w.Run(w.Now.Plus(time.Second)) {
-		if why = w.uncleaned(); why == "" || w.Over {
+	reason := ""
+	for deadline := w.Now.Plus(Resting); w.Now < deadline; w.Run(w.Now.Plus(time.Second)) {
+		if reason = w.uncleaned(); reason == "" || w.Stopped {
 			return
 		}
 	}
-	w.Violate(world.Converges, "%s", why)
+	w.ReportViolation(world.Converges, "%s", reason)
 }
 
 // uncleaned tells which compacted partition was not cleaned.
@@ -196,7 +196,7 @@ func (w *Load) uncleaned() string {
 
 // rowsOf counts the records that the leader of a partition shows.
 func (w *Load) rowsOf(part *metadata.Partition) (rows int) {
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		ref := m.Process.Node.Replica(part.RaftGroup)
 		if ref == nil || ref.View().Role != replica.Leader {
 			continue
@@ -231,15 +231,15 @@ func EndReader(c *Client) {
 			f, answered := c.fetch(p, at, 500*time.Millisecond)
 			switch {
 			case !answered || f.code != 0:
-				c.Rest(500 * time.Millisecond)
+				c.SleepUpTo(500 * time.Millisecond)
 				since = max(since, w.Now.Plus(-1)) // nobody could be asked
 			case f.Next > at:
 				at, since = f.Next, w.Now
 			case w.Now > since.Plus(stuckReader):
-				w.Violate(world.Kept, "%s: %s-%d was told to end at %d, and from %d on there is nothing to read, with high watermark %d", c.name, p.Topic, p.Number, end, at, f.End)
+				w.ReportViolation(world.NoDataLoss, "%s: %s-%d was told to end at %d, and from %d on there is nothing to read, with high watermark %d", c.name, p.Topic, p.Number, end, at, f.End)
 			}
 		}
-		c.Rest(8 * w.Think())
+		c.SleepUpTo(8 * w.Think())
 	}
 }
 

@@ -17,20 +17,20 @@ const LargeTopic = "large"
 func LargeProducer(c *Client) {
 	w := c.World
 	for n := 0; !w.Quiet; n++ {
-		size := []int{4 << 10, 64 << 10, 1 << 20, 1 << 20}[w.Pick(4)]
+		size := []int{4 << 10, 64 << 10, 1 << 20, 1 << 20}[w.RandIntN(4)]
 		if n == 1 {
 			size = storage.MaxEntryBytes // once in a world: it takes its time to be made
 		}
-		size += 64 - w.Pick(128)
+		size += 64 - w.RandIntN(128)
 		p := &sending{at: Partition{LargeTopic, 0}, batch: batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}})}
 		if c.Ship(p) {
 			o := c.largeOutcome(p)
-			w.Note(w.Clients, "a batch of %d bytes: %+v", len(p.batch), o)
+			w.Tracef(w.Clients, "a batch of %d bytes: %+v", len(p.batch), o)
 			if o.Noted == nil && o.Code == 0 && size > storage.MaxEntryBytes {
-				w.Violate(world.Kept, "a batch of %d bytes was acknowledged, an entry takes %d", size, storage.MaxEntryBytes)
+				w.ReportViolation(world.NoDataLoss, "a batch of %d bytes was acknowledged, an entry takes %d", size, storage.MaxEntryBytes)
 			}
 		}
-		c.Rest(10 * w.Think())
+		c.SleepUpTo(10 * w.Think())
 	}
 }
 

@@ -18,27 +18,27 @@ const worn = 12
 // after the other: in its transactions it comes to the last one, and goes on with another id.
 func (t *transactor) wearOut() {
 	w := t.World
-	last := int16(math.MaxInt16 - 1 - w.Pick(12))
+	last := int16(math.MaxInt16 - 1 - w.RandIntN(12))
 	for tries := 0; tries < 200 && t.epoch < last && !w.Quiet; tries++ {
 		if !t.begin() {
-			t.Rest(w.Think())
+			t.SleepUpTo(w.Think())
 			continue
 		}
-		var q *question
+		var q *call
 		for range min(400, last-t.epoch) {
 			q = t.Send(t.coordinator, t.initialisation())
 		}
 		if q != nil {
-			t.Await(q, Patience)
+			t.Await(q, RequestTimeout)
 		}
 	}
-	w.Note(w.Clients, "%s has come to epoch %d of producer id %d", t.name, t.epoch, t.id)
+	w.Tracef(w.Clients, "%s has come to epoch %d of producer id %d", t.name, t.epoch, t.id)
 }
 
 // initialisation is the request of whoever wants to be the only one with the transactional id.
 func (t *transactor) initialisation() *kmsg.InitProducerIDRequest {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = t.World.version(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
 	return r
 }
 
@@ -71,7 +71,7 @@ func (t *transactor) resume() bool {
 			}
 			return true
 		}
-		t.Rest(time.Second)
+		t.SleepUpTo(time.Second)
 	}
 	return false
 }
@@ -83,7 +83,7 @@ func (w *Load) lapsed(group string, told int64) bool {
 		return false
 	}
 	if began, ever := w.moved[group]; ever && w.Now < began.Plus(offsetsKept-2*w.strayed-time.Second) {
-		w.Violate(world.Whole, "group %s has no offset, and a transaction that began less than %s ago committed one", group, offsetsKept)
+		w.ReportViolation(world.AtomicTransactions, "group %s has no offset, and a transaction that began less than %s ago committed one", group, offsetsKept)
 	}
 	return true
 }

@@ -82,7 +82,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transacts bool) *Load 
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {
 		l.jobs = &jobs{due: make(map[string]time.Time), all: make(map[place]*job)}
 	}
-	w.Above = l
+	w.Observer = l
 	return l
 }
 
@@ -125,7 +125,7 @@ func (w *Load) settled(id int, o history.Outcome, offset int64) {
 		w.Acked++
 		p := Partition{s.Partition.Topic, s.Partition.Index}
 		w.saw(p, offset, s.Value, "was acknowledged")
-		w.aging(p, offset, s.Invoked)
+		w.recordSendTime(p, offset, s.Invoked)
 	}
 }
 
@@ -137,7 +137,7 @@ func (w *Load) saw(p Partition, offset int64, value, how string) {
 		w.At[p] = at
 	}
 	if before, ok := at[offset]; ok && before != value {
-		w.Violate(world.Kept, "%s-%d offset %d: %q %s, before it was %q", p.Topic, p.Number, offset, value, how, before)
+		w.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, before it was %q", p.Topic, p.Number, offset, value, how, before)
 	}
 	at[offset] = value
 }
@@ -153,4 +153,4 @@ func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // think is the longest pause between two requests of a client, in a world of pace 1.
 const think = 700 * time.Millisecond
 
-func (w *Load) Think() time.Duration { return think * time.Duration(w.Pace) }
+func (w *Load) Think() time.Duration { return think * time.Duration(w.TimeScale) }

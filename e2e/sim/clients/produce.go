@@ -16,7 +16,7 @@ type sending struct {
 	at      Partition
 	batch   batch.Batch
 	records []int
-	q       *question
+	q       *call
 }
 
 // Pack makes a batch of a few records.
@@ -24,14 +24,14 @@ func (c *Client) Pack(p Partition, idempotent bool) *sending {
 	w := c.World
 	out := &sending{at: p}
 	var records []batch.Record
-	for range 1 + w.Pick(3) {
+	for range 1 + w.RandIntN(3) {
 		id, value := w.invoke(c.name, idempotent, p)
 		out.records = append(out.records, id)
 		v := []byte(value)
-		if w.Chance(12) {
+		if w.OneIn(12) {
 			v = append(v, make([]byte, 3000)...)
 		}
-		records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: []byte{byte('a' + w.Pick(8))}, Value: v})
+		records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: []byte{byte('a' + w.RandIntN(8))}, Value: v})
 	}
 	out.batch = w.compressed(batch.Build(records))
 	return out
@@ -39,10 +39,10 @@ func (c *Client) Pack(p Partition, idempotent bool) *sending {
 
 // compressed returns a batch as it is, or in one of the codecs.
 func (w *Load) compressed(b batch.Batch) batch.Batch {
-	if !w.Chance(3) {
+	if !w.OneIn(3) {
 		return b
 	}
-	b, err := b.Recompress(int8(1 + w.Pick(4)))
+	b, err := b.Recompress(int8(1 + w.RandIntN(4)))
 	if err != nil {
 		panic(err)
 	}
@@ -62,20 +62,20 @@ func (c *Client) Ship(p *sending) bool { return c.shipWith(p, -1) }
 
 // shipWith is ship with a number of acks. With 0 there is no answer to wait for.
 func (c *Client) shipWith(p *sending, acks int16) bool {
-	leader, ok := c.leader(p.at)
+	leader, ok := c.findLeader(p.at)
 	if !ok {
 		return false
 	}
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.Acks, r.TimeoutMillis = c.World.version(oldest(p.batch), 13), acks, 4000
+	r.Version, r.Acks, r.TimeoutMillis = c.World.randomVersion(oldest(p.batch), 13), acks, 4000
 	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.TopicID = p.at.Topic, c.IDs[p.at.Topic]
+	t.Topic, t.TopicID = p.at.Topic, c.TopicIDs[p.at.Topic]
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Partition, part.Records = p.at.Number, p.batch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	p.q = c.Send(leader, r)
-	p.q.silent = acks == 0
+	p.q.noResponse = acks == 0
 	return true
 }
 
@@ -97,18 +97,18 @@ func (c *Client) Outcome(p *sending) outcome {
 // mustInvite holds an error against those that a produce may meet here.
 func (c *Client) mustInvite(code int16) {
 	if code != 0 && !tolerable(code) {
-		c.World.Violate(world.Retriable, "a produce was answered with %v", kerr.ErrorForCode(code))
+		c.World.ReportViolation(world.Retriable, "a produce was answered with %v", kerr.ErrorForCode(code))
 	}
 }
 
 // told waits for the answer to a sending.
 func (c *Client) told(p *sending) outcome {
-	answer, err := c.Await(p.q, Patience)
+	resp, err := c.Await(p.q, RequestTimeout)
 	if err != nil {
 		delete(c.Leaders, p.at)
 		return outcome{Noted: err}
 	}
-	part := answer.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	part := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	if part.ErrorCode != 0 {
 		delete(c.Leaders, p.at)
 	}
@@ -122,7 +122,7 @@ func tolerable(code int16) bool {
 	case kerr.OutOfOrderSequenceNumber.Code, kerr.UnknownProducerID.Code, kerr.InvalidProducerEpoch.Code:
 		return true
 	}
-	return retriable(code)
+	return isRetriable(code)
 }
 
 // Acknowledge notes that a sending was acknowledged.
@@ -137,13 +137,13 @@ func PlainProducer(c *Client) {
 	w := c.World
 	for !w.Quiet {
 		p := c.Pack(w.aPartition(), false)
-		acks := int16(w.Pick(3) - 1)
+		acks := int16(w.RandIntN(3) - 1)
 		if c.shipWith(p, acks) && acks != 0 {
 			if o := c.Outcome(p); o.Code == 0 && o.Noted == nil {
 				w.Acknowledge(p, o.Base)
 			}
 		}
-		c.Rest(c.World.Think())
+		c.SleepUpTo(c.World.Think())
 	}
 }
 
@@ -154,21 +154,21 @@ func IdempotentProducer(c *Client) {
 	for !w.Quiet {
 		id, ok := c.producerID()
 		if !ok {
-			c.Rest(c.World.Think())
+			c.SleepUpTo(c.World.Think())
 			continue
 		}
 		next := map[Partition]int32{}
 		for alive := true; alive && !w.Quiet; {
 			at := w.aPartition()
 			var window []*sending
-			for range 1 + w.Pick(4) {
+			for range 1 + w.RandIntN(4) {
 				p := c.Pack(at, true)
 				p.batch.SetProducer(id, 0, next[at])
 				next[at] += int32(len(p.records))
 				window = append(window, p)
 			}
 			alive = c.deliver(window)
-			c.Rest(c.World.Think())
+			c.SleepUpTo(c.World.Think())
 		}
 	}
 }
@@ -191,13 +191,13 @@ func (c *Client) deliver(window []*sending) bool {
 		}
 		for _, p := range window[1:] {
 			if p.q != nil {
-				c.Await(p.q, Patience) // the others of the round are answered before they are sent again
+				c.Await(p.q, RequestTimeout) // the others of the round are answered before they are sent again
 			}
 		}
-		if c.World.Chance(8) && !c.World.Quiet {
-			c.Rest(45 * time.Second) // a client that was away for a while
+		if c.World.OneIn(8) && !c.World.Quiet {
+			c.SleepUpTo(45 * time.Second) // a client that was away for a while
 		}
-		c.Rest(200 * time.Millisecond)
+		c.SleepUpTo(200 * time.Millisecond)
 	}
 	return true
 }
@@ -207,8 +207,8 @@ func (c *Client) deliver(window []*sending) bool {
 func (c *Client) acknowledged(window []*sending) []*sending {
 	for ; len(window) > 0 && window[0].q != nil; window = window[1:] {
 		o := c.Outcome(window[0])
-		if o.Noted == nil && o.Code != 0 && !retriable(o.Code) {
-			c.World.Violate(world.Kept, "%s was told %v for a batch that follows what was acknowledged", c.name, kerr.ErrorForCode(o.Code))
+		if o.Noted == nil && o.Code != 0 && !isRetriable(o.Code) {
+			c.World.ReportViolation(world.NoDataLoss, "%s was told %v for a batch that follows what was acknowledged", c.name, kerr.ErrorForCode(o.Code))
 		}
 		if o.Noted != nil || o.Code != 0 {
 			break
@@ -221,11 +221,11 @@ func (c *Client) acknowledged(window []*sending) []*sending {
 // producerID asks for a producer id.
 func (c *Client) producerID() (int64, bool) {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version = c.World.version(0, 5)
-	answer, err := c.Ask(c.Anyone(), r)
+	r.Version = c.World.randomVersion(0, 5)
+	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return 0, false
 	}
-	a := answer.(*kmsg.InitProducerIDResponse)
+	a := resp.(*kmsg.InitProducerIDResponse)
 	return a.ProducerID, a.ErrorCode == 0
 }

@@ -29,21 +29,21 @@ func ManyProducers(c *Client) {
 			}
 		}
 		if len(ids) == 0 {
-			c.Rest(w.Think())
+			c.SleepUpTo(w.Think())
 			continue
 		}
-		id, at := ids[w.Pick(len(ids))], w.aMain()
+		id, at := ids[w.RandIntN(len(ids))], w.aMain()
 		last := sent[id][at]
 		switch {
 		case last == nil:
 			sent[id][at] = &lastSent{}
 			c.sendNext(id, sent[id][at], at)
-		case w.Chance(2) && last.sending != nil:
+		case w.OneIn(2) && last.sending != nil:
 			c.sendAgain(last)
 		default:
 			c.sendNext(id, last, at)
 		}
-		c.Rest(w.Think() / 4)
+		c.SleepUpTo(w.Think() / 4)
 	}
 }
 
@@ -66,10 +66,10 @@ func (c *Client) sendAgain(last *lastSent) {
 	}
 	o := c.Outcome(p)
 	switch {
-	case o.Noted != nil || o.Code != 0 && retriable(o.Code):
+	case o.Noted != nil || o.Code != 0 && isRetriable(o.Code):
 	case o.Code != 0:
-		c.World.Violate(world.Kept, "%s repeats a batch of %s-%d that is at offset %d, and is told %v", c.name, p.at.Topic, p.at.Number, last.base, kerr.ErrorForCode(o.Code))
+		c.World.ReportViolation(world.NoDataLoss, "%s repeats a batch of %s-%d that is at offset %d, and is told %v", c.name, p.at.Topic, p.at.Number, last.base, kerr.ErrorForCode(o.Code))
 	case o.Base != last.base:
-		c.World.Violate(world.Kept, "%s repeats a batch of %s-%d that is at offset %d, and is told offset %d", c.name, p.at.Topic, p.at.Number, last.base, o.Base)
+		c.World.ReportViolation(world.NoDataLoss, "%s repeats a batch of %s-%d that is at offset %d, and is told offset %d", c.name, p.at.Topic, p.at.Number, last.base, o.Base)
 	}
 }

@@ -20,7 +20,7 @@ func (t *transactor) pause() {
 		t.Wait(think - time.Duration(t.World.Now)%think)
 		return
 	}
-	t.Rest(think)
+	t.SleepUpTo(think)
 }
 
 // writeAll has a record in every partition, if it rushes by version 2. It sends them in one request
@@ -40,7 +40,7 @@ func (t *transactor) writeAll(records map[history.Partition][]string) bool {
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, one.Topics[0].Partitions...)
 		}
 	}
-	_, _ = t.ask(t.Anyone(), r) // what it took is known again by its sequence number
+	_, _ = t.ask(t.RandomNode(), r) // what it took is known again by its sequence number
 	for n := range int32(copiesPartitions) {
 		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {
 			return false

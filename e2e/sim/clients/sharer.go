@@ -27,13 +27,13 @@ type sharer struct {
 func Sharer(c *Client) {
 	for life := 0; !c.World.Quiet; life++ {
 		s := &sharer{Client: c, id: fmt.Sprintf("%s-%d", c.name, life), session: make(map[metadata.NodeID]int32)}
-		for rounds := 5 + c.World.Pick(40); rounds > 0 && !c.World.Quiet; rounds-- {
+		for rounds := 5 + c.World.RandIntN(40); rounds > 0 && !c.World.Quiet; rounds-- {
 			if c.World.jobs.open && s.heartbeat() {
 				s.round()
 			}
-			c.Rest(c.World.Think())
+			c.SleepUpTo(c.World.Think())
 		}
-		s.leave(c.World.Chance(2))
+		s.leave(c.World.OneIn(2))
 	}
 }
 
@@ -44,7 +44,7 @@ func (s *sharer) leave(order bool) {
 		s.heartbeat()
 	}
 	for _, k := range s.conns {
-		k.hangUp()
+		k.close()
 	}
 }
 
@@ -62,12 +62,12 @@ func (s *sharer) heartbeat() bool {
 	if s.epoch == 0 {
 		r.SubscribedTopicNames = []string{jobsTopic}
 	}
-	answer, err := s.Ask(s.coordinator, r)
+	resp, err := s.Request(s.coordinator, r)
 	if err != nil {
 		s.coordinator = 0
 		return false
 	}
-	a := answer.(*kmsg.ShareGroupHeartbeatResponse)
+	a := resp.(*kmsg.ShareGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
 		s.coordinator, s.epoch, s.reads = 0, 0, nil
 		return false
@@ -83,19 +83,19 @@ func (s *sharer) heartbeat() bool {
 
 // round takes jobs of one partition, and reports on them.
 func (s *sharer) round() {
-	all := s.reads[s.IDs[jobsTopic]]
+	all := s.reads[s.TopicIDs[jobsTopic]]
 	if len(all) == 0 {
-		s.Refresh()
+		s.RefreshMetadata()
 		return
 	}
-	p := Partition{jobsTopic, all[s.World.Pick(len(all))]}
-	most := 1 + s.World.Pick(6)
+	p := Partition{jobsTopic, all[s.World.RandIntN(len(all))]}
+	upper := 1 + s.World.RandIntN(6)
 	if s.diligent {
-		most = 1000
+		upper = 1000
 	}
-	if got := s.fetch(p, most); len(got) > 0 {
+	if got := s.fetch(p, upper); len(got) > 0 {
 		if !s.diligent {
-			s.Rest(s.World.Think())
+			s.SleepUpTo(s.World.Think())
 		}
 		for n := range int32(jobsPartitions) {
 			s.report(Partition{jobsTopic, n}, got)
@@ -104,30 +104,30 @@ func (s *sharer) round() {
 }
 
 // fetch takes up to so many jobs of a partition, in a session of their own.
-func (s *sharer) fetch(p Partition, most int) (got []taken) {
-	leader, ok := s.leader(p)
+func (s *sharer) fetch(p Partition, upper int) (got []taken) {
+	leader, ok := s.findLeader(p)
 	if !ok {
 		return nil
 	}
 	r := kmsg.NewPtrShareFetchRequest()
 	r.Version, r.GroupID, r.MemberID = 2, kmsg.StringPtr(shareGroup), &s.id
 	r.ShareSessionEpoch, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = s.session[leader], 300, 1, 1<<20
-	r.MaxRecords, r.BatchSize, r.ShareAcquireMode = int32(most), int32(most), int8(s.World.Pick(2))
+	r.MaxRecords, r.BatchSize, r.ShareAcquireMode = int32(upper), int32(upper), int8(s.World.RandIntN(2))
 	t := kmsg.NewShareFetchRequestTopic()
-	t.TopicID = s.IDs[p.Topic]
+	t.TopicID = s.TopicIDs[p.Topic]
 	part := kmsg.NewShareFetchRequestTopicPartition()
 	part.Partition = p.Number
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	books := &s.World.jobs.asked
 	this := books.begin(s.World.Now)
-	answer, err := s.Ask(leader, r)
+	resp, err := s.Request(leader, r)
 	if this.over = s.World.Now; err != nil {
 		delete(s.Leaders, p)
 		s.session[leader] = 0
 		return nil
 	}
-	a := answer.(*kmsg.ShareFetchResponse)
+	a := resp.(*kmsg.ShareFetchResponse)
 	if s.session[leader]++; a.ErrorCode != 0 {
 		s.session[leader] = 0
 		return nil
@@ -155,14 +155,14 @@ func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchRes
 	for b, rest, ok := batch.Next(part.Records); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			s.World.Violate(world.SameBytes, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
+			s.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
 			return nil
 		}
 		for _, r := range records {
 			for _, a := range part.AcquiredRecords {
 				if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
 					t := taken{by: s.id, at: p, offset: r.Offset, asked: asked, got: s.World.Now, count: a.DeliveryCount}
-					s.World.jobs.counts(s.World, t, world.At(r.Timestamp))
+					s.World.jobs.counts(s.World, t, world.FromUnixMilli(r.Timestamp))
 					s.World.jobs.took(s.World, t, string(r.Value))
 					got = append(got, t)
 				}
@@ -174,7 +174,7 @@ func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchRes
 
 // verdict is what becomes of a job.
 func (s *sharer) verdict() sharedelivery.Verdict {
-	switch n := s.World.Pick(8); {
+	switch n := s.World.RandIntN(8); {
 	case s.diligent || n > 1:
 		return sharedelivery.Accept
 	case n == 1:
@@ -185,14 +185,14 @@ func (s *sharer) verdict() sharedelivery.Verdict {
 
 // report says what became of each job, all in one request to a leader.
 func (s *sharer) report(p Partition, all []taken) {
-	leader, ok := s.leader(p)
+	leader, ok := s.findLeader(p)
 	if !ok || s.session[leader] == 0 {
 		return
 	}
 	r := kmsg.NewPtrShareAcknowledgeRequest()
 	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, kmsg.StringPtr(shareGroup), &s.id, s.session[leader]
 	t := kmsg.NewShareAcknowledgeRequestTopic()
-	t.TopicID = s.IDs[jobsTopic]
+	t.TopicID = s.TopicIDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	part.Partition = p.Number
 	var said []sharedelivery.Verdict
@@ -224,12 +224,12 @@ func (s *sharer) report(p Partition, all []taken) {
 
 // counts sends a report on a partition, and returns whether it is said to count.
 func (s *sharer) counts(leader metadata.NodeID, r *kmsg.ShareAcknowledgeRequest) bool {
-	answer, err := s.Ask(leader, r)
-	if err != nil || answer.(*kmsg.ShareAcknowledgeResponse).ErrorCode != 0 {
+	resp, err := s.Request(leader, r)
+	if err != nil || resp.(*kmsg.ShareAcknowledgeResponse).ErrorCode != 0 {
 		s.session[leader] = 0
 		return false
 	}
 	s.session[leader]++
-	a := answer.(*kmsg.ShareAcknowledgeResponse)
+	a := resp.(*kmsg.ShareAcknowledgeResponse)
 	return len(a.Topics) == 1 && len(a.Topics[0].Partitions) == 1 && a.Topics[0].Partitions[0].ErrorCode == 0
 }

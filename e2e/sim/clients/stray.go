@@ -17,16 +17,16 @@ const Strays = 10
 // may be struck by a fault over it.
 func (t *transactor) ask(n metadata.NodeID, r kmsg.Request) (kmsg.Response, error) {
 	w := t.World
-	if w.Chance(Strays) {
+	if w.OneIn(Strays) {
 		t.strays(r)
-		late := w.UpTo(20 * time.Millisecond)
-		if w.Chance(2) {
-			late = w.UpTo(2 * transactionTimeout)
+		late := w.RandDuration(20 * time.Millisecond)
+		if w.OneIn(2) {
+			late = w.RandDuration(2 * transactionTimeout)
 		}
 		w.After(late, func() { w.comesLate(t.name, n, r) })
 	}
 	w.ambushed(n)
-	return t.Client.Ask(n, r)
+	return t.Client.Request(n, r)
 }
 
 // strays notes what a request may do that comes late. By version 1 the end of a transaction and its
@@ -47,8 +47,8 @@ func (w *Load) comesLate(name string, n metadata.NodeID, r kmsg.Request) {
 	if w.Quiet {
 		return
 	}
-	if q := w.NewClient(name).Send(n, r); q.on != nil {
-		w.After(Patience, q.on.hangUp)
+	if q := w.NewClient(name).Send(n, r); q.conn != nil {
+		w.After(RequestTimeout, q.conn.close)
 	}
 }
 
@@ -56,20 +56,20 @@ func (w *Load) comesLate(name string, n metadata.NodeID, r kmsg.Request) {
 // question until after what follows from it, if there is an ambush. One that is cut off still talks
 // to clients.
 func (w *Load) ambushed(n metadata.NodeID) {
-	if w.Ambushes == 0 || w.Healed || !w.Chance(3) {
+	if w.Ambushes == 0 || w.Healed || !w.OneIn(3) {
 		return
 	}
 	w.Ambushes--
-	cut, away := w.Chance(3), w.UpTo(6*time.Second)
-	w.After(w.UpTo(6*time.Millisecond), func() {
+	cut, away := w.OneIn(3), w.RandDuration(6*time.Second)
+	w.After(w.RandDuration(6*time.Millisecond), func() {
 		m := w.Machines[n]
 		switch {
 		case w.Healed || m == nil || m.Process == nil:
 		case cut:
-			w.Event(m.Process, "is cut off: it works on a transaction")
+			w.RecordEvent(m.Process, "is cut off: it works on a transaction")
 			w.After(away, w.Isolate(n))
 		default:
-			w.Crash(m, world.Loss(w.Pick(2)), "it works on a transaction")
+			w.Crash(m, world.CrashMode(w.RandIntN(2)), "it works on a transaction")
 			w.After(away, func() { w.Start(m) })
 		}
 	})

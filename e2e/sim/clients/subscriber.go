@@ -52,14 +52,14 @@ func subscribe(c *Client, static bool) {
 	w := c.World
 	for life := 0; !w.Quiet; life++ {
 		s := newSubscriber(c, life, static)
-		for rounds := 20 + w.Pick(100); rounds > 0 && !w.Quiet; rounds-- {
+		for rounds := 20 + w.RandIntN(100); rounds > 0 && !w.Quiet; rounds-- {
 			s.round()
-			c.Rest(min(w.Think(), sessionFor/2))
-			if w.Chance(60) {
+			c.SleepUpTo(min(w.Think(), sessionFor/2))
+			if w.OneIn(60) {
 				s.dawdle()
 			}
 		}
-		if w.Chance(3) {
+		if w.OneIn(3) {
 			s.vanish()
 		} else {
 			s.leave()
@@ -70,7 +70,7 @@ func subscribe(c *Client, static bool) {
 // dawdle is what a member does whose process stands still: it goes on with what it was at before it
 // hears that it is a member no more.
 func (s *subscriber) dawdle() {
-	s.Rest(3 * sessionFor)
+	s.SleepUpTo(3 * sessionFor)
 	for _, n := range s.reads() {
 		s.commit(n)
 	}
@@ -79,7 +79,7 @@ func (s *subscriber) dawdle() {
 // vanish ends a life in silence.
 func (s *subscriber) vanish() {
 	for _, k := range s.group.conns {
-		k.hangUp()
+		k.close()
 	}
 	s.unheard()
 }
@@ -93,7 +93,7 @@ func (s *subscriber) leave() {
 		s.commit(n)
 	}
 	s.drop()
-	if s.epoch = of.LeaveEpoch; s.instance != nil && !s.World.Chance(4) {
+	if s.epoch = of.LeaveEpoch; s.instance != nil && !s.World.OneIn(4) {
 		s.epoch = of.StaticLeaveEpoch
 	}
 	s.ask(s.beat())
@@ -120,12 +120,12 @@ func (s *subscriber) ask(r kmsg.Request) (kmsg.Response, bool) {
 		}
 		s.coordinator = n
 	}
-	answer, err := s.group.Ask(s.coordinator, r)
+	resp, err := s.group.Request(s.coordinator, r)
 	if err != nil {
 		s.unheard()
 		return nil, false
 	}
-	return answer, true
+	return resp, true
 }
 
 // unheard takes note that its connection is gone: the coordinator may think that it is, too, unless
@@ -143,7 +143,7 @@ func (s *subscriber) round() {
 	if len(all) == 0 {
 		return
 	}
-	n := all[s.World.Pick(len(all))]
+	n := all[s.World.RandIntN(len(all))]
 	if s.at[n] < 0 && !s.resume(n) {
 		return
 	}
@@ -151,7 +151,7 @@ func (s *subscriber) round() {
 		s.World.wasGiven(n, s.id, s.at[n], f.Next)
 		s.at[n] = f.Next
 	}
-	if s.World.Chance(3) {
+	if s.World.OneIn(3) {
 		s.commit(n)
 	}
 }
@@ -167,7 +167,7 @@ func (s *subscriber) beat() *kmsg.ConsumerGroupHeartbeatRequest {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalancesFor.Milliseconds()), []string{feedTopic}
 	}
 	if s.full || s.epoch == of.JoinEpoch || len(s.lost) > 0 {
-		has := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.IDs[feedTopic], Partitions: s.reads()}
+		has := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.TopicIDs[feedTopic], Partitions: s.reads()}
 		if r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}; len(has.Partitions) > 0 {
 			r.Topics = append(r.Topics, has)
 		}
@@ -177,7 +177,7 @@ func (s *subscriber) beat() *kmsg.ConsumerGroupHeartbeatRequest {
 
 // heartbeat tells the coordinator what the member has, and takes what it is told.
 func (s *subscriber) heartbeat() {
-	if s.IDs[feedTopic] == (metadata.TopicID{}) && !s.Refresh() {
+	if s.TopicIDs[feedTopic] == (metadata.TopicID{}) && !s.RefreshMetadata() {
 		return
 	}
 	for n := range s.lost {
@@ -188,11 +188,11 @@ func (s *subscriber) heartbeat() {
 	if s.unanswered == 0 {
 		s.unanswered = asked
 	}
-	answer, ok := s.ask(r)
+	resp, ok := s.ask(r)
 	if !ok {
 		return
 	}
-	a := answer.(*kmsg.ConsumerGroupHeartbeatResponse)
+	a := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 	switch code := a.ErrorCode; {
 	case code == 0:
 		s.full, s.epoch = false, a.MemberEpoch
@@ -204,11 +204,11 @@ func (s *subscriber) heartbeat() {
 		s.epoch = of.JoinEpoch
 	case code == kerr.UnreleasedInstanceID.Code: // until the session of its last life is over
 	case code == kerr.UnsupportedVersion.Code:
-		s.raise()
-	case retriable(code):
+		s.upgradeFeatureLevel()
+	case isRetriable(code):
 		s.coordinator = -1
 	default:
-		s.World.Violate(world.Retriable, "a heartbeat of %s was answered with %v", s.id, kerr.ErrorForCode(code))
+		s.World.ReportViolation(world.Retriable, "a heartbeat of %s was answered with %v", s.id, kerr.ErrorForCode(code))
 	}
 }
 
@@ -254,11 +254,11 @@ func (s *subscriber) resume(n int32) bool {
 	g.Topics = append(g.Topics, t)
 	r.Groups = append(r.Groups, g)
 	asked := s.World.Now
-	answer, ok := s.ask(r)
+	resp, ok := s.ask(r)
 	if !ok {
 		return false
 	}
-	got := answer.(*kmsg.OffsetFetchResponse).Groups[0]
+	got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 	if got.ErrorCode != 0 || got.Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
@@ -282,7 +282,7 @@ func (s *subscriber) commit(n int32) {
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	asked := s.World.Now
-	if answer, ok := s.ask(r); ok && answer.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
+	if resp, ok := s.ask(r); ok && resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
 		s.World.counted(n, s.id, offset, asked)
 	}
 }

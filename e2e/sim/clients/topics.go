@@ -50,7 +50,7 @@ func (w *Load) aCompacted() Partition {
 }
 
 // aMain is a partition of the main topic.
-func (w *Load) aMain() Partition { return Partition{MainTopic, int32(w.Pick(MainPartitions))} }
+func (w *Load) aMain() Partition { return Partition{MainTopic, int32(w.RandIntN(MainPartitions))} }
 
 // anyPartition is one of all.
 func (w *Load) anyPartition() Partition {
@@ -59,7 +59,7 @@ func (w *Load) anyPartition() Partition {
 
 func (w *Load) OneOf(wanted func(TopicPlan) bool) Partition {
 	all := w.Partitions(wanted)
-	return all[w.Pick(len(all))]
+	return all[w.RandIntN(len(all))]
 }
 
 // Partitions are those of the world's topics that all the conditions hold for.
@@ -83,19 +83,19 @@ func (w *Load) Begin(c *Client) {
 		for _, plan := range w.Topics() {
 			r.Topics = append(r.Topics, w.requestOf(plan))
 		}
-		c.Ask(c.Anyone(), r)
-		if c.Refresh() && w.allThere(c) {
+		c.Request(c.RandomNode(), r)
+		if c.RefreshMetadata() && w.allThere(c) {
 			w.Topic = true
-			w.Note(w.Clients, "the topics are there")
+			w.Tracef(w.Clients, "the topics are there")
 			return
 		}
-		c.Rest(300 * time.Millisecond)
+		c.SleepUpTo(300 * time.Millisecond)
 	}
 }
 
 func (w *Load) allThere(c *Client) bool {
 	for _, plan := range w.Topics() {
-		if c.IDs[plan.Name] == [16]byte{} {
+		if c.TopicIDs[plan.Name] == [16]byte{} {
 			return false
 		}
 	}

@@ -55,22 +55,22 @@ func Transact(c *Client) { transact(c, false) }
 func transact(c *Client, rushes bool) {
 	t := &transactor{Client: c, position: make(map[Partition]int64)}
 	w := c.World
-	if w.Chance(worn) {
+	if w.OneIn(worn) {
 		t.wearOut()
 	}
 	for !w.Quiet {
-		t.implicit, t.rushes = w.Chance(2), rushes
+		t.implicit, t.rushes = w.OneIn(2), rushes
 		t.life++
 		if t.begin() && t.resume() {
 			for t.transaction() && !w.Quiet {
 				t.pause()
 			}
 		}
-		t.Rest(w.Think())
-		if w.Chance(6) && !w.Quiet {
-			t.Rest(2 * transactionTimeout) // its last transaction is ended for it
+		t.SleepUpTo(w.Think())
+		if w.OneIn(6) && !w.Quiet {
+			t.SleepUpTo(2 * transactionTimeout) // its last transaction is ended for it
 		}
-		if w.Chance(successors) {
+		if w.OneIn(successors) {
 			t = t.succeeded(c.name)
 		}
 	}
@@ -81,11 +81,11 @@ func (t *transactor) begin() bool {
 	if !t.find() {
 		return false
 	}
-	answer, err := t.ask(t.coordinator, t.initialisation())
+	resp, err := t.ask(t.coordinator, t.initialisation())
 	if err != nil {
 		return false
 	}
-	a := answer.(*kmsg.InitProducerIDResponse)
+	a := resp.(*kmsg.InitProducerIDResponse)
 	t.mustInvite("InitProducerId", a.ErrorCode)
 	if a.ErrorCode != 0 {
 		return false
@@ -102,7 +102,7 @@ func (t *transactor) renew(as identity) {
 	}
 	w, me := t.World, fmt.Sprintf("%s in its life %d", t.name, t.life)
 	if other, known := w.named[as]; known && other != me {
-		w.Violate(world.Whole, "producer id %d and epoch %d are given to %s, and were to %s", as.id, as.epoch, me, other)
+		w.ReportViolation(world.AtomicTransactions, "producer id %d and epoch %d are given to %s, and were to %s", as.id, as.epoch, me, other)
 	}
 	w.named[as] = me
 }
@@ -118,11 +118,11 @@ func (t *transactor) find() bool {
 func (c *Client) coordinates(kind int8, key string) (metadata.NodeID, bool) {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, key
-	answer, err := c.Ask(c.Anyone(), r)
+	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return -1, false
 	}
-	a := answer.(*kmsg.FindCoordinatorResponse)
+	a := resp.(*kmsg.FindCoordinatorResponse)
 	return metadata.NodeID(a.NodeID), a.ErrorCode == 0
 }
 
@@ -137,11 +137,11 @@ func (c *Client) stableOffset(group string) (int64, bool) {
 	topic := kmsg.NewOffsetFetchRequestTopic()
 	topic.Topic, topic.Partitions = MainTopic, []int32{0}
 	r.Topics = append(r.Topics, topic)
-	answer, err := c.Ask(n, r)
+	resp, err := c.Request(n, r)
 	if err != nil {
 		return 0, false
 	}
-	a := answer.(*kmsg.OffsetFetchResponse)
+	a := resp.(*kmsg.OffsetFetchResponse)
 	if a.ErrorCode != 0 || a.Topics[0].Partitions[0].ErrorCode != 0 {
 		return 0, false
 	}
@@ -149,7 +149,7 @@ func (c *Client) stableOffset(group string) (int64, bool) {
 }
 
 // again reports whether an error invites a producer of transactions to try again.
-func again(code int16) bool { return retriable(code) || code == kerr.ConcurrentTransactions.Code }
+func again(code int16) bool { return isRetriable(code) || code == kerr.ConcurrentTransactions.Code }
 
 // mustInvite ends the world if an answer is one that nothing of what happens here explains.
 func (t *transactor) mustInvite(what string, code int16) {
@@ -161,7 +161,7 @@ func (t *transactor) mustInvite(what string, code int16) {
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.InvalidProducerIDMapping:
 		return
 	}
-	t.World.Violate(world.Retriable, "%s: %s was answered with %v", t.name, what, kerr.ErrorForCode(code))
+	t.World.ReportViolation(world.Retriable, "%s: %s was answered with %v", t.name, what, kerr.ErrorForCode(code))
 }
 
 // transaction does the next piece of work; false if this life of the program ends over it.
@@ -169,31 +169,31 @@ func (t *transactor) transaction() bool {
 	w := t.World
 	t.count++
 	t.added, t.asked, t.stale = make(map[Partition]bool), false, false
-	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.Pick(3)), Outcome: history.TxnAborted}
-	if w.Chance(3) {
+	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.at, To: t.at + 1 + int64(w.RandIntN(3)), Outcome: history.TxnAborted}
+	if w.OneIn(3) {
 		work.Reads = t.consume()
 	}
 	number, began := len(w.transactions), w.Now
 	w.transactions = append(w.transactions, work)
-	if w.Chance(8) && !t.writeAside() {
+	if w.OneIn(8) && !t.writeAside() {
 		return false
 	}
 	if !t.writeAll(work.Records) {
 		return false
 	}
-	for k := range 1 + w.Pick(4) {
-		p := Partition{copiesTopic, int32(w.Pick(copiesPartitions))}
+	for k := range 1 + w.RandIntN(4) {
+		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
 		value := fmt.Sprintf("%s-%d-%d", t.name, t.count, k)
 		work.Records[p.History()] = append(work.Records[p.History()], value)
-		if !t.write(p, value) || w.Chance(60) {
+		if !t.write(p, value) || w.OneIn(60) {
 			return false
 		}
 	}
-	if !t.commitOffset(work.To) || w.Chance(60) {
+	if !t.commitOffset(work.To) || w.OneIn(60) {
 		return false
 	}
-	commit := !w.Chance(5)
-	if !commit && w.Chance(2) {
+	commit := !w.OneIn(5)
+	if !commit && w.OneIn(2) {
 		t.leave(work.Records)
 	}
 	if commit {
@@ -209,7 +209,7 @@ func (t *transactor) transaction() bool {
 
 // consume reads on in what others wrote.
 func (t *transactor) consume() (values []string) {
-	p := Partition{copiesTopic, int32(t.World.Pick(copiesPartitions))}
+	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
 	seen, next, _ := t.fetchCommitted(p, t.position[p])
 	t.position[p] = next
 	for _, s := range seen {
@@ -220,8 +220,8 @@ func (t *transactor) consume() (values []string) {
 
 // leave sends a record that it does not wait for: the transaction is aborted at the same moment.
 func (t *transactor) leave(records map[history.Partition][]string) {
-	p := Partition{copiesTopic, int32(t.World.Pick(copiesPartitions))}
-	n, ok := t.leader(p)
+	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
+	n, ok := t.findLeader(p)
 	if !ok || !t.implicit && !t.added[p] && !t.persist(func() (int16, bool) { return t.add(p) }, "AddPartitionsToTxn") {
 		return
 	}
@@ -230,15 +230,15 @@ func (t *transactor) leave(records map[history.Partition][]string) {
 	t.Send(n, t.production(p, t.following(p, value)))
 	t.next[p]++
 	t.stale = t.stale || !t.implicit
-	t.Wait(t.World.UpTo(3 * time.Millisecond))
+	t.Wait(t.World.RandDuration(3 * time.Millisecond))
 }
 
 // writeAside has a record in the transaction to a topic that may be deleted under it. What becomes
 // of the record is not looked at, only that the transaction can go on or end. False if this life
 // ends over it.
 func (t *transactor) writeAside() bool {
-	p := Partition{fmt.Sprintf("side%d", t.World.Pick(2)), 0}
-	if _, there := t.IDs[p.Topic]; !there {
+	p := Partition{fmt.Sprintf("side%d", t.World.RandIntN(2)), 0}
+	if _, there := t.TopicIDs[p.Topic]; !there {
 		return true
 	}
 	return t.write(p, "aside")
@@ -264,7 +264,7 @@ func (t *transactor) write(p Partition, value string) bool {
 
 // persist does something again until it is done; false if it cannot be, or takes too long.
 func (t *transactor) persist(do func() (code int16, ok bool), what string) bool {
-	for range 1 + t.World.Pick(20) {
+	for range 1 + t.World.RandIntN(20) {
 		code, ok := do()
 		switch {
 		case ok && code == 0:
@@ -273,7 +273,7 @@ func (t *transactor) persist(do func() (code int16, ok bool), what string) bool 
 			t.mustInvite(what, code)
 			return false
 		}
-		t.Rest(300 * time.Millisecond)
+		t.SleepUpTo(300 * time.Millisecond)
 	}
 	return false
 }
@@ -287,16 +287,16 @@ func (t *transactor) following(p Partition, value string) batch.Batch {
 }
 
 func (t *transactor) produce(p Partition, b batch.Batch) (int16, bool) {
-	leader, ok := t.leader(p)
+	leader, ok := t.findLeader(p)
 	if !ok {
 		return 0, false
 	}
-	answer, err := t.ask(leader, t.production(p, b))
+	resp, err := t.ask(leader, t.production(p, b))
 	if err != nil {
 		delete(t.Leaders, p)
 		return 0, false
 	}
-	code := answer.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+	code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 	if code != 0 {
 		delete(t.Leaders, p)
 	}
@@ -306,12 +306,12 @@ func (t *transactor) produce(p Partition, b batch.Batch) (int16, bool) {
 // production is the request that produces a batch.
 func (t *transactor) production(p Partition, b batch.Batch) *kmsg.ProduceRequest {
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.Acks, r.TimeoutMillis, r.TransactionID = t.World.version(3, 11), -1, 4000, &t.name
+	r.Version, r.Acks, r.TimeoutMillis, r.TransactionID = t.World.randomVersion(3, 11), -1, 4000, &t.name
 	if t.implicit {
-		r.Version = t.World.version(12, 13)
+		r.Version = t.World.randomVersion(12, 13)
 	}
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.TopicID = p.Topic, t.IDs[p.Topic]
+	topic.Topic, topic.TopicID = p.Topic, t.TopicIDs[p.Topic]
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Partition, part.Records = p.Number, append(batch.Batch(nil), b...)
 	topic.Partitions = append(topic.Partitions, part)
@@ -322,16 +322,16 @@ func (t *transactor) production(p Partition, b batch.Batch) *kmsg.ProduceRequest
 // add tells the coordinator of a partition, as clients did before KIP-890.
 func (t *transactor) add(p Partition) (int16, bool) {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = t.World.version(0, 3), t.name, t.id, t.epoch
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = t.World.randomVersion(0, 3), t.name, t.id, t.epoch
 	topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 	topic.Topic, topic.Partitions = p.Topic, []int32{p.Number}
 	r.Topics = append(r.Topics, topic)
-	answer, err := t.ask(t.coordinator, r)
+	resp, err := t.ask(t.coordinator, r)
 	if err != nil {
 		t.find()
 		return 0, false
 	}
-	return t.coordinated(answer.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode), true
+	return t.coordinated(resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode), true
 }
 
 // coordinated looks for the coordinator again if an answer says so.
@@ -353,34 +353,34 @@ func (t *transactor) commitOffset(to int64) bool {
 			return 0, false
 		}
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
-		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = t.World.version(0, 4), t.name, t.group(), t.id, t.epoch
+		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = t.World.randomVersion(0, 4), t.name, t.group(), t.id, t.epoch
 		if t.implicit {
-			r.Version = t.World.version(5, 6)
+			r.Version = t.World.randomVersion(5, 6)
 		}
 		r.Generation = -1
 		topic := kmsg.NewTxnOffsetCommitRequestTopic()
-		topic.Topic, topic.TopicID = MainTopic, t.IDs[MainTopic]
+		topic.Topic, topic.TopicID = MainTopic, t.TopicIDs[MainTopic]
 		part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 		part.Offset, part.LeaderEpoch = to, -1
 		topic.Partitions = append(topic.Partitions, part)
 		r.Topics = append(r.Topics, topic)
-		answer, err := t.ask(n, r)
+		resp, err := t.ask(n, r)
 		if err != nil {
 			return 0, false
 		}
-		return answer.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, true
+		return resp.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, true
 	}, "TxnOffsetCommit")
 }
 
 func (t *transactor) addGroup() (int16, bool) {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = t.World.version(0, 4), t.name, t.id, t.epoch, t.group()
-	answer, err := t.ask(t.coordinator, r)
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = t.World.randomVersion(0, 4), t.name, t.id, t.epoch, t.group()
+	resp, err := t.ask(t.coordinator, r)
 	if err != nil {
 		t.find()
 		return 0, false
 	}
-	return t.coordinated(answer.(*kmsg.AddOffsetsToTxnResponse).ErrorCode), true
+	return t.coordinated(resp.(*kmsg.AddOffsetsToTxnResponse).ErrorCode), true
 }
 
 // end ends the transaction, and tells what came of it and whether the program goes on. An answer
@@ -388,17 +388,17 @@ func (t *transactor) addGroup() (int16, bool) {
 func (t *transactor) end(commit bool) (ended history.TxnOutcome, alive bool) {
 	told := t.persist(func() (int16, bool) {
 		r := kmsg.NewPtrEndTxnRequest()
-		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = t.World.version(0, 4), t.name, t.id, t.epoch, commit
+		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = t.World.randomVersion(0, 4), t.name, t.id, t.epoch, commit
 		if t.implicit {
 			r.Version = 5
 		}
-		answer, err := t.ask(t.coordinator, r)
+		resp, err := t.ask(t.coordinator, r)
 		if err != nil {
 			t.asked = t.asked || err != ErrRefused
 			t.find()
 			return 0, false
 		}
-		a := answer.(*kmsg.EndTxnResponse)
+		a := resp.(*kmsg.EndTxnResponse)
 		t.asked = t.asked || again(a.ErrorCode) // its record may be in the log all the same
 		if a.ErrorCode == 0 && t.implicit {
 			t.renew(identity{a.ProducerID, a.ProducerEpoch})

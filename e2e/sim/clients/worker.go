@@ -54,11 +54,11 @@ type worker struct {
 func Worker(c *Client) {
 	for life := 0; !c.World.Quiet; life++ {
 		w := &worker{Client: c, id: fmt.Sprintf("%s-%d", c.name, life), does: make(map[int32]bool)}
-		for rounds := 10 + c.World.Pick(60); rounds > 0 && !c.World.Quiet; rounds-- {
+		for rounds := 10 + c.World.RandIntN(60); rounds > 0 && !c.World.Quiet; rounds-- {
 			w.heartbeat()
-			c.Rest(c.World.Think())
+			c.SleepUpTo(c.World.Think())
 		}
-		if w.epoch > 0 && c.World.Chance(2) {
+		if w.epoch > 0 && c.World.OneIn(2) {
 			w.epoch = -1
 			clear(w.does)
 			w.heartbeat()
@@ -91,17 +91,17 @@ func (k *worker) heartbeat() {
 	}
 	k.full = true
 	asked := k.World.Now
-	answer, err := k.Ask(k.coordinator, r)
+	resp, err := k.Request(k.coordinator, r)
 	if err != nil {
 		k.coordinator = 0
 		return
 	}
-	a := answer.(*kmsg.StreamsGroupHeartbeatResponse)
+	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
 	if a.ErrorCode == kerr.UnsupportedVersion.Code {
-		k.raise()
+		k.upgradeFeatureLevel()
 	}
 	if a.ErrorCode != 0 {
-		if k.coordinator = 0; !retriable(a.ErrorCode) {
+		if k.coordinator = 0; !isRetriable(a.ErrorCode) {
 			k.epoch = 0
 			clear(k.does)
 		}
@@ -138,7 +138,7 @@ func (k *worker) told(asked world.Instant, a *kmsg.StreamsGroupHeartbeatResponse
 		}
 		at := &k.World.work[n]
 		if at.by != k.id && at.by != "" && !at.over && k.World.Now < at.heard.Plus(unheard) {
-			k.World.Violate(world.Shared, "%s is to do task %d of the application, which %s does", k.id, n, at.by)
+			k.World.ReportViolation(world.ExclusiveOwnership, "%s is to do task %d of the application, which %s does", k.id, n, at.by)
 		}
 		*at = doing{by: k.id, heard: asked}
 	}
@@ -155,14 +155,14 @@ func (w *Load) Worked() {
 			k := &worker{Client: c, id: c.name, does: make(map[int32]bool)}
 			for ; done < tasks; done = len(k.does) {
 				k.heartbeat()
-				c.Rest(time.Second)
+				c.SleepUpTo(time.Second)
 			}
 		})
 	})
-	for until := w.Now.Plus(Resting); done < tasks && !w.Over && w.Now < until; {
+	for deadline := w.Now.Plus(Resting); done < tasks && !w.Stopped && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if done < tasks {
-		w.Violate(world.Converges, "the last worker of the application does %d of %d tasks %s after everything is healed", done, tasks, Resting)
+		w.ReportViolation(world.Converges, "the last worker of the application does %d of %d tasks %s after everything is healed", done, tasks, Resting)
 	}
 }

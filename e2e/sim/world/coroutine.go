@@ -2,8 +2,8 @@ package world
 
 import "iter"
 
-// coroutine runs functions, one after the other. It costs more to make one, whose stack has to
-// grow, than most functions take.
+// coroutine runs functions sequentially. Coroutines are reused because growing a new stack costs
+// more than most functions do.
 type coroutine struct {
 	do     func() // nil once it has returned
 	resume func() (struct{}, bool)
@@ -11,14 +11,14 @@ type coroutine struct {
 	yield  func(struct{}) bool
 }
 
-// coroutines are those that have nothing to do.
-type coroutines struct{ idle []*coroutine }
+// coroutinePool holds idle coroutines.
+type coroutinePool struct{ idle []*coroutine }
 
-// take returns one that will run f.
-func (all *coroutines) take(f func()) *coroutine {
-	if n := len(all.idle); n > 0 {
-		c := all.idle[n-1]
-		all.idle = all.idle[:n-1]
+// acquire returns a coroutine that runs f when resumed.
+func (pool *coroutinePool) acquire(f func()) *coroutine {
+	if n := len(pool.idle); n > 0 {
+		c := pool.idle[n-1]
+		pool.idle = pool.idle[:n-1]
 		c.do = f
 		return c
 	}
@@ -27,15 +27,15 @@ func (all *coroutines) take(f func()) *coroutine {
 	return c
 }
 
-// giveBack takes one whose function has returned.
-func (all *coroutines) giveBack(c *coroutine) { all.idle = append(all.idle, c) }
+// release returns a finished coroutine to the pool.
+func (pool *coroutinePool) release(c *coroutine) { pool.idle = append(pool.idle, c) }
 
-// end ends them.
-func (all *coroutines) end() {
-	for _, c := range all.idle {
+// close terminates all idle coroutines.
+func (pool *coroutinePool) close() {
+	for _, c := range pool.idle {
 		c.kill()
 	}
-	all.idle = nil
+	pool.idle = nil
 }
 
 func (c *coroutine) run(yield func(struct{}) bool) {

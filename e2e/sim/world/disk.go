@@ -9,26 +9,26 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// Disk is a machine's disk: what was written and not synced is lost in a crash.
+// Disk is a simulated disk that loses unsynced writes in a crash.
 type Disk struct {
-	Store *memory.Store
-	Slow  bool
-	full  bool
-	Tears bool // the machine loses its power in the middle of the next write
-	Loss  Loss // and what becomes of that
+	Store        *memory.Store
+	Slow         bool
+	full         bool
+	CrashOnWrite bool      // cut the power during the next write
+	CrashMode    CrashMode // applies to that power failure
 }
 
-// NewDisk makes an empty disk.
+// NewDisk returns an empty disk.
 func NewDisk() *Disk {
 	d := &Disk{Store: memory.New()}
 	d.Store.DelaySync()
 	return d
 }
 
-// errFull is what a full disk answers.
+// errFull is returned by writes to a full disk.
 var errFull = errors.New("no space left on device")
 
-func (d *Disk) Fill(full bool) {
+func (d *Disk) SetFull(full bool) {
 	d.full = full
 	if full {
 		d.Store.FailWrites(errFull)
@@ -37,63 +37,64 @@ func (d *Disk) Fill(full bool) {
 	}
 }
 
-// groupBytes is how much is merged into one transaction, as in production.
-const groupBytes = 4 << 20
+// maxGroupBytes limits the size of a group commit, as in production.
+const maxGroupBytes = 4 << 20
 
-// journaling is a journal without a goroutine: production's merging, a sync that takes time, and
-// reports in order.
-type journaling struct {
-	p      *Process
-	disk   *Disk
-	fatal  func(error)
-	queue  []groupcommit.Write
-	waits  int64 // bytes of entry data that are not durable
-	busy   bool
-	closed bool
+// simWriter is an event-driven group commit writer. It uses the production merge logic, simulates
+// sync latency and completes writes in order.
+type simWriter struct {
+	p             *Process
+	disk          *Disk
+	fatal         func(error)
+	queue         []groupcommit.Write
+	unsyncedBytes int64 // bytes of entry data that are not durable
+	busy          bool
+	closed        bool
 }
 
-var _ node.GroupCommitWriter = (*journaling)(nil)
+var _ node.GroupCommitWriter = (*simWriter)(nil)
 
-// Write implements node.Journal.
-func (j *journaling) Write(w groupcommit.Write) {
+// Write implements node.GroupCommitWriter.
+func (j *simWriter) Write(w groupcommit.Write) {
 	if j.closed {
 		return
 	}
-	j.waits += w.Append.DataBytes()
+	j.unsyncedBytes += w.Append.DataBytes()
 	j.queue = append(j.queue, w)
-	j.start()
+	j.scheduleWrite()
 }
 
-// WriteAll implements node.Journal.
-func (j *journaling) WriteAll(all []groupcommit.Write) {
+// WriteAll implements node.GroupCommitWriter.
+func (j *simWriter) WriteAll(all []groupcommit.Write) {
 	for _, w := range all {
 		j.Write(w)
 	}
 }
 
-// UnwrittenBytes implements node.Journal.
-func (j *journaling) UnwrittenBytes() int64 { return j.waits }
+// UnwrittenBytes implements node.GroupCommitWriter.
+func (j *simWriter) UnwrittenBytes() int64 { return j.unsyncedBytes }
 
-// Queued implements node.Journal.
-func (j *journaling) Queued() (writes int, bytes int64) { return 0, 0 }
+// Queued implements node.GroupCommitWriter.
+func (j *simWriter) Queued() (writes int, bytes int64) { return 0, 0 }
 
-// CommitElapsed implements node.Journal.
-func (j *journaling) CommitElapsed() time.Duration { return 0 }
+// CommitElapsed implements node.GroupCommitWriter.
+func (j *simWriter) CommitElapsed() time.Duration { return 0 }
 
-// Close implements node.Journal.
-func (j *journaling) Close() { j.closed = true }
+// Close implements node.GroupCommitWriter.
+func (j *simWriter) Close() { j.closed = true }
 
-func (j *journaling) start() {
+func (j *simWriter) scheduleWrite() {
 	if j.busy {
 		return
 	}
 	j.busy = true
-	j.p.After(j.p.world.UpTo(50*time.Microsecond), j.begin)
+	j.p.After(j.p.world.RandDuration(50*time.Microsecond), j.writeGroup)
 }
 
-// begin writes a group; until it is synced it is there to be read and lost in a crash.
-func (j *journaling) begin() {
-	n := groupcommit.NextGroupSize(j.queue, groupBytes)
+// writeGroup writes the next group. Its data is readable immediately but not durable until
+// completeGroup.
+func (j *simWriter) writeGroup() {
+	n := groupcommit.NextGroupSize(j.queue, maxGroupBytes)
 	group := j.queue[:n:n]
 	j.queue = j.queue[n:]
 	for _, appends := range groupcommit.Merge(group) {
@@ -103,27 +104,27 @@ func (j *journaling) begin() {
 		}
 	}
 	sync := j.p.world.syncTime(j.disk)
-	if j.disk.Tears {
-		j.p.After(j.p.world.UpTo(sync), func() {
-			if j.disk.Tears { // else the trouble is over, and nobody would start the machine again
-				j.p.world.Crash(j.p.Machine, j.disk.Loss, "its power goes in the middle of a write")
+	if j.disk.CrashOnWrite {
+		j.p.After(j.p.world.RandDuration(sync), func() {
+			if j.disk.CrashOnWrite { // cleared when the fault ends, after which nothing would restart the machine
+				j.p.world.Crash(j.p.Machine, j.disk.CrashMode, "power failure during a write")
 			}
 		})
 	}
-	j.p.After(sync, func() { j.end(group) })
+	j.p.After(sync, func() { j.completeGroup(group) })
 }
 
-// end makes the group durable and reports it.
-func (j *journaling) end(group []groupcommit.Write) {
+// completeGroup syncs the group and invokes its callbacks.
+func (j *simWriter) completeGroup(group []groupcommit.Write) {
 	j.disk.Store.Sync(j.disk.Store.Pending())
 	for _, w := range group {
-		j.waits -= w.Append.DataBytes()
+		j.unsyncedBytes -= w.Append.DataBytes()
 		if w.Done != nil {
 			w.Done()
 		}
 	}
 	j.busy = false
 	if len(j.queue) > 0 {
-		j.start()
+		j.scheduleWrite()
 	}
 }

@@ -11,76 +11,74 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// counts notes the members by which an elected replica counts. It does from its election on, before
-// it shows itself as the leader: its first entry may commit a change of members that it had not
-// applied, and is itself committed by those before the change.
-func (k *shadow) counts(v, before *replica.View) {
-	led := k.led[v.Epoch]
-	if led[0] == nil && before != nil && before.Epoch == v.Epoch {
-		led[0] = before.Conf
+// recordLeaderConf records the configuration that a leader uses for quorums. Recording starts at
+// the election, before the replica publishes the leader role: its first entry may commit an
+// unapplied membership change, and is itself committed under the previous configuration.
+func (k *groupHistory) recordLeaderConf(v, before *replica.View) {
+	confs := k.confsByEpoch[v.Epoch]
+	if confs[0] == nil && before != nil && before.Epoch == v.Epoch {
+		confs[0] = before.Conf
 	}
-	if led[0] != v.Conf {
-		led = [2]*raftpb.ConfState{v.Conf, led[0]}
+	if confs[0] != v.Conf {
+		confs = [2]*raftpb.ConfState{v.Conf, confs[0]}
 	}
-	k.led[v.Epoch] = led
+	k.confsByEpoch[v.Epoch] = confs
 }
 
-// durable counts where an entry that was just shown to be committed would survive the loss of all
-// power. It was committed by the members of its time: those that its leader counted by, which may
-// be behind the view's (a leader with a slow disk applies a change of members after its followers),
-// or those of the view, or of the one before.
-func (w *World) durable(v, before *replica.View, index uint64, seal memory.EntryInfo) {
+// checkDurableOnQuorum verifies that a newly committed entry would survive a total power failure.
+// It accepts a quorum of the current view, the previous view or the leader's configuration. The
+// latter may be older, because a leader with a slow disk applies membership changes after its
+// followers.
+func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entry memory.EntryInfo) {
 	confs := []*raftpb.ConfState{v.Conf}
 	if before != nil && before.Conf != v.Conf {
 		confs = append(confs, before.Conf)
 	}
 	k := w.Checks.RaftGroup(v.RaftGroup)
-	for epoch := int32(seal.Term); epoch <= v.Epoch; epoch++ {
-		for _, c := range k.led[epoch] {
+	for epoch := int32(entry.Term); epoch <= v.Epoch; epoch++ {
+		for _, c := range k.confsByEpoch[epoch] {
 			if c != nil {
 				confs = append(confs, c)
 			}
 		}
 	}
-	have := w.holders(v.RaftGroup, index, seal)
+	holders := w.durableReplicas(v.RaftGroup, index, entry)
 	if w.Checks.RaftGroup(v.RaftGroup).topic == (metadata.TopicID{}) && v.RaftGroup != metadata.MetaRaftGroup {
-		return // no image that was looked at has the shard yet
+		return // the Raft group is not yet in any observed image
 	}
 	for _, c := range confs {
-		if majority(c.GetVoters(), have) && (len(c.GetVotersOutgoing()) == 0 || majority(c.GetVotersOutgoing(), have)) {
+		if hasQuorum(c.GetVoters(), holders) && (len(c.GetVotersOutgoing()) == 0 || hasQuorum(c.GetVotersOutgoing(), holders)) {
 			return
 		}
 	}
-	w.Violate(DurableFirst, "entry %d of shard %d is shown as committed by replica %d, and durable on %v of %v", index, v.RaftGroup, v.Replica, have, v.Conf)
+	w.ReportViolation(DurableBeforeAck, "entry %d of Raft group %d is committed on replica %d but durable only on %v, not a quorum of %v", index, v.RaftGroup, v.Replica, holders, v.Conf)
 }
 
-func majority(of []uint64, have []storage.ReplicaID) bool {
+func hasQuorum(voters []uint64, holders []storage.ReplicaID) bool {
 	n := 0
-	for _, r := range of {
-		if slices.Contains(have, storage.ReplicaID(r)) {
+	for _, r := range voters {
+		if slices.Contains(holders, storage.ReplicaID(r)) {
 			n++
 		}
 	}
-	return n > len(of)/2
+	return n > len(voters)/2
 }
 
-// holders are the replicas of a shard that hold an entry, or have no need of it any more, whatever
-// happens to the power.
-func (w *World) holders(s storage.RaftGroupID, index uint64, seal memory.EntryInfo) (have []storage.ReplicaID) {
+// durableReplicas returns the replicas that have persisted an entry or no longer need it.
+func (w *World) durableReplicas(s storage.RaftGroupID, index uint64, entry memory.EntryInfo) (holders []storage.ReplicaID) {
 	k := w.Checks.RaftGroup(s)
-	for _, r := range k.order {
+	for _, r := range k.memberIDs {
 		store := w.Machines[k.members[r]].Disk.Store
-		// it was deleted or moved, and this node has heard of it, or it had the entry until its disk was
-		// tampered with
-		if store.IsRemoved(r) || w.Checks.forgotten[r] != "" {
-			have = append(have, r)
+		// Count replicas that were deliberately removed or lost state through fault injection.
+		if store.IsRemoved(r) || w.Checks.lostState[r] != "" {
+			holders = append(holders, r)
 			continue
 		}
-		there, ok := store.EntryInfo(memory.Durable, r, index)
+		stored, ok := store.EntryInfo(memory.Durable, r, index)
 		state, known := store.State(memory.Durable, r)
-		if known && (ok && there.Term == seal.Term && there.CRC == seal.CRC && state.Term >= seal.Term || state.Start.Index >= index) {
-			have = append(have, r)
+		if known && (ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term || state.Start.Index >= index) {
+			holders = append(holders, r)
 		}
 	}
-	return have
+	return holders
 }

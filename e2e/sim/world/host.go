@@ -8,43 +8,43 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
-// mailbox is an actor and what was sent to it.
+// mailbox holds an actor and its queued messages.
 type mailbox struct {
-	process *Process
-	name    string
-	actor   actors.Actor
-	queue   []any
-	spare   []any
-	due     bool // a turn is coming
-	stopped bool
-	stop    []func()
-	seen    seen
+	process       *Process
+	name          string
+	actor         actors.Actor
+	queue         []any
+	spare         []any
+	scheduled     bool // a batch is pending
+	stopped       bool
+	stopCallbacks []func()
+	observed      observedReplica
 }
 
-// hosting is the process as the host of its actors.
-type hosting struct{ p *Process }
+// simHost runs the actors of a simulated process.
+type simHost struct{ p *Process }
 
-var _ node.Host = hosting{}
+var _ node.Host = simHost{}
 
 // Spawn implements actors.Host.
-func (h hosting) Spawn(name string, a actors.Actor) (actors.Address, error) {
-	if h.p.mail[name] != nil {
-		return nil, fmt.Errorf("sim: there is an actor %s", name)
+func (h simHost) Spawn(name string, a actors.Actor) (actors.Address, error) {
+	if h.p.mailboxes[name] != nil {
+		return nil, fmt.Errorf("sim: actor %s already exists", name)
 	}
 	m := &mailbox{process: h.p, name: name, actor: a}
-	h.p.mail[name] = m
+	h.p.mailboxes[name] = m
 	return m, nil
 }
 
 // Shutdown implements node.Host.
-func (h hosting) Shutdown() {}
+func (h simHost) Shutdown() {}
 
-// Send implements actors.Address. Most turns come at once, some a little later, so that more
-// arrives for them.
+// Send implements actors.Address. Delivery is occasionally delayed so that larger batches
+// accumulate.
 func (m *mailbox) Send(message any) {
 	if m.stopped {
-		if asking, ok := message.(actors.Request); ok {
-			m.process.After(0, asking.OnUndelivered)
+		if request, ok := message.(actors.Request); ok {
+			m.process.After(0, request.OnUndelivered)
 		}
 		return
 	}
@@ -53,32 +53,32 @@ func (m *mailbox) Send(message any) {
 }
 
 func (m *mailbox) schedule() {
-	if m.due {
+	if m.scheduled {
 		return
 	}
-	m.due = true
+	m.scheduled = true
 	w := m.process.world
-	if w.TurnCost > 0 && m.process.Machine != nil {
-		m.process.busy = max(m.process.busy, w.Now).Plus(w.TurnCost)
-		m.process.After(time.Duration(m.process.busy-w.Now), func() { m.process.turns = append(m.process.turns, m) })
+	if w.BatchCost > 0 && m.process.Machine != nil {
+		m.process.busyUntil = max(m.process.busyUntil, w.Now).Plus(w.BatchCost)
+		m.process.After(time.Duration(m.process.busyUntil-w.Now), func() { m.process.readyMailboxes = append(m.process.readyMailboxes, m) })
 		return
 	}
-	if w.Chance(8) {
-		m.process.After(w.UpTo(300*time.Microsecond), func() { m.process.turns = append(m.process.turns, m) })
+	if w.OneIn(8) {
+		m.process.After(w.RandDuration(300*time.Microsecond), func() { m.process.readyMailboxes = append(m.process.readyMailboxes, m) })
 		return
 	}
-	m.process.turns = append(m.process.turns, m)
+	m.process.readyMailboxes = append(m.process.readyMailboxes, m)
 }
 
 // Stop implements actors.Address.
 func (m *mailbox) Stop(done func()) {
-	m.stop = append(m.stop, done)
+	m.stopCallbacks = append(m.stopCallbacks, done)
 	m.schedule()
 }
 
-// turn hands over what arrived.
-func (m *mailbox) turn() {
-	m.due = false
+// processBatch delivers the queued messages, then handles any stop request.
+func (m *mailbox) processBatch() {
+	m.scheduled = false
 	if m.stopped {
 		return
 	}
@@ -87,18 +87,18 @@ func (m *mailbox) turn() {
 		m.actor.HandleBatch(batch)
 		clear(batch)
 		m.spare = batch
-		m.process.world.turned(m)
+		m.process.world.checkAfterBatch(m)
 	}
-	if len(m.stop) == 0 {
+	if len(m.stopCallbacks) == 0 {
 		return
 	}
 	m.stopped = true
 	m.actor.Stopped()
-	delete(m.process.mail, m.name)
-	left := m.queue
+	delete(m.process.mailboxes, m.name)
+	undelivered := m.queue
 	m.queue = nil
-	actors.NotifyUndelivered(left...)
-	for _, done := range m.stop {
+	actors.NotifyUndelivered(undelivered...)
+	for _, done := range m.stopCallbacks {
 		m.process.After(0, done)
 	}
 }

@@ -5,39 +5,40 @@ import (
 	"slices"
 )
 
-// Invariant is something that always holds; docs/internals/invariants.md has them in full.
+// Invariant is a checked safety or liveness property. See docs/internals/invariants.md.
 type Invariant struct {
-	Number int // in docs/internals/invariants.md, 0 for what the simulator wants beyond it
+	Number int // number in docs/internals/invariants.md; 0 if simulator-only
 	Name   string
 	Text   string
 }
 
-// The invariants, and which of them each check belongs to.
+// The invariants checked by the simulator.
 var (
-	Kept         = Invariant{1, "Kept", "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer"}
-	DurableFirst = Invariant{2, "DurableFirst", "nothing is committed or answered before entries and hard state are durable on a majority"}
-	NeverBack    = Invariant{3, "NeverBack", "the high watermark and the last stable offset never go back"}
-	SameBytes    = Invariant{4, "SameBytes", "replicas of a shard hold identical bytes at every committed index"}
-	OneLeader    = Invariant{5, "OneLeader", "one leader per shard and term"}
-	Forgetful    = Invariant{6, "Forgetful", "a replica that lost any part of its durable state neither votes nor acknowledges"}
-	FreshIDs     = Invariant{7, "FreshIDs", "shard ids and replica ids are never given out again"}
-	OneCluster   = Invariant{8, "OneCluster", "there is one cluster"}
-	Retriable    = Invariant{9, "Retriable", "what fails for want of a disk or a leader can be tried again"}
-	Answered     = Invariant{0, "Answered", "every request has an answer in the end, or its connection"}
-	GivenBack    = Invariant{11, "GivenBack", "whatever is taken for a request is given back"}
-	Whole        = Invariant{12, "Whole", "a transaction is visible whole or not at all, and ends in bounded time"}
-	Shared       = Invariant{0, "Shared", "a partition of a consumer group, a record of a share group, or a task of an application, is one member's at a time, at its time, and not again once it is done with"}
-	NoSurprise   = Invariant{0, "NoSurprise", "no process panics or gives up unless its disk was tampered with"}
-	Converges    = Invariant{0, "Converges", "when everything is healed, everything works again"}
+	NoDataLoss           = Invariant{1, "NoDataLoss", "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer"}
+	DurableBeforeAck     = Invariant{2, "DurableBeforeAck", "entries and hard state are durable on a quorum before commit or acknowledgement"}
+	MonotonicOffsets     = Invariant{3, "MonotonicOffsets", "the high watermark and the last stable offset never decrease"}
+	IdenticalReplicas    = Invariant{4, "IdenticalReplicas", "replicas of a Raft group store identical bytes at every committed index"}
+	OneLeader            = Invariant{5, "OneLeader", "a Raft group has at most one leader per term"}
+	NoVoteAfterStateLoss = Invariant{6, "NoVoteAfterStateLoss", "a replica that lost any part of its durable state neither votes nor acknowledges"}
+	UniqueIDs            = Invariant{7, "UniqueIDs", "Raft group IDs and replica IDs are never reused"}
+	OneCluster           = Invariant{8, "OneCluster", "all nodes belong to the same cluster"}
+	Retriable            = Invariant{9, "Retriable", "errors caused by an unavailable disk or leader are retriable"}
+	RequestsComplete     = Invariant{0, "RequestsComplete", "every request eventually receives a response or its connection is closed"}
+	NoResourceLeak       = Invariant{11, "NoResourceLeak", "all resources acquired for a request are released"}
+	AtomicTransactions   = Invariant{12, "AtomicTransactions", "a transaction is atomic and completes in bounded time"}
+	ExclusiveOwnership   = Invariant{0, "ExclusiveOwnership", "a partition, share-group record or streams task has one owner at a time, and a " +
+		"record is not delivered early or after completion"}
+	NoUnexpectedExit = Invariant{0, "NoUnexpectedExit", "no process panics or exits unless a disk fault was injected"}
+	Converges        = Invariant{0, "Converges", "the cluster recovers after all faults are healed"}
 )
 
-// Invariants are all of them, in order.
-var Invariants = []Invariant{Kept, DurableFirst, NeverBack, SameBytes, OneLeader, Forgetful, FreshIDs, OneCluster, Retriable, Answered, GivenBack, Whole, Shared, NoSurprise, Converges}
+// Invariants lists all invariants.
+var Invariants = []Invariant{NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs, OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership, NoUnexpectedExit, Converges}
 
-// past are the invariants that hold what happens against what was there before. They say nothing
-// once an operator had every disk go back: a disk that was saved last shows what no other has. What
-// the others go by begins anew then, see Rewind.
-var past = []Invariant{Kept, DurableFirst, NeverBack, SameBytes, Whole, Shared}
+// historyInvariants depend on earlier state. They are disabled after every disk is restored from
+// backup, because the newest backup may contain data missing from the rest. The remaining
+// invariants restart from empty state (see ResetHistory).
+var historyInvariants = []Invariant{NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, AtomicTransactions, ExclusiveOwnership}
 
 // Violation is an invariant that did not hold.
 type Violation struct {
@@ -50,13 +51,13 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s at %s: %s", v.Invariant.Name, v.At, v.Text)
 }
 
-// Violate notes a violation. The world ends with the first one.
-func (w *World) Violate(i Invariant, format string, a ...any) {
-	if w.Over || w.Rewound && slices.Contains(past, i) {
+// ReportViolation records a violation and stops the simulation.
+func (w *World) ReportViolation(i Invariant, format string, a ...any) {
+	if w.Stopped || w.RestoredFromBackup && slices.Contains(historyInvariants, i) {
 		return
 	}
-	v := Violation{i, fmt.Sprint(w.Now.Time().Sub(began)), fmt.Sprintf(format, a...)}
+	v := Violation{i, fmt.Sprint(w.Now.Time().Sub(startTime)), fmt.Sprintf(format, a...)}
 	w.Violations = append(w.Violations, v)
-	w.Note(w.Clients, "VIOLATION of %s (%s): %s", i.Name, i.Text, v.Text)
-	w.Over = true
+	w.Tracef(w.Clients, "VIOLATION of %s (%s): %s", i.Name, i.Text, v.Text)
+	w.Stopped = true
 }

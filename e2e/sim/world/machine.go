@@ -17,131 +17,131 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Machine is a computer: a disk, and a process while one runs.
+// Machine is a simulated host with a disk and at most one running process.
 type Machine struct {
-	ID      metadata.NodeID
-	Disk    *Disk
-	Process *Process // nil while it is down
-	Peers   map[metadata.NodeID]transport.Address
-	Skew    time.Duration // by how much its clock is wrong
-	Lives   int
-	Excused bool // its process may end by itself: something was done to its disk
-	Absent  bool // it is not there yet
-	Leaves  bool // an operator wanted it out of the cluster
-	Gone    bool // it is not to be started again
+	ID              metadata.NodeID
+	Disk            *Disk
+	Process         *Process // nil while it is down
+	Peers           map[metadata.NodeID]transport.Address
+	Skew            time.Duration // wall clock offset
+	StartCount      int
+	MayExit         bool // a disk fault was injected, so a fatal exit is allowed
+	Absent          bool // not yet added to the cluster
+	Decommissioning bool // an operator requested its removal
+	Retired         bool // must not be restarted
 
-	Joins    bool // it is told to ask the members to be let in
-	Intruder bool // it was given other peers than the others
+	UseJoin       bool // joins through existing members instead of using Peers
+	Misconfigured bool // its peer list differs from the cluster's
 }
 
 func (m *Machine) Name() string { return fmt.Sprintf("n%d", m.ID) }
 
-func (m *Machine) control() string { return m.Name() + ":9093" }
+func (m *Machine) controlAddr() string { return m.Name() + ":9093" }
 
-// fatal is the end of a process that could not keep its promises.
-type fatal struct{ cause error }
+// fatalExit is the panic value that simulates a node's fatal error exit.
+type fatalExit struct{ cause error }
 
-func (f fatal) String() string { return f.cause.Error() }
+func (f fatalExit) String() string { return f.cause.Error() }
 
 // Start starts the machine's node.
 func (w *World) Start(m *Machine) {
-	if m.Process != nil || m.Gone || m.Absent {
+	if m.Process != nil || m.Retired || m.Absent {
 		return
 	}
 	p := newProcess(w, m)
 	m.Process = p
-	m.Lives++
-	if w.Chance(4) {
-		m.Skew = w.UpTo(20*time.Second) - 10*time.Second
-		w.Above.Wandered(m.Skew)
+	m.StartCount++
+	if w.OneIn(4) {
+		m.Skew = w.RandDuration(20*time.Second) - 10*time.Second
+		w.Observer.OnClockSkew(m.Skew)
 	}
-	w.Event(p, "starts, life %d", m.Lives)
-	w.Within(p, func() {
-		n, err := node.StartWithEnv(w.world(p), w.config(m))
+	w.RecordEvent(p, "starts, life %d", m.StartCount)
+	w.RunInProcess(p, func() {
+		n, err := node.StartWithEnv(w.nodeEnv(p), w.nodeConfig(m))
 		if err != nil {
-			panic(fatal{err})
+			panic(fatalExit{err})
 		}
 		p.Node = n
 		(Runtime{p}).Go(func() {
 			if (Runtime{p}).Wait(actors.Forever, n.Removed()) == 0 {
-				w.After(0, func() { w.departed(p) })
+				w.After(0, func() { w.handleNodeRemoved(p) })
 			}
 		})
 	})
-	for _, other := range w.Order {
-		w.WatchLink(other, m.ID)
+	for _, other := range w.NodeIDs {
+		w.SchedulePeerCheck(other, m.ID)
 	}
 }
 
-// world is the world of a node: this one.
-func (w *World) world(p *Process) node.Env {
+// nodeEnv returns the simulated runtime, storage and network for a node.
+func (w *World) nodeEnv(p *Process) node.Env {
 	return node.Env{
 		Runtime: Runtime{p},
 		Store:   func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
 		Writer: func(_ storage.Store, o groupcommit.Options) node.GroupCommitWriter {
-			p.journal = &journaling{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
-			return p.journal
+			p.writer = &simWriter{p: p, disk: p.Machine.Disk, fatal: o.Fatal}
+			return p.writer
 		},
-		Host: func(actors.Options) node.Host { return hosting{p} },
+		Host: func(actors.Options) node.Host { return simHost{p} },
 		Transport: func(transport.Options) (transport.Transport, error) {
-			p.links = &links{p: p, peers: make(map[metadata.NodeID]*link)}
-			return p.links, nil
+			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}
+			return p.transport, nil
 		},
 		Server: func(o server.Options) (node.Server, error) {
 			p.Handler = o.Handler
-			return serving{p}, nil
+			return simServer{p}, nil
 		},
 	}
 }
 
-// serving is where clients come in.
-type serving struct{ p *Process }
+// simServer stands in for the Kafka listener.
+type simServer struct{ p *Process }
 
 // Start implements node.Server.
-func (s serving) Start() {
-	s.p.Open = true
-	if s.p.Machine.Intruder {
-		s.p.world.Violate(OneCluster, "%s was given another list of peers and serves clients", s.p.Name())
+func (s simServer) Start() {
+	s.p.Serving = true
+	if s.p.Machine.Misconfigured {
+		s.p.world.ReportViolation(OneCluster, "%s accepts clients despite a mismatched peer list", s.p.Name())
 	}
-	s.p.world.Event(s.p, "serves clients")
+	s.p.world.RecordEvent(s.p, "serves clients")
 }
 
 // Addresses implements node.Server.
-func (s serving) Addresses() []net.Addr { return nil }
+func (s simServer) Addresses() []net.Addr { return nil }
 
-// Stats implements node.Server: nothing is measured.
-func (s serving) Stats() (none server.Stats) { return none }
+// Stats implements node.Server. The simulator collects no statistics.
+func (s simServer) Stats() (none server.Stats) { return none }
 
 // Clients implements node.Server: simulated clients have no connections.
-func (s serving) Clients(string, int) []server.Client { return nil }
+func (s simServer) Clients(string, int) []server.Client { return nil }
 
 // Close implements node.Server.
-func (s serving) Close() error { s.p.Open = false; return nil }
+func (s simServer) Close() error { s.p.Serving = false; return nil }
 
-func (w *World) config(m *Machine) node.Config {
+func (w *World) nodeConfig(m *Machine) node.Config {
 	peers, join := m.Peers, []string(nil)
-	if m.Joins {
-		peers, join = nil, w.doors(m)
+	if m.UseJoin {
+		peers, join = nil, w.joinAddresses(m)
 	}
 	return node.Config{
 		ID:        m.ID,
 		Dir:       "sim",
 		Rack:      Rack(m.ID),
 		Listeners: []node.Listener{{Name: "PLAINTEXT", AdvertisedHost: m.Name(), AdvertisedPort: 9092}},
-		Control:   node.Endpoint{Advertised: m.control()},
+		Control:   node.Endpoint{Advertised: m.controlAddr()},
 		Bulk:      node.Endpoint{Advertised: m.Name() + ":9095"},
 		Peers:     peers,
 		Join:      join,
 		Settings:  w.allSettings(),
 		Version:   "sim",
-		Limits:    w.limits(),
+		Limits:    w.raftLimits(),
 		Memory:    w.Memory,
 		Logger:    slog.New(slog.DiscardHandler),
-		Fatal:     func(err error) { panic(fatal{err}) },
+		Fatal:     func(err error) { panic(fatalExit{err}) },
 	}
 }
 
-// allSettings are those of every node: what all worlds have, and what this one has of its own.
+// allSettings returns the default broker settings with the scenario's overrides.
 func (w *World) allSettings() map[string]string {
 	all := map[string]string{
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2", "group.initial.rebalance.delay.ms": "100", "auto.create.topics.enable": "false",
@@ -151,65 +151,68 @@ func (w *World) allSettings() map[string]string {
 	return all
 }
 
-// limits are small, so that checkpoints, full windows and caches that are too small are met often.
-func (w *World) limits() raft.Limits {
+// raftLimits returns small limits, so that checkpoints, full windows and cache misses are frequent.
+func (w *World) raftLimits() raft.Limits {
 	return raft.Limits{CacheBytes: 2 << 10, CheckpointCount: 24, KeepEntries: 16, MessageBytes: 4 << 10, InflightMessages: 16, InflightBytes: 64 << 10}
 }
 
-// Loss is what becomes of the writes under way when a process ends. Each is a transaction: of one
-// that did not reach the disk as a whole nothing is left, and of those behind it neither.
-type Loss int
+// CrashMode determines which unsynced writes survive a crash. Writes are ordered and, except with
+// TornWrite, atomic.
+type CrashMode int
 
 const (
-	KeepsNone Loss = iota // what was not synced is gone
-	// some of it reached the disk: the process was killed, or the power went in the middle
-	KeepsSome
-	// some, and half of the next: the disk had said that it synced what it had not
-	KeepsHalf
+	LoseUnsynced CrashMode = iota // discards all unsynced writes
+	// KeepUnsyncedPrefix persists a random prefix, as after SIGKILL or a power failure during a
+	// sync.
+	KeepUnsyncedPrefix
+	// TornWrite persists a prefix and part of the next write, as on a disk that falsely reports
+	// syncs.
+	TornWrite
 )
 
-// Crash ends the machine's process.
-func (w *World) Crash(m *Machine, l Loss, why string) {
+// Crash kills the machine's process and applies the crash mode to its disk.
+func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 	p := m.Process
 	if p == nil {
 		return
 	}
-	w.Event(p, "ends: %s", why)
+	w.RecordEvent(p, "ends: %s", reason)
 	m.Process = nil
-	p.End()
-	m.Disk.Tears = false
+	p.Kill()
+	m.Disk.CrashOnWrite = false
 	switch l {
-	case KeepsHalf:
-		w.tear(m)
-	case KeepsSome:
-		m.Disk.Store.Sync(w.Pick(m.Disk.Store.Pending() + 1))
+	case TornWrite:
+		w.tearPendingWrite(m)
+	case KeepUnsyncedPrefix:
+		m.Disk.Store.Sync(w.RandIntN(m.Disk.Store.Pending() + 1))
 	}
 	m.Disk.Store.Crash()
-	for _, other := range w.Order {
-		w.WatchLink(other, m.ID)
+	for _, other := range w.NodeIDs {
+		w.SchedulePeerCheck(other, m.ID)
 	}
-	w.Above.Disconnect(m.ID)
+	w.Observer.Disconnect(m.ID)
 }
 
-// died is called when a process ended by itself, or panicked.
-func (w *World) died(p *Process, cause any, stack []byte) {
+// handleProcessExit handles a panic or fatal exit, and schedules a restart unless the node was
+// removed.
+func (w *World) handleProcessExit(p *Process, cause any, stack []byte) {
 	m := p.Machine
-	f, ended := cause.(fatal)
-	expelled := ended && w.expelled(m)
+	f, isFatal := cause.(fatalExit)
+	removed := isFatal && w.isDecommissioned(m)
 	switch {
-	case !ended:
-		w.Violate(NoSurprise, "%s panicked: %v", p.Name(), cause)
-		w.Note(p, "%s", stack)
-	case !expelled && !m.Excused:
-		w.Violate(NoSurprise, "%s gave up: %v", p.Name(), f.cause)
+	case !isFatal:
+		w.ReportViolation(NoUnexpectedExit, "%s panicked: %v", p.Name(), cause)
+		w.Tracef(p, "%s", stack)
+	case !removed && !m.MayExit:
+		w.ReportViolation(NoUnexpectedExit, "%s exited with a fatal error: %v", p.Name(), f.cause)
 	}
-	w.Crash(m, KeepsNone, fmt.Sprint(cause))
-	if expelled {
-		m.Gone = true
+	w.Crash(m, LoseUnsynced, fmt.Sprint(cause))
+	if removed {
+		m.Retired = true
 		return
 	}
-	w.After(time.Second+w.UpTo(4*time.Second), func() { w.Start(m) })
+	w.After(time.Second+w.RandDuration(4*time.Second), func() { w.Start(m) })
 }
 
-// Rack is where a machine stands.
+// Rack returns the rack name of a node.
 func Rack(n metadata.NodeID) string { return fmt.Sprintf("rack-%d", n) }

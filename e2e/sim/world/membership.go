@@ -4,62 +4,62 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Members are the machines that are there and are not gone.
+// Members returns the machines that have been added and not retired.
 func (w *World) Members() []*Machine {
 	var members []*Machine
-	for _, id := range w.Order {
-		if m := w.Machines[id]; !m.Gone {
+	for _, id := range w.NodeIDs {
+		if m := w.Machines[id]; !m.Retired {
 			members = append(members, m)
 		}
 	}
 	return members
 }
 
-// doors are whom a machine asks to be let in: the others, those that serve clients first.
-func (w *World) doors(m *Machine) []string {
+// joinAddresses returns the control addresses of the other members, with serving nodes first.
+func (w *World) joinAddresses(m *Machine) []string {
 	var open, rest []string
 	for _, other := range w.Members() {
 		switch {
 		case other == m:
-		case other.Process != nil && other.Process.Open:
-			open = append(open, other.control())
+		case other.Process != nil && other.Process.Serving:
+			open = append(open, other.controlAddr())
 		default:
-			rest = append(rest, other.control())
+			rest = append(rest, other.controlAddr())
 		}
 	}
 	return append(open, rest...)
 }
 
-// Arrive puts a new machine beside the others.
-func (w *World) Arrive(m *Machine) {
+// AddMachine adds m to the simulation if absent, and starts it.
+func (w *World) AddMachine(m *Machine) {
 	if m.Absent {
 		m.Absent = false
-		w.Order = append(w.Order, m.ID)
+		w.NodeIDs = append(w.NodeIDs, m.ID)
 	}
 	w.Start(m)
 }
 
-// departed is called when a node says that it is no member any more.
-func (w *World) departed(p *Process) {
+// handleNodeRemoved is called when a node reports its removal from the cluster.
+func (w *World) handleNodeRemoved(p *Process) {
 	m := p.Machine
 	if !p.Alive {
 		return
 	}
-	if !w.expelled(m) {
-		w.Violate(NoSurprise, "%s leaves the cluster, and nobody wanted it to", m.Name())
+	if !w.isDecommissioned(m) {
+		w.ReportViolation(NoUnexpectedExit, "%s left the cluster without being decommissioned", m.Name())
 		return
 	}
-	w.Bury(m, "it was removed from the cluster")
+	w.Retire(m, "it was removed from the cluster")
 }
 
-// expelled reports whether a machine's disk is of no use to the cluster any more, as an operator
-// wanted it.
-func (w *World) expelled(m *Machine) bool {
+// isDecommissioned reports whether an operator requested m's removal and its incarnation is retired
+// in the metadata.
+func (w *World) isDecommissioned(m *Machine) bool {
 	id, err := m.Disk.Store.Node()
-	if err != nil || !m.Leaves {
+	if err != nil || !m.Decommissioning {
 		return false
 	}
-	for _, other := range w.Up() {
+	for _, other := range w.RunningMachines() {
 		if n := other.Process.Node; n != nil && n.Image().IsRetired(m.ID, id.Incarnation) {
 			return true
 		}
@@ -67,40 +67,40 @@ func (w *World) expelled(m *Machine) bool {
 	return false
 }
 
-// Bury stops a machine for good.
-func (w *World) Bury(m *Machine, why string) {
-	w.Crash(m, KeepsSome, why)
-	m.Gone = true
+// Retire stops a machine permanently.
+func (w *World) Retire(m *Machine, reason string) {
+	w.Crash(m, KeepUnsyncedPrefix, reason)
+	m.Retired = true
 }
 
-// Empty gives a machine that is down an empty disk. If the founders that it knows are not all there
-// any more, it is told of a member.
-func (w *World) Empty(m *Machine, why string) {
+// ReplaceDisk gives a stopped machine an empty disk. If an initial member has been retired, the
+// machine rejoins through the current members.
+func (w *World) ReplaceDisk(m *Machine, reason string) {
 	before := m.Disk.Store.Backup()
 	m.Disk = NewDisk()
-	w.Loses(m, before, why)
-	w.Readdress(m)
+	w.RecordStateLoss(m, before, reason)
+	w.UseJoinIfPeersRetired(m)
 }
 
-// Readdress has a machine join at a member where it would look for founders that are gone.
-func (w *World) Readdress(m *Machine) {
+// UseJoinIfPeersRetired switches m to join mode if its peer list contains a retired machine.
+func (w *World) UseJoinIfPeersRetired(m *Machine) {
 	for id := range m.Peers {
-		m.Joins = m.Joins || w.Machines[id].Gone
+		m.UseJoin = m.UseJoin || w.Machines[id].Retired
 	}
 }
 
-// Isolate cuts a machine off from all others, and returns what connects it again.
-func (w *World) Isolate(n metadata.NodeID) (mend func()) {
+// Isolate partitions a machine from all peers and returns a function that heals the partition.
+func (w *World) Isolate(n metadata.NodeID) (heal func()) {
 	var others []metadata.NodeID
-	for _, other := range w.Order {
+	for _, other := range w.NodeIDs {
 		if other != n {
 			others = append(others, other)
 		}
 	}
-	each := func(by int) {
+	each := func(delta int) {
 		for _, other := range others {
-			w.Sever(n, other, by)
-			w.Sever(other, n, by)
+			w.AdjustBlockCount(n, other, delta)
+			w.AdjustBlockCount(other, n, delta)
 		}
 	}
 	each(1)
@@ -111,5 +111,5 @@ func (w *World) Isolate(n metadata.NodeID) (mend func()) {
 	}
 }
 
-// Image is the metadata as a member knows it.
+// Image returns the first member's metadata image.
 func (w *World) Image() *metadata.Image { return w.Members()[0].Process.Node.Image() }

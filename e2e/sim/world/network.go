@@ -6,124 +6,126 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// way is one direction between two machines.
-type way struct{ from, to metadata.NodeID }
+// route is one direction between two machines.
+type route struct{ from, to metadata.NodeID }
 
-// Noise is how a network misbehaves while it is on: chances in a thousand, and the longest extra
-// delay.
+// Noise configures an unreliable network: probabilities per thousand messages, and the maximum
+// additional delay.
 type Noise struct {
 	Loss, Repeat, Reorder int
 	Delay                 time.Duration
 }
 
-// network is what the machines are connected by.
+// network is the state of the simulated network.
 type network struct {
-	Cut   map[way]int // how many faults keep a direction from carrying anything
-	Noise []Noise     // of the faults under way
-	last  map[lane]Instant
+	Blocked      map[route]int // number of active faults blocking each route
+	Noise        []Noise       // from active faults
+	lastDelivery map[stream]Instant
 }
 
-// lane is one connection in one direction: what is sent on it arrives in order.
-type lane struct {
-	way
+// stream is one direction of a connection, with ordered delivery.
+type stream struct {
+	route
 	bulk bool
 }
 
-func newNetwork() *network { return &network{Cut: make(map[way]int), last: make(map[lane]Instant)} }
-
-// carries reports whether a direction works.
-func (n *network) carries(from, to metadata.NodeID) bool { return n.Cut[way{from, to}] == 0 }
-
-// Sever cuts a direction, or with -1 mends it.
-func (w *World) Sever(from, to metadata.NodeID, by int) {
-	if w.Network.Cut[way{from, to}] += by; w.Network.Cut[way{from, to}] == 0 {
-		delete(w.Network.Cut, way{from, to}) // an empty map is looked at sooner
-	}
-	w.WatchLink(from, to)
-	w.WatchLink(to, from)
+func newNetwork() *network {
+	return &network{Blocked: make(map[route]int), lastDelivery: make(map[stream]Instant)}
 }
 
-// Times of the network.
+// isOpen reports whether no fault blocks the route.
+func (n *network) isOpen(from, to metadata.NodeID) bool { return n.Blocked[route{from, to}] == 0 }
+
+// AdjustBlockCount adds (delta 1) or removes (delta -1) a fault that blocks a route.
+func (w *World) AdjustBlockCount(from, to metadata.NodeID, delta int) {
+	if w.Network.Blocked[route{from, to}] += delta; w.Network.Blocked[route{from, to}] == 0 {
+		delete(w.Network.Blocked, route{from, to}) // lookups in an empty map are faster
+	}
+	w.SchedulePeerCheck(from, to)
+	w.SchedulePeerCheck(to, from)
+}
+
+// Network timing parameters.
 const (
-	LatencyLeast = 60 * time.Microsecond
-	LatencyMore  = 400 * time.Microsecond
-	// at most, until two machines that can reach each other are linked
-	linkAfter  = 150 * time.Millisecond
-	deadAfter  = 1500 * time.Millisecond // until a silent peer counts as gone
-	ResetAfter = 10 * time.Millisecond   // at most, until the end of a process is noticed
+	MinLatency = 60 * time.Microsecond
+	MaxJitter  = 400 * time.Microsecond
+	// maxConnectDelay bounds the time to connect to a reachable peer.
+	maxConnectDelay = 150 * time.Millisecond
+	peerTimeout     = 1500 * time.Millisecond // time to detect an unresponsive peer
+	MaxResetDelay   = 10 * time.Millisecond   // maximum time to detect a process exit
 )
 
-// post carries something from one process to another. It may get lost, come twice, late or out of
-// turn.
-func (w *World) post(from, to *Process, bulk bool, deliver func()) {
-	l := lane{way{from.Machine.ID, to.Machine.ID}, bulk}
-	if !w.Network.carries(l.from, l.to) {
-		w.Note(from, "lost on the way to n%d", l.to)
+// sendPacket schedules deliver on the destination process, subject to loss, duplication, delay and
+// reordering.
+func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
+	l := stream{route{from.Machine.ID, to.Machine.ID}, bulk}
+	if !w.Network.isOpen(l.from, l.to) {
+		w.Tracef(from, "dropped message to n%d", l.to)
 		return
 	}
-	times := 1
-	delay := LatencyLeast + w.UpTo(LatencyMore)
-	inTurn := true
+	copies := 1
+	delay := MinLatency + w.RandDuration(MaxJitter)
+	ordered := true
 	for _, n := range w.Network.Noise {
 		switch {
 		case w.Permille(n.Loss):
 			return
 		case w.Permille(n.Repeat):
-			times++
+			copies++
 		case w.Permille(n.Reorder):
-			inTurn = false
+			ordered = false
 		}
-		delay += w.UpTo(n.Delay)
+		delay += w.RandDuration(n.Delay)
 	}
-	for range times {
+	for range copies {
 		at := w.Now.Plus(delay)
-		if inTurn {
-			at = max(at, w.Network.last[l]+1)
-			w.Network.last[l] = at
+		if ordered {
+			at = max(at, w.Network.lastDelivery[l]+1)
+			w.Network.lastDelivery[l] = at
 		} else {
-			at = at.Plus(w.UpTo(5 * time.Millisecond))
+			at = at.Plus(w.RandDuration(5 * time.Millisecond))
 		}
-		w.Agenda.Add(Event{At: at, On: to, Do: func() {
-			if w.Network.carries(l.from, l.to) && from.Machine.Process == from {
+		w.Events.Add(Event{At: at, Process: to, Do: func() {
+			if w.Network.isOpen(l.from, l.to) && from.Machine.Process == from {
 				deliver()
 			}
 		}})
 	}
 }
 
-// WatchLink looks, once whoever is at from could have noticed, whether its link to a machine is
-// still what it takes it for.
-func (w *World) WatchLink(from, to metadata.NodeID) {
+// SchedulePeerCheck updates a node's connection state after a detection delay, if the peer's
+// reachability has changed.
+func (w *World) SchedulePeerCheck(from, to metadata.NodeID) {
 	p := w.Machines[from].Process
-	if p == nil || p.links == nil {
+	if p == nil || p.transport == nil {
 		return
 	}
-	l, known := p.links.peers[to]
+	l, known := p.transport.peers[to]
 	if !known {
 		return
 	}
 	reachable := w.Reachable(from, to)
-	after := w.UpTo(linkAfter)
+	after := w.RandDuration(maxConnectDelay)
 	switch {
 	case reachable == l.up:
 		return
 	case !reachable && w.Machines[to].Process == nil:
-		after = w.UpTo(ResetAfter)
+		after = w.RandDuration(MaxResetDelay)
 	case !reachable:
-		after = deadAfter + w.UpTo(500*time.Millisecond)
+		after = peerTimeout + w.RandDuration(500*time.Millisecond)
 	}
 	p.After(after, func() {
 		if w.Reachable(from, to) == reachable {
-			p.links.set(to, reachable)
+			p.transport.setPeerState(to, reachable)
 		}
 	})
 }
 
-// Reachable reports whether two machines can talk: both ways, as a connection needs it.
+// Reachable reports whether both machines are running and can communicate in both directions.
 func (w *World) Reachable(a, b metadata.NodeID) bool {
 	up := func(n metadata.NodeID) bool {
 		p := w.Machines[n].Process
-		return p != nil && !p.Paused && p.links != nil && p.links.receiver != nil
+		return p != nil && !p.Paused && p.transport != nil && p.transport.receiver != nil
 	}
-	return up(a) && up(b) && w.Network.carries(a, b) && w.Network.carries(b, a)
+	return up(a) && up(b) && w.Network.isOpen(a, b) && w.Network.isOpen(b, a)
 }

@@ -13,23 +13,23 @@ const maxResponseTime = 60 * time.Second
 // WaitForResponses runs until no request is pending, and reports a violation on timeout. A request
 // without a response leaks memory and blocks its client indefinitely.
 func (w *World) WaitForResponses() {
-	for until := w.Now.Plus(maxResponseTime); !w.Over && w.oldestPendingRequest() != nil && w.Now < until; {
+	for deadline := w.Now.Plus(maxResponseTime); !w.Stopped && w.oldestPendingRequest() != nil && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
-	if o := w.oldestPendingRequest(); o != nil && !w.Over {
-		w.Violate(Answered, "%s received %s (version %d) at %s and never responded", o.process.Name(), kmsg.NameForKey(o.What.Key()), o.What.GetVersion(), time.Duration(o.Since))
+	if o := w.oldestPendingRequest(); o != nil && !w.Stopped {
+		w.ReportViolation(RequestsComplete, "%s received %s (version %d) at %s and never responded", o.process.Name(), kmsg.NameForKey(o.Request.Key()), o.Request.GetVersion(), time.Duration(o.Since))
 	}
 }
 
 // processRequest is a pending request and the process handling it.
 type processRequest struct {
-	Asked
+	PendingRequest
 	process *Process
 }
 
 // oldestPendingRequest returns the oldest request without a response, or nil.
 func (w *World) oldestPendingRequest() (oldest *processRequest) {
-	for _, m := range w.Up() {
+	for _, m := range w.RunningMachines() {
 		for _, a := range m.Process.Pending {
 			if oldest == nil || a.Since < oldest.Since {
 				oldest = &processRequest{a, m.Process}

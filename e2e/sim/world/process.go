@@ -11,48 +11,48 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Process is one life of a node, or what stands for the clients' machines: tasks, actors, and what
-// they wait for.
+// Process is one run of a node, or the shared process of all clients. It owns tasks, actors and
+// pending requests.
 type Process struct {
 	world   *World
-	Machine *Machine // nil for the clients'
+	Machine *Machine // nil for the client process
 	Alive   bool
 
-	tasks   []seat
-	ended   bool    // some of them have
-	ready   []*task // to go on in this event
-	running *task
-	turns   []*mailbox // actors with messages, to turn in this event
-	busy    Instant    // with the turns before, until then: see World.TurnCost
-	Pending []Asked    // requests that are not answered
+	tasks            []taskSlot
+	hasFinishedTasks bool    // tasks needs compaction
+	ready            []*task // runnable in the current event
+	running          *task
+	readyMailboxes   []*mailbox       // to be processed in the current event
+	busyUntil        Instant          // see World.BatchCost
+	Pending          []PendingRequest // requests awaiting a response
 
-	Node    *node.Node
-	image   *metadata.Image // as of the last look
-	links   *links
-	journal *journaling
-	Handler server.Handler // what answers clients
-	Open    bool           // clients are let in
-	mail    map[string]*mailbox
-	Paused  bool    // stopped by a signal: nothing of it happens until it goes on
-	Delayed []Event // what should have happened meanwhile
+	Node      *node.Node
+	image     *metadata.Image // last image checked
+	transport *simTransport
+	writer    *simWriter
+	Handler   server.Handler // handles Kafka requests
+	Serving   bool           // accepts client connections
+	mailboxes map[string]*mailbox
+	Paused    bool    // simulates SIGSTOP
+	Delayed   []Event // events that became due while paused
 }
 
-// seat is a task and what it waits for, nothing while it does not. After every event all of them
-// are looked through, so they lie side by side in memory.
-type seat struct {
-	news
+// taskSlot holds a task and the channels it is blocked on, if any. Slots are contiguous because all
+// are scanned after every event.
+type taskSlot struct {
+	waitSet
 	task *task
 }
 
-// Asked is a request that a process has to answer.
-type Asked struct {
-	Pending *server.Pending
-	What    kmsg.Request
-	Since   Instant
-	Answer  func(*server.Pending)
+// PendingRequest is a client request awaiting a response.
+type PendingRequest struct {
+	Pending    *server.Pending
+	Request    kmsg.Request
+	Since      Instant
+	OnResponse func(*server.Pending)
 }
 
-func (a *Asked) answered() bool {
+func (a *PendingRequest) isComplete() bool {
 	select {
 	case <-a.Pending.Ready():
 		return true
@@ -62,10 +62,10 @@ func (a *Asked) answered() bool {
 }
 
 func newProcess(w *World, m *Machine) *Process {
-	return &Process{world: w, Machine: m, Alive: true, mail: make(map[string]*mailbox)}
+	return &Process{world: w, Machine: m, Alive: true, mailboxes: make(map[string]*mailbox)}
 }
 
-// Name is what the story calls it.
+// Name returns the process name used in traces.
 func (p *Process) Name() string {
 	if p.Machine == nil {
 		return "clients"
@@ -73,91 +73,90 @@ func (p *Process) Name() string {
 	return p.Machine.Name()
 }
 
-// After has f done in this process once d has passed.
+// After schedules f in this process after d.
 func (p *Process) After(d time.Duration, f func()) {
-	p.world.Agenda.Add(Event{At: p.world.Now.Plus(d), On: p, Do: f})
+	p.world.Events.Add(Event{At: p.world.Now.Plus(d), Process: p, Do: f})
 }
 
-// wake has a task go on in this event, and tells it what came.
+// wake marks t runnable and sets the result of its Wait call.
 func (p *Process) wake(t *task, got int) {
-	t.parked, t.got = false, got
-	p.tasks[t.at].news = news{}
+	t.parked, t.waitResult = false, got
+	p.tasks[t.index].waitSet = waitSet{}
 	p.ready = append(p.ready, t)
 }
 
-// settle lets everything run that can: tasks that go on, actors with messages, tasks whose news
-// have come, answers that are there.
-func (p *Process) settle() {
+// runUntilIdle runs tasks, processes mailboxes and delivers responses until nothing is runnable.
+func (p *Process) runUntilIdle() {
 	for p.Alive {
 		switch {
 		case len(p.ready) > 0:
 			t := p.ready[0]
 			p.ready = p.ready[1:]
 			t.run()
-		case len(p.turns) > 0:
-			m := p.turns[0]
-			p.turns = p.turns[1:]
-			m.turn()
+		case len(p.readyMailboxes) > 0:
+			m := p.readyMailboxes[0]
+			p.readyMailboxes = p.readyMailboxes[1:]
+			m.processBatch()
 		case !p.poll():
 			return
 		}
 	}
 }
 
-// poll looks who can go on; false if nobody can.
+// poll wakes tasks with ready channels and delivers responses. It reports whether it made progress.
 func (p *Process) poll() bool {
-	if p.ended {
-		p.tidy()
+	if p.hasFinishedTasks {
+		p.removeFinishedTasks()
 	}
-	any := false
+	woke := false
 	var empty <-chan struct{}
 	for i := range p.tasks {
 		if got := p.tasks[i].poll(&empty); got >= 0 {
 			p.wake(p.tasks[i].task, got)
-			any = true
+			woke = true
 		}
 	}
-	return p.answer() || any
+	return p.deliverResponses() || woke
 }
 
-// tidy forgets the tasks that have ended.
-func (p *Process) tidy() {
-	p.tasks = slices.DeleteFunc(p.tasks, func(s seat) bool { return s.task.ended })
+// removeFinishedTasks compacts the task list.
+func (p *Process) removeFinishedTasks() {
+	p.tasks = slices.DeleteFunc(p.tasks, func(s taskSlot) bool { return s.task.ended })
 	for i := range p.tasks {
-		p.tasks[i].task.at = i
+		p.tasks[i].task.index = i
 	}
-	p.ended = false
+	p.hasFinishedTasks = false
 }
 
-// answer hands out the answers that are there.
-func (p *Process) answer() bool {
+// deliverResponses invokes the callbacks of completed requests and reports whether any existed.
+func (p *Process) deliverResponses() bool {
 	first := 0
-	for first < len(p.Pending) && !p.Pending[first].answered() {
+	for first < len(p.Pending) && !p.Pending[first].isComplete() {
 		first++
 	}
 	if first == len(p.Pending) {
-		return false // as after most events, however many wait
+		return false // common case
 	}
-	kept := p.Pending[:first]
+	remaining := p.Pending[:first]
 	for _, a := range p.Pending[first:] {
-		if a.answered() {
-			a.Answer(a.Pending)
+		if a.isComplete() {
+			a.OnResponse(a.Pending)
 		} else {
-			kept = append(kept, a)
+			remaining = append(remaining, a)
 		}
 	}
-	clear(p.Pending[len(kept):])
-	p.Pending = kept
+	clear(p.Pending[len(remaining):])
+	p.Pending = remaining
 	return true
 }
 
-// End kills the process: its tasks unwind, and nothing that it had in mind is done.
-func (p *Process) End() {
+// Kill unwinds the process's tasks and discards its pending work.
+func (p *Process) Kill() {
 	p.Alive = false
 	for _, s := range p.tasks {
 		if !s.task.ended && s.task != p.running {
 			s.task.kill()
 		}
 	}
-	p.tasks, p.ready, p.turns, p.Pending, p.mail, p.Delayed = nil, nil, nil, nil, nil, nil
+	p.tasks, p.ready, p.readyMailboxes, p.Pending, p.mailboxes, p.Delayed = nil, nil, nil, nil, nil, nil
 }

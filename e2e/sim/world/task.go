@@ -7,23 +7,23 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 )
 
-// task is one of the goroutines of a process: a coroutine that runs until it waits, and goes on
-// when what it waits for has come. Only one runs at a time, and which one is decided by the world.
+// task simulates a goroutine as a coroutine that runs until it blocks. The simulator runs one task
+// at a time in a deterministic order.
 type task struct {
 	process *Process
 	*coroutine
 
-	at     int    // among the process's tasks
-	waits  uint64 // how often it has waited
-	got    int    // which of the news it waited for; -1 if none came in time
-	ended  bool
-	parked bool
+	index      int    // position in Process.tasks
+	waitCount  uint64 // identifies the current wait, to ignore stale timeouts
+	waitResult int    // index of the ready channel, or -1 on timeout
+	ended      bool
+	parked     bool
 }
 
-// news are what a task waits for.
-type news [4]<-chan struct{}
+// waitSet holds the channels that a task is blocked on.
+type waitSet [4]<-chan struct{}
 
-// killed unwinds a task whose process died.
+// killed is the panic value that unwinds the tasks of a killed process.
 type killed struct{}
 
 // Runtime is the actors.Runtime of a process.
@@ -31,27 +31,26 @@ type Runtime struct{ Process *Process }
 
 var _ actors.Runtime = Runtime{}
 
-// Now implements actors.Runtime: the machine's clock may be wrong, and be set. What the machine
-// measures by it does not mind.
+// Now implements actors.Runtime. Clock skew affects the wall clock but not the monotonic reading.
 func (r Runtime) Now() time.Time {
 	now := r.Process.world.Now
 	if r.Process.Machine == nil {
 		return now.Time()
 	}
-	return reading(now.Time().Add(r.Process.Machine.Skew), time.Duration(now))
+	return timeWithMonotonic(now.Time().Add(r.Process.Machine.Skew), time.Duration(now))
 }
 
 // Go implements actors.Runtime.
 func (r Runtime) Go(f func()) {
-	t := &task{process: r.Process, at: len(r.Process.tasks), coroutine: r.Process.world.coroutines.take(f)}
-	r.Process.tasks = append(r.Process.tasks, seat{task: t})
+	t := &task{process: r.Process, index: len(r.Process.tasks), coroutine: r.Process.world.coroutines.acquire(f)}
+	r.Process.tasks = append(r.Process.tasks, taskSlot{task: t})
 	r.Process.ready = append(r.Process.ready, t)
 }
 
 // After implements actors.Runtime.
 func (r Runtime) After(d time.Duration, f func()) actors.Timer {
 	t := &timer{}
-	r.Process.world.Agenda.Add(Event{At: r.Process.world.Now.Plus(d), On: r.Process, Do: f, stop: t})
+	r.Process.world.Events.Add(Event{At: r.Process.world.Now.Plus(d), Process: r.Process, Do: f, stop: t})
 	return t
 }
 
@@ -66,35 +65,35 @@ func (r Runtime) Timeout(parent context.Context, d time.Duration) (context.Conte
 func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 	t := r.Process.running
 	if t == nil {
-		panic("sim: only what Go runs may wait")
+		panic("sim: Wait called outside a task started by Runtime.Go")
 	}
-	var n news
+	var n waitSet
 	copy(n[:], all)
 	if got := n.poll(new(<-chan struct{})); got >= 0 || d == 0 {
 		return got
 	}
-	t.waits++
+	t.waitCount++
 	if d > 0 {
-		round := t.waits
+		round := t.waitCount
 		r.Process.After(d, func() {
-			if t.parked && t.waits == round {
+			if t.parked && t.waitCount == round {
 				r.Process.wake(t, -1)
 			}
 		})
 	}
 	t.parked = true
 	if r.Process.Alive {
-		r.Process.tasks[t.at].news = n
+		r.Process.tasks[t.index].waitSet = n
 	}
 	if !t.yield(struct{}{}) {
 		panic(killed{})
 	}
-	return t.got
+	return t.waitResult
 }
 
-// poll looks what came, in order; -1 if nothing did. It leaves in empty the last channel that has
-// nothing, and does not look there again: nearly all wait for the end of their node as well.
-func (n *news) poll(empty *<-chan struct{}) int {
+// poll returns the index of the first ready channel, or -1. It caches the last unready channel in
+// empty and skips it, because most tasks also wait on the same shutdown channel.
+func (n *waitSet) poll(empty *<-chan struct{}) int {
 	for i, c := range n {
 		if c == nil || c == *empty {
 			continue
@@ -109,7 +108,7 @@ func (n *news) poll(empty *<-chan struct{}) int {
 	return -1
 }
 
-// run lets the task go on until it waits again or ends.
+// run resumes the task until it blocks or finishes.
 func (t *task) run() {
 	t.parked = false
 	before := t.process.running
@@ -117,8 +116,8 @@ func (t *task) run() {
 	_, more := t.resume()
 	t.process.running = before
 	if t.do == nil {
-		t.process.world.coroutines.giveBack(t.coroutine)
+		t.process.world.coroutines.release(t.coroutine)
 	}
 	t.ended = !more || t.do == nil
-	t.process.ended = t.process.ended || t.ended
+	t.process.hasFinishedTasks = t.process.hasFinishedTasks || t.ended
 }

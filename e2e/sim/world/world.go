@@ -13,86 +13,87 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options are what a world is made of. The same options make the same run.
+// Options configures a simulation. Equal options produce identical runs.
 type Options struct {
-	Seed  uint64
-	World string // the kind of world by its name; drawn by the seed if it is empty
-	Nodes int    // drawn by the seed if it is 0
-	// Everything: each world that is drawn has transactions and members of every kind of group.
-	Everything bool
-	// of trouble; then everything is healed. By default 2 minutes, or 20 in a calm world
-	For time.Duration
-	// Operations, if there are any, come instead of all trouble: the cluster is operated so many
-	// times, and has to become calm after each.
+	Seed     uint64
+	Scenario string // derived from the seed if empty
+	Nodes    int    // derived from the seed if 0
+	// AllWorkloads adds transactions and every group type to a scenario derived from the seed.
+	AllWorkloads bool
+	// Duration is the length of the fault injection phase. The default is 2 minutes multiplied by
+	// World.TimeScale.
+	Duration time.Duration
+	// Operations, if positive, replaces fault injection with this many cluster operations. The
+	// cluster must stabilize after each.
 	Operations int
-	Without    []int // faults and clients that are left out, by their numbers in the plan
-	Story      bool  // write down what happens
+	Exclude    []int // plan indexes of faults and clients to omit
+	Trace      bool  // record an event trace
 }
 
-// Above is who lives in a world, as far as what happens there concerns them.
-type Above interface {
-	// Disconnect ends all connections to a machine whose process ended.
+// Observer receives the simulation events that affect client workloads.
+type Observer interface {
+	// Disconnect closes all client connections to a machine whose process exited.
 	Disconnect(n metadata.NodeID)
-	// Wandered notes by how much a node's clock is wrong.
-	Wandered(by time.Duration)
-	// Aged holds the records that a leader has just deleted, from one offset on, against their ages.
-	Aged(p *Process, v *replica.View, from int64)
-	// Committed is given the data of an entry when it is first shown to be committed.
-	Committed(p *Process, s storage.RaftGroupID, data []byte)
+	// OnClockSkew reports a node's new wall clock offset.
+	OnClockSkew(by time.Duration)
+	// OnLogTrimmed reports that a leader deleted the offsets in [from, v.LogStart).
+	OnLogTrimmed(p *Process, v *replica.View, from int64)
+	// OnCommit receives an entry's data when it is first observed as committed.
+	OnCommit(p *Process, s storage.RaftGroupID, data []byte)
 }
 
 // World is one simulated cluster: machines, the network between them, and time.
 type World struct {
-	Options  Options           // of which nothing is left open any more
-	Settings map[string]string // of every node, beside those that all worlds have
-	strays   int               // one answer from node to node in so many comes late; 0: none
-	Above    Above
-	Random   *rand.Rand
-	Now      Instant
-	Agenda   agenda
-	Hash     uint64
-	Steps    uint64
-	Pace     int   // how slow everything is: calm worlds live longer
-	wire     bool  // messages are copied in full on the way
-	Memory   int64 // that a node may use, of which it gives each of its parts a share; 0: not known
-	// TurnCost is how long a node's one processor takes for a turn; those that come meanwhile wait
-	TurnCost time.Duration
+	Options           Options           // with all defaults resolved
+	Settings          map[string]string // broker setting overrides for all nodes
+	lateResponseOneIn int               // delay one in this many RPC responses; 0 disables
+	Observer          Observer
+	Random            *rand.Rand
+	Now               Instant
+	Events            eventQueue
+	Hash              uint64
+	Steps             uint64
+	TimeScale         int   // multiplier for the run duration and activity intervals
+	deepCopyMessages  bool  // do not share entries between nodes
+	Memory            int64 // memory budget per node in bytes; 0 if unspecified
+	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
+	BatchCost time.Duration
 
-	Machines map[metadata.NodeID]*Machine
-	Order    []metadata.NodeID // of those that are there, or were
-	Network  *network
-	Clients  *Process // all clients live in one process that never dies
-	Checks   *checks
-	Healed   bool
-	Over     bool
-	Rewound  bool // every disk is a copy of some time ago, and an operator wants it so
+	Machines           map[metadata.NodeID]*Machine
+	NodeIDs            []metadata.NodeID // all added machines, including retired machines
+	Network            *network
+	Clients            *Process // runs all clients and never crashes
+	Checks             *invariantState
+	Healed             bool
+	Stopped            bool
+	RestoredFromBackup bool // an operator restored every disk from backup
 
-	Story      []string
+	Trace      []string
 	Violations []Violation
 
-	coroutines coroutines
+	coroutines coroutinePool
 }
 
-// New makes a world of options that leave nothing open but For.
-func New(o Options, settings map[string]string, strays int) *World {
+// New creates a World. All options except Duration must be resolved.
+func New(o Options, settings map[string]string, lateResponseOneIn int) *World {
 	w := &World{
-		Pace:     1,
-		Options:  o,
-		Settings: settings,
-		strays:   strays,
-		Random:   rand.New(rand.NewPCG(o.Seed, 0x74726f757065)),
-		Hash:     14695981039346656037,
-		Machines: make(map[metadata.NodeID]*Machine),
-		Network:  newNetwork(),
-		Checks:   newChecks(),
+		TimeScale:         1,
+		Options:           o,
+		Settings:          settings,
+		lateResponseOneIn: lateResponseOneIn,
+		Random:            rand.New(rand.NewPCG(o.Seed, 0x74726f757065)),
+		Hash:              14695981039346656037,
+		Machines:          make(map[metadata.NodeID]*Machine),
+		Network:           newNetwork(),
+		Checks:            newInvariantState(),
 	}
-	if w.Chance(3) {
-		w.Pace = 10
+	if w.OneIn(3) {
+		w.TimeScale = 10
 	}
-	if w.Options.For == 0 {
-		w.Options.For = 2 * time.Minute * time.Duration(w.Pace)
+	if w.Options.Duration == 0 {
+		w.Options.Duration = 2 * time.Minute * time.Duration(w.TimeScale)
 	}
-	w.wire = w.Chance(8)
+	w.deepCopyMessages = w.OneIn(8)
 	w.Clients = newProcess(w, nil)
 	peers := make(map[metadata.NodeID]transport.Address)
 	for id := range metadata.NodeID(o.Nodes) {
@@ -100,25 +101,26 @@ func New(o Options, settings map[string]string, strays int) *World {
 	}
 	for id := range metadata.NodeID(o.Nodes) {
 		w.Machines[id] = &Machine{ID: id, Disk: NewDisk(), Peers: peers}
-		w.Order = append(w.Order, id)
-		w.Checks.RaftGroup(metadata.MetaRaftGroup).lives(metadata.MetaReplica(id), id)
+		w.NodeIDs = append(w.NodeIDs, id)
+		w.Checks.RaftGroup(metadata.MetaRaftGroup).addMember(metadata.MetaReplica(id), id)
 	}
 	return w
 }
 
-// End ends what the world keeps for what is to come. Its processes have ended.
-func (w *World) End() { w.coroutines.end() }
+// Close releases pooled coroutines. All processes must have been killed.
+func (w *World) Close() { w.coroutines.close() }
 
-// Chance is true once in n times.
-func (w *World) Chance(n int) bool { return w.Random.IntN(n) == 0 }
+// OneIn returns true with probability 1/n.
+func (w *World) OneIn(n int) bool { return w.Random.IntN(n) == 0 }
 
+// Permille returns true with probability n/1000.
 func (w *World) Permille(n int) bool { return n > 0 && w.Random.IntN(1000) < n }
 
-// Pick is one of n.
-func (w *World) Pick(n int) int { return w.Random.IntN(n) }
+// RandIntN returns a random integer in [0, n).
+func (w *World) RandIntN(n int) int { return w.Random.IntN(n) }
 
-// UpTo is a duration below d.
-func (w *World) UpTo(d time.Duration) time.Duration {
+// RandDuration returns a random duration in [0, d), or 0 if d is not positive.
+func (w *World) RandDuration(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
 	}
@@ -126,23 +128,23 @@ func (w *World) UpTo(d time.Duration) time.Duration {
 }
 
 func (w *World) syncTime(d *Disk) time.Duration {
-	t := 200*time.Microsecond + w.UpTo(1500*time.Microsecond)
+	t := 200*time.Microsecond + w.RandDuration(1500*time.Microsecond)
 	if d.Slow {
-		t += w.UpTo(2 * time.Second)
+		t += w.RandDuration(2 * time.Second)
 	}
 	return t
 }
 
-// After has f done to the world once d has passed.
+// After schedules f in the client process after d.
 func (w *World) After(d time.Duration, f func()) { w.Clients.After(d, f) }
 
-// Run does what is to come up to a moment.
-func (w *World) Run(until Instant) {
-	for !w.Over && len(w.Agenda.events) > 0 && w.Agenda.events[0].At <= until {
-		w.step(w.Agenda.next())
+// Run processes events until the deadline or the first violation.
+func (w *World) Run(deadline Instant) {
+	for !w.Stopped && len(w.Events.events) > 0 && w.Events.events[0].At <= deadline {
+		w.step(w.Events.pop())
 	}
-	if !w.Over {
-		w.Now = until
+	if !w.Stopped {
+		w.Now = deadline
 	}
 }
 
@@ -154,73 +156,74 @@ func (w *World) step(e Event) {
 		}
 		e.stop.done = true
 	}
-	switch p := e.On; {
+	switch p := e.Process; {
 	case !p.Alive:
 	case p.Paused:
 		p.Delayed = append(p.Delayed, e)
 	default:
 		w.Steps++
-		w.Mix(uint64(e.At))
-		w.Mix(e.seq)
-		w.Within(p, e.Do)
+		w.HashUint64(uint64(e.At))
+		w.HashUint64(e.seq)
+		w.RunInProcess(p, e.Do)
 	}
 }
 
-// Within does something in a process, and what follows from it there. A panic ends the process, as
-// in production.
-func (w *World) Within(p *Process, f func()) {
+// RunInProcess calls f in p, then runs p until it is idle. A panic terminates the process, as in
+// production.
+func (w *World) RunInProcess(p *Process, f func()) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			if p.Machine == nil {
 				panic(cause)
 			}
 			p.running = nil
-			w.died(p, cause, debug.Stack())
+			w.handleProcessExit(p, cause, debug.Stack())
 		}
 	}()
 	f()
-	p.settle()
+	p.runUntilIdle()
 }
 
-// Mix adds a number to the hash of the run.
-func (w *World) Mix(v uint64) {
+// HashUint64 adds v to the run hash.
+func (w *World) HashUint64(v uint64) {
 	w.Hash ^= v
 	w.Hash *= 1099511628211
 	w.Hash ^= w.Hash >> 29
 }
 
-func (w *World) MixBytes(b []byte) {
+// HashBytes adds b to the run hash.
+func (w *World) HashBytes(b []byte) {
 	for len(b) >= 8 {
-		w.Mix(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
+		w.HashUint64(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
 		b = b[8:]
 	}
 	for _, c := range b {
-		w.Mix(uint64(c))
+		w.HashUint64(uint64(c))
 	}
 }
 
-// Event notes something that happened: it is part of the hash, and of the story.
-func (w *World) Event(p *Process, format string, a ...any) {
-	if !w.Options.Story {
-		w.MixBytes([]byte(format))
+// RecordEvent adds the format string to the run hash and the formatted message to the trace.
+func (w *World) RecordEvent(p *Process, format string, a ...any) {
+	if !w.Options.Trace {
+		w.HashBytes([]byte(format))
 		return
 	}
-	w.MixBytes([]byte(format))
-	w.Note(p, format, a...)
+	w.HashBytes([]byte(format))
+	w.Tracef(p, format, a...)
 }
 
-// Note adds a line to the story.
-func (w *World) Note(p *Process, format string, a ...any) {
-	if !w.Options.Story {
+// Tracef appends a line to the trace if tracing is enabled.
+func (w *World) Tracef(p *Process, format string, a ...any) {
+	if !w.Options.Trace {
 		return
 	}
-	w.Story = append(w.Story, fmt.Sprintf("%12s  %-7s  %s", time.Duration(w.Now).Round(time.Microsecond), p.Name(), fmt.Sprintf(format, a...)))
+	w.Trace = append(w.Trace, fmt.Sprintf("%12s  %-7s  %s", time.Duration(w.Now).Round(time.Microsecond), p.Name(), fmt.Sprintf(format, a...)))
 }
 
-// Up are the machines that have a process, in order.
-func (w *World) Up() []*Machine {
+// RunningMachines returns the machines that have a process, in NodeIDs order.
+func (w *World) RunningMachines() []*Machine {
 	var up []*Machine
-	for _, id := range w.Order {
+	for _, id := range w.NodeIDs {
 		if m := w.Machines[id]; m.Process != nil {
 			up = append(up, m)
 		}
@@ -228,5 +231,5 @@ func (w *World) Up() []*Machine {
 	return up
 }
 
-// Left reports whether a part of the plan is left out.
-func (w *World) Left(part int) bool { return slices.Contains(w.Options.Without, part) }
+// IsExcluded reports whether Options.Exclude contains the plan index.
+func (w *World) IsExcluded(part int) bool { return slices.Contains(w.Options.Exclude, part) }

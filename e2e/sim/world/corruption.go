@@ -1,0 +1,114 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// CorruptEntries corrupts or removes a random entry in up to two partition replicas on a stopped
+// machine. With nearTail, it selects from the log tail, which the store verifies on open.
+func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
+	store := m.Disk.Store
+	replicas, err := store.Replicas()
+	if err != nil {
+		panic(err)
+	}
+	for range 1 + w.RandIntN(2) {
+		if len(replicas) == 0 {
+			return
+		}
+		s := replicas[w.RandIntN(len(replicas))]
+		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index || w.Checks.lostState[s.Replica] != "" {
+			continue
+		}
+		entryCount := s.Last.Index - s.Start.Index
+		index := s.Start.Index + 1 + uint64(w.RandIntN(int(entryCount)))
+		if nearTail {
+			index = s.Last.Index - uint64(w.RandIntN(min(storage.TailEntries, int(entryCount))))
+		}
+		m.MayExit = true
+		w.Checks.corrupted[entryKey{s.Replica, index}] = true
+		if remove {
+			store.LoseEntry(s.Replica, index)
+		} else {
+			store.CorruptEntry(s.Replica, index)
+		}
+		w.RecordEvent(w.Clients, "damage")
+		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t", index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
+		if remove || s.Last.Index-index < storage.TailEntries {
+			w.Checks.lostState[s.Replica] = fmt.Sprintf("entry %d was lost", index)
+		}
+	}
+	store.Crash() // reopen the store so that it verifies the logs
+}
+
+// LosePartitionReplicas erases all state of the partition replicas on a stopped machine and returns
+// their number.
+func (w *World) LosePartitionReplicas(m *Machine) (lost int) {
+	replicas, err := m.Disk.Store.Replicas()
+	if err != nil {
+		panic(err)
+	}
+	for _, s := range replicas {
+		if s.RaftGroup == metadata.MetaRaftGroup {
+			continue
+		}
+		m.Disk.Store.LoseReplica(s.Replica)
+		w.Checks.lostState[s.Replica] = "the replica was erased from disk"
+		lost++
+	}
+	m.MayExit = true
+	return lost
+}
+
+// IsReplicaCorrupt reports whether corruption or state loss was injected into a replica, even if
+// its node has not detected it.
+func (w *World) IsReplicaCorrupt(r storage.ReplicaID) bool {
+	if w.Checks.lostState[r] != "" {
+		return true
+	}
+	for at := range w.Checks.corrupted {
+		if at.replica == r {
+			return true
+		}
+	}
+	return false
+}
+
+// tearPendingWrite crashes the store with one pending write partially persisted.
+func (w *World) tearPendingWrite(m *Machine) {
+	store := m.Disk.Store
+	if store.Pending() == 0 {
+		return
+	}
+	for _, r := range store.CrashWithTornWrite(w.RandIntN(store.Pending())) {
+		m.MayExit = true
+		w.Checks.lostState[r] = "its last write was torn"
+		w.RecordEvent(w.Clients, "torn")
+		w.Tracef(w.Clients, "the last write of replica %d on %s is torn", r, m.Name())
+	}
+}
+
+// RecordStateLoss marks the replicas whose durable state differs from before.
+func (w *World) RecordStateLoss(m *Machine, before memory.Backup, reason string) {
+	for _, s := range before.States() {
+		now, ok := m.Disk.Store.State(memory.Durable, s.Replica)
+		if !ok || now.Term != s.Term || now.Vote != s.Vote || now.Last != s.Last {
+			w.Checks.lostState[s.Replica] = reason
+		}
+	}
+}
+
+// ResetHistory discards the invariant state after an operator restores every disk from backup.
+// Subsequent events are checked only against each other.
+func (w *World) ResetHistory() {
+	cluster := w.Checks.ClusterID
+	w.RestoredFromBackup, w.Checks = true, newInvariantState()
+	w.Checks.ClusterID = cluster
+	for _, id := range w.NodeIDs {
+		w.Checks.RaftGroup(metadata.MetaRaftGroup).addMember(metadata.MetaReplica(id), id)
+	}
+}
