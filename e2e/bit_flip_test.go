@@ -33,10 +33,10 @@ func TestBitFlipsHeal(t *testing.T) {
 	r := startRejoin(t)
 	if len(rounds) > 2 {
 		// Reduce the load, because the last round rebuilds the data from all rounds.
-		r.pause = 20 * time.Millisecond
+		r.produceInterval = 20 * time.Millisecond
 	}
-	r.begin()
-	r.follow()
+	r.startLoad()
+	r.startWatch()
 	outcomes := map[string]int{}
 	for i, patterns := range rounds {
 		r.victim = r.c.Nodes[random.IntN(len(r.c.Nodes))]
@@ -50,7 +50,7 @@ func TestBitFlipsHeal(t *testing.T) {
 		}
 	}
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
-	r.end()
+	r.stopAndVerify()
 	for _, n := range r.c.Nodes {
 		cluster.Eventually(t, 30*time.Second, "at most one quarantined store is retained", func(context.Context) error {
 			if kept := n.QuarantinedStores(); len(kept) > 1 {
@@ -66,7 +66,7 @@ const outcomeQuarantined = "store quarantined"
 
 // flipBitsAndRecover stops the victim, flips one bit per file pattern and waits for recovery. It
 // returns the corrupted locations and the outcome.
-func (r *rejoin) flipBitsAndRecover(random *rand.Rand, patterns []string) (locations []string, outcome string) {
+func (r *rejoinFixture) flipBitsAndRecover(random *rand.Rand, patterns []string) (locations []string, outcome string) {
 	r.t.Helper()
 	before := r.countCorruptionEvents()
 	if patterns[0] == "*.sst" { // A graceful shutdown flushes the memtable to an SSTable.
@@ -79,7 +79,7 @@ func (r *rejoin) flipBitsAndRecover(random *rand.Rand, patterns []string) (locat
 		locations = append(locations, r.victim.Flip(random, p).String())
 	}
 	r.victim.Restart()
-	r.healed()
+	r.waitRepaired()
 	out, code := runAdminCommand(r.t, r.victim, "storage", "verify") // Detect corruption in unread data.
 	after := r.countCorruptionEvents()
 	switch {
@@ -103,8 +103,8 @@ func (r *rejoin) flipBitsAndRecover(random *rand.Rand, patterns []string) (locat
 	if code != 0 && !strings.Contains(out, "CORRUPT") {
 		r.t.Fatalf("troupe storage verify: exit code %d\n%s", code, out)
 	}
-	r.healed()
-	r.whole()
+	r.waitRepaired()
+	r.waitStorageVerified()
 	r.c.WaitInSync(rejoinTopic)
 	return locations, outcome
 }
@@ -112,7 +112,7 @@ func (r *rejoin) flipBitsAndRecover(random *rand.Rand, patterns []string) (locat
 // corruptionEvents counts the corruption messages in a node's log.
 type corruptionEvents struct{ quarantined, replaced, foundOnRead, repaired int }
 
-func (r *rejoin) countCorruptionEvents() (f corruptionEvents) {
+func (r *rejoinFixture) countCorruptionEvents() (f corruptionEvents) {
 	r.t.Helper()
 	log, err := os.ReadFile(r.victim.Log())
 	if err != nil {
@@ -127,7 +127,7 @@ func (r *rejoin) countCorruptionEvents() (f corruptionEvents) {
 }
 
 // checkQuarantineStatus checks that the cluster status reports the victim's quarantined store.
-func (r *rejoin) checkQuarantineStatus() {
+func (r *rejoinFixture) checkQuarantineStatus() {
 	r.t.Helper()
 	out, _ := runAdminCommand(r.t, r.victim, "cluster", "status")
 	if !strings.Contains(strings.Join(strings.Fields(out), " "), fmt.Sprintf("set-aside %d ", r.victim.ID)) {

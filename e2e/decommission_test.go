@@ -63,7 +63,7 @@ func (w *workload) finish(t *testing.T) {
 func TestDecommissionDeadNode(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 4)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "buried")
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 
@@ -96,7 +96,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 func TestDecommissionCancelled(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 4)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "kept")
 	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)

@@ -70,7 +70,7 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 // post calls the fault API and checks the status code. headers alternates between names and values.
 func (s *devCluster) post(path string, want int, headers ...string) {
 	s.Helper()
-	r, err := http.NewRequestWithContext(within(s.T, time.Minute), http.MethodPost, s.Faults+path, nil)
+	r, err := http.NewRequestWithContext(timeoutContext(s.T, time.Minute), http.MethodPost, s.Faults+path, nil)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	s.post("/kill?node=1", 403, "Origin", "https://evil.example")
 	s.post("/kill?node=1", 403, "Sec-Fetch-Site", "cross-site")
 
-	all, err := kadm.NewClient(s.client()).ApiVersions(within(t, long))
+	all, err := kadm.NewClient(s.client()).ApiVersions(timeoutContext(t, long))
 	if broker := all[1]; err != nil || broker.VersionGuess() != "v3.9" {
 		t.Errorf("got Kafka version %s, want v3.9: %v", broker.VersionGuess(), err)
 	}

@@ -116,7 +116,7 @@ func diskFillingLoad(partitions int32) load.Config {
 // regains leadership without losing acknowledged records.
 func TestOneDiskFills(t *testing.T) {
 	c := cluster.New(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	n := c.Node(1)
 	mountSmallDisk(t, n, 224, 224) // The filler must be large enough for the backlog, even on a slow machine.
 	for _, node := range c.Nodes {
@@ -184,7 +184,7 @@ func waitLeadersOnAllNodes(t *testing.T, c *cluster.Cluster, topic string) {
 // resume after retention frees space.
 func TestAllDisksFill(t *testing.T) {
 	c := cluster.New(t, 3, withFrequentCleanup()...)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		mountSmallDisk(t, n, 320, 0)
 		n.Start()
@@ -196,8 +196,8 @@ func TestAllDisksFill(t *testing.T) {
 	for _, n := range c.Nodes {
 		waitDisk(t, n, 60*time.Second, "low", "full")
 	}
-	once := c.Client(manual(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(5*time.Second))
-	produceErr := once.ProduceSync(within(t, 20*time.Second), &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
+	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(5*time.Second))
+	produceErr := once.ProduceSync(timeoutContext(t, 20*time.Second), &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
 	if !errors.Is(produceErr, kerr.KafkaStorageError) || !kerr.IsRetriable(produceErr) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}
@@ -226,7 +226,7 @@ func checkTrimmed(t *testing.T, c *cluster.Cluster, rec *history.Recorder) {
 	seen := map[int64]string{}
 	got := readLog(t, c, "t")
 	// the log may have been trimmed while it was read
-	start, err := logStartOffset(within(t, 30*time.Second), c, "t")
+	start, err := logStartOffset(timeoutContext(t, 30*time.Second), c, "t")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 // A node with a different peer list exits with an error that contains both lists.
 func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control, c.Node(2).Ports.Control, c.Node(3).Ports.Control)
 	fourth := c.Add()
 	fourth.Peers(c.Nodes...)
@@ -93,7 +93,7 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	if !strings.Contains(last, "["+clusterPeers+"]") || !strings.Contains(last, "["+fourthPeers+"]") {
 		t.Errorf("want both peer lists in the error:\n%s\n%s\ngot:\n%s", clusterPeers, fourthPeers, last)
 	}
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), c.Node(1).Broker())
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), c.Node(1).Broker())
 	if err != nil || len(resp.Brokers) != 3 {
 		t.Errorf("got %d brokers and error %v, want 3 brokers", len(resp.Brokers), err)
 	}
@@ -103,8 +103,8 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 func TestTenRecordsOnEveryReplica(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("ten", 1, 3)
-	records, values := numbered("ten", 0, "record", 10)
-	produce(t, c.Client(manual()), records...)
+	records, values := numberedRecords("ten", 0, "record", 10)
+	produce(t, c.Client(manualPartitioner()), records...)
 	wantExactly(t, c, "ten", 0, values)
 	c.WaitReplicas("ten", 0, 10)
 }

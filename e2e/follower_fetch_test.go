@@ -45,7 +45,7 @@ func (f *fetchByteCounter) bytesFrom(n int32) int {
 func startRackCluster(t *testing.T, extraNodes int) *cluster.Cluster {
 	t.Helper()
 	c := cluster.New(t, 3+extraNodes)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for i, n := range c.Nodes {
 		n.Args("--broker.rack=" + string(rune('a'+i)))
 		n.Start()
@@ -74,7 +74,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	var seen []string
 	read := func(upto int) {
 		t.Helper()
-		ctx := within(t, 60*time.Second)
+		ctx := timeoutContext(t, 60*time.Second)
 		for len(seen) < upto {
 			fetches := consumer.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
@@ -116,7 +116,7 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	var from fetchByteCounter
 	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
 		kgo.RecheckPreferredReplicaInterval(2*time.Second), kgo.WithHooks(&from))
-	ctx := within(t, 90*time.Second)
+	ctx := timeoutContext(t, 90*time.Second)
 	next := int64(0)
 	pollUntil := func(done func() bool) {
 		t.Helper()
@@ -149,8 +149,8 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("followed", []int32{1, 2, 3})
 	waitPreferred(t, c, "followed", 1)
-	records, want := numbered("followed", 0, "record", 10)
-	produce(t, c.Client(manual()), records...)
+	records, want := numberedRecords("followed", 0, "record", 10)
+	produce(t, c.Client(manualPartitioner()), records...)
 	c.WaitReplicas("followed", 0, 10)
 	for _, n := range c.Nodes {
 		cluster.Eventually(t, 20*time.Second, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
@@ -160,7 +160,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 			}
 			return err
 		})
-		if _, err := n.Fetch(within(t, 10*time.Second), "followed", 0, 11); err == nil {
+		if _, err := n.Fetch(timeoutContext(t, 10*time.Second), "followed", 0, 11); err == nil {
 			t.Errorf("node %d: fetch at offset 11 succeeded, want an error", n.ID)
 		}
 	}

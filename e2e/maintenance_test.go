@@ -30,7 +30,7 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(within(t, 60*time.Second), bin, append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
+	cmd := exec.CommandContext(timeoutContext(t, 60*time.Second), bin, append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		t.Fatalf("troupe %s: %v", strings.Join(args, " "), err)
@@ -74,7 +74,7 @@ func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 // retries.
 func TestRollingRestart(t *testing.T) {
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for _, topic := range []string{"rolled", "rolled.plain"} {
 		c.CreateTopic(topic, 3, 3)
 	}
@@ -133,7 +133,7 @@ func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
 func TestClusterStatusAndMaintenance(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic("nine", 9, 3)
 	waitNinePartitionsBalanced(t, c)
 	waitHealthy(t, c.Node(1))

@@ -33,7 +33,7 @@ func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	longtest.Require(t)
 	random := newSeededRand(t)
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic("good", 3, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "good", Partitions: 3})
@@ -121,7 +121,7 @@ func sendPartialLargeFrames(t *testing.T, n *cluster.Node) {
 		conn.Write([]byte{0x06, 0x40, 0, 0, 0, 0, 0, 9}) // 100 MiB of a produce request
 	}
 	// A response to a later request indicates that the node is reading the partial frames.
-	_, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), n.Broker())
+	_, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
 	if err != nil {
 		t.Errorf("node %d: %v", n.ID, err)
 	}
@@ -210,7 +210,7 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	t.Helper()
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = records
-	known, err := n.Topic(within(t, 10*time.Second), topic)
+	known, err := n.Topic(timeoutContext(t, 10*time.Second), topic)
 	if err != nil {
 		t.Fatal(err)
 	}

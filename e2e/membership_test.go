@@ -54,7 +54,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 // with visible progress. The removed node exits and cannot rejoin with its old data.
 func TestAddAndDecommissionNodes(t *testing.T) {
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond})
@@ -121,7 +121,7 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 func TestReplaceNodeWithLostDisk(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
@@ -160,7 +160,7 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 // A node with data from one cluster cannot join a different cluster.
 func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
 	target, other := cluster.Start(t, 1), cluster.Start(t, 1, cluster.NoVerify())
-	onlyTroupe(t, target)
+	skipUnlessTroupe(t, target)
 	foreignNode := other.Node(1)
 	foreignNode.Stop()
 	foreignNode.Join(target.Node(1))

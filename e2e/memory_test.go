@@ -38,7 +38,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
 	c := cluster.New(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args(fmt.Sprintf("--memory=%d", memoryLimit))
 		n.Start()
@@ -149,7 +149,7 @@ func (f *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 	f.stop()
 	f.done.Wait()
 	for _, cl := range f.clients {
-		if err := cl.Flush(within(f.t, 2*time.Minute)); err != nil {
+		if err := cl.Flush(timeoutContext(f.t, 2*time.Minute)); err != nil {
 			f.t.Fatalf("flush records for %s: %v", f.topic, err)
 		}
 	}
@@ -319,7 +319,7 @@ func TestMemoryWithStalledConsumers(t *testing.T) {
 func readAll(t *testing.T, c *cluster.Cluster, topic string, records int64) {
 	t.Helper()
 	cl := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx := within(t, 60*time.Second)
+	ctx := timeoutContext(t, 60*time.Second)
 	for n := int64(0); n < records; {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err0(); err != nil {

@@ -32,7 +32,7 @@ func (w *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 // new topic avoids a rebalance, which could move the monitored partition's leadership off node 1.
 func (w *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 	t.Helper()
-	all, err := w.c.Admin().ListTopicsWithInternal(within(t, 10*time.Second))
+	all, err := w.c.Admin().ListTopicsWithInternal(timeoutContext(t, 10*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
 	live := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
-		cluster.Eventually(t, 30*time.Second, "live bytes at node "+id(n), func(ctx context.Context) error {
+		cluster.Eventually(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
@@ -63,7 +63,7 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 	for _, n := range w.c.Nodes {
 		before[n.ID] = w.scrape(n)
 	}
-	cl := w.c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := w.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 8 {
 		produce(t, cl, &kgo.Record{Topic: "stored", Value: make([]byte, 512<<10)})
 	}
@@ -87,12 +87,12 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 		}
 		m, s := valueOf("memory"), valueOf("store")
 		w.fetchBatch(t, leader, "stored", offset, 512<<10)
-		want(t, description+" in memory", valueOf("memory")-m, memory)
-		want(t, description+" in the store", valueOf("store")-s, store)
+		checkEqual(t, description+" in memory", valueOf("memory")-m, memory)
+		checkEqual(t, description+" in the store", valueOf("store")-s, store)
 	}
 	reads("the first record", 0, 0, 1)
 	reads("the last record", 7, 1, 0)
-	if _, err := w.c.Admin().DeleteTopics(within(t, 20*time.Second), "stored"); err != nil {
+	if _, err := w.c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "stored"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range w.c.Nodes {
@@ -104,7 +104,7 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 // fetchBatch fetches one batch and requires at least size bytes.
 func (w *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic string, offset int64, size int) {
 	t.Helper()
-	known, err := n.Topic(within(t, 10*time.Second), topic)
+	known, err := n.Topic(timeoutContext(t, 10*time.Second), topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func (w *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic strin
 	reqTopic.Topic, reqTopic.TopicID, reqTopic.Partitions = topic, known.TopicID, append(reqTopic.Partitions, p)
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes, req.Topics = 1, 1, append(req.Topics, reqTopic)
-	resp, err := req.RequestWith(within(t, 10*time.Second), n.Broker())
+	resp, err := req.RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,11 +130,11 @@ func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	w.c.CreateTopicAt("moved", at[:2])
 	leader, removed, added := w.c.Node(at[0]), w.c.Node(at[1]), w.c.Node(at[2])
 	m := newPartitionMetrics(t, w.c, "moved")
-	m.waitValue(leader, 1, "troupe_raft_node_state", "node_id", id(leader))
-	want(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
+	m.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
+	checkEqual(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("moved", 0, []int32{leader.ID, added.ID})
-	resp, err := w.c.Admin().AlterPartitionAssignments(within(t, 30*time.Second), req)
+	resp, err := w.c.Admin().AlterPartitionAssignments(timeoutContext(t, 30*time.Second), req)
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
@@ -146,8 +146,8 @@ func (w *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 		return err
 	})
 	// The learner has been promoted to follower.
-	m.waitValue(added, 3, "troupe_raft_node_state", "node_id", id(added))
-	want(t, "configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 3)
+	m.waitValue(added, 3, "troupe_raft_node_state", "node_id", nodeLabel(added))
+	checkEqual(t, "configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 3)
 	for _, n := range []*cluster.Node{leader, added} {
 		m.waitValue(n, 2, "troupe_raft_cluster_size")
 		m.waitValue(n, 2, "troupe_raft_quorum_size")
@@ -161,7 +161,7 @@ func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	paused := w.c.Controller()
 	caller, other := w.c.Node(paused.ID%3+1), w.c.Node((paused.ID+1)%3+1)
 	valueOf := func(m cluster.Metrics, name string, n *cluster.Node) float64 {
-		return m.Value(name, "rpc_type", "submit", "target_node", id(n))
+		return m.Value(name, "rpc_type", "submit", "target_node", nodeLabel(n))
 	}
 	before := w.scrape(caller)
 	paused.Pause()
@@ -169,17 +169,17 @@ func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	reqTopic.Topic, reqTopic.NumPartitions, reqTopic.ReplicationFactor = "unanswered", 1, 2
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, reqTopic)
-	resp, err := req.RequestWith(within(t, 15*time.Second), caller.Broker())
+	resp, err := req.RequestWith(timeoutContext(t, 15*time.Second), caller.Broker())
 	if err != nil {
 		t.Error(err)
 	} else {
-		want(t, "CreateTopics error", kerr.ErrorForCode(resp.Topics[0].ErrorCode), error(kerr.RequestTimedOut))
+		checkEqual(t, "CreateTopics error", kerr.ErrorForCode(resp.Topics[0].ErrorCode), error(kerr.RequestTimedOut))
 	}
 	after := w.scrape(caller)
 	paused.Resume()
-	want(t, "calls", valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
-	want(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before, "troupe_raft_rpc_errors_total", paused), 1)
-	want(t, "errors for the third node", valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
+	checkEqual(t, "calls", valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
+	checkEqual(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before, "troupe_raft_rpc_errors_total", paused), 1)
+	checkEqual(t, "errors for the third node", valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
 	w.c.WaitReady()
 	w.c.WaitInSync(w.topic)
 }
@@ -197,7 +197,7 @@ func TestMetricsOfThreeThousandPartitions(t *testing.T) {
 // latency of /metrics.
 func testScrapeAtScale(t *testing.T, nodes int) {
 	c := cluster.Start(t, nodes, cluster.NoVerify())
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	begin := time.Now()
 	for i := range 30 {
 		topic := fmt.Sprintf("many-%d", i)
@@ -229,7 +229,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 		fastest := time.Hour // Use the best of five to reduce noise from other processes.
 		for range 5 {
 			begin := time.Now()
-			text, err := n.Get(within(t, 20*time.Second), "/metrics")
+			text, err := n.Get(timeoutContext(t, 20*time.Second), "/metrics")
 			took := time.Since(begin)
 			if err != nil {
 				t.Fatal(err)

@@ -22,14 +22,14 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 	delta := func(name string, labels ...string) float64 {
 		return w.scrape(leader).Value(name, labels...) - before.Value(name, labels...)
 	}
-	cl := leader.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := leader.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	produce(t, cl, &kgo.Record{Topic: w.topic, Value: make([]byte, size)})
 	w.fetchBatch(t, leader, w.topic, offset, size)
 	batch := delta("troupe_produce_bytes_total", w.labels...)
 	if batch < size || batch > size+200 {
 		t.Errorf("got %g produced bytes for a %d-byte record", batch, size)
 	}
-	want(t, "bytes fetched", delta("troupe_fetch_bytes_total", w.labels...), batch)
+	checkEqual(t, "bytes fetched", delta("troupe_fetch_bytes_total", w.labels...), batch)
 	for _, name := range []string{"troupe_request_bytes_total", "troupe_response_bytes_total"} {
 		if n := delta(name); n < batch || n > 2*batch {
 			t.Errorf("%s increased by %g for a %g-byte batch", name, n, batch)
@@ -49,7 +49,7 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 	}
 	w.checkGroupCommitMetrics(t, leader, before, batch)
 	w.checkPeerMetrics(t, follower, followerBefore, before, batch)
-	want(t, "start of the log", w.value(leader, "troupe_partition_log_start_offset"), 0)
+	checkEqual(t, "start of the log", w.value(leader, "troupe_partition_log_start_offset"), 0)
 	empty := 0.0
 	for _, n := range w.c.Nodes {
 		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined", "troupe_node_draining", "troupe_request_bytes_in_flight",
@@ -59,7 +59,7 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 		empty += w.scrape(n).Value("troupe_groups", "state", "Empty")
 		w.checkProcessMetrics(t, n)
 	}
-	want(t, "groups without members", empty, 1)
+	checkEqual(t, "groups without members", empty, 1)
 	w.checkConnectionMetrics(t, leader)
 }
 
@@ -102,7 +102,7 @@ func (w *partitionMetrics) checkGroupCommitMetrics(t *testing.T, n *cluster.Node
 // node does not count responses sent before it knows its peers.
 func (w *partitionMetrics) checkPeerMetrics(t *testing.T, n *cluster.Node, baseline, before cluster.Metrics, batch float64) {
 	from := []string{"peer", "1", "lane", ""}
-	to := []string{"peer", id(n), "lane", ""}
+	to := []string{"peer", nodeLabel(n), "lane", ""}
 	for class, minimum := range map[string]float64{"control": 1, "bulk": batch} {
 		from[3], to[3] = class, class
 		for unit, minimum := range map[string]float64{"frames": 1, "bytes": minimum} {
@@ -130,9 +130,9 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 	})
 	m := w.scrape(n)
 	for name, value := range map[string]float64{"troupe_remote_up": 2, "troupe_nodes": 3, "troupe_node_joined": 1, "troupe_build_info": 1} {
-		want(t, fmt.Sprintf("%s at node %d", name, n.ID), m.Value(name), value)
+		checkEqual(t, fmt.Sprintf("%s at node %d", name, n.ID), m.Value(name), value)
 	}
-	want(t, "topics", m.Value("troupe_topics"), w.scrape(w.c.Node(1)).Value("troupe_topics"))
+	checkEqual(t, "topics", m.Value("troupe_topics"), w.scrape(w.c.Node(1)).Value("troupe_topics"))
 	for _, name := range []string{"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds"} {
 		if m.Value(name) <= 0 {
 			t.Errorf("%s at node %d is %g", name, n.ID, m.Value(name))

@@ -32,7 +32,7 @@ func newPartitionMetrics(t *testing.T, c *cluster.Cluster, topic string) *partit
 // scrape returns a node's metrics or fails the test.
 func (w *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
 	w.t.Helper()
-	m, err := n.Metrics(within(w.t, 5*time.Second))
+	m, err := n.Metrics(timeoutContext(w.t, 5*time.Second))
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string,
 // TestMetricsMatchWorkload checks metric values against a known sequence of operations.
 func TestMetricsMatchWorkload(t *testing.T) {
 	c := cluster.Start(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("told", []int32{1, 2, 3})
 	w := newPartitionMetrics(t, c, "told")
 	cluster.Eventually(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
@@ -102,21 +102,21 @@ func TestMetricsMatchWorkload(t *testing.T) {
 // commit.
 func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	leader := w.c.Node(1)
-	cl := leader.Client(manual(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
+	cl := leader.Client(manualPartitioner(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
 	before := map[int32]cluster.Metrics{}
 	for _, n := range w.c.Nodes {
 		w.waitSameValue(n, leader, "troupe_raft_commit_index")
 		before[n.ID] = w.scrape(n)
 	}
-	records, _ := numbered(w.topic, 0, "r", 10)
+	records, _ := numberedRecords(w.topic, 0, "r", 10)
 	begin := time.Now()
 	produce(t, cl, records...)
 	took := time.Since(begin)
 	delta := func(name string, labels ...string) float64 {
 		return w.scrape(leader).Value(name, labels...) - before[leader.ID].Value(name, labels...)
 	}
-	want(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
-	want(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
+	checkEqual(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
+	checkEqual(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
 	samples := w.scrape(leader).Count("troupe_raft_commit_latency_ms") - before[leader.ID].Count("troupe_raft_commit_latency_ms")
 	ms := delta("troupe_raft_commit_latency_ms")
 	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 || float64(samples) > 10+metadataCommits {
@@ -137,7 +137,7 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	w.waitEqual(leader, "sum of commit batch sizes", func(m cluster.Metrics) (got, want float64) {
 		return m.Value("troupe_raft_commit_batch_size"), m.Value("troupe_raft_commits_total")
 	})
-	want(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", w.labels...), 0)
+	checkEqual(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", w.labels...), 0)
 	// Each entry is sent before the next is proposed, but appends to a slow follower may be
 	// batched.
 	withEntries := float64(w.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count("troupe_raft_append_entries_size_bytes"))
@@ -177,24 +177,24 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 	for _, n := range w.c.Nodes {
 		w.waitValue(n, commit, "troupe_raft_commit_index")
 		w.waitValue(n, commit, "troupe_raft_last_applied")
-		want(t, "term", w.value(n, "troupe_raft_current_term"), w.value(leader, "troupe_raft_current_term"))
-		want(t, "state of node "+id(n), w.value(n, "troupe_raft_node_state", "node_id", id(n)), states[n.ID])
-		want(t, "entries", w.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
-		want(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"), w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
-		want(t, "members", w.value(n, "troupe_raft_cluster_size"), 3)
-		want(t, "quorum", w.value(n, "troupe_raft_quorum_size"), 2)
-		want(t, "high watermark", w.value(n, "troupe_partition_high_watermark"), 10)
-		want(t, "configuration changes", w.value(n, "troupe_raft_config_changes_total"), 0)
+		checkEqual(t, "term", w.value(n, "troupe_raft_current_term"), w.value(leader, "troupe_raft_current_term"))
+		checkEqual(t, "state of node "+nodeLabel(n), w.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)), states[n.ID])
+		checkEqual(t, "entries", w.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
+		checkEqual(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"), w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
+		checkEqual(t, "members", w.value(n, "troupe_raft_cluster_size"), 3)
+		checkEqual(t, "quorum", w.value(n, "troupe_raft_quorum_size"), 2)
+		checkEqual(t, "high watermark", w.value(n, "troupe_partition_high_watermark"), 10)
+		checkEqual(t, "configuration changes", w.value(n, "troupe_raft_config_changes_total"), 0)
 		m := w.scrape(n)
 		// Each node hosts the partition and the metadata Raft group.
-		want(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
-		want(t, "leaders", m.Value("troupe_raft_leader_count"), m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
-		want(t, "nodes", m.Value("troupe_nodes_up"), 3)
+		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
+		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"), m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
+		checkEqual(t, "nodes", m.Value("troupe_nodes_up"), 3)
 	}
 	w.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
 	for _, n := range w.c.Nodes[1:] {
-		w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", id(n))
-		w.waitValue(leader, 0, "troupe_raft_follower_lag_ms", "follower_id", id(n))
+		w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(n))
+		w.waitValue(leader, 0, "troupe_raft_follower_lag_ms", "follower_id", nodeLabel(n))
 		if w.scrape(n).Has("troupe_raft_isr_size", w.labels...) {
 			t.Errorf("follower node %d exports the ISR size", n.ID)
 		}
@@ -202,24 +202,24 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 	// Each RPC is counted once. Creating a topic on a metadata follower requires two: one to catch
 	// up and one to create the topic.
 	caller := w.c.Node(w.c.Controller().ID%3 + 1)
-	controller := id(w.c.Controller())
+	controller := nodeLabel(w.c.Controller())
 	before := w.scrape(caller)
 	createAt(t, caller, "asked", 3)
 	after := w.scrape(caller)
 	for _, rpc := range []string{"submit", "place"} {
 		labels := []string{"rpc_type", rpc, "target_node", controller}
 		increase := func(name string) float64 { return after.Value(name, labels...) - before.Value(name, labels...) }
-		want(t, rpc+" calls", increase("troupe_raft_rpc_calls_total"), 1)
-		want(t, rpc+" errors", increase("troupe_raft_rpc_errors_total"), 0)
+		checkEqual(t, rpc+" calls", increase("troupe_raft_rpc_calls_total"), 1)
+		checkEqual(t, rpc+" errors", increase("troupe_raft_rpc_errors_total"), 0)
 		const latency = "troupe_raft_rpc_latency_ms"
-		want(t, rpc+" latencies", after.Count(latency, labels...)-before.Count(latency, labels...), 1)
+		checkEqual(t, rpc+" latencies", after.Count(latency, labels...)-before.Count(latency, labels...), 1)
 	}
 }
 
 // testGroupLagMetrics commits offset 4 of 10 and checks the lag in records and seconds.
 func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	admin := w.c.Admin()
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: w.topic, Partition: 0, At: 4, LeaderEpoch: -1})
 	cluster.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
@@ -241,7 +241,7 @@ func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 				continue
 			}
 			exporters++
-			want(t, "lag in records", m.Value("troupe_group_lag_records", labels...), 6)
+			checkEqual(t, "lag in records", m.Value("troupe_group_lag_records", labels...), 6)
 			age := time.Since(timestamp).Seconds()
 			if lag := m.Value("troupe_group_lag_seconds", labels...); lag > age || lag < age-5.1 {
 				t.Errorf("got lag %g s, but the oldest unconsumed record is %g s old", lag, age)
@@ -257,12 +257,12 @@ func (w *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 // testSnapshotMetrics produces 2 MiB to trigger a snapshot on every replica.
 func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 	large := make([]byte, 512<<10)
-	cl := w.c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := w.c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 4 {
 		produce(t, cl, &kgo.Record{Topic: w.topic, Partition: 0, Value: large})
 	}
 	for _, n := range w.c.Nodes {
-		cluster.Eventually(t, 20*time.Second, "a snapshot is taken at node "+id(n), func(context.Context) error {
+		cluster.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n), func(context.Context) error {
 			taken := w.value(n, "troupe_raft_snapshot_count")
 			// A snapshot is persisted with the next write. A follower that received all entries in
 			// one batch needs another record.
@@ -288,10 +288,10 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 // election with two votes and see a rejected append.
 func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	leader, successor, follower := w.c.Node(1), w.c.Node(2), w.c.Node(3)
-	w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", id(follower))
+	w.waitValue(leader, 0, "troupe_raft_follower_lag_entries", "follower_id", nodeLabel(follower))
 	follower.Pause()
-	records, _ := numbered(w.topic, 0, "lag", 7)
-	cl := leader.Client(manual(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
+	records, _ := numberedRecords(w.topic, 0, "lag", 7)
+	cl := leader.Client(manualPartitioner(), kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(1))
 	begin := time.Now()
 	produce(t, cl, records[0])
 	first := time.Now()
@@ -300,23 +300,23 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	minLag := time.Since(first)
 	m := w.scrape(leader)
 	maxLag := time.Since(begin)
-	labels := append([]string{"follower_id", id(follower)}, w.labels...)
-	want(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
+	labels := append([]string{"follower_id", nodeLabel(follower)}, w.labels...)
+	checkEqual(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
 	if lag := m.Value("troupe_raft_follower_lag_ms", labels...); lag < float64(minLag.Milliseconds()) || lag > float64(maxLag.Milliseconds())+15 {
 		t.Errorf("the lag is %g ms, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
 	}
-	want(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
+	checkEqual(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
 
 	term := w.value(successor, "troupe_raft_current_term")
 	won := w.value(successor, "troupe_raft_election_count", "result", "won")
 	elected := w.scrape(successor).Count("troupe_raft_election_latency_ms")
 	leader.Kill()
 	follower.Resume()
-	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", id(successor))
+	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", nodeLabel(successor))
 	w.waitValue(successor, 2, "troupe_raft_isr_size")
-	want(t, "elections won by the successor", w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
-	want(t, "elections won by the follower", w.value(follower, "troupe_raft_election_count", "result", "won"), 0)
-	want(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
+	checkEqual(t, "elections won by the successor", w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
+	checkEqual(t, "elections won by the follower", w.value(follower, "troupe_raft_election_count", "result", "won"), 0)
+	checkEqual(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
 	if now := w.value(successor, "troupe_raft_current_term"); now <= term {
 		t.Errorf("the term is %g after the election, it was %g", now, term)
 	}
@@ -328,12 +328,12 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 		t.Error("lagging follower rejected no appends")
 	}
 	for _, n := range []*cluster.Node{successor, follower} {
-		want(t, "nodes up", w.scrape(n).Value("troupe_nodes_up"), 2)
+		checkEqual(t, "nodes up", w.scrape(n).Value("troupe_nodes_up"), 2)
 	}
 	leader.Restart()
 	w.c.WaitInSync(w.topic)
 	// The preferred leader regains leadership.
-	w.waitValue(leader, 1, "troupe_raft_node_state", "node_id", id(leader))
+	w.waitValue(leader, 1, "troupe_raft_node_state", "node_id", nodeLabel(leader))
 	w.waitValue(leader, 3, "troupe_raft_isr_size")
 }
 
@@ -387,7 +387,7 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 // A node is live but not ready before it joins a cluster, and becomes unready while draining.
 func TestReadiness(t *testing.T) {
 	c := cluster.New(t, 3, cluster.NoVerify())
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	alone := c.Node(1)
 	alone.Start()
 	cluster.Eventually(t, 20*time.Second, "node without peers is healthy but not ready", func(ctx context.Context) error {

@@ -297,10 +297,10 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	c.CreateTopicAt("single", []int32{1, 2, 3})
 	trace, span, header := traceparent(true)
 	begin := time.Now()
-	produce(t, c.Client(manual()), &kgo.Record{Topic: "single", Value: []byte("one"), Headers: []kgo.RecordHeader{header}})
+	produce(t, c.Client(manualPartitioner()), &kgo.Record{Topic: "single", Value: []byte("one"), Headers: []kgo.RecordHeader{header}})
 	took := time.Since(begin)
 	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"single": {0: kgo.NewOffset().At(0)}}))
-	if got := consumer.PollFetches(within(t, 10*time.Second)).Records(); len(got) != 1 {
+	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 {
 		t.Fatalf("fetched %v", got)
 	}
 	var got otlp.Trace

@@ -30,17 +30,17 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 		return nil
 	})
 
-	cl := c.Client(manual())
+	cl := c.Client(manualPartitioner())
 	for p := range int32(3) {
-		records, _ := numbered("three", p, fmt.Sprint("explicit", p), 5)
+		records, _ := numberedRecords("three", p, fmt.Sprint("explicit", p), 5)
 		produce(t, cl, records...)
 	}
 	for p := range int32(3) {
-		_, want := numbered("three", p, fmt.Sprint("explicit", p), 5)
+		_, want := numberedRecords("three", p, fmt.Sprint("explicit", p), 5)
 		wantAssigned(t, c, "three", p, want)
 	}
 
-	unkeyed, want := numbered("three", 0, "unkeyed", 9)
+	unkeyed, want := numberedRecords("three", 0, "unkeyed", 9)
 	produce(t, c.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner())), unkeyed...)
 	seen := load.ReadAll(t, c, "three")
 	var got []string
@@ -60,7 +60,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 	t.Helper()
 	cl := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	defer cl.Close()
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	var got []string
 	for len(got) < len(want) {
 		fetches := cl.PollFetches(ctx)
@@ -82,7 +82,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	c := cluster.Start(t, 5)
 	// Kafka blocks the other partitions until the paused nodes leave the ISR.
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
 	waitPreferred(t, c, "isolated", 3, 4, 5)
 	seeds := kgo.SeedBrokers(c.Node(4).Addr(), c.Node(5).Addr())
@@ -90,7 +90,7 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 
 	c.Node(1).Pause()
 	c.Node(2).Pause()
-	cut := c.Client(manual(), kgo.SeedBrokers(c.Node(3).Addr()))
+	cut := c.Client(manualPartitioner(), kgo.SeedBrokers(c.Node(3).Addr()))
 	acked := make(chan error, 1)
 	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")}, func(_ *kgo.Record, err error) { acked <- err })
 	during := measureLatencies(t, c, seeds, 8*time.Second, 1, 2)
@@ -154,7 +154,7 @@ func measureLatencies(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Du
 	}
 	results := make(chan result, len(partitions))
 	for _, p := range partitions {
-		cl := c.Client(manual(), seeds, kgo.ProducerLinger(0))
+		cl := c.Client(manualPartitioner(), seeds, kgo.ProducerLinger(0))
 		go func() {
 			l, err := measureLatency(cl, "isolated", p, d)
 			results <- result{p, l, err}
@@ -200,10 +200,10 @@ func TestClientsBootstrapFromAnyNode(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.CreateTopic("all", 3, 3)
 	for _, n := range c.Nodes {
-		producer := n.Client(manual())
+		producer := n.Client(manualPartitioner())
 		var want []string
 		for p := range int32(3) {
-			records, values := numbered("all", p, fmt.Sprintf("via%d.%d", n.ID, p), 3)
+			records, values := numberedRecords("all", p, fmt.Sprintf("via%d.%d", n.ID, p), 3)
 			produce(t, producer, records...)
 			want = append(want, values...)
 		}
@@ -220,7 +220,7 @@ func pollUntilConsumed(t *testing.T, cl *kgo.Client, want []string) {
 	for _, v := range want {
 		missing[v] = true
 	}
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	for len(missing) > 0 {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

@@ -31,7 +31,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		all := kmsg.NewPtrMetadataRequest() // without a list: every topic
-		resp, err := all.RequestWith(within(t, 10*time.Second), n.Broker())
+		resp, err := all.RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
 		if err != nil || len(resp.Topics) != len(created) {
 			t.Errorf("node %d lists %d topics (%v), want %d", n.ID, len(resp.Topics), err, len(created))
 		}
@@ -48,7 +48,7 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, 1, replicas
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, spec)
-	resp, err := req.RequestWith(within(t, 15*time.Second), n.Broker())
+	resp, err := req.RequestWith(timeoutContext(t, 15*time.Second), n.Broker())
 	if err != nil {
 		t.Fatalf("create %s at node %d: %v", topic, n.ID, err)
 	}

@@ -24,7 +24,7 @@ func TestPlacementWithOlderMetadataLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := cluster.Start(t, 3, cluster.FirstBinary(buildAt(t, beforePlaceRPC)))
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	upgraded := c.Node(3) // the least preferred metadata leader
 	upgraded.Stop()
 	upgraded.UseBinary(current)
@@ -34,11 +34,11 @@ func TestPlacementWithOlderMetadataLeader(t *testing.T) {
 	createAt(t, upgraded, "mixed", 3)
 	grow := kmsg.NewPtrCreatePartitionsRequest()
 	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "mixed", Count: 3}}
-	grown, err := grow.RequestWith(within(t, time.Minute), upgraded.Broker())
+	grown, err := grow.RequestWith(timeoutContext(t, time.Minute), upgraded.Broker())
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, "CreatePartitions error code", grown.Topics[0].ErrorCode, 0)
+	checkEqual(t, "CreatePartitions error code", grown.Topics[0].ErrorCode, 0)
 	cluster.Eventually(t, time.Minute, "the offsets topic is created", func(ctx context.Context) error {
 		find := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{"group"}}
 		found, err := find.RequestWith(ctx, upgraded.Broker())

@@ -16,37 +16,37 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// rejoin is a cluster of three under load, one of whose nodes goes away and comes back. What is
-// sent before the load is not part of the history, so that it may be deleted.
-type rejoin struct {
-	t      *testing.T
-	c      *cluster.Cluster
-	rec    *history.Recorder
-	victim *cluster.Node
-	pause  time.Duration // of each producer, between two records
-	load   *load.Producers
-	watch  func()
+// rejoinFixture is a three-node cluster under load in which victim fails and rejoins. Records
+// written before the load starts are not in the history and may be deleted.
+type rejoinFixture struct {
+	t               *testing.T
+	c               *cluster.Cluster
+	rec             *history.Recorder
+	victim          *cluster.Node
+	produceInterval time.Duration // per-producer delay between records
+	load            *load.Producers
+	stopWatch       func()
 }
 
-// plainBytes keeps a client from compressing what is to take room.
-var plainBytes = kgo.ProducerBatchCompression(kgo.NoCompression())
+// noCompression ensures that records occupy their full size on disk.
+var noCompression = kgo.ProducerBatchCompression(kgo.NoCompression())
 
-// rejoinTopic has three partitions, each of them on every node.
+// rejoinTopic has three partitions, each replicated on every node.
 const rejoinTopic = "rejoin"
 
-func startRejoin(t *testing.T, options ...cluster.Option) *rejoin {
+func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 	t.Helper()
 	c := cluster.Start(t, 3, options...)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 3)
-	return &rejoin{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3), pause: 2 * time.Millisecond}
+	return &rejoinFixture{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3), produceInterval: 2 * time.Millisecond}
 }
 
-// fill sends n records of 1 KiB to each partition that nobody keeps book of.
-func (r *rejoin) fill(n int) {
+// prefill writes n records of about 1 KiB per partition without recording them in the history.
+func (r *rejoinFixture) prefill(n int) {
 	r.t.Helper()
-	cl := r.c.Client(manual(), plainBytes)
-	ctx := within(r.t, 60*time.Second)
+	cl := r.c.Client(manualPartitioner(), noCompression)
+	ctx := timeoutContext(r.t, 60*time.Second)
 	var records []*kgo.Record
 	for i := range 3 * n {
 		value := fmt.Sprintf("filling-%d %s", i, strings.Repeat("x", 1000))
@@ -57,76 +57,76 @@ func (r *rejoin) fill(n int) {
 	}
 }
 
-// begin begins the load, and returns where in each partition its records begin.
-func (r *rejoin) begin() kadm.ListedOffsets {
+// startLoad starts the producers and returns their starting offset in each partition.
+func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 	r.t.Helper()
-	starts, err := r.c.Admin().ListEndOffsets(within(r.t, 20*time.Second), rejoinTopic)
+	starts, err := r.c.Admin().ListEndOffsets(timeoutContext(r.t, 20*time.Second), rejoinTopic)
 	if err == nil {
 		err = starts.Error()
 	}
 	if err != nil {
 		r.t.Fatalf("end of %s: %v", rejoinTopic, err)
 	}
-	r.load = load.Start(r.t, r.c, r.rec, load.Config{Topic: rejoinTopic, Partitions: 3, Producers: 3, Interval: r.pause, Size: 1000, Options: []kgo.Opt{plainBytes}})
+	r.load = load.Start(r.t, r.c, r.rec, load.Config{Topic: rejoinTopic, Partitions: 3, Producers: 3, Interval: r.produceInterval, Size: 1000, Options: []kgo.Opt{noCompression}})
 	r.load.Wait(500, 30*time.Second)
 	return starts
 }
 
-// follow begins to read along; what was filled in before must be deleted, for it is not part of the
-// history.
-func (r *rejoin) follow() {
+// startWatch starts recording the topic's state. The caller must first delete prefilled records,
+// which are not in the history.
+func (r *rejoinFixture) startWatch() {
 	r.t.Helper()
-	r.watch = load.Watch(r.t, r.c, r.rec, rejoinTopic)
+	r.stopWatch = load.Watch(r.t, r.c, r.rec, rejoinTopic)
 }
 
-// end waits until all replicas are in sync, ends the load and checks its history. That the replicas
-// are identical is checked at the end of every test.
-func (r *rejoin) end() {
+// stopAndVerify waits for a full ISR, stops the load and checks the history. Cluster cleanup
+// compares the replicas.
+func (r *rejoinFixture) stopAndVerify() {
 	r.t.Helper()
 	r.c.WaitReady()
 	r.c.WaitInSync(rejoinTopic)
 	r.load.Wait(300, 30*time.Second)
 	r.load.StopClean(30 * time.Second)
-	r.watch()
+	r.stopWatch()
 	load.Check(r.t, r.c, r.rec, rejoinTopic)
 }
 
-// A node is away for a moment.
-func TestRejoinAfterAMoment(t *testing.T) {
+// A node catches up after a brief outage.
+func TestRejoinAfterBriefOutage(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
-	r.begin()
-	r.follow()
+	r.startLoad()
+	r.startWatch()
 	r.victim.Kill()
 	r.load.Wait(500, 30*time.Second)
 	r.victim.Restart()
-	r.end()
+	r.stopAndVerify()
 }
 
 // rejoinFromSnapshot kills the victim, truncates the log past its position, restarts it under load
 // and waits until all three partitions are restored from snapshots.
-func (r *rejoin) rejoinFromSnapshot() {
+func (r *rejoinFixture) rejoinFromSnapshot() {
 	t := r.t
 	t.Helper()
-	r.fill(1000)
+	r.prefill(1000)
 	r.victim.Kill()
-	r.fill(2500)
-	starts := r.begin()
+	r.prefill(2500)
+	starts := r.startLoad()
 	r.load.Wait(2500, 60*time.Second)
-	deleted, err := r.c.Admin().DeleteRecords(within(t, 20*time.Second), starts.Offsets())
+	deleted, err := r.c.Admin().DeleteRecords(timeoutContext(t, 20*time.Second), starts.Offsets())
 	if err == nil {
 		err = deleted.Error()
 	}
 	if err != nil {
 		t.Fatalf("delete records: %v", err)
 	}
-	r.follow()
-	r.load.Wait(4000, 60*time.Second) // each replica writes a checkpoint, and its log begins there
+	r.startWatch()
+	r.load.Wait(4000, 60*time.Second) // Each replica writes a checkpoint and trims its log.
 	r.victim.Restart()
 	waitRestored(t, r.victim, 3)
 }
 
-// waitRestored waits until a node's replicas were restored by snapshots so often.
+// waitRestored waits until n has installed at least the given number of snapshots.
 func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	t.Helper()
 	cluster.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
@@ -138,19 +138,20 @@ func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	})
 }
 
-// away kills the node, lets the load go on, and does something to its disk meanwhile.
-func (r *rejoin) away(do func()) {
+// killVictimAndRun kills the victim, waits for further writes and calls do while the victim is
+// down.
+func (r *rejoinFixture) killVictimAndRun(do func()) {
 	r.t.Helper()
 	r.victim.Kill()
 	r.load.Wait(300, 30*time.Second)
 	do()
 }
 
-// says waits until a line of the node's log matches.
-func (r *rejoin) says(pattern string) {
+// waitLogMatch waits until the victim's log matches the regular expression.
+func (r *rejoinFixture) waitLogMatch(pattern string) {
 	r.t.Helper()
 	want := regexp.MustCompile(pattern)
-	cluster.Eventually(r.t, 30*time.Second, "the node's log says so", func(context.Context) error {
+	cluster.Eventually(r.t, 30*time.Second, "expected log message", func(context.Context) error {
 		if !r.victim.LogMatches(want) {
 			return fmt.Errorf("node %d: no line with %q", r.victim.ID, pattern)
 		}
@@ -158,14 +159,13 @@ func (r *rejoin) says(pattern string) {
 	})
 }
 
-// healsWithin is how long a node may take to be whole again: all that it had may have to be sent to
-// it, on a machine that does other things besides.
-const healsWithin = 3 * time.Minute
+// repairTimeout allows for copying all of a node's data on a loaded machine.
+const repairTimeout = 3 * time.Minute
 
-// healed waits until nothing on the node is out of service.
-func (r *rejoin) healed() {
+// waitRepaired waits until the victim hosts all of its replicas and none is quarantined.
+func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
-	cluster.Eventually(r.t, healsWithin, "every replica is in service again", func(ctx context.Context) error {
+	cluster.Eventually(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
 		if err == nil && (s.Quarantined > 0 || s.Replicas < 4) { // __meta and three partitions
 			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
@@ -174,10 +174,10 @@ func (r *rejoin) healed() {
 	})
 }
 
-// whole waits until the node itself proves that all that it has is what was written.
-func (r *rejoin) whole() {
+// waitStorageVerified waits until `troupe storage verify` passes on the victim.
+func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
-	cluster.Eventually(r.t, healsWithin, "troupe storage verify finds all whole", func(context.Context) error {
+	cluster.Eventually(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
 		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
 		}
@@ -185,67 +185,67 @@ func (r *rejoin) whole() {
 	})
 }
 
-// A node returns with an empty disk, after the old one was declared lost. It is
-// given other replicas, which pull their logs.
-func TestRejoinWithAnEmptyDisk(t *testing.T) {
+// After its disk is declared lost, a node rejoins with an empty disk and receives new replicas that
+// copy the logs.
+func TestRejoinWithEmptyDisk(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
-	r.begin()
-	r.follow()
-	r.away(r.victim.Wipe)
+	r.startLoad()
+	r.startWatch()
+	r.killVictimAndRun(r.victim.Wipe)
 	if out, code := runAdminCommand(t, r.c.Node(1), "cluster", "replace", fmt.Sprint(r.victim.ID)); code != 0 {
 		t.Fatalf("troupe cluster replace: exit code %d\n%s", code, out)
 	}
 	r.victim.Restart()
-	r.healed()
-	r.end()
+	r.waitRepaired()
+	r.stopAndVerify()
 }
 
-// settle has all nodes write to Badger what lies ahead of it in their commit logs: a new replica
-// goes there at once, and takes with it what was written before.
-func (r *rejoin) settle() {
+// flushWAL flushes every node's WAL to Badger. Creating a replica writes directly to Badger, which
+// flushes all earlier writes.
+func (r *rejoinFixture) flushWAL() {
 	r.t.Helper()
-	r.c.CreateTopic("settling", 1, 3) // which waits until every replica is in sync
+	r.c.CreateTopic("settling", 1, 3) // CreateTopic waits for a full ISR.
 }
 
-// A node returns with a byte of its newest log flipped. What cannot be proved is
+// A node restarts with a corrupt byte in its newest log file. Replicas that fail verification are
 // replaced.
-func TestRejoinWithAFlippedByte(t *testing.T) {
+func TestRejoinWithFlippedByte(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
-	r.begin()
-	r.follow()
-	r.settle()
-	r.away(func() {
+	r.startLoad()
+	r.startWatch()
+	r.flushWAL()
+	r.killVictimAndRun(func() {
 		where := r.victim.FlipNewest()
 		out, err := r.victim.Troupe("storage", "verify", "--dir", r.victim.Data())
 		t.Logf("flipped %s; troupe storage verify: %v\n%s", where, err, out)
 		if err == nil || !strings.Contains(out, "CORRUPT") {
-			t.Fatal("troupe storage verify does not tell of it")
+			t.Fatal("troupe storage verify did not report the corruption")
 		}
 	})
 	r.victim.Restart()
-	r.says("failed its integrity check")
-	r.healed()
-	r.end()
-	r.whole()
+	r.waitLogMatch("failed its integrity check")
+	r.waitRepaired()
+	r.stopAndVerify()
+	r.waitStorageVerified()
 }
 
-// A node returns with an older copy of its disk. The others know better, and it is
-// given other replicas.
-func TestRejoinWithAnOlderDisk(t *testing.T) {
+// A node restarts from an older disk backup. Its peers detect the rollback, and its replicas are
+// replaced.
+func TestRejoinWithOlderDisk(t *testing.T) {
 	t.Parallel()
 	r := startRejoin(t)
-	r.begin()
-	r.follow()
+	r.startLoad()
+	r.startWatch()
 	var restore func()
-	r.away(func() { restore = r.victim.Backup() })
+	r.killVictimAndRun(func() { restore = r.victim.Backup() })
 	r.victim.Restart()
 	r.c.WaitInSync(rejoinTopic)
 	r.load.Wait(500, 30*time.Second)
-	r.away(restore)
+	r.killVictimAndRun(restore)
 	r.victim.Restart()
-	r.says("data directory was rolled back")
-	r.healed()
-	r.end()
+	r.waitLogMatch("data directory was rolled back")
+	r.waitRepaired()
+	r.stopAndVerify()
 }

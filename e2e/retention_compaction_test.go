@@ -31,7 +31,7 @@ func createTopicWithConfig(t *testing.T, c *cluster.Cluster, topic string, setti
 	for name, value := range settings {
 		configs[name] = &value
 	}
-	created, err := c.Admin().CreateTopic(within(t, 20*time.Second), 1, 3, configs, topic)
+	created, err := c.Admin().CreateTopic(timeoutContext(t, 20*time.Second), 1, 3, configs, topic)
 	if err == nil {
 		err = created.Err
 	}
@@ -48,7 +48,7 @@ func alterTopicConfig(t *testing.T, c *cluster.Cluster, topic string, settings m
 	for name, value := range settings {
 		all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
 	}
-	altered, err := c.Admin().AlterTopicConfigs(within(t, 10*time.Second), all, topic)
+	altered, err := c.Admin().AlterTopicConfigs(timeoutContext(t, 10*time.Second), all, topic)
 	if err == nil {
 		err = altered[0].Err
 	}
@@ -84,10 +84,10 @@ func waitLogStartOffset(t *testing.T, c *cluster.Cluster, topic, description str
 func TestRetention(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3, withFrequentCleanup()...)
-	onlyTroupe(t, c) // Kafka deletes whole segments only
+	skipUnlessTroupe(t, c) // Kafka deletes whole segments only
 	const size, keep = 16 << 10, 1 << 20
 	createTopicWithConfig(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(keep)})
-	cl := c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 300 {
 		produce(t, cl, &kgo.Record{Topic: "bytes", Value: make([]byte, size)})
 	}
@@ -96,7 +96,7 @@ func TestRetention(t *testing.T) {
 	waitLogStartOffset(t, c, "bytes", "old records are deleted", func(at int64) bool { return at >= start })
 	leader := c.Leader("bytes", 0)
 	for _, at := range []int64{0, start - 1} {
-		if _, err := leader.Fetch(within(t, 5*time.Second), "bytes", 0, at); !errors.Is(err, kerr.OffsetOutOfRange) {
+		if _, err := leader.Fetch(timeoutContext(t, 5*time.Second), "bytes", 0, at); !errors.Is(err, kerr.OffsetOutOfRange) {
 			t.Fatalf("fetch at offset %d with log start offset %d: got %v, want OFFSET_OUT_OF_RANGE", at, start, err)
 		}
 	}
@@ -134,7 +134,7 @@ func TestRetention(t *testing.T) {
 func readLog(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record) {
 	t.Helper()
 	end := c.EndOffset(topic, 0)
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	start, err := logStartOffset(ctx, c, topic)
 	if err != nil {
 		t.Fatal(err)
@@ -198,13 +198,13 @@ func (k *compactionModel) check(got []*kgo.Record) error {
 func TestCompaction(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3, withFrequentCleanup()...)
-	onlyTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
+	skipUnlessTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
 	createTopicWithConfig(t, c, "table", map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3", "delete.retention.ms": "2000",
 	})
 	var codecs []*kgo.Client
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
-		codecs = append(codecs, c.Client(manual(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
+		codecs = append(codecs, c.Client(manualPartitioner(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
 	}
 	var all compactionModel
 	rng := rand.New(rand.NewSource(1))
@@ -219,7 +219,7 @@ func TestCompaction(t *testing.T) {
 			}
 			records = append(records, r)
 		}
-		if err := codecs[round%5].ProduceSync(within(t, 30*time.Second), records...).FirstErr(); err != nil {
+		if err := codecs[round%5].ProduceSync(timeoutContext(t, 30*time.Second), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		for _, r := range records {
@@ -270,7 +270,7 @@ func TestCompaction(t *testing.T) {
 		return nil
 	})
 	unkeyed := &kgo.Record{Topic: "table", Value: []byte("without a key")}
-	if err := codecs[0].ProduceSync(within(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+	if err := codecs[0].ProduceSync(timeoutContext(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 		t.Fatalf("record without a key: got %v, want INVALID_RECORD", err)
 	}
 	if len(deletedKeys) == 0 {
@@ -282,7 +282,7 @@ func TestCompaction(t *testing.T) {
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"), cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	c.CreateTopic("t", 10, 3)
 	want := map[int32]int64{}
 	commit := func(n int) {
@@ -293,7 +293,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 				want[p] += int64(p) + 1
 				offsets.AddOffset("t", p, want[p], -1)
 			}
-			if _, err := c.Admin().CommitOffsets(within(t, 20*time.Second), "g", offsets); err != nil {
+			if _, err := c.Admin().CommitOffsets(timeoutContext(t, 20*time.Second), "g", offsets); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -35,56 +35,56 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// planted is in every secret that these tests may choose, and in nothing else.
-const planted = "pLaNtEd"
+// secretMarker occurs in every secret that the test chooses, and nowhere else.
+const secretMarker = "pLaNtEd"
 
-// shown is what a node has said of itself, by where it said it.
-type shown struct {
+// capturedOutput collects a node's output, keyed by source.
+type capturedOutput struct {
 	mu  sync.Mutex
 	all map[string]string
 }
 
-func (s *shown) add(where, what string) {
+func (s *capturedOutput) add(source, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all[where] += what
+	s.all[source] += text
 }
 
-// ServeHTTP takes traces and metrics as a collector does.
-func (s *shown) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP captures OTLP traces and metrics.
+func (s *capturedOutput) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	s.add(r.URL.Path, string(body))
 	w.Header().Set("Content-Type", "application/x-protobuf")
 }
 
-// hides fails the test for every place where one of the secrets is, or where nothing is.
-func (s *shown) hides(t *testing.T, secrets ...string) {
+// checkNoSecrets fails the test for each source that contains a secret or is empty.
+func (s *capturedOutput) checkNoSecrets(t *testing.T, secrets ...string) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for where, what := range s.all {
-		if what == "" {
-			t.Errorf("%s shows nothing", where)
+	for source, text := range s.all {
+		if text == "" {
+			t.Errorf("no output captured from %s", source)
 		}
 		for _, secret := range secrets {
-			if at := strings.Index(what, secret); at >= 0 {
-				t.Errorf("%s shows a secret: …%q…", where, what[max(at-200, 0):min(at+100, len(what))])
+			if at := strings.Index(text, secret); at >= 0 {
+				t.Errorf("%s exposes a secret: …%q…", source, text[max(at-200, 0):min(at+100, len(text))])
 			}
 		}
 	}
 }
 
-// spellings are the ways in which a program prints bytes.
-func spellings(secret []byte) []string {
+// encodingsOf returns common textual encodings of secret.
+func encodingsOf(secret []byte) []string {
 	return []string{
 		string(secret), base64.RawStdEncoding.EncodeToString(secret), base64.RawURLEncoding.EncodeToString(secret),
 		hex.EncodeToString(secret), fmt.Sprintf("%X", secret), strings.Trim(fmt.Sprint(secret), "[]"), strings.Trim(fmt.Sprintf("%q", secret), `"`),
 	}
 }
 
-// secretive writes the configuration of a node full of secrets, and returns a line of each of its
-// private keys.
-func secretive(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) (file string, keys []string) {
+// writeConfigWithSecrets writes a node configuration with many kinds of secrets. It returns the
+// path and one line of each private key.
+func writeConfigWithSecrets(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) (file string, keys []string) {
 	t.Helper()
 	a, err := certs.NewAuthority("test")
 	if err != nil {
@@ -107,18 +107,18 @@ func secretive(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) 
 		}
 		return path
 	}
-	const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required user_%s="` + planted + `";`
+	const jaas = `org.apache.kafka.common.security.plain.PlainLoginModule required user_%s="` + secretMarker + `";`
 	authority, _ := a.PEM()
 	chain, key := issue()
 	listenersChain, listenersKey := issue()
 	peersChain, peersKey := issue()
 	all := map[string]string{
-		"admin.token": planted + "-token", configdef.TokenSecret: planted + "-key",
+		"admin.token": secretMarker + "-token", configdef.TokenSecret: secretMarker + "-key",
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "connection.failed.authentication.delay.ms": "0",
 		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"), "listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
-		"sasl.plain.users.file": write("users", "bob:"+planted+"\n"), "sasl.scram.first.users.file": write("first", "root:"+planted+"\n"),
-		"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain, "ssl.keystore.key": key, "ssl.keystore.password": planted, "ssl.key.password": planted,
-		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain, "listener.name.ssl.ssl.keystore.key": listenersKey, "listener.name.ssl.ssl.key.password": planted,
+		"sasl.plain.users.file": write("users", "bob:"+secretMarker+"\n"), "sasl.scram.first.users.file": write("first", "root:"+secretMarker+"\n"),
+		"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain, "ssl.keystore.key": key, "ssl.keystore.password": secretMarker, "ssl.key.password": secretMarker,
+		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain, "listener.name.ssl.ssl.keystore.key": listenersKey, "listener.name.ssl.ssl.key.password": secretMarker,
 		"peer.tls.certificate": write("peer.pem", peersKey+peersChain), "peer.tls.ca": write("ca.crt", string(authority)),
 		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
 		"audit.log": filepath.Join(dir, "audit"), "audit.allowed.operations": "all", "log.level": "debug",
@@ -132,12 +132,12 @@ func secretive(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) 
 	return write("troupe.yaml", string(text)), keys
 }
 
-// door is the address of a listener at which clients log in.
-type door string
+// saslListener is the address of a SASL listener.
+type saslListener string
 
-func (d door) client(t *testing.T, by sasl.Mechanism) *kgo.Client {
+func (d saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(string(d)), kgo.SASL(by), kgo.RequestRetries(0))
+	client, err := kgo.NewClient(kgo.SeedBrokers(string(d)), kgo.SASL(mechanism), kgo.RequestRetries(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,62 +145,63 @@ func (d door) client(t *testing.T, by sasl.Mechanism) *kgo.Client {
 	return client
 }
 
-// admits waits until somebody gets in: first users and the keys of an issuer take a moment.
-func (d door) admits(t *testing.T, by sasl.Mechanism) *kadm.Client {
+// mustAuthenticate retries until authentication succeeds, because initial users and issuer keys
+// load asynchronously.
+func (d saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
 	t.Helper()
-	client := d.client(t, by)
-	cluster.Eventually(t, time.Minute, "a login by "+by.Name(), client.Ping)
+	client := d.client(t, mechanism)
+	cluster.Eventually(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
 	return kadm.NewClient(client)
 }
 
-// refuses returns what somebody is told who must not get in.
-func (d door) refuses(t *testing.T, by sasl.Mechanism) string {
+// mustReject checks that authentication fails and returns the error text.
+func (d saslListener) mustReject(t *testing.T, mechanism sasl.Mechanism) string {
 	t.Helper()
-	err := d.client(t, by).Ping(within(t, time.Minute))
+	err := d.client(t, mechanism).Ping(timeoutContext(t, time.Minute))
 	if err == nil {
-		t.Errorf("%s lets in who is wrong", by.Name())
+		t.Errorf("%s accepted invalid credentials", mechanism.Name())
 	}
 	return fmt.Sprintln(err)
 }
 
-// usePasswords has clients log in by passwords, well and badly, and be denied something.
-func usePasswords(t *testing.T, d door, said *shown) {
+// usePasswords triggers successful and failed password logins and an authorization failure.
+func usePasswords(t *testing.T, d saslListener, output *capturedOutput) {
 	t.Helper()
-	d.admits(t, scram.Auth{User: "root", Pass: planted}.AsSha256Mechanism())
-	bob := d.admits(t, plain.Auth{User: "bob", Pass: planted}.AsMechanism())
-	if _, err := bob.CreateTopic(within(t, time.Minute), 1, 1, nil, "bobs"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		t.Errorf("who has no rights creates a topic: %v", err)
+	d.mustAuthenticate(t, scram.Auth{User: "root", Pass: secretMarker}.AsSha256Mechanism())
+	bob := d.mustAuthenticate(t, plain.Auth{User: "bob", Pass: secretMarker}.AsMechanism())
+	if _, err := bob.CreateTopic(timeoutContext(t, time.Minute), 1, 1, nil, "bobs"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("create topic without ACLs: got %v, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
 	for _, user := range []string{"root", "mallory"} {
-		said.add("a refusal", d.refuses(t, plain.Auth{User: user, Pass: planted + "-wrong"}.AsMechanism()))
-		said.add("a refusal", d.refuses(t, scram.Auth{User: user, Pass: planted + "-wrong"}.AsSha256Mechanism()))
+		output.add("authentication error", d.mustReject(t, plain.Auth{User: user, Pass: secretMarker + "-wrong"}.AsMechanism()))
+		output.add("authentication error", d.mustReject(t, scram.Auth{User: user, Pass: secretMarker + "-wrong"}.AsSha256Mechanism()))
 	}
 }
 
-// useBearers has clients log in by an issuer's token, and fail to by one that is forged and by one
-// that is none. It returns the signatures, which are what is secret of tokens.
-func useBearers(t *testing.T, d door, said *shown, tokens *oauthserver.Issuer) []string {
+// useBearers authenticates with valid, forged and malformed OAuth tokens. It returns the
+// signatures, which are the secret parts.
+func useBearers(t *testing.T, d saslListener, output *capturedOutput, tokens *oauthserver.Issuer) []string {
 	t.Helper()
 	right, other := strings.Split(tokens.Token("erin"), "."), strings.Split(tokens.Token("frank"), ".")
-	d.admits(t, oauth.Auth{Token: strings.Join(right, ".")}.AsMechanism())
-	for _, wrong := range []string{right[0] + "." + right[1] + "." + other[2], planted} {
-		said.add("a refusal", d.refuses(t, oauth.Auth{Token: wrong}.AsMechanism()))
+	d.mustAuthenticate(t, oauth.Auth{Token: strings.Join(right, ".")}.AsMechanism())
+	for _, wrong := range []string{right[0] + "." + right[1] + "." + other[2], secretMarker} {
+		output.add("authentication error", d.mustReject(t, oauth.Auth{Token: wrong}.AsMechanism()))
 	}
 	return []string{right[2], other[2]}
 }
 
-// useDelegation has a delegation token made, used well and badly, described and renewed. It is left
-// to be shown, if anything would.
-func useDelegation(t *testing.T, d door, said *shown) kadm.DelegationToken {
+// useDelegation creates, uses, misuses, describes and renews a delegation token. The token stays
+// active so that later checks can detect leaks.
+func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.DelegationToken {
 	t.Helper()
-	ctx, alice := within(t, time.Minute), d.admits(t, plain.Auth{User: "alice", Pass: planted}.AsMechanism())
+	ctx, alice := timeoutContext(t, time.Minute), d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
 	token, err := alice.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
 	password := base64.StdEncoding.EncodeToString(token.HMAC)
-	d.admits(t, scram.Auth{User: token.TokenID, Pass: password, IsToken: true}.AsSha256Mechanism())
-	said.add("a refusal", d.refuses(t, plain.Auth{User: token.TokenID, Pass: password}.AsMechanism()))
+	d.mustAuthenticate(t, scram.Auth{User: token.TokenID, Pass: password, IsToken: true}.AsSha256Mechanism())
+	output.add("authentication error", d.mustReject(t, plain.Auth{User: token.TokenID, Pass: password}.AsMechanism()))
 	if _, err := alice.DescribeDelegationTokens(ctx); err != nil {
 		t.Error(err)
 	}
@@ -210,36 +211,35 @@ func useDelegation(t *testing.T, d door, said *shown) kadm.DelegationToken {
 	return token
 }
 
-// useHTTP has a password and the token of operators borne to a page, and returns the password as it
-// is written there.
-func useHTTP(t *testing.T, n *cluster.Node, said *shown) string {
+// useHTTP sends a password and admin tokens to the HTTP API and returns the encoded Basic
+// credentials.
+func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 	t.Helper()
-	basic := base64.StdEncoding.EncodeToString([]byte("root:" + planted))
-	for bears, code := range map[string]int{"Basic " + basic: 403, "Bearer " + planted + "-token": 200, "Bearer " + planted: 401} {
-		r, err := http.NewRequestWithContext(within(t, time.Minute), http.MethodGet, "http://"+n.MetricsAddr()+"/statusz", nil)
+	basic := base64.StdEncoding.EncodeToString([]byte("root:" + secretMarker))
+	for authorization, code := range map[string]int{"Basic " + basic: 403, "Bearer " + secretMarker + "-token": 200, "Bearer " + secretMarker: 401} {
+		r, err := http.NewRequestWithContext(timeoutContext(t, time.Minute), http.MethodGet, "http://"+n.MetricsAddr()+"/statusz", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Header.Set("Authorization", bears)
+		r.Header.Set("Authorization", authorization)
 		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		body, err := io.ReadAll(resp.Body)
 		if err := errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode != code {
-			t.Errorf("%s is answered %s, want %d: %v", bears, resp.Status, code, err)
+			t.Errorf("%s: got status %s, want %d: %v", authorization, resp.Status, code, err)
 		}
-		said.add("an answer over HTTP", fmt.Sprint(resp.Header, string(body)))
+		output.add("HTTP response", fmt.Sprint(resp.Header, string(body)))
 	}
 	return basic
 }
 
-// administer sets a password and writes a record, and returns what clients are told of the node's
-// settings.
-func administer(t *testing.T, n *cluster.Node) string {
+// useAdminAPIs sets a password, produces a record and returns the broker's DescribeConfigs output.
+func useAdminAPIs(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	ctx, admin := within(t, time.Minute), kadm.NewClient(n.Client())
-	set := []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: planted}}
+	ctx, admin := timeoutContext(t, time.Minute), kadm.NewClient(n.Client())
+	set := []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: secretMarker}}
 	if done, err := admin.AlterUserSCRAMs(ctx, nil, set); err != nil || done.Error() != nil {
 		t.Error(err, done.Error())
 	}
@@ -258,8 +258,8 @@ func administer(t *testing.T, n *cluster.Node) string {
 	return all.String()
 }
 
-// contents are the bytes of a file, or of all below a directory.
-func contents(t *testing.T, path string) string {
+// readTree returns the contents of a file, or the concatenated files under a directory.
+func readTree(t *testing.T, path string) string {
 	t.Helper()
 	var all strings.Builder
 	err := filepath.WalkDir(path, func(file string, e fs.DirEntry, err error) error {
@@ -276,59 +276,59 @@ func contents(t *testing.T, path string) string {
 	return all.String()
 }
 
-// pages are those on which a node says something of itself.
-var pages = []string{
+// diagnosticPaths lists the HTTP endpoints that expose node state.
+var diagnosticPaths = []string{
 	"/metrics", "/statusz", "/statusz?format=json", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2",
 	"/debug/storage", "/console/", "/console/access", "/console/nodes/1",
 }
 
-// Passwords, keys and tokens are nowhere to be read, whatever happens with them: not in the log, in
-// metrics, in traces, on any page, in the configuration as it is shown, nor in the data directory.
-func TestSecretsAreShownNowhere(t *testing.T) {
+// Passwords, keys and tokens must not appear in logs, metrics, traces, HTTP pages, configuration
+// output or the data directory.
+func TestSecretsNeverExposed(t *testing.T) {
 	longtest.Require(t)
-	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization="+planted)
-	said := &shown{all: make(map[string]string)}
-	collector := httptest.NewServer(said)
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization="+secretMarker)
+	output := &capturedOutput{all: make(map[string]string)}
+	collector := httptest.NewServer(output)
 	defer collector.Close()
 	c := cluster.New(t, 1, cluster.NoVerify())
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	n, dir, port, tokens := c.Node(1), t.TempDir(), cluster.FreeRange(t, 2), oauthserver.Start(t)
-	file, keys := secretive(t, dir, collector.URL, tokens)
+	file, keys := writeConfigWithSecrets(t, dir, collector.URL, tokens)
 	listeners := fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d", n.Addr(), port, port+1)
 	args := []string{"--config", file, "--listeners", listeners, "--advertised.listeners", listeners}
 	checked, err := n.Troupe(append([]string{"server", "--check-config"}, args...)...)
 	if err != nil {
 		t.Fatal(err, checked)
 	}
-	said.add("--check-config", checked)
+	output.add("--check-config", checked)
 	n.Args(args...)
 	n.Start()
 	c.WaitReady()
-	d := door(fmt.Sprint("127.0.0.1:", port))
-	usePasswords(t, d, said)
-	bearers, delegated, basic := useBearers(t, d, said, tokens), useDelegation(t, d, said), useHTTP(t, n, said)
-	said.add("DescribeConfigs", administer(t, n))
-	for _, path := range pages {
+	d := saslListener(fmt.Sprint("127.0.0.1:", port))
+	usePasswords(t, d, output)
+	bearers, delegated, basic := useBearers(t, d, output, tokens), useDelegation(t, d, output), useHTTP(t, n, output)
+	output.add("DescribeConfigs", useAdminAPIs(t, n))
+	for _, path := range diagnosticPaths {
 		cluster.Eventually(t, time.Minute, path, func(ctx context.Context) error {
 			body, err := n.Get(ctx, path)
-			said.add(path, string(body))
+			output.add(path, string(body))
 			return err
 		})
 	}
 	n.Stop()
-	stored := contents(t, n.Data())
+	stored := readTree(t, n.Data())
 	if !strings.Contains(stored, "carol") || !strings.Contains(stored, delegated.TokenID) {
-		t.Error("users and tokens cannot be read in the data directory, so their secrets would not be found either")
+		t.Error("user name or token ID not found in the data directory, so the search cannot detect secrets")
 	}
-	said.add("the data directory", stored)
+	output.add("the data directory", stored)
 	verified, err := n.Troupe("storage", "verify", "--dir", n.Data())
 	if err != nil {
 		t.Error(err, verified)
 	}
-	said.add("storage verify", verified)
-	said.add("the log", contents(t, n.Log()))
-	said.add("the audit log", contents(t, filepath.Join(dir, "audit")))
-	said.add("/v1/traces", "")
-	said.add("/v1/metrics", "")
-	said.hides(t, slices.Concat(spellings([]byte(planted)), spellings(delegated.HMAC), keys, bearers, []string{basic})...)
+	output.add("storage verify", verified)
+	output.add("the log", readTree(t, n.Log()))
+	output.add("the audit log", readTree(t, filepath.Join(dir, "audit")))
+	output.add("/v1/traces", "")
+	output.add("/v1/metrics", "")
+	output.checkNoSecrets(t, slices.Concat(encodingsOf([]byte(secretMarker)), encodingsOf(delegated.HMAC), keys, bearers, []string{basic})...)
 }

@@ -20,7 +20,7 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 	expectSnapshotMessages(t, "actor", "offer", r.victim)
 	expectSnapshotMessages(t, "actor", "chunk", r.victim)
 	expectSnapshotMessages(t, "actor", "chunk_request", r.c.Node(1), r.c.Node(2))
-	r.end()
+	r.stopAndVerify()
 }
 
 // A node changes its version while it is down, then needs snapshots from the other version.
@@ -41,7 +41,7 @@ func TestSnapshotTransferBetweenVersions(t *testing.T) {
 		delivery := supportedSnapshotDelivery(t, r.c.Node(1))
 		expectSnapshotMessages(t, delivery, "offer", r.victim)
 		expectSnapshotMessages(t, delivery, "chunk", r.victim)
-		r.end()
+		r.stopAndVerify()
 	})
 	t.Run("NewToOld", func(t *testing.T) {
 		// Bootstrap with the previous version so that the cluster's feature level permits a rollback.
@@ -55,7 +55,7 @@ func TestSnapshotTransferBetweenVersions(t *testing.T) {
 		r.victim.UseBinary(previous)
 		r.rejoinFromSnapshot()
 		expectSnapshotMessages(t, supportedSnapshotDelivery(t, r.victim), "chunk_request", r.c.Node(1), r.c.Node(2))
-		r.end()
+		r.stopAndVerify()
 	})
 }
 
@@ -63,7 +63,7 @@ func TestSnapshotTransferBetweenVersions(t *testing.T) {
 // versions with snapshot actors export the metric.
 func supportedSnapshotDelivery(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	m, err := n.Metrics(within(t, 30*time.Second))
+	m, err := n.Metrics(timeoutContext(t, 30*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}

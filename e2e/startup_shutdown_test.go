@@ -158,7 +158,7 @@ func consumeValues(t *testing.T, port int, topic string, n int) (got []string) {
 	t.Helper()
 	cl := newClient(t, port, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer cl.Close()
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	for len(got) < n && ctx.Err() == nil {
 		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
@@ -179,7 +179,7 @@ func TestStandaloneServer(t *testing.T) {
 	insecure.waitOutput("security.insecure: true", time.Second)
 	for round, args := range [][]string{{"server", "--listeners=PLAINTEXT://localhost:9092"}, {"server"}} {
 		r := startProcess(t, dir, args...)
-		records, _ := numbered("greetings", 0, fmt.Sprint(round), 2)
+		records, _ := numberedRecords("greetings", 0, fmt.Sprint(round), 2)
 		produceAt(t, 9092, records)
 		if got := consumeValues(t, 9092, "greetings", 2*(round+1)); !slices.Equal(got, []string{"0-0", "0-1", "1-0", "1-1"}[:2*(round+1)]) {
 			t.Errorf("round %d: read %q", round, got)
@@ -257,7 +257,7 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 	spec := kmsg.NewCreateTopicsRequestTopic()
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, partitions, 3
 	req.Topics = append(req.Topics, spec)
-	resp, err := req.RequestWith(within(t, 20*time.Second), cl)
+	resp, err := req.RequestWith(timeoutContext(t, 20*time.Second), cl)
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
 	}
@@ -299,7 +299,7 @@ func TestLocalCluster(t *testing.T) {
 	r.waitOutput("ready in", 30*time.Second)
 	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base), time.Second)
 	r.waitOutput("node-3 ", time.Second)
-	records, want := numbered("local", 0, "kept", 3)
+	records, want := numberedRecords("local", 0, "kept", 3)
 	produceAt(t, base, records)
 	r.signal(2, syscall.SIGKILL)
 	r.waitOutput("node 2 exited unexpectedly (signal: killed)", 10*time.Second)
@@ -324,7 +324,7 @@ func TestLocalCluster(t *testing.T) {
 
 	r = local("--fresh", "--nodes", "5")
 	r.waitOutput("ready in", 30*time.Second)
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(t, 10*time.Second), newClient(t, base))
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), newClient(t, base))
 	if err != nil || len(resp.Brokers) != 5 || len(resp.Topics) != 0 {
 		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics", len(resp.Brokers), len(resp.Topics), err)
 	}
@@ -347,7 +347,7 @@ func TestLocalClusterForPrograms(t *testing.T) {
 	if len(c.Brokers) != 1 {
 		t.Errorf("got brokers %v, want one", c.Brokers)
 	}
-	topics, err := kadm.NewClient(c.client()).ListTopics(within(t, 30*time.Second))
+	topics, err := kadm.NewClient(c.client()).ListTopics(timeoutContext(t, 30*time.Second))
 	if err != nil || len(topics["orders"].Partitions) != 6 {
 		t.Errorf("%+v, %v", topics, err)
 	}

@@ -18,10 +18,10 @@ import (
 func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	longtest.Require(t)
 	c := cluster.Start(t, 1)
-	onlyTroupe(t, c) // Kafka waits for file.delete.delay.ms
+	skipUnlessTroupe(t, c) // Kafka waits for file.delete.delay.ms
 	c.CreateTopic("stays", 1, 1)
 	c.CreateTopic("goes", 3, 1)
-	cl := c.Client(manual(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl := c.Client(manualPartitioner(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	values := []string{}
 	for i := range 300 {
 		var all []*kgo.Record
@@ -32,7 +32,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 			values = append(values, fmt.Sprint("value ", i))
 			all = append(all, &kgo.Record{Topic: "stays", Value: []byte(values[len(values)-1])})
 		}
-		if err := cl.ProduceSync(within(t, 30*time.Second), all...).FirstErr(); err != nil {
+		if err := cl.ProduceSync(timeoutContext(t, 30*time.Second), all...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -41,7 +41,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 		t.Fatalf("invalid test setup: disk usage is only %d MiB", full/mib)
 	}
 	storageMetrics := func() (live, reclaimed int64) {
-		m, err := c.Node(1).Metrics(within(t, 10*time.Second))
+		m, err := c.Node(1).Metrics(timeoutContext(t, 10*time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	if live, reclaimed := storageMetrics(); live < 450*mib || live > 460*mib || reclaimed != 0 {
 		t.Errorf("got %d MiB live and %d MiB reclaimed, want 450 and 0", live/mib, reclaimed/mib)
 	}
-	if _, err := c.Admin().DeleteTopics(within(t, 20*time.Second), "goes"); err != nil {
+	if _, err := c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "goes"); err != nil {
 		t.Fatal(err)
 	}
 	cluster.Eventually(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
@@ -74,7 +74,7 @@ func diskUsage(t *testing.T, dir string) (n int64) {
 			return nil // The file may have been deleted concurrently.
 		}
 		if info, err := d.Info(); err == nil {
-			n += blocks(info)
+			n += allocatedBytes(info)
 		}
 		return nil
 	})

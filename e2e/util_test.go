@@ -19,29 +19,29 @@ import (
 
 const mib = 1 << 20
 
-// blocks returns the disk space allocated to a file, in bytes.
-func blocks(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
+// allocatedBytes returns the disk space allocated to a file.
+func allocatedBytes(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blocks * 512 }
 
-// onlyTroupe skips a test that asks for more than Kafka has.
-func onlyTroupe(t *testing.T, c *cluster.Cluster) {
+// skipUnlessTroupe skips a Troupe-specific test when running against Kafka.
+func skipUnlessTroupe(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	if c.Flavor() != "troupe" {
-		t.Skipf("%s does not do this", c.Flavor())
+		t.Skipf("not supported by %s", c.Flavor())
 	}
 }
 
-// within is a context for calls that must not hang.
-func within(t *testing.T, d time.Duration) context.Context {
+// timeoutContext returns a context that is cancelled after d or during test cleanup.
+func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// produce sends the records one after the other and fails the test on any error.
+// produce sends the records sequentially and fails the test on any error.
 func produce(t *testing.T, cl *kgo.Client, records ...*kgo.Record) {
 	t.Helper()
-	ctx := within(t, 30*time.Second)
+	ctx := timeoutContext(t, 30*time.Second)
 	for _, r := range records {
 		if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
 			t.Fatalf("produce %q to %s/%d: %v", r.Value, r.Topic, r.Partition, err)
@@ -49,8 +49,8 @@ func produce(t *testing.T, cl *kgo.Client, records ...*kgo.Record) {
 	}
 }
 
-// numbered are n records of a partition with values prefix-0, prefix-1 and so on.
-func numbered(topic string, partition int32, prefix string, n int) (records []*kgo.Record, values []string) {
+// numberedRecords returns n records with values prefix-0, prefix-1 and so on.
+func numberedRecords(topic string, partition int32, prefix string, n int) (records []*kgo.Record, values []string) {
 	for i := range n {
 		value := fmt.Sprintf("%s-%d", prefix, i)
 		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)})
@@ -59,8 +59,8 @@ func numbered(topic string, partition int32, prefix string, n int) (records []*k
 	return records, values
 }
 
-// inPartition are the values of one partition in order of offset.
-func inPartition(seen []history.ConsumedRecord, partition int32) (values []string) {
+// partitionValues returns one partition's values in offset order.
+func partitionValues(seen []history.ConsumedRecord, partition int32) (values []string) {
 	for _, s := range seen {
 		if s.Partition.Index == partition {
 			values = append(values, s.Value)
@@ -69,24 +69,24 @@ func inPartition(seen []history.ConsumedRecord, partition int32) (values []strin
 	return values
 }
 
-// wantExactly reads a whole partition and compares it, values and order.
+// wantExactly checks that a partition contains exactly the given values, in order.
 func wantExactly(t *testing.T, c *cluster.Cluster, topic string, partition int32, want []string) {
 	t.Helper()
-	if got := inPartition(load.ReadAll(t, c, topic), partition); !slices.Equal(got, want) {
+	if got := partitionValues(load.ReadAll(t, c, topic), partition); !slices.Equal(got, want) {
 		t.Fatalf("%s/%d holds %q, want %q", topic, partition, got, want)
 	}
 }
 
-// manual makes a client send records to the partition they name.
-func manual() kgo.Opt { return kgo.RecordPartitioner(kgo.ManualPartitioner()) }
+// manualPartitioner routes each record by its Partition field.
+func manualPartitioner() kgo.Opt { return kgo.RecordPartitioner(kgo.ManualPartitioner()) }
 
-// want compares what is so with what is to be.
-func want[N comparable](t *testing.T, what string, got, want N) {
+// checkEqual reports an error if got differs from want.
+func checkEqual[N comparable](t *testing.T, description string, got, want N) {
 	t.Helper()
 	if got != want {
-		t.Errorf("%s: %v, want %v", what, got, want)
+		t.Errorf("%s: got %v, want %v", description, got, want)
 	}
 }
 
-// id is how labels name a node.
-func id(n *cluster.Node) string { return strconv.Itoa(int(n.ID)) }
+// nodeLabel returns a node's ID as a metric label value.
+func nodeLabel(n *cluster.Node) string { return strconv.Itoa(int(n.ID)) }

@@ -11,99 +11,99 @@ import (
 	"github.com/troupe-mq/troupe/e2e/apifuzz/validreq"
 )
 
-// setting is one field at one of its extremes.
-type setting struct {
+// mutation sets one field to an extreme value.
+type mutation struct {
 	field field
-	to    extreme
+	value extreme
 }
 
-// Case is a hostile request.
+// Case is a valid request with zero or more mutations.
 type Case struct {
-	shape    shape
-	settings []setting
+	shape     requestShape
+	mutations []mutation
 }
 
-// String says what is sent, so that a person can send it again.
+// String describes the request in enough detail to reproduce it.
 func (c Case) String() string {
 	var b strings.Builder
 	b.WriteString(c.shape.String())
-	for _, s := range c.settings {
-		fmt.Fprintf(&b, ", %s = %s", strings.TrimPrefix(s.field.path, "."), s.to.name)
+	for _, s := range c.mutations {
+		fmt.Fprintf(&b, ", %s = %s", strings.TrimPrefix(s.field.path, "."), s.value.name)
 	}
 	return b.String()
 }
 
-// request makes it of one that the node would carry out. The last settings are made first, so that
-// an element is set before it is repeated.
-func (c Case) request(h *validreq.Client) (kmsg.Request, error) {
-	r, err := h.Request(c.shape.key, c.shape.version, c.shape.way)
+// buildRequest mutates a valid request. Mutations apply in reverse order, so an array element is
+// set before it is repeated.
+func (c Case) buildRequest(h *validreq.Client) (kmsg.Request, error) {
+	r, err := h.Request(c.shape.key, c.shape.version, c.shape.variant)
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range slices.Backward(c.settings) {
-		s.to.to(s.field.in(h, r), h)
+	for _, s := range slices.Backward(c.mutations) {
+		s.value.to(s.field.resolve(h, r), h)
 	}
 	return r, nil
 }
 
-// Singles are all fields of all requests at all their extremes, alone, in the order of the APIs;
-// only says which APIs, all of them if it is empty.
-func Singles(only string) (all []Case) {
-	for _, s := range shapes() {
-		if !strings.HasPrefix(s.String(), only) {
+// SingleFieldCases returns one case per field and extreme value, in API order, for the request
+// shapes whose name starts with prefix.
+func SingleFieldCases(prefix string) (all []Case) {
+	for _, s := range requestShapes() {
+		if !strings.HasPrefix(s.String(), prefix) {
 			continue
 		}
 		for _, f := range s.fields {
 			for _, e := range f.extremes() {
-				all = append(all, Case{s, []setting{{f, e}}})
+				all = append(all, Case{s, []mutation{{f, e}}})
 			}
 		}
 	}
 	return all
 }
 
-// Products are the pairs that multiply: a long text beside an array of many different elements. A
-// node that repeats the text for each of them makes hundreds of megabytes of a small request. Among
-// all pairs they are too few to be drawn.
-func Products(singles []Case) (all []Case) {
-	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.settings[0].to.name != manyOthers })
+// AmplificationCases pairs each long string with each large array of distinct elements. A node that
+// copies the string per element expands a small request to hundreds of megabytes. Random sampling
+// would rarely select these pairs.
+func AmplificationCases(singles []Case) (all []Case) {
+	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.mutations[0].value.name != manyOthers })
 	for _, long := range singles {
-		text := long.settings[0]
-		if text.to.name != longName && text.to.name != longestString {
+		text := long.mutations[0]
+		if text.value.name != longName && text.value.name != longestString {
 			continue
 		}
 		for _, c := range many {
-			if array := c.settings[0]; c.like(long) && !strings.HasPrefix(text.field.path, array.field.path+"[") {
-				all = append(all, Case{c.shape, []setting{array, text}})
+			if array := c.mutations[0]; c.hasSameShape(long) && !strings.HasPrefix(text.field.path, array.field.path+"[") {
+				all = append(all, Case{c.shape, []mutation{array, text}})
 			}
 		}
 	}
 	return all
 }
 
-// Pair is two fields of one request at extremes, drawn at random: of singles, one and another of
-// the same shape. An array comes before what is in it.
-func Pair(random *rand.Rand, singles []Case) Case {
+// RandomPairCase combines two random cases for different fields of the same shape. An array's
+// mutation precedes mutations of its elements.
+func RandomPairCase(random *rand.Rand, singles []Case) Case {
 	for {
 		i := random.IntN(len(singles))
 		from, to := i, i+1
-		for from > 0 && singles[from-1].like(singles[i]) {
+		for from > 0 && singles[from-1].hasSameShape(singles[i]) {
 			from--
 		}
-		for to < len(singles) && singles[to].like(singles[i]) {
+		for to < len(singles) && singles[to].hasSameShape(singles[i]) {
 			to++
 		}
-		a, b := singles[i].settings[0], singles[from+random.IntN(to-from)].settings[0]
+		a, b := singles[i].mutations[0], singles[from+random.IntN(to-from)].mutations[0]
 		if len(b.field.path) < len(a.field.path) {
 			a, b = b, a
 		}
 		if a.field.path != b.field.path {
-			return Case{singles[i].shape, []setting{a, b}}
+			return Case{singles[i].shape, []mutation{a, b}}
 		}
 	}
 }
 
-// like reports whether a case is of the same shape.
-func (c Case) like(d Case) bool {
-	return c.shape.key == d.shape.key && c.shape.version == d.shape.version && c.shape.way.Name == d.shape.way.Name
+// hasSameShape reports whether c and d share an API key, version and variant.
+func (c Case) hasSameShape(d Case) bool {
+	return c.shape.key == d.shape.key && c.shape.version == d.shape.version && c.shape.variant.Name == d.shape.variant.Name
 }

@@ -1,20 +1,18 @@
-// Package apifuzz sends a node what no honest client would: every field of every request of every
-// version at its extremes, alone and in pairs, and looks after each that the node lives, answers
-// another client in time and keeps to its memory, and in the end that all it took is given back,
-// and that the node, started again, reads all that it was made to write.
+// Package apifuzz fuzzes a node's Kafka API by setting every field of every request version to
+// extreme values, individually and in pairs. The node must stay alive, respond promptly to another
+// client and respect its memory limit. Afterwards it must release all resources and reload all of
+// its data on restart.
 //
-// A request is built from its schema, the types of kmsg, by reflection (fields.go), and one field
-// of it, or two, is set to an extreme of its type (values.go) or to an end of what is allowed
-// (ends.go). What it is built from is a request that the node would carry out: an extreme in a
-// request that is refused anyway tries the door and nothing behind it. So each hostile client has
-// an honest half (package honest), which has topics, members of groups, sessions, producers and
-// tokens, makes them again when they are broken, and knows the honest ways to ask each API (the
-// tables waysOf). A new API is tried without anybody thinking of it;
-// TestHonestRequestsAreCarriedOut asks for a way if it needs one.
+// Fields are discovered by reflection over the kmsg types (fields.go) and set to an extreme of
+// their type (values.go) or a boundary of their valid range (boundaries.go). Each case starts from
+// a valid request, because an already invalid request would exercise only validation. Package
+// validreq builds these requests. It maintains the required topics, group members, sessions,
+// producers and tokens, and recreates them when a case invalidates them. New APIs are covered
+// automatically; TestValidRequestsSucceed fails if one needs a custom request variant.
 //
-// Behind the requests come connections that send none: some that never finish a large one, and
-// more than the node has descriptors for (siege.go).
+// A final phase sends incomplete large requests and opens more connections than the node has file
+// descriptors (exhaustion.go).
 //
-// A Case says what was sent in one line, and Run sends the same in the same order for a seed: that
-// is how a finding is replayed.
+// Case.String describes a request in one line. To reproduce a failure, pass the same seed to Run,
+// which generates the same sequence of cases.
 package apifuzz

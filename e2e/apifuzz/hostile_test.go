@@ -29,8 +29,8 @@ func TestHostile(t *testing.T) {
 	}
 	t.Logf("E2E_SEED=%d", seed)
 	// the machine may be busy; `task hostile` has another client answered within a second
-	limits := Limits{Answer: 20 * time.Second, Memory: Memory * 5 / 4, Settle: time.Minute}
-	report, err := Run(t.Context(), Node(t), limits, Plan{Seed: seed, Cases: 3000, For: time.Minute, Clients: 4, Say: t.Logf})
+	limits := Limits{MaxLatency: 20 * time.Second, Memory: MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
+	report, err := Run(t.Context(), StartNode(t), limits, Plan{Seed: seed, Cases: 3000, Duration: time.Minute, Clients: 4, Logf: t.Logf})
 	t.Logf("%+v", report)
 	if err != nil {
 		t.Errorf("E2E_SEED=%d: %v", seed, err)
@@ -41,22 +41,22 @@ func TestHostile(t *testing.T) {
 // is asked: or a hostile one would be refused at the door, whatever its extreme.
 func TestHonestRequestsAreCarriedOut(t *testing.T) {
 	longtest.Require(t)
-	h := validreq.New(t.Context(), Node(t).Address, "0")
+	h := validreq.New(t.Context(), StartNode(t).Address, "0")
 	defer h.Close()
-	for _, s := range shapes() {
+	for _, s := range requestShapes() {
 		began := time.Now()
-		r, err := h.Request(s.key, s.version, s.way)
+		r, err := h.Request(s.key, s.version, s.variant)
 		if err != nil {
 			t.Errorf("%s is not even made: %v", s, err)
 			continue
 		}
 		ask := func(r kmsg.Request) (kmsg.Response, error) { return h.Ask(r) }
-		if s.way.Refused != nil {
+		if s.variant.Refused != nil {
 			ask = h.Once // as often as it is asked
 		}
 		_, err = ask(r)
 		t.Logf("%s after %s: %v", s, time.Since(began).Round(time.Millisecond), err)
-		if !errors.Is(err, s.way.Refused) {
+		if !errors.Is(err, s.variant.Refused) {
 			t.Errorf("%s: %v", s, err)
 		}
 		if err := h.Undo(s.key); err != nil {
@@ -68,14 +68,14 @@ func TestHonestRequestsAreCarriedOut(t *testing.T) {
 
 // sizeSeesEveryField makes each field of a request large in turn. One that size missed would be
 // repeated a million times with its array, and the test itself would run out of memory.
-func sizeSeesEveryField(t *testing.T, h *validreq.Client, s shape, r kmsg.Request) {
+func sizeSeesEveryField(t *testing.T, h *validreq.Client, s requestShape, r kmsg.Request) {
 	t.Helper()
 	for _, f := range s.fields {
 		for _, e := range f.extremes() {
 			if e.name != longestString && e.name != "100 KB of zeros" && e.name != "1000 times" {
 				continue
 			}
-			v := f.in(h, r)
+			v := f.resolve(h, r)
 			was := reflect.ValueOf(v.Interface())
 			e.to(v, h)
 			if said, is := size(reflect.ValueOf(r).Elem()), len(r.AppendTo(nil)); is > 2*said+100 {
@@ -89,12 +89,12 @@ func sizeSeesEveryField(t *testing.T, h *validreq.Client, s shape, r kmsg.Reques
 // Every field of every request is found, and a request with any of them at any extreme can be made:
 // a field that is not found would not be tried, and nobody would miss it.
 func TestEveryFieldIsTried(t *testing.T) {
-	singles := Singles("")
+	singles := SingleFieldCases("")
 	tried := make(map[string]bool)
 	for _, c := range singles {
-		tried[c.shape.String()+c.settings[0].field.path] = true
+		tried[c.shape.String()+c.mutations[0].field.path] = true
 	}
-	for _, s := range shapes() {
+	for _, s := range requestShapes() {
 		for _, f := range s.fields {
 			if !tried[s.String()+f.path] {
 				t.Errorf("%s: %s is not tried", s, f.path)
@@ -106,7 +106,7 @@ func TestEveryFieldIsTried(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
-		if p := Pair(random, singles); len(p.settings) != 2 || p.settings[0].field.path == p.settings[1].field.path {
+		if p := RandomPairCase(random, singles); len(p.mutations) != 2 || p.mutations[0].field.path == p.mutations[1].field.path {
 			t.Errorf("a pair is %s", p)
 		}
 	}

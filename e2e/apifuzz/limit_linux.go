@@ -2,7 +2,7 @@ package apifuzz
 
 import "golang.org/x/sys/unix"
 
-// limitFiles bounds how many files a process may have open.
-func limitFiles(pid, most int) error {
-	return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(most), Max: uint64(most)}, nil)
+// limitFiles sets the open file limit of a process.
+func limitFiles(pid, maxFiles int) error {
+	return unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(maxFiles), Max: uint64(maxFiles)}, nil)
 }

@@ -2,5 +2,5 @@
 
 package apifuzz
 
-// limitFiles does nothing here: the descriptors are what the system gives.
+// limitFiles is a no-op outside Linux; the system's default limit applies.
 func limitFiles(int, int) error { return nil }

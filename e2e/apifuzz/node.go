@@ -18,15 +18,15 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// Memory is what a node that is tried may use, and Descriptors how many files it may have open.
+// Memory limit in bytes and open file limit of the node under test.
 const (
-	Memory      = 256 << 20
-	Descriptors = 512
+	MemoryLimit  = 256 << 20
+	MaxOpenFiles = 512
 )
 
-// Node starts a node with little memory and few descriptors. It has an authorizer, users and
-// tokens, so that there is something behind every API.
-func Node(t testing.TB) Target {
+// StartNode starts a resource-limited node. It enables the authorizer, SASL and delegation tokens
+// so that every API is functional.
+func StartNode(t testing.TB) Target {
 	t.Helper()
 	c := cluster.New(t, 1, cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("super.users", "User:ANONYMOUS;User:"+validreq.User), cluster.Set("sasl.enabled.mechanisms", "PLAIN"),
@@ -36,34 +36,34 @@ func Node(t testing.TB) Target {
 	if err := os.WriteFile(users, []byte(validreq.User+":"+validreq.Password+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	door := fmt.Sprintf("127.0.0.1:%d", n.Ports.Bulk+1)
-	listeners := "listeners=PLAINTEXT://" + n.Addr() + ",SASL_PLAINTEXT://" + door
-	n.Args(fmt.Sprintf("--memory=%d", int64(Memory)), "--"+listeners, "--advertised."+listeners,
+	saslAddr := fmt.Sprintf("127.0.0.1:%d", n.Ports.Bulk+1)
+	listeners := "listeners=PLAINTEXT://" + n.Addr() + ",SASL_PLAINTEXT://" + saslAddr
+	n.Args(fmt.Sprintf("--memory=%d", int64(MemoryLimit)), "--"+listeners, "--advertised."+listeners,
 		"--set=sasl.plain.users.file="+users)
 	n.Start()
-	if err := limitFiles(n.Pid(), Descriptors); err != nil {
+	if err := limitFiles(n.Pid(), MaxOpenFiles); err != nil {
 		t.Fatal(err)
 	}
 	n.WaitReady()
-	before := goroutines(t, n)
+	before := mustCountGoroutines(t, n)
 	return Target{
-		Address: door, Open: n.Addr(),
+		Address: saslAddr, PlaintextAddress: n.Addr(),
 		Alive: func() error {
 			if !n.Running() {
-				return fmt.Errorf("its last lines:\n%s", n.Tail(30))
+				return fmt.Errorf("last log lines:\n%s", n.Tail(30))
 			}
 			return nil
 		},
-		Memory:  func() (int64, error) { return cluster.AnonymousMemory(n.Pid()) },
-		Left:    func(ctx context.Context) (string, error) { return left(ctx, n, before) },
-		Restart: func() { n.Stop(); n.Restart() },
-		Errors:  func() []string { return n.LastLogMatch(regexp.MustCompile(`.*level=ERROR.*`)) },
-		Stacks:  func() string { return stacks(n) },
+		Memory:          func() (int64, error) { return cluster.AnonymousMemory(n.Pid()) },
+		LeakedResources: func(ctx context.Context) (string, error) { return leakedResources(ctx, n, before) },
+		Restart:         func() { n.Stop(); n.Restart() },
+		Errors:          func() []string { return n.LastLogMatch(regexp.MustCompile(`.*level=ERROR.*`)) },
+		Stacks:          func() string { return dumpStacks(n) },
 	}
 }
 
-// goroutines counts those of a node.
-func goroutines(t testing.TB, n *cluster.Node) int {
+// mustCountGoroutines returns the node's goroutine count or fails the test.
+func mustCountGoroutines(t testing.TB, n *cluster.Node) int {
 	t.Helper()
 	count, err := countGoroutines(context.Background(), n)
 	if err != nil {
@@ -77,27 +77,28 @@ func countGoroutines(ctx context.Context, n *cluster.Node) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return 0, err
 	}
-	defer answer.Body.Close()
-	line, err := bufio.NewReader(answer.Body).ReadString('\n')
+	defer resp.Body.Close()
+	line, err := bufio.NewReader(resp.Body).ReadString('\n')
 	if err != nil {
 		return 0, err
 	}
 	return strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(line, "goroutine profile: total ")))
 }
 
-// stacks writes the stacks of a node's goroutines beside its data.
-func stacks(n *cluster.Node) string {
+// dumpStacks writes a goroutine dump to the node's directory and returns its path, or the error
+// text.
+func dumpStacks(n *cluster.Node) string {
 	file := filepath.Join(n.Dir, "stacks")
-	answer, err := http.Get("http://" + n.MetricsAddr() + "/debug/pprof/goroutine?debug=2")
+	resp, err := http.Get("http://" + n.MetricsAddr() + "/debug/pprof/goroutine?debug=2")
 	if err != nil {
 		return err.Error()
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	if err == nil {
 		err = os.WriteFile(file, text, 0o600)
 	}
@@ -107,34 +108,34 @@ func stacks(n *cluster.Node) string {
 	return file
 }
 
-// spare is how many goroutines more than before are taken for the node's own: topics that were
-// created have replicas, and what runs by itself comes and goes.
-const spare = 50
+// maxExtraGoroutines is the allowed growth in goroutines for new replicas and background tasks.
+const maxExtraGoroutines = 50
 
-// own is how many connections the test's own client may have.
-const own = 1
+// maxHarnessConnections is the number of connections that the test's own client may hold.
+const maxHarnessConnections = 1
 
-// left tells what a node still holds.
-func left(ctx context.Context, n *cluster.Node, before int) (string, error) {
+// leakedResources describes unreleased connections, in-flight counters and goroutines, or returns
+// "".
+func leakedResources(ctx context.Context, n *cluster.Node, before int) (string, error) {
 	m, err := n.Metrics(ctx)
 	if err != nil {
 		return "", err
 	}
 	var held []string
-	if v := m.Value("troupe_connections"); v > own {
+	if v := m.Value("troupe_connections"); v > maxHarnessConnections {
 		held = append(held, fmt.Sprintf("%g connections", v))
 	}
 	status, err := n.Status(ctx)
 	if err != nil {
 		return "", err
 	}
-	for account, v := range status.InFlight {
+	for counter, v := range status.InFlight {
 		if v != 0 {
-			held = append(held, fmt.Sprintf("%d %s", v, account))
+			held = append(held, fmt.Sprintf("%d %s", v, counter))
 		}
 	}
 	now, err := countGoroutines(ctx, n)
-	if now > before+spare {
+	if now > before+maxExtraGoroutines {
 		held = append(held, fmt.Sprintf("%d goroutines, %d before", now, before))
 	}
 	return strings.Join(held, ", "), err

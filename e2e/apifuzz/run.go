@@ -15,123 +15,125 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Target is the node that is sent to, and how it is looked at.
+// Target provides access to the node under test.
 type Target struct {
-	Address string // for who logs in
-	Open    string // for everybody
-	// Alive is nil while the process runs.
+	Address          string // SASL listener
+	PlaintextAddress string // unauthenticated listener
+	// Alive returns an error if the process has exited.
 	Alive func() error
-	// Memory is what the process uses of its own, in bytes.
+	// Memory returns the process's anonymous memory in bytes.
 	Memory func() (int64, error)
-	// Left tells what the node still holds of what clients made it take; "" if nothing.
-	Left func(context.Context) (string, error)
-	// Restart ends the process as an operator does, and starts it again.
+	// LeakedResources describes client resources that the node has not released, or returns "".
+	LeakedResources func(context.Context) (string, error)
+	// Restart gracefully stops the node and starts it again.
 	Restart func()
-	// Errors are what the node has told operators as an error.
+	// Errors returns error-level messages from the node's log.
 	Errors func() []string
-	// Stacks writes down where all of the node's goroutines are, and returns the name of the file.
+	// Stacks writes a goroutine dump and returns its path.
 	Stacks func() string
 }
 
-// Limits are what the node must keep to.
+// Limits specifies the bounds that the node must satisfy.
 type Limits struct {
-	Answer time.Duration // for another client's request
-	Memory int64         // bytes
-	Settle time.Duration // for all to be given back after the last connection was closed
+	MaxLatency     time.Duration // for the probe client's requests
+	Memory         int64         // bytes
+	ReleaseTimeout time.Duration // time to release resources after the last connection closes
 }
 
-// Plan is what is sent.
+// Plan configures a fuzzing run.
 type Plan struct {
-	Seed    uint64
-	Cases   int           // at most; 0: no bound
-	For     time.Duration // at most; 0: no bound
-	Clients int           // beside each other
-	Only    string        // an API's name, or the beginning of one with its version
-	Say     func(format string, args ...any)
+	Seed      uint64
+	Cases     int           // maximum number of cases; 0 means unlimited
+	Duration  time.Duration // maximum duration; 0 means unlimited
+	Clients   int           // number of concurrent clients
+	APIPrefix string        // restricts cases to a prefix of the API name and version
+	Logf      func(format string, args ...any)
 }
 
-// Report is what came of it.
+// Report summarizes a run.
 type Report struct {
-	Sent      int
-	Memory    int64         // most bytes seen
-	Longest   time.Duration // that another client waited
-	LongestOf string        // what was sent meanwhile
-	Honest    string        // how many honest requests were carried out, and why others were not
+	Sent                int
+	Memory              int64         // peak usage in bytes
+	MaxLatency          time.Duration // observed by the probe client
+	MaxLatencyCases     string        // cases in flight during the slowest probe
+	ValidRequestSummary string        // count of valid requests and reasons for their rejection
 }
 
-// errEnough ends a run that has sent what it was to.
-var errEnough = errors.New("enough")
+// errRunComplete is the cancellation cause of a run that finished its plan.
+var errRunComplete = errors.New("fuzzing run complete")
 
-// Run sends hostile requests and watches. The error says what was sent when a limit was passed.
+// Run fuzzes the target while monitoring it. If a limit is exceeded, the error lists the cases in
+// flight.
 func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
-	w, err := newWitness(ctx, t.Open)
+	w, err := newWitness(ctx, t.PlaintextAddress)
 	if err != nil {
 		return Report{}, err
 	}
-	paused := validreq.New(ctx, t.Open, "paused")
-	paused.Anonymous = true
-	defer paused.Close()
-	if err := paused.Prepare(); err != nil { // now: later the node may have room for no topic
+	idleClient := validreq.New(ctx, t.PlaintextAddress, "paused")
+	idleClient.Anonymous = true
+	defer idleClient.Close()
+	// Prepare early, because fuzzing may exhaust the capacity for topics.
+	if err := idleClient.Prepare(); err != nil {
 		return Report{}, err
 	}
-	r := &run{witness: w, target: t, limits: l, plan: p, now: make([]atomic.Value, p.Clients)}
+	r := &fuzzRun{probe: w, target: t, limits: l, plan: p, currentCases: make([]atomic.Value, p.Clients)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var watching sync.WaitGroup
-	watching.Go(func() { r.check(stop, r.witness.watch(ctx, l.Answer, r.sending)) })
-	watching.Go(func() { r.check(stop, r.watchMemory(ctx)) })
-	r.send(ctx, stop)
-	if ctx.Err() == nil && p.Only == "" {
-		r.check(stop, r.besiege(ctx, paused))
+	watching.Go(func() { r.stopOnError(stop, r.probe.watch(ctx, l.MaxLatency, r.inFlightCases)) })
+	watching.Go(func() { r.stopOnError(stop, r.watchMemory(ctx)) })
+	r.runClients(ctx, stop)
+	if ctx.Err() == nil && p.APIPrefix == "" {
+		r.stopOnError(stop, r.exhaustConnections(ctx, idleClient))
 	}
-	paused.Close()
-	stop(errEnough)
+	idleClient.Close()
+	stop(errRunComplete)
 	watching.Wait()
-	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), Longest: time.Duration(r.witness.longest.Load())}
-	report.LongestOf, _ = r.witness.during.Load().(string)
-	report.Honest = r.honesty.String()
-	if err := context.Cause(ctx); err != nil && !errors.Is(err, errEnough) {
+	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), MaxLatency: time.Duration(r.probe.longest.Load())}
+	report.MaxLatencyCases, _ = r.probe.during.Load().(string)
+	report.ValidRequestSummary = r.validStats.String()
+	if err := context.Cause(ctx); err != nil && !errors.Is(err, errRunComplete) {
 		return report, err
 	}
-	return report, errors.Join(r.honesty.enough(), r.settled(), r.readBack())
+	return report, errors.Join(r.validStats.checkRejectionRate(), r.waitResourcesReleased(), r.verifyAfterRestart())
 }
 
-type run struct {
-	target  Target
-	limits  Limits
-	plan    Plan
-	witness *witness
-	sent    atomic.Int64
-	memory  atomic.Int64
-	now     []atomic.Value // what each client sends
-	honesty honesty
+type fuzzRun struct {
+	target       Target
+	limits       Limits
+	plan         Plan
+	probe        *witness
+	sent         atomic.Int64
+	memory       atomic.Int64
+	currentCases []atomic.Value // description of each client's current case
+	validStats   validRequestStats
 }
 
-func (r *run) check(stop context.CancelCauseFunc, err error) {
+func (r *fuzzRun) stopOnError(stop context.CancelCauseFunc, err error) {
 	if err != nil {
 		stop(err)
 	}
 }
 
-// send has all clients send, until the plan is over.
-func (r *run) send(ctx context.Context, stop context.CancelCauseFunc) {
-	next := draw(r.plan)
-	if r.plan.For > 0 {
-		bounded, cancel := context.WithTimeout(ctx, r.plan.For)
+// runClients runs the fuzzing clients until the plan is complete.
+func (r *fuzzRun) runClients(ctx context.Context, stop context.CancelCauseFunc) {
+	next := newCaseGenerator(r.plan)
+	if r.plan.Duration > 0 {
+		bounded, cancel := context.WithTimeout(ctx, r.plan.Duration)
 		defer cancel()
 		ctx = bounded
 	}
 	var sending sync.WaitGroup
 	for i := range r.plan.Clients {
-		sending.Go(func() { r.check(stop, r.client(ctx, i, next)) })
+		sending.Go(func() { r.stopOnError(stop, r.runClient(ctx, i, next)) })
 	}
 	sending.Wait()
-	for i := range r.now {
-		r.now[i].Store("")
+	for i := range r.currentCases {
+		r.currentCases[i].Store("")
 	}
 }
 
-func (r *run) client(ctx context.Context, i int, next func() (Case, bool)) error {
+func (r *fuzzRun) runClient(ctx context.Context, i int, next func() (Case, bool)) error {
 	h := validreq.New(ctx, r.target.Address, fmt.Sprint(i))
 	defer h.Close()
 	for ctx.Err() == nil {
@@ -139,61 +141,60 @@ func (r *run) client(ctx context.Context, i int, next func() (Case, bool)) error
 		if !more {
 			return nil
 		}
-		r.now[i].Store(c.String())
-		err := r.try(ctx, h, c)
+		r.currentCases[i].Store(c.String())
+		err := r.sendCase(ctx, h, c)
 		if alive := r.target.Alive(); alive != nil {
-			return fmt.Errorf("the node ended (%w) while this was sent: %s", alive, r.sending())
+			return fmt.Errorf("node exited (%w); cases in flight: %s", alive, r.inFlightCases())
 		}
 		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("%w while this was sent: %s", err, r.sending())
+			return fmt.Errorf("%w; cases in flight: %s", err, r.inFlightCases())
 		}
 		if n := r.sent.Add(1); n%1000 == 0 {
-			r.plan.Say("%d requests, %d MiB of memory at most, others waited %s at most", n, r.memory.Load()>>20,
-				time.Duration(r.witness.longest.Load()).Round(time.Millisecond))
+			r.plan.Logf("%d requests, peak memory %d MiB, maximum probe latency %s", n, r.memory.Load()>>20,
+				time.Duration(r.probe.longest.Load()).Round(time.Millisecond))
 		}
 	}
 	return nil
 }
 
-// try sends one case. An honest one, without extremes, is to be carried out; so is all that makes
-// the others possible. That they are not is no fault of the node as such: what hostile requests do
-// may be in their way for a while.
-func (r *run) try(ctx context.Context, h *validreq.Client, c Case) error {
-	request, err := c.request(h)
+// sendCase sends one case. Failures of valid requests, setup and cleanup are counted instead of
+// returned, because other cases can cause them temporarily.
+func (r *fuzzRun) sendCase(ctx context.Context, h *validreq.Client, c Case) error {
+	request, err := c.buildRequest(h)
 	switch {
 	case err != nil:
-		r.honesty.note(c.shape, err)
+		r.validStats.record(c.shape, err)
 		return nil
-	case len(c.settings) == 0:
-		_, refused := h.Ask(request, c.shape.way.Refused)
-		r.honesty.note(c.shape, refused)
+	case len(c.mutations) == 0:
+		_, requestErr := h.Ask(request, c.shape.variant.Refused)
+		r.validStats.record(c.shape, requestErr)
 	case size(reflect.ValueOf(request).Elem()) > 2*mostBytes:
-		return nil // more than any node takes, and than the tests can hold
+		return nil // Too large for the node's request limit and the fuzzer's memory.
 	default:
 		err = h.Send(ctx, request)
 	}
 	if undo := h.Undo(c.shape.key); undo != nil {
-		r.honesty.note(c.shape, fmt.Errorf("undone: %w", undo))
+		r.validStats.record(c.shape, fmt.Errorf("cleanup: %w", undo))
 	}
 	return err
 }
 
-// sending is what the clients send at the moment.
-func (r *run) sending() (all string) {
-	for i := range r.now {
-		if s, ok := r.now[i].Load().(string); ok && s != "" {
+// inFlightCases describes the cases currently being sent.
+func (r *fuzzRun) inFlightCases() (all string) {
+	for i := range r.currentCases {
+		if s, ok := r.currentCases[i].Load().(string); ok && s != "" {
 			all += "\n  " + s
 		}
 	}
 	return all
 }
 
-func (r *run) watchMemory(ctx context.Context) error {
+func (r *fuzzRun) watchMemory(ctx context.Context) error {
 	for ctx.Err() == nil {
-		r.watchItself()
+		r.checkFuzzerMemory()
 		if n, err := r.target.Memory(); err == nil {
 			if r.memory.Store(max(r.memory.Load(), n)); n > r.limits.Memory {
-				return fmt.Errorf("the node uses %d MiB of memory, %d are allowed, while this was sent: %s", n>>20, r.limits.Memory>>20, r.sending())
+				return fmt.Errorf("node uses %d MiB of memory, limit is %d MiB; cases in flight: %s", n>>20, r.limits.Memory>>20, r.inFlightCases())
 			}
 		}
 		select {
@@ -204,25 +205,25 @@ func (r *run) watchMemory(ctx context.Context) error {
 	return nil
 }
 
-// ownMemory is far more than the clients need for their largest requests.
-const ownMemory = 8 << 30
+// maxFuzzerMemory is in bytes and far exceeds the needs of the largest requests.
+const maxFuzzerMemory = 8 << 30
 
-// watchItself ends a process whose clients take the machine's memory, and tells with what. Nothing
-// else stops a request that is being made, and the kernel would kill the process without a word.
-func (r *run) watchItself() {
-	if n, err := cluster.AnonymousMemory(os.Getpid()); err == nil && n > ownMemory {
+// checkFuzzerMemory panics with the current cases if the fuzzer exceeds maxFuzzerMemory. Building a
+// request cannot be cancelled, and an OOM kill would leave no diagnostics.
+func (r *fuzzRun) checkFuzzerMemory() {
+	if n, err := cluster.AnonymousMemory(os.Getpid()); err == nil && n > maxFuzzerMemory {
 		debug.SetTraceback("all")
-		panic(fmt.Sprintf("the hostile clients themselves use %d MiB with seed %d, for: %s", n>>20, r.plan.Seed, r.sending()))
+		panic(fmt.Sprintf("fuzzer uses %d MiB with seed %d; cases in flight: %s", n>>20, r.plan.Seed, r.inFlightCases()))
 	}
 }
 
-// settled waits until the node holds nothing any more of what clients made it take.
-func (r *run) settled() error {
-	ctx, cancel := context.WithTimeout(context.Background(), r.limits.Settle)
+// waitResourcesReleased waits until the node has released all client resources.
+func (r *fuzzRun) waitResourcesReleased() error {
+	ctx, cancel := context.WithTimeout(context.Background(), r.limits.ReleaseTimeout)
 	defer cancel()
-	left, err := "", error(nil)
+	leaked, err := "", error(nil)
 	for ctx.Err() == nil {
-		if left, err = r.target.Left(ctx); err == nil && left == "" {
+		if leaked, err = r.target.LeakedResources(ctx); err == nil && leaked == "" {
 			return nil
 		}
 		select {
@@ -230,6 +231,6 @@ func (r *run) settled() error {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-	return fmt.Errorf("%s after the last connection was closed the node still holds: %s (%v); its stacks are in %s",
-		r.limits.Settle, left, err, r.target.Stacks())
+	return fmt.Errorf("resources still held %s after the last connection closed: %s (%v); goroutine dump: %s",
+		r.limits.ReleaseTimeout, leaked, err, r.target.Stacks())
 }

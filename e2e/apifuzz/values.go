@@ -39,7 +39,7 @@ func (e extreme) heavy() bool {
 
 // extremes are those of the field's type, and of what it means.
 func (f field) extremes() []extreme {
-	return append(extremesOf(f.is), endsOf(f.path[strings.LastIndexByte(f.path, '.')+1:], f.is)...)
+	return append(extremesOf(f.typ), boundaryValues(f.path[strings.LastIndexByte(f.path, '.')+1:], f.typ)...)
 }
 
 func extremesOf(t reflect.Type) []extreme {

@@ -28,8 +28,8 @@ func main() {
 }
 
 func command() *cobra.Command {
-	p := apifuzz.Plan{Say: standalone.Logf}
-	limits := apifuzz.Limits{Memory: apifuzz.Memory * 5 / 4, Settle: time.Minute}
+	p := apifuzz.Plan{Logf: standalone.Logf}
+	limits := apifuzz.Limits{Memory: apifuzz.MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
 	c := &cobra.Command{
 		Use: "hostile", Short: "Send a node what no honest client would", Long: help, Args: cobra.NoArgs,
 		SilenceUsage: true, SilenceErrors: true,
@@ -38,20 +38,20 @@ func command() *cobra.Command {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
 			return standalone.Run("hostile", func(h *standalone.Host) error {
-				target := apifuzz.Node(h)
+				target := apifuzz.StartNode(h)
 				report, err := apifuzz.Run(ctx, target, limits, p)
 				standalone.Logf("%d requests, %d MiB of memory at most, another client waited %s at most while this was sent: %s",
-					report.Sent, report.Memory>>20, report.Longest.Round(time.Millisecond), report.LongestOf)
-				standalone.Logf("%s", report.Honest)
+					report.Sent, report.Memory>>20, report.MaxLatency.Round(time.Millisecond), report.MaxLatencyCases)
+				standalone.Logf("%s", report.ValidRequestSummary)
 				return err
 			})
 		},
 	}
-	c.Flags().DurationVar(&p.For, "for", 10*time.Minute, "how long")
+	c.Flags().DurationVar(&p.Duration, "for", 10*time.Minute, "how long")
 	c.Flags().Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "what is sent, and in which order")
 	c.Flags().IntVar(&p.Cases, "cases", 0, "how many requests at most; 0: no bound")
 	c.Flags().IntVar(&p.Clients, "clients", 4, "hostile clients beside each other")
-	c.Flags().StringVar(&p.Only, "only", "", "only this API, or this version of it, such as 'Fetch v18'")
-	c.Flags().DurationVar(&limits.Answer, "answer", time.Second, "longest that another client may wait")
+	c.Flags().StringVar(&p.APIPrefix, "only", "", "only this API, or this version of it, such as 'Fetch v18'")
+	c.Flags().DurationVar(&limits.MaxLatency, "answer", time.Second, "longest that another client may wait")
 	return c
 }

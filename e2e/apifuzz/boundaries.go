@@ -5,9 +5,9 @@ import (
 	"reflect"
 )
 
-// ends are numbers that a node takes and that are the last ones that it takes: what is beyond them
-// is refused at the door, and what they do is not seen there.
-var ends = map[string][]int64{
+// validBoundaries lists boundary and enum values by field name. Unlike type extremes, they pass
+// validation and reach the handler logic.
+var validBoundaries = map[string][]int64{
 	"SessionTimeoutMillis":     {6_000, 1_800_000},
 	"RebalanceTimeoutMillis":   {1, 6_000},
 	"TransactionTimeoutMillis": {1, 900_000},
@@ -32,12 +32,12 @@ var ends = map[string][]int64{
 	"AcknowledgeTypes[0]":      {0, 1, 2, 3, 4},
 }
 
-// endsOf are the ends of a field of that name.
-func endsOf(name string, t reflect.Type) (all []extreme) {
+// boundaryValues returns the valid boundary values for an integer field.
+func boundaryValues(name string, t reflect.Type) (all []extreme) {
 	if !reflect.New(t).Elem().CanInt() {
 		return nil
 	}
-	for _, n := range ends[name] {
+	for _, n := range validBoundaries[name] {
 		all = append(all, extreme{name: fmt.Sprint(n), set: func(v reflect.Value) { v.SetInt(n) }})
 	}
 	return all

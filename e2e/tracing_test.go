@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 )
 
-// traceparent makes a producer's trace context and the record header that carries it.
+// traceparent returns random trace and span IDs and the W3C record header that carries them.
 func traceparent(sampled bool) (trace, span string, header kgo.RecordHeader) {
 	var b [24]byte
 	rand.Read(b[:])
@@ -30,24 +30,24 @@ func traceparent(sampled bool) (trace, span string, header kgo.RecordHeader) {
 	return trace, span, kgo.RecordHeader{Key: "traceparent", Value: []byte("00-" + trace + "-" + span + "-" + flags)}
 }
 
-// One trace from the producer's record through consensus on three nodes to the consumer,
-// and metrics, over OTLP.
-func TestOneTraceThroughConsensus(t *testing.T) {
+// A single trace covers produce, replication on three nodes and fetch. Traces and metrics are
+// exported over OTLP.
+func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	receiver := otlp.Listen(t)
 	c := cluster.New(t, 3)
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args("--otlp.endpoint", receiver.URL(), "--otlp.metrics.interval", "1s")
 		n.Start()
 	}
 	c.WaitReady()
 	c.CreateTopicAt("traced", []int32{1, 2, 3})
-	cl := c.Client(manual(), kgo.DisableIdempotentWrite())
+	cl := c.Client(manualPartitioner(), kgo.DisableIdempotentWrite())
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("without")})
 	_, _, unsampled := traceparent(false)
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("not sampled"), Headers: []kgo.RecordHeader{unsampled}})
-	// A follower that gets an entry only after it is committed is in no trace, and one that has just
-	// been opened may be so late.
+	// A follower emits no spans for an entry that is already committed, so wait for new followers
+	// to catch up.
 	c.WaitReplicas("traced", 0, 2)
 
 	trace, span, header := traceparent(true)
@@ -55,7 +55,7 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("sampled"), Headers: []kgo.RecordHeader{header}})
 	took := time.Since(begin)
 	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"traced": {0: kgo.NewOffset().At(2)}}))
-	if got := consumer.PollFetches(within(t, 10*time.Second)).Records(); len(got) != 1 || string(got[0].Value) != "sampled" {
+	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 || string(got[0].Value) != "sampled" {
 		t.Fatalf("fetched %v", got)
 	}
 
@@ -78,15 +78,16 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	}
 	root := got.Named("produce")[0]
 	if root.Parent != span || root.Node != "1" {
-		t.Errorf("the request lies below %s at node %s, want the producer's span %s at node 1", root.Parent, root.Node, span)
+		t.Errorf("produce span: got parent %s on node %s, want parent %s on node 1", root.Parent, root.Node, span)
 	}
 	checkParents(t, got)
 	if share := got.CoveredFraction(root); share < 0.95 {
 		t.Errorf("%.1f %% of the request lie within named spans, want 95", 100*share)
 	}
-	// The client may have the answer before the node knows that it is written.
+	// Use the start of the response span: the client may receive the response before the write
+	// returns.
 	if total := got.Named("answer")[0].Begin.Sub(root.Begin); total > took {
-		t.Errorf("the answer was there after %s, the client waited %s", total, took)
+		t.Errorf("response span starts after %s, but the client waited only %s", total, took)
 	}
 	if n := receiver.TraceCount(); n != 1 {
 		t.Errorf("%d traces arrived, one was sampled", n)
@@ -101,17 +102,17 @@ func TestOneTraceThroughConsensus(t *testing.T) {
 	for name, want := range map[string]int{"troupe_raft_commit_latency_ms": 3, "troupe_raft_current_term": 3, "troupe_requests_total": 3, "troupe_build_info": 3} {
 		cluster.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
-				return fmt.Errorf("by %d", n)
+				return fmt.Errorf("%d nodes report the metric", n)
 			}
 			return nil
 		})
 	}
 }
 
-// checkParents holds every span to its place: below whom, on which node, about which entry.
+// checkParents verifies each span's parent, node, timing and entry attributes.
 func checkParents(t *testing.T, got otlp.Trace) {
 	t.Helper()
-	below := map[string][]string{
+	allowedParents := map[string][]string{
 		"read": {"produce"}, "check": {"produce"}, "queue": {"produce"}, "propose": {"produce"}, "commit": {"produce"}, "answer": {"produce", "fetch"},
 		"fetch": {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
 		"append": {"commit", "replicate"}, "sync": {"commit", "replicate"}, "apply": {"produce", "commit"},
@@ -119,39 +120,39 @@ func checkParents(t *testing.T, got otlp.Trace) {
 	commit := got.Named("commit")[0].Attributes
 	index, term := commit["troupe.index"], commit["troupe.term"]
 	if index == "" || term == "" {
-		t.Errorf("the commit does not say of which entry: %v", commit)
+		t.Errorf("commit span lacks an index or term: %v", commit)
 	}
 	for _, s := range got {
 		parent := got.Find(s.Parent)
 		if s.Name == "produce" {
 			continue
 		}
-		if !slices.Contains(below[s.Name], parent.Name) {
-			t.Errorf("%s lies below %q, want one of %q", s.Name, parent.Name, below[s.Name])
+		if !slices.Contains(allowedParents[s.Name], parent.Name) {
+			t.Errorf("span %s: got parent %q, want one of %q", s.Name, parent.Name, allowedParents[s.Name])
 		}
 		if s.Name != "replicate" && s.Name != "apply" && s.Node != parent.Node {
-			t.Errorf("%s at node %s lies below %s at node %s", s.Name, s.Node, parent.Name, parent.Node)
+			t.Errorf("span %s is on node %s, but its parent %s is on node %s", s.Name, s.Node, parent.Name, parent.Node)
 		}
 		if s.End.Before(s.Begin) || s.Name != "fetch" && s.Begin.Before(parent.Begin.Add(-time.Millisecond)) {
 			t.Errorf("%s begins %s and ends %s, its parent begins %s", s.Name, s.Begin, s.End, parent.Begin)
 		}
 		if i, ok := s.Attributes["troupe.index"]; ok && i != index {
-			t.Errorf("%s is about entry %s, want %s", s.Name, i, index)
+			t.Errorf("span %s: got index %s, want %s", s.Name, i, index)
 		} else if ok && s.Attributes["troupe.term"] != term {
-			t.Errorf("%s is about term %q, want %s", s.Name, s.Attributes["troupe.term"], term)
+			t.Errorf("span %s: got term %q, want %s", s.Name, s.Attributes["troupe.term"], term)
 		}
 		if s.Attributes["troupe.shard"] == "" || s.Attributes["messaging.kafka.offset"] == "" && s.Name != "read" && s.Name != "check" {
-			t.Errorf("%s does not say where it was: %v", s.Name, s.Attributes)
+			t.Errorf("span %s lacks the Raft group or offset attribute: %v", s.Name, s.Attributes)
 		}
 	}
 }
 
-// One trace leads to every member of a share group that had a record, and to what became of it.
-func TestOneTraceThroughAShareGroup(t *testing.T) {
+// A record's trace includes every share group delivery and its outcome.
+func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	longtest.Require(t)
 	receiver := otlp.Listen(t)
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"), cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
-	onlyTroupe(t, c)
+	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args("--otlp.endpoint", receiver.URL())
 		n.Start()
@@ -159,7 +160,7 @@ func TestOneTraceThroughAShareGroup(t *testing.T) {
 	c.WaitReady()
 	c.CreateTopicAt("shared", []int32{1, 2, 3})
 	configureGroup(t, c, "crew", "share.auto.offset.reset", "earliest", "errors.deadletterqueue.topic.name", "dlq.crew")
-	cl := c.Client(manual(), kgo.DisableIdempotentWrite())
+	cl := c.Client(manualPartitioner(), kgo.DisableIdempotentWrite())
 	traces := make(map[string]string)
 	for _, value := range []string{"again", "never", "untraced"} {
 		trace, _, header := traceparent(value != "untraced")
@@ -168,7 +169,7 @@ func TestOneTraceThroughAShareGroup(t *testing.T) {
 	}
 
 	member, accepted := c.Client(kgo.ConsumeTopics("shared"), kgo.ShareGroup("crew")), 0
-	cluster.Eventually(t, 30*time.Second, "a member accepts two records, one of them when it comes again", func(ctx context.Context) error {
+	cluster.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery", func(ctx context.Context) error {
 		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			switch {
 			case string(r.Value) == "never":
@@ -192,46 +193,46 @@ func TestOneTraceThroughAShareGroup(t *testing.T) {
 	}
 	for value, want := range want {
 		var tree strings.Builder
-		cluster.Eventually(t, 30*time.Second, "the whole trace arrives of what is to come "+value, func(context.Context) error {
+		cluster.Eventually(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
 			got := receiver.Trace(traces[value])
 			tree.Reset()
 			got.Print(&tree)
-			if shared := sharedIn(got); !slices.Equal(shared, want) {
+			if shared := shareGroupSpans(got); !slices.Equal(shared, want) {
 				return fmt.Errorf("%q, want %q", shared, want)
 			}
 			return nil
 		})
-		t.Logf("to come %s:\n%s", value, &tree)
+		t.Logf("trace for record %s:\n%s", value, &tree)
 	}
 	if n := receiver.TraceCount(); n != 2 {
 		t.Errorf("%d traces arrived, two were sampled", n)
 	}
 }
 
-// sharedIn are the spans of a trace that tell of a share group, in the order of their names: each
-// with the one that it lies below, and how often its record was delivered by then.
-func sharedIn(all otlp.Trace) (said []string) {
+// shareGroupSpans returns the trace's share group spans as sorted "parent/name deliveryCount"
+// strings.
+func shareGroupSpans(all otlp.Trace) (spans []string) {
 	for _, s := range all {
 		if s.Attributes["messaging.consumer.group.name"] == "crew" && s.Attributes["troupe.member"] != "" {
-			said = append(said, all.Find(s.Parent).Name+"/"+s.Name+" "+s.Attributes["troupe.delivery.count"])
+			spans = append(spans, all.Find(s.Parent).Name+"/"+s.Name+" "+s.Attributes["troupe.delivery.count"])
 		}
 	}
-	slices.Sort(said)
-	return said
+	slices.Sort(spans)
+	return spans
 }
 
-// configureGroup sets settings of a group, names and values.
+// configureGroup sets group configuration from alternating names and values.
 func configureGroup(t *testing.T, c *cluster.Cluster, group string, pairs ...string) {
 	t.Helper()
-	r, of := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	of.ResourceType, of.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
 	for pair := range slices.Chunk(pairs, 2) {
 		set := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		set.Name, set.Value = pair[0], &pair[1]
-		of.Configs = append(of.Configs, set)
+		resource.Configs = append(resource.Configs, set)
 	}
-	r.Resources = append(r.Resources, of)
-	got, err := r.RequestWith(within(t, 30*time.Second), c.Client())
+	r.Resources = append(r.Resources, resource)
+	got, err := r.RequestWith(timeoutContext(t, 30*time.Second), c.Client())
 	if err != nil || got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%v, %+v", err, got)
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// A read-only replica serves consumers in its rack, is a replica in sync to Kafka's clients, delays
-// nothing, votes for nothing, and votes once it is promoted.
+// A read replica serves consumers in its rack and appears in the ISR, but neither delays commits
+// nor counts toward the quorum until it is promoted.
 func TestReadReplicas(t *testing.T) {
 	longtest.Require(t)
 	c := startRackCluster(t, 1)
@@ -31,14 +31,14 @@ func TestReadReplicas(t *testing.T) {
 	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
 	p.Wait(100, 30*time.Second)
 	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
-		t.Errorf("two readers on one node: %d, %s", code, out)
+		t.Errorf("two read replicas with one spare node: got exit code %d, want rejection: %s", code, out)
 	}
 	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitReplica(t, c, 4, "reader")
-	c.WaitTopic("read", "three voters and the reader", replicasAre("[1 2 3 4]"))
-	servesItsRack(t, c)
+	c.WaitTopic("read", "three voters and the reader", matchReplicas("[1 2 3 4]"))
+	checkReadReplicaServesRack(t, c)
 
 	reader := c.Node(4)
 	reader.Pause()
@@ -47,16 +47,16 @@ func TestReadReplicas(t *testing.T) {
 	waitReplica(t, c, 4, "reader")
 	p.StopClean(30 * time.Second)
 	load.Check(t, c, rec, "read")
-	votesForNothing(t, c)
+	checkReadReplicaNotInQuorum(t, c)
 
 	if out, code := runAdminCommand(t, c.Node(1), "topic", "promote", "read", "0", "4"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitReplica(t, c, 4, "voter")
-	c.WaitTopic("read", "four voters", replicasAre("[1 2 3 4]"))
+	c.WaitTopic("read", "four voters", matchReplicas("[1 2 3 4]"))
 }
 
-func replicasAre(want string) func(kmsg.MetadataResponseTopic) error {
+func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 	return func(topic kmsg.MetadataResponseTopic) error {
 		if p := topic.Partitions[0]; fmt.Sprint(p.Replicas) != want || len(p.ISR) != len(p.Replicas) {
 			return fmt.Errorf("replicas %v, in sync %v, want %s", p.Replicas, p.ISR, want)
@@ -65,17 +65,17 @@ func replicasAre(want string) func(kmsg.MetadataResponseTopic) error {
 	}
 }
 
-// waitReplica waits until the replica of partition 0 on a node is in a role and in sync.
-func waitReplica(t *testing.T, c *cluster.Cluster, at int32, role string) {
+// waitReplica waits until a node's replica of partition 0 has the given role and is in sync.
+func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", at, role), func(context.Context) error {
+	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role), func(context.Context) error {
 		out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
 		var all []node.ReplicaStatus
 		if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		for _, r := range all {
-			if r.Node == metadata.NodeID(at) && r.Role == role && r.InSync && !r.Pending {
+			if r.Node == metadata.NodeID(nodeID) && r.Role == role && r.InSync && !r.Pending {
 				return nil
 			}
 		}
@@ -83,12 +83,12 @@ func waitReplica(t *testing.T, c *cluster.Cluster, at int32, role string) {
 	})
 }
 
-func servesItsRack(t *testing.T, c *cluster.Cluster) {
+func checkReadReplicaServesRack(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	var from fetchByteCounter
 	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"), kgo.WithHooks(&from))
 	defer consumer.Close()
-	ctx := within(t, 60*time.Second)
+	ctx := timeoutContext(t, 60*time.Second)
 	for n := 0; n < 100 || from.bytesFrom(4) == 0; {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -101,18 +101,18 @@ func servesItsRack(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// votesForNothing: with one voter and the reader up nothing is acknowledged.
-func votesForNothing(t *testing.T, c *cluster.Cluster) {
+// checkReadReplicaNotInQuorum checks that one voter and the read replica cannot commit a record.
+func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Node(2).Kill()
 	c.Node(3).Kill()
-	cl := c.Client(manual(), kgo.SeedBrokers(c.Node(1).Addr()))
+	cl := c.Client(manualPartitioner(), kgo.SeedBrokers(c.Node(1).Addr()))
 	acked := make(chan error, 1)
 	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")}, func(_ *kgo.Record, err error) { acked <- err })
-	cluster.Consistently(t, 3*time.Second, "nothing is acknowledged by a leader and a reader", func(context.Context) error {
+	cluster.Consistently(t, 3*time.Second, "leader and read replica cannot commit alone", func(context.Context) error {
 		select {
 		case err := <-acked:
-			return errors.Join(errors.New("it was answered"), err)
+			return errors.Join(errors.New("produce completed without a quorum"), err)
 		default:
 			return nil
 		}
@@ -120,7 +120,7 @@ func votesForNothing(t *testing.T, c *cluster.Cluster) {
 	c.Node(2).Restart()
 	c.Node(3).Restart()
 	if err := <-acked; err != nil {
-		t.Errorf("the record failed when a majority was back: %v", err)
+		t.Errorf("record failed after the quorum was restored: %v", err)
 	}
 	c.WaitInSync("read")
 }

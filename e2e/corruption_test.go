@@ -1,0 +1,98 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+)
+
+// When two of three stores are corrupt, neither node discards its data, which may hold the only
+// copies of acknowledged records. Both log that they are waiting. The cluster resumes after the
+// quarantined stores are repaired.
+func TestCorruptMajorityWaitsForRepair(t *testing.T) {
+	longtest.Require(t)
+	random := rand.New(rand.NewPCG(1, 1))
+	r := startRejoin(t)
+	r.startLoad()
+	r.startWatch()
+	victims := r.c.Nodes[1:]
+	var flipped []cluster.BitFlip
+	for _, n := range victims {
+		n.Stop() // Shutdown flushes SSTables.
+	}
+	for _, n := range victims {
+		flipped = append(flipped, n.Flip(random, "*.sst"))
+		n.Start()
+	}
+	for _, r.victim = range victims {
+		r.waitLogMatch("quarantined corrupt store")
+		r.waitLogMatch("waiting to join the cluster")
+	}
+	for i, n := range victims {
+		n.Kill()
+		quarantined := n.QuarantinedStores()
+		if len(quarantined) != 1 {
+			t.Fatalf("node %d: got quarantined stores %v, want one", n.ID, quarantined)
+		}
+		n.Repair(quarantined[0], flipped[i])
+	}
+	for _, n := range victims {
+		n.Start()
+	}
+	r.stopAndVerify()
+}
+
+// The scrubber detects corruption in unread data, and the affected replica is replaced. A corrupt
+// SSTable then crashes the node, which repairs itself on restart.
+func TestScrubDetectsColdCorruption(t *testing.T) {
+	longtest.Require(t)
+	c := cluster.New(t, 3)
+	skipUnlessTroupe(t, c)
+	for _, n := range c.Nodes {
+		n.Args("--disk.scrub.interval=1s", "--disk.scrub.bytes.per.second=0")
+		n.Start()
+	}
+	c.WaitReady()
+	c.CreateTopic(rejoinTopic, 3, 3)
+	r := &rejoinFixture{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3)}
+	r.prefill(300)
+	c.WaitInSync(rejoinTopic)
+	r.flushWAL()
+	t.Logf("flipped %s", r.victim.FlipAt("filling-300 "))
+	r.waitLogMatch("scrub detected corruption")
+	r.waitRepaired()
+	r.waitStorageVerified()
+	c.WaitInSync(rejoinTopic)
+	m, err := r.victim.Metrics(timeoutContext(t, 20*time.Second))
+	if err != nil || m.Value("troupe_scrub_damage_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
+		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v", m.Value("troupe_scrub_damage_total"), m.Value("troupe_scrub_bytes_total"), err)
+	}
+
+	r.victim.Stop() // Shutdown flushes an SSTable.
+	r.victim.Restart()
+	c.WaitReady()
+	c.WaitInSync(rejoinTopic)
+	r.victim.ExpectCrash()
+	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
+	if code, out := r.victim.WaitExit(30 * time.Second); code == 0 {
+		t.Fatalf("exit code 0\n%s", out)
+	}
+	r.victim.Restart()
+	r.waitLogMatch("quarantined corrupt store")
+	r.waitRepaired()
+	r.waitStorageVerified()
+	c.WaitInSync(rejoinTopic)
+	cluster.Eventually(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
+		m, err := r.victim.Metrics(ctx)
+		if err == nil && m.Value("troupe_storage_set_aside") != 1 {
+			err = fmt.Errorf("%v stores", m.Value("troupe_storage_set_aside"))
+		}
+		return err
+	})
+}
