@@ -21,7 +21,7 @@ const metricsResource = kmsg.ConfigResourceTypeClientMetrics
 func subscriptionOverrides(t *testing.T, c Cluster, name string) string {
 	t.Helper()
 	var overrides []string
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(metricsResource, name)).Resources[0]
+	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, name)).Resources[0]
 	for _, tc := range got.Configs {
 		if tc.Source == kmsg.ConfigSourceClientMetricsConfig {
 			overrides = append(overrides, tc.Name+"="+*tc.Value)
@@ -88,7 +88,7 @@ func TestClientMetricsReplaceAndList(t *testing.T) {
 func TestClientMetricsRequireClusterACL(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Cluster })
-	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("DescribeConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 	r := kmsg.NewPtrAlterConfigsRequest()

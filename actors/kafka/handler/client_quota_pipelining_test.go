@@ -20,10 +20,10 @@ import (
 // elapsed.
 func TestProduceQuotaDelaysPipelinedRequests(t *testing.T) {
 	c := newCluster(t, map[string]string{"message.timestamp.type": "LogAppendTime"})
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
-	id, first, second := "greedy", batch.Build(values(1000)), batch.Build(values(1))
+	id, first, second := "greedy", batch.Build(newRecords(1000)), batch.Build(newRecords(1))
 	rate := math.Round(float64(len(first)) / 10.5) // The burst allowance is ten seconds of quota.
 	set, err := kadm.NewClient(c.Client).AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},

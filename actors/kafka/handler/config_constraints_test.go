@@ -22,7 +22,7 @@ func TestCompactionLagRangeValidation(t *testing.T) {
 			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 		}
 		r.Topics = append(r.Topics, topic)
-		return ask[*kmsg.CreateTopicsResponse](c, r).Topics[0].ErrorCode
+		return sendRequest[*kmsg.CreateTopicsResponse](c, r).Topics[0].ErrorCode
 	}
 	alter := func(name, value string, op kmsg.IncrementalAlterConfigOp) int16 {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -30,7 +30,7 @@ func TestCompactionLagRangeValidation(t *testing.T) {
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, c.topic
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
 		r.Resources = append(r.Resources, resource)
-		return ask[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode
+		return sendRequest[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode
 	}
 	replace := func(name, value string) int16 {
 		r, resource := kmsg.NewPtrAlterConfigsRequest(), kmsg.NewAlterConfigsRequestResource()
@@ -38,7 +38,7 @@ func TestCompactionLagRangeValidation(t *testing.T) {
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, c.topic
 		resource.Configs = append(resource.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: &value})
 		r.Resources = append(r.Resources, resource)
-		return ask[*kmsg.AlterConfigsResponse](c, r).Resources[0].ErrorCode
+		return sendRequest[*kmsg.AlterConfigsResponse](c, r).Resources[0].ErrorCode
 	}
 	bad := kerr.InvalidConfig.Code
 	for name, got := range map[string][2]int16{

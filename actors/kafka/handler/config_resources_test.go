@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// configsOf asks for the settings of resources of a kind.
-func configsOf(kind kmsg.ConfigResourceType, names ...string) *kmsg.DescribeConfigsRequest {
+// describeConfigsRequest returns a request for the settings of the named resources.
+func describeConfigsRequest(kind kmsg.ConfigResourceType, names ...string) *kmsg.DescribeConfigsRequest {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Version = 4
 	for _, name := range names {
@@ -22,9 +22,9 @@ func configsOf(kind kmsg.ConfigResourceType, names ...string) *kmsg.DescribeConf
 	return r
 }
 
-// Any name is one of a group with settings: the answer to a list of them would be hundreds of times
-// as large.
-func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
+// Any name is a valid group resource, so an unlimited response could be hundreds of times larger
+// than the request.
+func TestDescribeConfigsLimitsUnconfiguredGroups(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	value, names := "1", make([]string, 5000)
 	for i := range names {
@@ -33,7 +33,7 @@ func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
 	last := names[len(names)-1]
 	c.give(t, metadata.Command{AlterGroup: &metadata.AlterGroup{Group: last, Set: map[string]*string{"share.record.lock.duration.ms": &value}}})
 	described := 0
-	for _, r := range answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
+	for _, r := range answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
 		switch {
 		case len(r.Configs) > 0:
 			described++
@@ -42,42 +42,42 @@ func TestGroupsThatAreMadeUpAreDescribedUpToANumber(t *testing.T) {
 		}
 	}
 	if described != maxUnconfiguredResources+1 {
-		t.Errorf("%d groups are described", described)
+		t.Errorf("described %d groups, want maxUnconfiguredResources+1", described)
 	}
 }
 
-func TestANodeIsDescribedOnceHoweverItsNumberIsWritten(t *testing.T) {
+func TestDescribeConfigsDeduplicatesBrokerIDs(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
+	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
 	if len(got.Resources) != 2 {
-		t.Errorf("%d nodes are described", len(got.Resources))
+		t.Errorf("described %d brokers, want 2", len(got.Resources))
 	}
 }
 
-func TestAGroupNeedsANameToHaveSettings(t *testing.T) {
+func TestDescribeConfigsRejectsEmptyGroupName(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configsOf(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
+	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
 	if got.ErrorCode != kerr.InvalidRequest.Code || len(got.Configs) > 0 {
 		t.Errorf("%v", kerr.ErrorForCode(got.ErrorCode))
 	}
 }
 
-// Kafka takes an empty list of names for null.
-func TestNoNamesOfSettingsAreAllOfThem(t *testing.T) {
+// Kafka treats an empty name list as null.
+func TestDescribeConfigsEmptyNameListSelectsAll(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, kind := range []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig} {
-		r := configsOf(kind, "t")
+		r := describeConfigsRequest(kind, "t")
 		all := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs)
 		r.Resources[0].ConfigNames = []string{}
 		if n := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs); n != all || n == 0 {
-			t.Errorf("%s: %d settings of %d", kind, n, all)
+			t.Errorf("%s: got %d settings, want %d", kind, n, all)
 		}
 	}
 }
 
-// MirrorMaker removes whatever is default at its source, and that may be a setting of another
-// version of Kafka: the rest of the change counts all the same.
-func TestASettingThatIsNotKnownMayBeRemoved(t *testing.T) {
+// MirrorMaker deletes every setting that has its default value at the source, including settings
+// from other Kafka versions. The remaining changes must still apply.
+func TestAlterConfigsAllowsDeletingUnknownSetting(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	alter := func(kind kmsg.ConfigResourceType, known, value string, op kmsg.IncrementalAlterConfigOp) int16 {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -90,16 +90,16 @@ func TestASettingThatIsNotKnownMayBeRemoved(t *testing.T) {
 	}
 	for kind, known := range map[kmsg.ConfigResourceType]string{kmsg.ConfigResourceTypeTopic: "retention.ms", kmsg.ConfigResourceTypeGroupConfig: "streams.num.standby.replicas"} {
 		if code := alter(kind, known, "1", kmsg.IncrementalAlterConfigOpDelete); code != 0 {
-			t.Errorf("%s, removed: %v", kind, kerr.ErrorForCode(code))
+			t.Errorf("%s: deleting an unknown setting failed: %v", kind, kerr.ErrorForCode(code))
 		}
 		if code := alter(kind, known, "2", kmsg.IncrementalAlterConfigOpSet); code != kerr.InvalidConfig.Code {
-			t.Errorf("%s, set: %v", kind, kerr.ErrorForCode(code))
+			t.Errorf("%s: setting an unknown name: got %v, want INVALID_CONFIG", kind, kerr.ErrorForCode(code))
 		}
 	}
 	if got := c.Image().Topics["t"].Configs["retention.ms"]; got != "1" {
-		t.Errorf("retention.ms is %q", got)
+		t.Errorf("retention.ms = %q, want 1", got)
 	}
 	if got := c.Image().GroupConfigs["t"]["streams.num.standby.replicas"]; got != "1" {
-		t.Errorf("streams.num.standby.replicas is %q", got)
+		t.Errorf("streams.num.standby.replicas = %q, want 1", got)
 	}
 }

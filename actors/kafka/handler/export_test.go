@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Admit is what a batch of a producer meets between its header's check and its replica.
-func Admit(c Cluster, t *metadata.Topic, b batch.Batch) *protocol.Error {
+// ValidateBatch runs the Produce checks that follow header validation, for use in benchmarks.
+func ValidateBatch(c Cluster, t *metadata.Topic, b batch.Batch) *protocol.Error {
 	d := newBatchValidator(c, t)
 	_, err := d.validate(b)
 	if t.Settings().MinInSync > 1 {

@@ -9,24 +9,24 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-// Who fetches as a broker needs the right of one, whatever it may do to topics.
+// A follower fetch requires ClusterAction, regardless of topic permissions.
 func TestFollowersNeedClusterAction(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	for version, as := range map[int16]func(r *kmsg.FetchRequest, id int32){
+	for version, setReplicaID := range map[int16]func(r *kmsg.FetchRequest, id int32){
 		12: func(r *kmsg.FetchRequest, id int32) { r.ReplicaID = id },
 		15: func(r *kmsg.FetchRequest, id int32) { r.ReplicaState.ID = id },
 	} {
 		for _, broker := range []bool{false, true} {
-			for _, may := range []Permission{readOnTopic, clusterActionOnCluster} {
-				c.authorizer = allowing(func(r Permission) bool { return r == may })
+			for _, granted := range []Permission{readOnTopic, clusterActionOnCluster} {
+				c.authorizer = allowing(func(r Permission) bool { return r == granted })
 				r := kmsg.NewPtrFetchRequest()
 				if r.Version = version; broker {
-					as(r, 2)
+					setReplicaID(r, 2)
 				}
 				f := &fetchState{request: r, call: &Call{Request: &server.Request{}, Cluster: c}}
 				got, err := f.authorizedTopic(c.Image(), fetchKey{topic: "t", id: c.Image().Topics["t"].ID})
-				if want := (may.Operation == authz.ClusterAction) == broker; (got != nil) != want || (err == errTopicDenied) == want {
-					t.Errorf("version %d as a broker (%v) with %v: %v, %v", version, broker, may, got, err)
+				if want := (granted.Operation == authz.ClusterAction) == broker; (got != nil) != want || (err == errTopicDenied) == want {
+					t.Errorf("version %d, follower=%v, granted %v: unexpected result %v, %v", version, broker, granted, got, err)
 				}
 			}
 		}

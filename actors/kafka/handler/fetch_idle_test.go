@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 )
 
-// idle has a connection fetch so many partitions in which nothing happens, and returns what tells
-// how long that took.
-func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int, limit time.Duration) <-chan time.Duration {
+// startIdleFetch starts a fetch of partitions that receive no records. The returned channel
+// receives its duration.
+func startIdleFetch(c Cluster, s *fetchSessions, connection chan struct{}, partitions int, limit time.Duration) <-chan time.Duration {
 	request, session := kmsg.NewPtrFetchRequest(), newFetchSession()
 	request.Version, request.MaxWaitMillis = 12, int32(limit.Milliseconds())
 	call := &Call{Cluster: c, Request: &server.Request{Connection: &server.Connection{Closed: connection}}, pending: server.NewPending()}
@@ -20,43 +20,42 @@ func idle(c Cluster, s *fetchSessions, connection chan struct{}, partitions int,
 		call: call, request: request, sessions: s, session: session, epoch: session.epoch, cancel: session.cancel, partitions: partitions, bytes: int64(partitions) * readBytes,
 		shortfall: fetchShortfall{missing: 1},
 	}
-	start, took := time.Now(), make(chan time.Duration, 1)
+	start, elapsed := time.Now(), make(chan time.Duration, 1)
 	s.counters.Acquire(inflight.Fetches, 1)
 	s.waiters.register(f)
 	go func() {
 		f.wait()
-		took <- time.Since(start)
+		elapsed <- time.Since(start)
 	}()
-	return took
+	return elapsed
 }
 
-// Whose fetches take the memory that there is for those that wait has them end early, and nobody
-// else's do.
-func TestWhoFillsTheRoomForFetchesMakesIt(t *testing.T) {
+// At the memory limit, only the connection with the highest usage has its fetches evicted.
+func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 	const forever, wait = time.Hour, 500 * time.Millisecond
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Counters{})
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	greedy, modest := make(chan struct{}), make(chan struct{})
 	var filling []<-chan time.Duration
 	for range 4 {
-		filling = append(filling, idle(c, s, greedy, s.maxPartitionsPerFetch()*2/3, forever))
+		filling = append(filling, startIdleFetch(c, s, greedy, s.maxPartitionsPerFetch()*2/3, forever))
 	}
-	if took := <-idle(c, s, modest, 10, wait); took < wait {
-		t.Errorf("a fetch that may wait for %s is answered after %s because of others", wait, took)
+	if elapsed := <-startIdleFetch(c, s, modest, 10, wait); elapsed < wait {
+		t.Errorf("small fetch with a max wait of %s was evicted after %s", wait, elapsed)
 	}
 	select {
-	case took := <-filling[0]:
-		if took < minEvictedFetchDuration {
-			t.Errorf("who has too many fetches is answered after %s: its client asks again at once", took)
+	case elapsed := <-filling[0]:
+		if elapsed < minEvictedFetchDuration {
+			t.Errorf("evicted fetch returned after %s, want at least minEvictedFetchDuration", elapsed)
 		}
 	case <-time.After(20 * time.Second):
-		t.Error("who has too many fetches keeps all of them")
+		t.Error("no fetch of the largest connection was evicted")
 	}
 	close(greedy)
-	for _, took := range filling[1:] {
-		<-took
+	for _, elapsed := range filling[1:] {
+		<-elapsed
 	}
 	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.bytes != 0 || len(s.waiters.byConnection) != 0 {
-		t.Errorf("all are answered, and %d connections have %d bytes; the ledger has %s", len(s.waiters.byConnection), s.waiters.bytes, open)
+		t.Errorf("after all fetches completed, %d connections still hold %d bytes; in-flight counters: %s", len(s.waiters.byConnection), s.waiters.bytes, open)
 	}
 }

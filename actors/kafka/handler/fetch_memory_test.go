@@ -6,17 +6,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A fetch that found no room once waits for news when room is not what it lacks any more: what told
-// it of the room is closed, and would wake it at once, again and again.
-func TestAFetchThatWaitsForNewsIsNotWokenByRoom(t *testing.T) {
-	later := make(chan struct{})
-	close(later)
+// A fetch that waited for memory must discard the closed channel before it waits for records, or it
+// would busy-loop.
+func TestFetchClearsStaleMemorySignal(t *testing.T) {
+	signal := make(chan struct{})
+	close(signal)
 	f := &fetchState{
 		call: &Call{Cluster: newFakeCluster(t, 3)}, request: kmsg.NewPtrFetchRequest(), session: newFetchSession(),
-		partitions: 1, shortfall: fetchShortfall{missing: 1}, memoryAvailable: later,
+		partitions: 1, shortfall: fetchShortfall{missing: 1}, memoryAvailable: signal,
 	}
 	f.epoch = f.session.epoch
-	if answer := f.tryComplete(false); answer != nil || f.memoryAvailable != nil {
-		t.Errorf("it is answered with %v, and waits for room: %v", answer, f.memoryAvailable != nil)
+	if response := f.tryComplete(false); response != nil || f.memoryAvailable != nil {
+		t.Errorf("got response %v, waiting for memory %v; want nil, false", response, f.memoryAvailable != nil)
 	}
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// TestASecondFetchOfASessionEndsTheFirst: while a fetch waits for records that never come, the next
-// one of its session is answered, and what comes after it on the connection is read.
-func TestASecondFetchOfASessionEndsTheFirst(t *testing.T) {
+// A session's next fetch is served while the previous fetch is waiting. It cancels that fetch,
+// which unblocks its connection.
+func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	dial := func() net.Conn {
@@ -40,56 +40,56 @@ func TestASecondFetchOfASessionEndsTheFirst(t *testing.T) {
 			topic.Partitions = append(topic.Partitions, partition)
 			r.Topics = append(r.Topics, topic)
 		}
-		answer := make(chan *kmsg.FetchResponse, 1)
+		response := make(chan *kmsg.FetchResponse, 1)
 		go func() {
 			body, err := exchange(conn, r, epoch)
 			got := r.ResponseKind().(*kmsg.FetchResponse)
 			if err != nil || got.ReadFrom(body) != nil {
 				t.Errorf("the fetch at epoch %d: %v", epoch, err)
 			}
-			answer <- got
+			response <- got
 		}()
-		return answer
+		return response
 	}
 	one, two := dial(), dial()
 	id := (<-fetch(one, 0, 0, 0)).SessionID
 	first := fetch(one, id, 1, time.Hour)
 	var second *kmsg.FetchResponse
-	// until the first has arrived
+	// Retry until the first fetch has advanced the epoch.
 	for second == nil || second.ErrorCode == kerr.InvalidFetchSessionEpoch.Code {
 		if second = <-fetch(two, id, 2, 0); t.Failed() {
 			t.FailNow()
 		}
 	}
 	if second.ErrorCode != 0 {
-		t.Errorf("the second: %v", kerr.ErrorForCode(second.ErrorCode))
+		t.Errorf("second fetch failed: %v", kerr.ErrorForCode(second.ErrorCode))
 	}
 	if got := <-first; got.ErrorCode != kerr.InvalidFetchSessionEpoch.Code {
-		t.Errorf("the first, after the second: %v", kerr.ErrorForCode(got.ErrorCode))
+		t.Errorf("superseded fetch: got %v, want INVALID_FETCH_SESSION_EPOCH", kerr.ErrorForCode(got.ErrorCode))
 	}
 	two.Close()
-	// the connection that used the session last is gone
+	// The connection that owns the session is now closed.
 	for end := time.Now().Add(20 * time.Second); ; {
 		if r := <-fetch(one, id, 3, 0); r.ErrorCode == kerr.FetchSessionIDNotFound.Code {
 			return
 		} else if r.ErrorCode == 0 {
-			t.Log("the session was used again before its connection was seen to end")
+			t.Log("the session was reused before the broker detected the disconnect")
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatal("the session is still there 20 s after its connection")
+			t.Fatal("session still exists 20 s after its connection closed")
 		}
 	}
 }
 
-// reach is a fetch from an offset on, and how long it waits for records.
-type reach struct {
+// fetchSpec is the offset and maximum wait time of a fetch.
+type fetchSpec struct {
 	offset int64
 	wait   time.Duration
 }
 
-// pipeline writes fetches to a connection of their own, one behind the other.
-func (c *cluster) pipeline(all ...reach) (conn net.Conn, requests []*kmsg.FetchRequest) {
+// pipelineFetches writes the fetches to a new connection without reading the responses.
+func (c *cluster) pipelineFetches(all ...fetchSpec) (conn net.Conn, requests []*kmsg.FetchRequest) {
 	c.Helper()
 	conn, err := net.Dial("tcp", c.address)
 	if err != nil {
@@ -111,15 +111,15 @@ func (c *cluster) pipeline(all ...reach) (conn net.Conn, requests []*kmsg.FetchR
 	return conn, requests
 }
 
-// TestAFetchBehindAnotherBringsRecords: a fetch that has no time to wait comes while another one of
-// its connection waits. It is answered after that, and then with the records that there are.
-func TestAFetchBehindAnotherBringsRecords(t *testing.T) {
+// A fetch with no wait time that is queued after a waiting fetch still returns the available
+// records.
+func TestPipelinedFetchReturnsRecords(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
-	// the first is at the end
-	conn, requests := c.pipeline(reach{1, 300 * time.Millisecond}, reach{0, 0})
+	// The first fetch waits at the log end.
+	conn, requests := c.pipelineFetches(fetchSpec{1, 300 * time.Millisecond}, fetchSpec{0, 0})
 	for i, r := range requests {
 		head := make([]byte, 8)
 		if _, err := io.ReadFull(conn, head); err != nil {
@@ -134,44 +134,43 @@ func TestAFetchBehindAnotherBringsRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n := len(got.Topics[0].Partitions[0].RecordBatches); (n > 0) != (i == 1) {
-			t.Errorf("answer %d has %d bytes of records", i, n)
+			t.Errorf("response %d has %d record bytes, want records only in response 1", i, n)
 		}
 	}
 }
 
-// TestFetchesOfAClientThatIsGoneEnd: a client asks for records many times over and leaves before
-// the first answer. What waits behind that one never gets its turn, and ends all the same.
-func TestFetchesOfAClientThatIsGoneEnd(t *testing.T) {
+// Pipelined fetches complete when the client disconnects, although their responses never reach the
+// head of the queue.
+func TestPipelinedFetchesEndOnDisconnect(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
-	conn, _ := c.pipeline(slices.Repeat([]reach{{1, time.Hour}}, 10)...)
+	conn, _ := c.pipelineFetches(slices.Repeat([]fetchSpec{{1, time.Hour}}, 10)...)
 	for c.node.Status().InFlight["fetches"] < 10 {
 		if c.ctx.Err() != nil {
-			t.Fatalf("10 fetches do not wait: %v", c.node.Status().InFlight)
+			t.Fatalf("timed out waiting for 10 in-flight fetches: %v", c.node.Status().InFlight)
 		}
 		<-time.After(time.Millisecond)
 	}
 	conn.Close()
-	balanced(t, c.node)
+	assertNothingInFlight(t, c.node)
 }
 
-// TestAFetchEndsWithItsTopic: nothing more comes of a topic that is deleted, and who waits for it
-// hears so at once.
-func TestAFetchEndsWithItsTopic(t *testing.T) {
+// A waiting fetch returns immediately when its topic is deleted.
+func TestFetchEndsOnTopicDeletion(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	r, topic, partition := c.fetchRequest(11, 1)
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics, r.MaxWaitMillis = append(r.Topics, topic), int32(time.Hour.Milliseconds())
-	answer := make(chan *kmsg.FetchResponse, 1)
+	response := make(chan *kmsg.FetchResponse, 1)
 	go func() {
-		defer close(answer)
-		if got, err := c.Broker(1).Request(c.ctx, fixed{r, 11}); err == nil {
-			answer <- got.(*kmsg.FetchResponse)
+		defer close(response)
+		if got, err := c.Broker(1).Request(c.ctx, fixedVersionRequest{r, 11}); err == nil {
+			response <- got.(*kmsg.FetchResponse)
 		}
 	}()
 	for c.node.Status().InFlight["fetches"] == 0 {
@@ -180,9 +179,9 @@ func TestAFetchEndsWithItsTopic(t *testing.T) {
 	if _, err := kadm.NewClient(c.Client).DeleteTopic(c.ctx, c.topic); err != nil {
 		t.Fatal(err)
 	}
-	got := <-answer
+	got := <-response
 	if got == nil {
-		t.Fatal("there is no answer before the client's time is up")
+		t.Fatal("no fetch response before the client timeout")
 	}
 	if code := got.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("%v", kerr.ErrorForCode(code))

@@ -16,23 +16,22 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// heeding is a coordinator that says when it was told something.
-type heeding struct {
-	one
-	when chan struct{}
+// notifyingGroups signals a channel after each command.
+type notifyingGroups struct {
+	singleCoordinator
+	executed chan struct{}
 }
 
-func (s heeding) Do(id string, do Command, failed func(*protocol.Error)) {
-	s.one.Do(id, do, failed)
-	s.when <- struct{}{}
+func (s notifyingGroups) Do(id string, do Command, failed func(*protocol.Error)) {
+	s.singleCoordinator.Do(id, do, failed)
+	s.executed <- struct{}{}
 }
 
-// A process that dies closes its connections: the session of the member that was heard last by one
-// ends sooner then, and nobody else's.
-func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
+// Closing a connection shortens only the session of the member that last sent a heartbeat on it.
+func TestDisconnectShortensMemberSession(t *testing.T) {
 	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
 	topics := func(string) ([16]byte, int) { return [16]byte{1}, 2 }
-	closed, coordinator := make(chan struct{}), heeding{one{core: coord}, make(chan struct{})}
+	closed, coordinator := make(chan struct{}), notifyingGroups{singleCoordinator{coord: coord}, make(chan struct{})}
 	connection := &server.Connection{ID: 7, Closed: closed, Values: map[string]any{}}
 	c := &Call{Cluster: waitingRoom{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
 	for _, id := range []string{"stays", "dies"} {
@@ -40,34 +39,34 @@ func TestAMemberIsMissedWhenItsConnectionIsGone(t *testing.T) {
 		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.RequestContext{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
 			if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 0 {
-				t.Fatalf("%s is refused: %d", id, code)
+				t.Fatalf("heartbeat of %s failed with error code %d", id, code)
 			}
 		})
 		coord.Committed(1, len(coord.TakeWrites()))
 	}
-	at := GroupHandle{id: "g", groups: coordinator}
+	handle := GroupHandle{id: "g", groups: coordinator}
 	for _, id := range []string{"stays", "dies", "dies"} {
-		c.trackMemberConnection(connectedMember{at, id, 2000})
+		c.trackMemberConnection(connectedMember{handle, id, 2000})
 	}
 	if next := coord.NextDeadline(); next != 45_001 {
-		t.Fatalf("all are there, and something is due at %d", next)
+		t.Fatalf("deadline before disconnect = %d, want 45001", next)
 	}
 	close(closed)
-	<-coordinator.when
+	<-coordinator.executed
 	if next := coord.NextDeadline(); next != 15_001 {
-		t.Errorf("the connection is gone, and its member is missed at %d", next)
+		t.Errorf("deadline after disconnect = %d, want 15001", next)
 	}
 }
 
-// Names are kept for as long as the connection is open, and have been checked by nobody else yet.
-func TestNoConnectionKeepsNamesThatNobodyCanHave(t *testing.T) {
-	closed, elsewhere := make(chan struct{}), one{refused: protocol.Errorf(kerr.NotCoordinator, "no")}
+// The IDs are retained until the connection closes, and the coordinator has not validated them yet.
+func TestConnectionDoesNotRetainInvalidMemberIDs(t *testing.T) {
+	closed, elsewhere := make(chan struct{}), singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
 	defer close(closed)
 	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
 	long := strings.Repeat("x", 1<<20)
-	for _, who := range []connectedMember{{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000}} {
-		if c.trackMemberConnection(who); len(c.Connection.Values) != 0 {
-			t.Errorf("a group of %d bytes and a member of %d are remembered", len(who.group.id), len(who.member))
+	for _, m := range []connectedMember{{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000}} {
+		if c.trackMemberConnection(m); len(c.Connection.Values) != 0 {
+			t.Errorf("connection retains a %d-byte group ID and a %d-byte member ID", len(m.group.id), len(m.member))
 		}
 	}
 }

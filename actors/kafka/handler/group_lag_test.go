@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// lag is what is observed of the lag of a group in the topic.
-func (c *cluster) lag(group string) *node.PartitionLag {
+// groupLag returns the group's lag in the test topic, or nil if it is not yet reported.
+func (c *cluster) groupLag(group string) *node.PartitionLag {
 	for _, g := range c.node.Observe(c.ctx).Groups {
 		if g.Group == group && len(g.Lags) == 1 {
 			return &g.Lags[0]
@@ -21,10 +21,10 @@ func (c *cluster) lag(group string) *node.PartitionLag {
 	return nil
 }
 
-// Records that were deleted before a group read them are no lag, neither in number nor in time.
-func TestDeletedRecordsAreNoLag(t *testing.T) {
+// Records deleted before the group reads them count toward neither offset lag nor time lag.
+func TestGroupLagExcludesDeletedRecords(t *testing.T) {
 	c := newCluster(t, nil)
-	records := values(10)
+	records := newRecords(10)
 	for i := range records {
 		records[i].Timestamp -= int64(10-i) * 3_600_000 // the first is ten hours old
 	}
@@ -32,23 +32,23 @@ func TestDeletedRecordsAreNoLag(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.Version, find.CoordinatorKey = 2, "g" // has __consumer_offsets made
-	for ask[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 {
+	find.Version, find.CoordinatorKey = 2, "g" // Creates __consumer_offsets.
+	for sendRequest[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 {
 	}
 	for code := int16(1); code != 0; {
 		if c.ctx.Err() != nil {
-			t.Fatalf("an offset is not committed: error %d", code)
+			t.Fatalf("timed out committing an offset: error code %d", code)
 		}
 		r, topic := kmsg.NewPtrOffsetCommitRequest(), kmsg.NewOffsetCommitRequestTopic()
 		r.Version, r.Group, r.Generation, topic.Topic = 7, "g", -1, c.topic
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Offset: 3, LeaderEpoch: -1})
 		r.Topics = append(r.Topics, topic)
-		code = ask[*kmsg.OffsetCommitResponse](c, r).Topics[0].Partitions[0].ErrorCode
+		code = sendRequest[*kmsg.OffsetCommitResponse](c, r).Topics[0].Partitions[0].ErrorCode
 	}
 	for _, want := range []struct{ trim, records, hours int64 }{{2, 7, 7}, {8, 2, 2}, {10, 0, 0}} {
-		c.trim(want.trim, want.trim, 0)
-		lag := c.lag("g")
-		for ; lag == nil && c.ctx.Err() == nil; lag = c.lag("g") {
+		c.checkDeleteRecords(want.trim, want.trim, 0)
+		lag := c.groupLag("g")
+		for ; lag == nil && c.ctx.Err() == nil; lag = c.groupLag("g") {
 		}
 		if lag == nil || lag.Records != want.records || int64(lag.TimeLag.Hours()) != want.hours {
 			t.Errorf("trimmed to %d: %+v, want %d records of %d hours", want.trim, lag, want.records, want.hours)

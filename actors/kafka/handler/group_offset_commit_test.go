@@ -12,27 +12,27 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// one coordinates all groups, or refuses to.
-type one struct {
+// singleCoordinator runs all group commands on coord, or rejects them if err is set.
+type singleCoordinator struct {
 	Groups
-	core    *group.Coordinator
-	refused *protocol.Error
+	coord *group.Coordinator
+	err   *protocol.Error
 }
 
-func (o one) Do(_ string, do Command, failed func(*protocol.Error)) {
-	if o.refused != nil {
-		failed(o.refused)
+func (o singleCoordinator) Do(_ string, do Command, failed func(*protocol.Error)) {
+	if o.err != nil {
+		failed(o.err)
 		return
 	}
-	do(1, o.core)
-	o.core.Committed(1, len(o.core.TakeWrites()))
+	do(1, o.coord)
+	o.coord.Committed(1, len(o.coord.TakeWrites()))
 }
 
-func (o one) DoLinearizable(id string, do Command, failed func(*protocol.Error)) {
+func (o singleCoordinator) DoLinearizable(id string, do Command, failed func(*protocol.Error)) {
 	o.Do(id, do, failed)
 }
 
-// A topic whose id nobody knows is told apart from a partition that its topic does not have.
+// An unknown topic ID and an unknown partition return different errors.
 func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 	topic := &metadata.Topic{Name: "t", ID: metadata.TopicID{1}, Partitions: make([]*metadata.Partition, 2)}
 	cluster := &fakeCluster{machine: metadata.NewMachine()}
@@ -42,9 +42,9 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 	for name, c := range map[string]struct {
 		group   string
 		refused *protocol.Error
-		want    [3]*kerr.Error // the partition, one too many, the unknown topic
+		want    [3]*kerr.Error // valid partition, unknown partition, unknown topic ID
 	}{
-		"any client":          {"g", nil, [3]*kerr.Error{nil, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}},
+		"valid group":         {"g", nil, [3]*kerr.Error{nil, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}},
 		"no group":            {"", nil, [3]*kerr.Error{kerr.InvalidGroupID, kerr.InvalidGroupID, kerr.UnknownTopicID}},
 		"not the coordinator": {"g", protocol.Errorf(kerr.NotCoordinator, "no"), [3]*kerr.Error{kerr.NotCoordinator, kerr.NotCoordinator, kerr.UnknownTopicID}},
 	} {
@@ -61,13 +61,13 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 			r.Topics = append(r.Topics, requested)
 		}
 		got := answer[*kmsg.OffsetCommitResponse](t, cluster, func(call *Call) {
-			call.groups = one{core: coord, refused: c.refused}
+			call.groups = singleCoordinator{coord: coord, err: c.refused}
 			offsetCommit(call)
 		}, r)
 		known, unknown := got.Topics[0].Partitions, got.Topics[1].Partitions
-		for at, code := range []int16{known[0].ErrorCode, known[1].ErrorCode, unknown[0].ErrorCode} {
-			if err := kerr.TypedErrorForCode(code); err != c.want[at] {
-				t.Errorf("%s: %v, want %v", name, err, c.want[at])
+		for i, code := range []int16{known[0].ErrorCode, known[1].ErrorCode, unknown[0].ErrorCode} {
+			if err := kerr.TypedErrorForCode(code); err != c.want[i] {
+				t.Errorf("%s: %v, want %v", name, err, c.want[i])
 			}
 		}
 		if unknown[0].ErrorCode != unknown[1].ErrorCode {
@@ -76,15 +76,15 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 	}
 }
 
-// The first versions have no place for a group's error: each partition has it. Were there none, a
-// consumer would begin at the end of its partitions.
-func TestAnOldClientIsToldThatItsGroupIsElsewhere(t *testing.T) {
+// Version 1 has no top-level error code, so each partition must carry the group error. Otherwise
+// the consumer would reset its offsets.
+func TestOffsetFetchLegacyGroupError(t *testing.T) {
 	for version := int16(1); version < 8; version++ {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, r.Group = version, "g"
 		r.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 3}}}
 		got := answer[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()}, func(call *Call) {
-			call.groups = one{refused: protocol.Errorf(kerr.NotCoordinator, "no")}
+			call.groups = singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
 			offsetFetch(call)
 		}, r)
 		if version >= 2 {

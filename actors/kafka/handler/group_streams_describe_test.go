@@ -10,16 +10,16 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// A description names topics that its topology does not, as those that are only written to.
-func TestADescriptionIsForWhoMayKnowOfItsTopics(t *testing.T) {
+// A description can contain topics that the topology does not list, such as sink topics.
+func TestTopologyDescriptionRequiresTopicDescribe(t *testing.T) {
 	d := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}}}
-	for _, may := range []bool{true, false} {
+	for _, allowed := range []bool{true, false} {
 		c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
-		c.authorizer = allowing(func(r Permission) bool { return may || r.Kind != authz.Topic })
+		c.authorizer = allowing(func(r Permission) bool { return allowed || r.Kind != authz.Topic })
 		var out kmsg.StreamsGroupDescribeResponseGroup
 		err := (&Call{Request: &server.Request{}, Cluster: c}).addTopologyDescription(&out, d)
-		if (err == nil) != may || (out.TopologyDescription != nil) != may {
-			t.Errorf("who may: %t, is told %v and %+v", may, err, out.TopologyDescription)
+		if (err == nil) != allowed || (out.TopologyDescription != nil) != allowed {
+			t.Errorf("allowed=%t: unexpected error %v or description %+v", allowed, err, out.TopologyDescription)
 		}
 	}
 }

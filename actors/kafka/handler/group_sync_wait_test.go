@@ -17,18 +17,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// syncs takes SyncGroup requests, and answers all others at once.
-type syncs struct {
+// syncGroupHandler serves SyncGroup requests, and returns an empty response to all other requests.
+type syncGroupHandler struct {
 	server.Handler
-	mu     sync.Mutex
-	groups one
-	taken  int
+	mu      sync.Mutex
+	groups  singleCoordinator
+	handled int
 }
 
-func (*syncs) Supports(int16, int16) bool { return true }
-func (*syncs) IsLongPoll(int16) bool      { return false }
+func (*syncGroupHandler) Supports(int16, int16) bool { return true }
+func (*syncGroupHandler) IsLongPoll(int16) bool      { return false }
 
-func (s *syncs) Handle(r *server.Request, p *server.Pending) {
+func (s *syncGroupHandler) Handle(r *server.Request, p *server.Pending) {
 	if _, ok := r.Body.(*kmsg.SyncGroupRequest); !ok {
 		p.Resolve(r.Body.ResponseKind())
 		return
@@ -36,20 +36,21 @@ func (s *syncs) Handle(r *server.Request, p *server.Pending) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	syncGroup(&Call{Request: r, Cluster: &fakeCluster{}, groups: s.groups, pending: p})
-	s.taken++
+	s.handled++
 }
 
-func (s *syncs) took() int {
+func (s *syncGroupHandler) handledCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.taken
+	return s.handled
 }
 
-// follower makes a group of two and returns what the one sends that does not lead.
-func follower(coord *group.Coordinator, id string) *kmsg.SyncGroupRequest {
-	join := func(who string) *kmsg.JoinGroupResponse {
+// newFollowerSyncRequest creates a group with two members and returns the non-leader's SyncGroup
+// request.
+func newFollowerSyncRequest(coord *group.Coordinator, id string) *kmsg.SyncGroupRequest {
+	join := func(memberID string) *kmsg.JoinGroupResponse {
 		r, out := kmsg.NewPtrJoinGroupRequest(), &kmsg.JoinGroupResponse{}
-		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 3, id, who, 60_000, "consumer"
+		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 3, id, memberID, 60_000, "consumer"
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 		coord.Classic.Join(1, member.Client{}, r, func(r kmsg.Response) { *out = *r.(*kmsg.JoinGroupResponse) })
 		return out
@@ -61,20 +62,20 @@ func follower(coord *group.Coordinator, id string) *kmsg.SyncGroupRequest {
 	return r
 }
 
-// Who waits for its group keeps nobody from sending, though what it sent was large.
-func TestWhoWaitsForItsGroupLeavesTheMemoryToOthers(t *testing.T) {
-	const room = 1 << 20
+// Large SyncGroup requests that wait for the group leader must not block other requests.
+func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
+	const memoryLimit = 1 << 20
 	ids := 0
 	coord := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string { ids++; return fmt.Sprint(ids) })
-	members := &syncs{groups: one{core: coord}}
+	members := &syncGroupHandler{groups: singleCoordinator{coord: coord}}
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: members,
-		Logger: slog.New(slog.DiscardHandler), InFlightBytes: room, CloseGrace: time.Millisecond,
+		Logger: slog.New(slog.DiscardHandler), InFlightBytes: memoryLimit, CloseGrace: time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests := []kmsg.Request{follower(coord, "a"), follower(coord, "b")}
+	requests := []kmsg.Request{newFollowerSyncRequest(coord, "a"), newFollowerSyncRequest(coord, "b")}
 	s.Start()
 	defer s.Close()
 	send := func(r kmsg.Request, version int16) net.Conn {
@@ -91,19 +92,19 @@ func TestWhoWaitsForItsGroupLeavesTheMemoryToOthers(t *testing.T) {
 		return c
 	}
 	for i, r := range requests {
-		r.(*kmsg.SyncGroupRequest).GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, room)}}
+		r.(*kmsg.SyncGroupRequest).GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, memoryLimit)}}
 		send(r, 2)
-		for end := time.Now().Add(20 * time.Second); members.took() <= i; <-time.After(time.Millisecond) {
+		for end := time.Now().Add(20 * time.Second); members.handledCount() <= i; <-time.After(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatalf("of the requests that wait for groups %d are taken", i)
+				t.Fatalf("timed out after %d SyncGroup requests were handled", i)
 			}
 		}
 	}
 	produce, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	partition.Records = make([]byte, room)
+	partition.Records = make([]byte, memoryLimit)
 	topic.Partitions = append(topic.Partitions, partition)
 	produce.Topics = append(produce.Topics, topic)
 	if _, err := io.ReadFull(send(produce, 9), make([]byte, 8)); err != nil {
-		t.Errorf("records are not taken while members wait: %v", err)
+		t.Errorf("Produce failed while SyncGroup requests were waiting: %v", err)
 	}
 }

@@ -16,34 +16,33 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
-// A topic cannot be promised larger batches than the store takes, and one batch of the largest size
-// goes through.
-func TestTheLargestBatch(t *testing.T) {
+// max.message.bytes cannot exceed the storage limit, and a batch of exactly that size is accepted.
+func TestProduceMaxBatchSize(t *testing.T) {
 	c := newCluster(t, map[string]string{"max.message.bytes": "33554408"})
 	for _, size := range []string{"33554409", "100000000", "2147483647"} {
-		if got := c.alter("max.message.bytes", size); got != kerr.InvalidConfig {
-			t.Errorf("max.message.bytes of %s: %v", size, got)
+		if got := c.setTopicConfig("max.message.bytes", size); got != kerr.InvalidConfig {
+			t.Errorf("max.message.bytes=%s: got %v, want INVALID_CONFIG", size, got)
 		}
 	}
-	one := len(batch.Build([]batch.Record{{Value: make([]byte, 1<<24)}})) - 1<<24
-	b := batch.Build([]batch.Record{{Timestamp: 1, Value: make([]byte, partition.MaxBatchBytes-one)}})
+	overhead := len(batch.Build([]batch.Record{{Value: make([]byte, 1<<24)}})) - 1<<24
+	b := batch.Build([]batch.Record{{Timestamp: 1, Value: make([]byte, partition.MaxBatchBytes-overhead)}})
 	if len(b) != partition.MaxBatchBytes {
-		t.Fatalf("%d bytes", len(b))
+		t.Fatalf("batch is %d bytes, want MaxBatchBytes", len(b))
 	}
 	if got := c.produce(9, -1, b); got.ErrorCode != 0 {
-		t.Fatalf("the largest batch: %+v", got)
+		t.Fatalf("maximum-size batch was rejected: %+v", got)
 	}
-	larger := batch.Build([]batch.Record{{Timestamp: 1, Value: make([]byte, partition.MaxBatchBytes-one+1)}})
+	larger := batch.Build([]batch.Record{{Timestamp: 1, Value: make([]byte, partition.MaxBatchBytes-overhead+1)}})
 	if got := c.produce(9, -1, larger); got.ErrorCode != kerr.MessageTooLarge.Code {
-		t.Fatalf("a larger one: %+v", got)
+		t.Fatalf("oversized batch: got %+v, want MESSAGE_TOO_LARGE", got)
 	}
-	if got := c.produce(9, -1, batch.Build(values(1))); got.ErrorCode != 0 || got.BaseOffset != 1 {
-		t.Fatalf("after them: %+v", got)
+	if got := c.produce(9, -1, batch.Build(newRecords(1))); got.ErrorCode != 0 || got.BaseOffset != 1 {
+		t.Fatalf("next batch: got %+v, want offset 1", got)
 	}
 }
 
-// alter sets a setting of the topic.
-func (c *cluster) alter(name, value string) *kerr.Error {
+// setTopicConfig changes one setting of the test topic.
+func (c *cluster) setTopicConfig(name, value string) *kerr.Error {
 	c.Helper()
 	r, resource, config := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	r.Version = 1
@@ -51,15 +50,16 @@ func (c *cluster) alter(name, value string) *kerr.Error {
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, c.topic
 	resource.Configs = append(resource.Configs, config)
 	r.Resources = append(r.Resources, resource)
-	return kerr.TypedErrorForCode(ask[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode)
+	return kerr.TypedErrorForCode(sendRequest[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode)
 }
 
-// A setting that would make an entry larger than the store takes is refused, and the node goes on.
-func TestAChangeTooLargeForTheMetadataIsRefused(t *testing.T) {
+// A setting whose metadata entry would exceed the storage limit is rejected, and the node remains
+// available.
+func TestAlterConfigsRejectsOversizedValue(t *testing.T) {
 	c := newCluster(t, nil)
-	// six bytes each as JSON
-	if got := c.alter("follower.replication.throttled.replicas", strings.Repeat("\x01", 7<<20)); got != kerr.InvalidConfig {
-		t.Errorf("7 MiB of a setting: %v", got)
+	// Each byte expands to six in JSON.
+	if got := c.setTopicConfig("follower.replication.throttled.replicas", strings.Repeat("\x01", 7<<20)); got != kerr.InvalidConfig {
+		t.Errorf("7 MiB value: got %v, want INVALID_CONFIG", got)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()

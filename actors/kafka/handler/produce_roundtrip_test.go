@@ -1,8 +1,7 @@
 //go:build !race
 
-// These tests run a whole node in the process. protoactor sets grpc's logger each time a remote
-// starts, and a node starts two, while grpc reads it unguarded: under the race detector every one
-// of them would fail over that.
+// These tests run a full node in-process and are excluded from race builds. Each of the node's two
+// protoactor remotes sets the gRPC logger, which gRPC reads without synchronization.
 
 package handler_test
 
@@ -24,8 +23,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// start runs a cluster of one node and returns it and its address.
-func start(t testing.TB) (*node.Node, string) {
+// startNode starts a single-node cluster and returns the node and its Kafka address.
+func startNode(t testing.TB) (*node.Node, string) {
 	t.Helper()
 	const anywhere = "127.0.0.1:0"
 	level := &slog.LevelVar{}
@@ -44,7 +43,7 @@ func start(t testing.TB) (*node.Node, string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Stop() })
-	t.Cleanup(func() { balanced(t, n) })
+	t.Cleanup(func() { assertNothingInFlight(t, n) })
 	select {
 	case <-n.Ready():
 	case <-time.After(20 * time.Second):
@@ -53,16 +52,16 @@ func start(t testing.TB) (*node.Node, string) {
 	return n, n.Addresses().Listeners[0].Listen
 }
 
-// balanced sees that nothing is in flight on a node whose clients are gone.
-func balanced(t testing.TB, n *node.Node) {
+// assertNothingInFlight waits up to 20 s for the node's in-flight counters to reach zero.
+func assertNothingInFlight(t testing.TB, n *node.Node) {
 	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Outstanding() != "" && !t.Failed(); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Errorf("no client is left, and the ledger has %s", n.Status().InFlight.Outstanding())
+			t.Errorf("in-flight counters are nonzero after all clients disconnected: %s", n.Status().InFlight.Outstanding())
 		}
 	}
 }
 
-// cluster is a client of a running node, and a topic of one partition.
+// cluster is a test fixture with a running node, a client and a single-partition topic.
 type cluster struct {
 	*testing.T
 	*kgo.Client
@@ -76,7 +75,7 @@ type cluster struct {
 func newCluster(t *testing.T, configs map[string]string) *cluster {
 	t.Helper()
 	c := &cluster{T: t, topic: "t"}
-	c.node, c.address = start(t)
+	c.node, c.address = startNode(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	c.ctx = ctx
@@ -102,28 +101,27 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	return c
 }
 
-// ask sends a request to the one broker in the version that is set.
-func ask[R kmsg.Response](c *cluster, r kmsg.Request) R {
+// sendRequest sends r to the broker using the version set in r, and returns the response.
+func sendRequest[R kmsg.Response](c *cluster, r kmsg.Request) R {
 	c.Helper()
-	answer, err := c.Broker(1).Request(c.ctx, fixed{r, r.GetVersion()})
+	response, err := c.Broker(1).Request(c.ctx, fixedVersionRequest{r, r.GetVersion()})
 	if err != nil {
 		c.Fatalf("%T: %v", r, err)
 	}
-	return answer.(R)
+	return response.(R)
 }
 
-// fixed is a request that the client cannot move to another version.
-type fixed struct {
+// fixedVersionRequest prevents the client from negotiating a different request version.
+type fixedVersionRequest struct {
 	kmsg.Request
 	version int16
 }
 
-func (f fixed) SetVersion(int16)            { f.Request.SetVersion(f.version) }
-func (f fixed) MaxVersion() int16           { return f.version }
-func (f fixed) ResponseKind() kmsg.Response { return f.Request.ResponseKind() }
+func (f fixedVersionRequest) SetVersion(int16)            { f.Request.SetVersion(f.version) }
+func (f fixedVersionRequest) MaxVersion() int16           { return f.version }
+func (f fixedVersionRequest) ResponseKind() kmsg.Response { return f.Request.ResponseKind() }
 
-// produce sends one batch and returns the partition's answer, retrying while the partition finds
-// its leader.
+// produce sends one batch and returns the partition's result. It retries until a leader is elected.
 func (c *cluster) produce(version int16, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
 	c.Helper()
 	for {
@@ -133,14 +131,14 @@ func (c *cluster) produce(version int16, acks int16, records []byte) kmsg.Produc
 		partition.Records = records
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		p := ask[*kmsg.ProduceResponse](c, r).Topics[0].Partitions[0]
+		p := sendRequest[*kmsg.ProduceResponse](c, r).Topics[0].Partitions[0]
 		if p.ErrorCode != kerr.NotLeaderForPartition.Code || c.ctx.Err() != nil {
 			return p
 		}
 	}
 }
 
-func values(n int) []batch.Record {
+func newRecords(n int) []batch.Record {
 	records := make([]batch.Record, n)
 	for i := range records {
 		records[i] = batch.Record{Timestamp: time.Now().UnixMilli(), Value: fmt.Appendf(nil, "value %d", i)}
@@ -152,7 +150,7 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 	c := newCluster(t, nil)
 	next := int64(0)
 	for version := int16(3); version <= 13; version++ {
-		got := c.produce(version, -1, batch.Build(values(2)))
+		got := c.produce(version, -1, batch.Build(newRecords(2)))
 		if got.ErrorCode != 0 || got.BaseOffset != next || got.LogAppendTime != -1 {
 			t.Fatalf("Produce v%d: %+v", version, got)
 		}
@@ -165,7 +163,7 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 		}
 		b, _, ok := batch.Next(p.RecordBatches)
 		if !ok || b.BaseOffset() != 0 {
-			t.Fatalf("Fetch v%d: the batch at offset 1 is not the first", version)
+			t.Fatalf("Fetch v%d at offset 1 did not return the first batch", version)
 		}
 		if records, err := b.Records(); err != nil || string(records[1].Value) != "value 1" {
 			t.Fatalf("Fetch v%d: %v %v", version, records, err)
@@ -173,14 +171,14 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 	}
 }
 
-// fetch reads the partition from an offset on, without a session.
+// fetch sends a sessionless fetch for the test partition at offset.
 func (c *cluster) fetch(version int16, offset int64, partitionMax int32) kmsg.FetchResponseTopicPartition {
 	c.Helper()
 	r, topic, partition := c.fetchRequest(version, offset)
 	partition.PartitionMaxBytes = partitionMax
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
-	return ask[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
+	return sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
 }
 
 func (c *cluster) fetchRequest(version int16, offset int64) (*kmsg.FetchRequest, kmsg.FetchRequestTopic, kmsg.FetchRequestTopicPartition) {
@@ -191,9 +189,9 @@ func (c *cluster) fetchRequest(version int16, offset int64) (*kmsg.FetchRequest,
 	return r, topic, partition
 }
 
-func TestFetchNeverAnswersNullRecords(t *testing.T) {
+func TestFetchNeverReturnsNullRecords(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	for offset, want := range map[int64]*kerr.Error{1: nil, 99: kerr.OffsetOutOfRange} {
@@ -207,22 +205,22 @@ func TestFetchNeverAnswersNullRecords(t *testing.T) {
 	}
 }
 
-func TestFetchBringsOneBatchThoughItIsTooLarge(t *testing.T) {
+func TestFetchReturnsOversizedFirstBatch(t *testing.T) {
 	c := newCluster(t, nil)
 	for range 2 {
-		if p := c.produce(9, -1, batch.Build(values(10))); p.ErrorCode != 0 {
+		if p := c.produce(9, -1, batch.Build(newRecords(10))); p.ErrorCode != 0 {
 			t.Fatalf("%+v", p)
 		}
 	}
 	b, rest, ok := batch.Next(c.fetch(12, 0, 1).RecordBatches)
 	if !ok || b.Count() != 10 || len(rest) > 0 {
-		t.Fatalf("%v, %d bytes behind it", ok, len(rest))
+		t.Fatalf("got valid batch %v with %d trailing bytes, want exactly one batch of 10 records", ok, len(rest))
 	}
 }
 
-// Batches do not fill what a partition may bring to the byte: who asks for that much of a backlog
-// has it at once.
-func TestFetchOfABacklogDoesNotWait(t *testing.T) {
+// Whole batches rarely fill the partition limit exactly. With a backlog, a fetch whose MinBytes
+// equals that limit must still return immediately.
+func TestFetchWithBacklogDoesNotWait(t *testing.T) {
 	c := newCluster(t, nil)
 	for range 3 {
 		if p := c.produce(9, -1, batch.Build([]batch.Record{{Value: make([]byte, 600_000)}})); p.ErrorCode != 0 {
@@ -235,8 +233,8 @@ func TestFetchOfABacklogDoesNotWait(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
 		begin := time.Now()
-		got := ask[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
-		// the last batch is no backlog
+		got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
+		// No backlog remains after the last batch, so that fetch waits.
 		if took := time.Since(begin); took < wait != (offset < 2) || len(got.RecordBatches) < 600_000 {
 			t.Errorf("from offset %d: %d bytes after %v", offset, len(got.RecordBatches), took)
 		}
@@ -245,7 +243,7 @@ func TestFetchOfABacklogDoesNotWait(t *testing.T) {
 
 func TestFetchWaitsForRecords(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	got := make(chan kmsg.FetchResponseTopicPartition, 1)
@@ -254,20 +252,20 @@ func TestFetchWaitsForRecords(t *testing.T) {
 		r.MaxWaitMillis = 20_000
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		answer, err := c.Broker(1).Request(c.ctx, fixed{r, 12})
+		response, err := c.Broker(1).Request(c.ctx, fixedVersionRequest{r, 12})
 		if err != nil {
 			t.Error(err)
 			close(got)
 			return
 		}
-		got <- answer.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		got <- response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	}()
 	select {
 	case p := <-got:
-		t.Fatalf("answered without records: %+v", p)
+		t.Fatalf("fetch returned before records were available: %+v", p)
 	case <-time.After(100 * time.Millisecond):
 	}
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	p := <-got
@@ -278,7 +276,7 @@ func TestFetchWaitsForRecords(t *testing.T) {
 
 func TestFetchSessions(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	session := func(id, epoch int32, topics bool) *kmsg.FetchResponse {
@@ -288,32 +286,32 @@ func TestFetchSessions(t *testing.T) {
 			topic.Partitions = append(topic.Partitions, partition)
 			r.Topics = append(r.Topics, topic)
 		}
-		return ask[*kmsg.FetchResponse](c, r)
+		return sendRequest[*kmsg.FetchResponse](c, r)
 	}
 	full := session(0, 0, true)
 	if full.ErrorCode != 0 || full.SessionID == 0 || len(full.Topics) != 1 {
-		t.Fatalf("the first: %+v", full)
+		t.Fatalf("initial fetch did not create a session: %+v", full)
 	}
 	if r := session(full.SessionID, 1, false); r.ErrorCode != 0 || len(r.Topics) != 0 {
-		t.Fatalf("nothing changed, yet: %+v", r)
+		t.Fatalf("fetch without changes: got %+v, want no topics", r)
 	}
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	if r := session(full.SessionID, 2, false); len(r.Topics) != 1 || len(r.Topics[0].Partitions[0].RecordBatches) == 0 {
-		t.Fatalf("records arrived, yet: %+v", r)
+		t.Fatalf("fetch after produce: got %+v, want records", r)
 	}
 	if r := session(full.SessionID, 7, false); r.ErrorCode != kerr.InvalidFetchSessionEpoch.Code {
-		t.Fatalf("a wrong epoch: %v", kerr.ErrorForCode(r.ErrorCode))
+		t.Fatalf("wrong epoch: got %v, want INVALID_FETCH_SESSION_EPOCH", kerr.ErrorForCode(r.ErrorCode))
 	}
 	if r := session(full.SessionID+1, 1, false); r.ErrorCode != kerr.FetchSessionIDNotFound.Code {
-		t.Fatalf("a wrong session: %v", kerr.ErrorForCode(r.ErrorCode))
+		t.Fatalf("unknown session: got %v, want FETCH_SESSION_ID_NOT_FOUND", kerr.ErrorForCode(r.ErrorCode))
 	}
 }
 
-func TestProduceRefuses(t *testing.T) {
+func TestProduceRejectsInvalidRequests(t *testing.T) {
 	c := newCluster(t, map[string]string{"max.message.bytes": "1000", "message.timestamp.after.max.ms": "1000", "min.insync.replicas": "2"})
-	good := batch.Build(values(1))
+	good := batch.Build(newRecords(1))
 	flipped := append([]byte{}, good...)
 	flipped[len(flipped)-1] ^= 1
 	old := append([]byte{}, good...)
@@ -328,8 +326,8 @@ func TestProduceRefuses(t *testing.T) {
 		"a wrong checksum":        {1, flipped, kerr.CorruptMessage},
 		"an old format":           {1, old, kerr.InvalidRecord},
 		"two batches":             {1, append(append([]byte{}, good...), good...), kerr.InvalidRecord},
-		"too large a batch":       {1, batch.Build(values(200)), kerr.MessageTooLarge},
-		"the future":              {1, future, kerr.InvalidTimestamp},
+		"oversized batch":         {1, batch.Build(newRecords(200)), kerr.MessageTooLarge},
+		"future timestamp":        {1, future, kerr.InvalidTimestamp},
 		"acks 2":                  {2, good, kerr.InvalidRequiredAcks},
 		"acks all, too few nodes": {-1, good, kerr.NotEnoughReplicas},
 		"acks 1, too few nodes":   {1, good, nil},
@@ -340,42 +338,42 @@ func TestProduceRefuses(t *testing.T) {
 	}
 	c.topic = "missing"
 	if got := c.produce(9, -1, good); got.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-		t.Errorf("no topic: %v", kerr.ErrorForCode(got.ErrorCode))
+		t.Errorf("got %v, want UNKNOWN_TOPIC_OR_PARTITION", kerr.ErrorForCode(got.ErrorCode))
 	}
 	c.id = [16]byte{1}
 	if got := c.produce(13, -1, good); got.ErrorCode != kerr.UnknownTopicID.Code {
-		t.Errorf("no topic id: %v", kerr.ErrorForCode(got.ErrorCode))
+		t.Errorf("got %v, want UNKNOWN_TOPIC_ID", kerr.ErrorForCode(got.ErrorCode))
 	}
 }
 
-// A new producer's first batch is refused while too few replicas are in sync. The second, which was
-// sent before its client knew, does not come in front of it when there are enough.
-func TestTooFewReplicasInSyncChangeNoOrder(t *testing.T) {
-	const least = "min.insync.replicas"
-	c := newCluster(t, map[string]string{least: "2"})
+// If a new producer's first batch fails with NOT_ENOUGH_REPLICAS, its pipelined second batch must
+// not overtake it once the ISR is sufficient.
+func TestNotEnoughReplicasPreservesOrder(t *testing.T) {
+	const minISR = "min.insync.replicas"
+	c := newCluster(t, map[string]string{minISR: "2"})
 	send := func(sequence int32) *kerr.Error {
-		b := batch.Build(values(1))
+		b := batch.Build(newRecords(1))
 		b.SetProducer(7, 0, sequence)
 		return kerr.TypedErrorForCode(c.produce(9, -1, b).ErrorCode)
 	}
 	if err := send(0); err != kerr.NotEnoughReplicas {
-		t.Fatalf("one replica is in sync: %v", err)
+		t.Fatalf("first batch: got %v, want NOT_ENOUGH_REPLICAS", err)
 	}
-	if err := c.alter(least, "1"); err != nil {
+	if err := c.setTopicConfig(minISR, "1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := send(1); err != kerr.OutOfOrderSequenceNumber {
-		t.Errorf("the second batch is answered with %v", err)
+		t.Errorf("second batch: got %v, want OUT_OF_ORDER_SEQUENCE_NUMBER", err)
 	}
 	for sequence := range int32(2) {
 		if err := send(sequence); err != nil {
-			t.Errorf("sequence %d, sent again: %v", sequence, err)
+			t.Errorf("retry of sequence %d failed: %v", sequence, err)
 		}
 	}
 }
 
-// A compacted topic takes no record without a key, compressed or not.
-func TestCompactedTopicsWantKeys(t *testing.T) {
+// A compacted topic rejects records with a null key, for every codec.
+func TestCompactedTopicsRequireKeys(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact,delete"})
 	for codec := range int8(5) {
 		for last, want := range map[string]*kerr.Error{"k": nil, "": kerr.InvalidRecord} {
@@ -423,24 +421,24 @@ func TestIdempotentProducerAndConsumer(t *testing.T) {
 	for next := 0; next < n; {
 		for _, r := range c.PollFetches(c.ctx).Records() {
 			if string(r.Value) != strconv.Itoa(next) || r.Offset != int64(next) {
-				t.Fatalf("%s at %d where %d was due", r.Value, r.Offset, next)
+				t.Fatalf("got value %s at offset %d, want %d", r.Value, r.Offset, next)
 			}
 			next++
 		}
 		if c.ctx.Err() != nil {
-			t.Fatalf("%d of %d records came", next, n)
+			t.Fatalf("received %d of %d records before the timeout", next, n)
 		}
 	}
 }
 
-func TestProducerIDsAreNotGivenTwice(t *testing.T) {
+func TestProducerIDsAreUnique(t *testing.T) {
 	c := newCluster(t, nil)
 	seen := make(map[int64]bool)
 	for range 5 {
 		for version := int16(0); version <= 5; version++ {
 			r := kmsg.NewPtrInitProducerIDRequest()
 			r.Version = version
-			got := ask[*kmsg.InitProducerIDResponse](c, r)
+			got := sendRequest[*kmsg.InitProducerIDResponse](c, r)
 			if got.ErrorCode != 0 || got.ProducerID < 0 || got.ProducerEpoch != 0 || seen[got.ProducerID] {
 				t.Fatalf("v%d: %+v", version, got)
 			}
@@ -451,7 +449,7 @@ func TestProducerIDsAreNotGivenTwice(t *testing.T) {
 
 func TestAcks0(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	conn, err := net.Dial("tcp", c.address)
@@ -467,37 +465,37 @@ func TestAcks0(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	silent := func(topicName string) *kmsg.ProduceRequest {
+	acks0Request := func(topicName string) *kmsg.ProduceRequest {
 		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-		topic.Topic, partition.Records = topicName, batch.Build(values(1))
+		topic.Topic, partition.Records = topicName, batch.Build(newRecords(1))
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
 		return r
 	}
-	send(silent(c.topic), 9)
+	send(acks0Request(c.topic), 9)
 	send(kmsg.NewPtrApiVersionsRequest(), 0)
-	var answer [8]byte
-	if _, err := io.ReadFull(conn, answer[:]); err != nil || answer[7] != 7 {
-		t.Fatalf("%x %v", answer, err)
+	var response [8]byte
+	if _, err := io.ReadFull(conn, response[:]); err != nil || response[7] != 7 {
+		t.Fatalf("%x %v", response, err)
 	}
-	// The answer behind the silent one left after its records were committed.
+	// The ApiVersions response is sent only after the preceding acks=0 request has committed.
 	if p := c.fetch(12, 1, 1<<20); len(p.RecordBatches) == 0 {
 		t.Fatalf("%+v", p)
 	}
-	send(silent("missing"), 9)
+	send(acks0Request("missing"), 9)
 	if _, err := io.Copy(io.Discard, conn); err != nil {
 		t.Fatalf("a failure with acks=0 must close the connection: %v", err)
 	}
 }
 
-// offsetAt asks ListOffsets for one timestamp.
+// offsetAt sends a ListOffsets request for one timestamp.
 func (c *cluster) offsetAt(version int16, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
 	c.Helper()
 	r, topic, partition := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	r.Version, topic.Topic, partition.Timestamp, partition.CurrentLeaderEpoch = version, c.topic, timestamp, -1
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
-	return ask[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]
+	return sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]
 }
 
 func TestListOffsetsAndDeleteRecords(t *testing.T) {
@@ -528,22 +526,22 @@ func TestListOffsetsAndDeleteRecords(t *testing.T) {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
-	c.trim(4, 4, 0)
+	c.checkDeleteRecords(4, 4, 0)
 	check(-2, 4)
 	check(1090, 7)
 	check(1000, 4)
-	c.trim(11, -1, kerr.OffsetOutOfRange.Code)
-	c.trim(-1, 10, 0)
+	c.checkDeleteRecords(11, -1, kerr.OffsetOutOfRange.Code)
+	c.checkDeleteRecords(-1, 10, 0)
 	check(-2, 10)
 }
 
-func (c *cluster) trim(offset, low int64, code int16) {
+func (c *cluster) checkDeleteRecords(offset, low int64, code int16) {
 	c.Helper()
 	r, topic, partition := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
 	r.Version, r.TimeoutMillis, topic.Topic, partition.Offset = 2, 10_000, c.topic, offset
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
-	got := ask[*kmsg.DeleteRecordsResponse](c, r).Topics[0].Partitions[0]
+	got := sendRequest[*kmsg.DeleteRecordsResponse](c, r).Topics[0].Partitions[0]
 	if got.ErrorCode != code || got.LowWatermark != low {
 		c.Errorf("trim to %d: %+v, want low watermark %d and %v", offset, got, low, kerr.ErrorForCode(code))
 	}
@@ -551,7 +549,7 @@ func (c *cluster) trim(offset, low int64, code int16) {
 
 func TestLeaderEpochs(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(3))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(3))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	epoch := c.offsetAt(11, -1).LeaderEpoch
@@ -560,7 +558,7 @@ func TestLeaderEpochs(t *testing.T) {
 		r.Version, r.ReplicaID, topic.Topic, partition.LeaderEpoch, partition.CurrentLeaderEpoch = version, -1, c.topic, epoch, epoch
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		if got := ask[*kmsg.OffsetForLeaderEpochResponse](c, r).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LeaderEpoch != epoch || got.EndOffset != 3 {
+		if got := sendRequest[*kmsg.OffsetForLeaderEpochResponse](c, r).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LeaderEpoch != epoch || got.EndOffset != 3 {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
@@ -569,7 +567,7 @@ func TestLeaderEpochs(t *testing.T) {
 		partition.CurrentLeaderEpoch = current
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		if got := ask[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]; kerr.TypedErrorForCode(got.ErrorCode) != want {
+		if got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]; kerr.TypedErrorForCode(got.ErrorCode) != want {
 			t.Errorf("epoch %d of %d: %v, want %v", current, epoch, kerr.ErrorForCode(got.ErrorCode), want)
 		}
 	}

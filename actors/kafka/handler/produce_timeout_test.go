@@ -8,44 +8,43 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 )
 
-// TestAProduceThatIsGivenUpIsHeldUntilItsRecordsAreOut: its client has REQUEST_TIMED_OUT, and the
-// records still wait for the disk.
-func TestAProduceThatIsGivenUpIsHeldUntilItsRecordsAreOut(t *testing.T) {
-	dropped := 0
+// After a REQUEST_TIMED_OUT response, the request's memory stays reserved until its appends
+// complete.
+func TestProduceHoldsMemoryAfterTimeout(t *testing.T) {
+	released := 0
 	pending := server.NewPending()
 	r := kmsg.NewPtrProduceResponse()
 	r.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: pendingErrorCode}, {ErrorCode: pendingErrorCode}}}}
-	p := &produceState{call: &Call{pending: pending}, response: r, acks: -1, remaining: 2, release: func() { dropped++ }}
+	p := &produceState{call: &Call{pending: pending}, response: r, acks: -1, remaining: 2, release: func() { released++ }}
 	p.expire()
 	select {
 	case <-pending.Ready():
 	default:
-		t.Fatal("it is not answered when its time is up")
+		t.Fatal("no response after the timeout")
 	}
 	for left := 2; left > 0; left-- {
-		if dropped != 0 {
-			t.Fatalf("it is given back while %d partitions have no outcome", left)
+		if released != 0 {
+			t.Fatalf("memory was released with %d partitions pending", left)
 		}
-		p.recordResult(func() { t.Error("an answer that is given is changed") })
+		p.recordResult(func() { t.Error("response was modified after it was sent") })
 	}
-	if dropped != 1 {
-		t.Errorf("it is given back %d times", dropped)
+	if released != 1 {
+		t.Errorf("memory was released %d times, want 1", released)
 	}
 }
 
-// TestADeleteThatIsGivenUpIsHeldUntilItsTrimsAreOut: its client has its answer, or has gone, and
-// the trims still wait for the disk.
-func TestADeleteThatIsGivenUpIsHeldUntilItsTrimsAreOut(t *testing.T) {
-	dropped := 0
-	d := &deleteRecordsState{call: &Call{pending: server.NewPending()}, response: kmsg.NewPtrDeleteRecordsResponse(), done: make(chan struct{}), remaining: 2, release: func() { dropped++ }}
+// After a timeout or disconnect, the request's memory stays reserved until its trims complete.
+func TestDeleteRecordsHoldsMemoryAfterTimeout(t *testing.T) {
+	released := 0
+	d := &deleteRecordsState{call: &Call{pending: server.NewPending()}, response: kmsg.NewPtrDeleteRecordsResponse(), done: make(chan struct{}), remaining: 2, release: func() { released++ }}
 	d.respondLocked()
 	for left := 2; left > 0; left-- {
-		if dropped != 0 {
-			t.Fatalf("it is given back while %d trims have no outcome", left)
+		if released != 0 {
+			t.Fatalf("memory was released with %d trims pending", left)
 		}
-		d.recordResult(func() { t.Error("an answer that is given is changed") })
+		d.recordResult(func() { t.Error("response was modified after it was sent") })
 	}
-	if dropped != 1 {
-		t.Errorf("it is given back %d times", dropped)
+	if released != 1 {
+		t.Errorf("memory was released %d times, want 1", released)
 	}
 }

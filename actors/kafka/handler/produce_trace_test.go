@@ -9,9 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// of12KB is a batch of twelve records of a kB, each with a trace context that is not sampled or
-// none.
-func of12KB(tb testing.TB, codec int8, context bool) batch.Batch {
+// new12KBBatch returns twelve 1 kB records. If context is set, each has an unsampled trace context.
+func new12KBBatch(tb testing.TB, codec int8, context bool) batch.Batch {
 	tb.Helper()
 	all := make([]batch.Record, 12)
 	for i := range all {
@@ -27,13 +26,13 @@ func of12KB(tb testing.TB, codec int8, context bool) batch.Batch {
 	return b
 }
 
-// calling is a call of a connection, for decisions on what to trace.
-func calling() *Call {
+// newTraceTestCall returns a Call with only the connection state that sampling needs.
+func newTraceTestCall() *Call {
 	return &Call{Request: &server.Request{Connection: &server.Connection{Values: map[string]any{}}}}
 }
 
-// unsampled are the ways to decide that a batch is not traced.
-var unsampled = []struct {
+// unsampledCases lists configurations in which batches are rarely or never traced.
+var unsampledCases = []struct {
 	name    string
 	tracer  *tracing.Tracer
 	codec   int8
@@ -47,43 +46,43 @@ var unsampled = []struct {
 	{"zstd", tracing.NewTracer(0, nil), 4, false},
 }
 
-// BenchmarkUnsampled is what deciding costs for each batch of 12 kB that is not traced, with
-// tracing on and off.
+// BenchmarkUnsampled measures the sampling decision for an untraced 12 kB batch, with tracing
+// enabled and disabled.
 func BenchmarkUnsampled(b *testing.B) {
-	for _, c := range unsampled {
+	for _, c := range unsampledCases {
 		b.Run(c.name, func(b *testing.B) {
-			call, of := calling(), of12KB(b, c.codec, c.context)
+			call, records := newTraceTestCall(), new12KBBatch(b, c.codec, c.context)
 			b.ReportAllocs()
 			for b.Loop() {
-				call.sampleBatch(c.tracer, of)
+				call.sampleBatch(c.tracer, records)
 			}
 		})
 	}
 }
 
-// TestUnsampledIsCheap: what is not sampled is decided upon without garbage, unless it is
-// compressed; that is looked into rarely.
+// The sampling decision does not allocate for uncompressed batches, and rarely inspects compressed
+// batches.
 func TestUnsampledIsCheap(t *testing.T) {
-	for _, c := range unsampled {
+	for _, c := range unsampledCases {
 		if c.codec != 0 {
 			continue
 		}
-		call, of := calling(), of12KB(t, c.codec, c.context)
-		if n := testing.AllocsPerRun(100, func() { call.sampleBatch(c.tracer, of) }); n != 0 {
-			t.Errorf("%s: %g allocations a batch", c.name, n)
+		call, records := newTraceTestCall(), new12KBBatch(t, c.codec, c.context)
+		if n := testing.AllocsPerRun(100, func() { call.sampleBatch(c.tracer, records) }); n != 0 {
+			t.Errorf("%s: got %g allocations per batch, want 0", c.name, n)
 		}
 	}
 	var none, some traceHeaderSampler
 	some.found = 1
-	looked := [2]int{}
+	inspected := [2]int{}
 	for range 1000 {
 		for i, l := range []*traceHeaderSampler{&none, &some} {
 			if l.shouldInspect() {
-				looked[i]++
+				inspected[i]++
 			}
 		}
 	}
-	if want := [2]int{initialTraceProbes + 1000/traceProbeInterval, 1000}; looked != want {
-		t.Errorf("of 1,000 compressed batches %v are looked into if none has a context and if one had, want %v", looked, want)
+	if want := [2]int{initialTraceProbes + 1000/traceProbeInterval, 1000}; inspected != want {
+		t.Errorf("inspected %v of 1,000 compressed batches (without and with a previous trace context), want %v", inspected, want)
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// BenchmarkAdmit is what a topic's settings cost for a batch of one small record, on a node, of a
-// topic with a setting of its own.
+// BenchmarkAdmit measures the validation of a batch with one small record, for a topic with a
+// configuration override on a running node.
 func BenchmarkAdmit(b *testing.B) {
-	n, address := start(b)
+	n, address := startNode(b)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(address))
@@ -33,10 +33,10 @@ func BenchmarkAdmit(b *testing.B) {
 	if got, err := r.RequestWith(ctx, client); err != nil || got.Topics[0].ErrorCode != 0 {
 		b.Fatalf("%v %+v", err, got)
 	}
-	t, one := n.Image().Topics["t"], batch.Build(values(1))
+	t, records := n.Image().Topics["t"], batch.Build(newRecords(1))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := handler.Admit(n, t, one); err != nil {
+		if err := handler.ValidateBatch(n, t, records); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -26,7 +26,7 @@ const (
 
 // holding returns a batch that says gzip and how many records it holds, whatever these bytes are.
 func holding(n int, payload []byte) batch.Batch {
-	b := append(append(batch.Batch{}, batch.Build(values(1))[:batch.HeaderBytes]...), payload...)
+	b := append(append(batch.Batch{}, batch.Build(newRecords(1))[:batch.HeaderBytes]...), payload...)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 	b[attributesAt+1] = 1
 	binary.BigEndian.PutUint32(b[lastDeltaAt:], uint32(n-1))
@@ -46,7 +46,7 @@ func zipped(plain []byte) []byte {
 // What no consumer could read is not acknowledged, though its checksum is right, and moves nothing.
 func TestProduceOpensCompressedBatches(t *testing.T) {
 	c := newCluster(t, nil)
-	three := batch.Build(values(3)).Payload()
+	three := batch.Build(newRecords(3)).Payload()
 	bomb := batch.Build([]batch.Record{{Value: make([]byte, 41<<20)}}).Payload()
 	for name, test := range map[string]struct {
 		sent batch.Batch
@@ -65,12 +65,12 @@ func TestProduceOpensCompressedBatches(t *testing.T) {
 			t.Errorf("%s: %v %+v, want %v", name, kerr.ErrorForCode(got.ErrorCode), got, test.want)
 		}
 	}
-	old := must(batch.Build(values(1)).Recompress(4))
+	old := must(batch.Build(newRecords(1)).Recompress(4))
 	if got := c.produce(6, -1, old); got.ErrorCode != kerr.UnsupportedCompressionType.Code {
 		t.Errorf("zstd in version 6: %v", kerr.ErrorForCode(got.ErrorCode))
 	}
 	for codec := range int8(5) {
-		if got := c.produce(9, -1, must(batch.Build(values(3)).Recompress(codec))); got.ErrorCode != 0 || got.BaseOffset != 3*int64(codec) {
+		if got := c.produce(9, -1, must(batch.Build(newRecords(3)).Recompress(codec))); got.ErrorCode != 0 || got.BaseOffset != 3*int64(codec) {
 			t.Errorf("three good records in codec %d: %+v", codec, got)
 		}
 	}
@@ -84,7 +84,7 @@ func must[T any](v T, err error) T {
 }
 
 func changed(f func(batch.Batch)) batch.Batch {
-	b := batch.Build(values(1))
+	b := batch.Build(newRecords(1))
 	f(b)
 	b.SetCRC()
 	return b
@@ -146,7 +146,7 @@ func TestProduceComputesTheLargestTimestamp(t *testing.T) {
 	partition.Timestamp, topic.Topic = now+2, c.topic
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
-	if got := ask[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 1 || got.Timestamp != now+2 {
+	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 1 || got.Timestamp != now+2 {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -172,7 +172,7 @@ func TestListOffsetsOfABombTakesNoMemory(t *testing.T) {
 	r.Topics = append(r.Topics, topic)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if got := ask[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 0 || got.Timestamp != now {
+	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 0 || got.Timestamp != now {
 		t.Fatalf("%+v", got)
 	}
 	runtime.ReadMemStats(&after)
@@ -196,7 +196,7 @@ func TestOneAnswerNamesSoManyBadRecords(t *testing.T) {
 	}
 	r.Topics = append(r.Topics, topic)
 	named := 0
-	for _, p := range ask[*kmsg.ProduceResponse](c, r).Topics[0].Partitions {
+	for _, p := range sendRequest[*kmsg.ProduceResponse](c, r).Topics[0].Partitions {
 		if named += len(p.ErrorRecords); p.ErrorCode != kerr.InvalidRecord.Code || p.ErrorMessage == nil {
 			t.Fatalf("%v, %v", kerr.ErrorForCode(p.ErrorCode), p.ErrorMessage)
 		}

@@ -17,8 +17,8 @@ import (
 
 // withSecret is a cluster with a topic secret of two partitions beside t, which has one. The
 // intruder may do nothing to topics whose names begin so.
-func withSecret(t *testing.T) *application {
-	a := newApplication(t)
+func withSecret(t *testing.T) *multiUserCluster {
+	a := newMultiUserCluster(t)
 	a.denied = func(c authz.Client, _ authz.Operation, to authz.Resource) bool {
 		return c == intruder && to.Kind == authz.Topic && strings.HasPrefix(to.Name, "secret")
 	}
@@ -53,14 +53,14 @@ func TestAStatusNamesNoHiddenTopic(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := withSecret(t)
-			own := a.instance(owner, "own", 1, "t")
-			own.does.Subtopologies[0] = c.does
-			if out := own.beat(); !tellsSecret(out) {
+			own := a.newStreamsMember(owner, "own", 1, "t")
+			own.topology.Subtopologies[0] = c.does
+			if out := own.heartbeat(); !tellsSecret(out) {
 				t.Errorf("the owner is told %+v", out.Status)
 			}
-			other := a.instance(intruder, "other", 0, "t")
+			other := a.newStreamsMember(intruder, "other", 0, "t")
 			for range 2 {
-				out := other.beat()
+				out := other.heartbeat()
 				has := slices.ContainsFunc(out.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool { return s.StatusCode == int8(c.status) })
 				if !has || tellsSecret(out) {
 					t.Errorf("the intruder is told %+v", out.Status)
@@ -74,21 +74,21 @@ func TestAStatusNamesNoHiddenTopic(t *testing.T) {
 // others when it may.
 func TestEndpointsNameNoHiddenTopic(t *testing.T) {
 	a := withSecret(t)
-	own, other := a.instance(owner, "own", 1, "t"), a.instance(intruder, "other", 0, "t")
-	own.does.Subtopologies[0].SourceTopics = []string{"secret", "t"}
-	own.beat()
-	out := other.beat()
+	own, other := a.newStreamsMember(owner, "own", 1, "t"), a.newStreamsMember(intruder, "other", 0, "t")
+	own.topology.Subtopologies[0].SourceTopics = []string{"secret", "t"}
+	own.heartbeat()
+	out := other.heartbeat()
 	if all := out.PartitionsByUserEndpoint; tellsSecret(out) || len(all) != 2 || len(all[1].ActivePartitions) != 1 {
 		t.Errorf("the intruder is told %+v", all)
 	}
-	if all := other.beat().PartitionsByUserEndpoint; all != nil {
+	if all := other.heartbeat().PartitionsByUserEndpoint; all != nil {
 		t.Errorf("the intruder is told again: %+v", all)
 	}
-	if out := own.beat(); !tellsSecret(out) || own.where == other.where {
-		t.Errorf("the owner is told %+v of epoch %d, and the intruder's is %d", out.PartitionsByUserEndpoint, own.where, other.where)
+	if out := own.heartbeat(); !tellsSecret(out) || own.endpointEpoch == other.endpointEpoch {
+		t.Errorf("the owner is told %+v of epoch %d, and the intruder's is %d", out.PartitionsByUserEndpoint, own.endpointEpoch, other.endpointEpoch)
 	}
 	a.denied = func(authz.Client, authz.Operation, authz.Resource) bool { return false }
-	if out := other.beat(); !tellsSecret(out) {
+	if out := other.heartbeat(); !tellsSecret(out) {
 		t.Errorf("who may know now is told %+v", out.PartitionsByUserEndpoint)
 	}
 }
@@ -110,13 +110,13 @@ func TestAShareGroupNamesNoHiddenTopic(t *testing.T) {
 	a, beat := withSecret(t), kmsg.NewPtrShareGroupHeartbeatRequest()
 	for _, topic := range []string{"secret", "t"} {
 		beat.GroupID, beat.MemberID, beat.SubscribedTopicNames = "g", "m", []string{topic}
-		beat.MemberEpoch = a.ask(owner, beat).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
+		beat.MemberEpoch = a.sendAs(owner, beat).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
 	}
 	describe := &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"g"}}
-	if out := a.ask(owner, describe); !tellsSecret(out) {
+	if out := a.sendAs(owner, describe); !tellsSecret(out) {
 		t.Fatalf("the owner is told %+v", out)
 	}
-	out := a.ask(intruder, describe).(*kmsg.ShareGroupDescribeResponse)
+	out := a.sendAs(intruder, describe).(*kmsg.ShareGroupDescribeResponse)
 	if tellsSecret(out) || out.Groups[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
 		t.Errorf("the intruder is told %+v", out.Groups)
 	}

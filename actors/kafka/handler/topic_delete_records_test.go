@@ -23,7 +23,7 @@ func (c *cluster) deleteRecords(topic string, timeout int32, offsets ...int64) *
 		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: int32(p), Offset: offset})
 	}
 	r.Topics = append(r.Topics, t)
-	return ask[*kmsg.DeleteRecordsResponse](c, r)
+	return sendRequest[*kmsg.DeleteRecordsResponse](c, r)
 }
 
 // Records of internal topics and of those that are only compacted are not deleted.
@@ -44,7 +44,7 @@ func TestDeleteRecordsKeepsWhatIsNotOld(t *testing.T) {
 	c := newCluster(t, nil)
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorKey = 2, "g" // has __consumer_offsets made
-	for ask[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 && c.ctx.Err() == nil {
+	for sendRequest[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 && c.ctx.Err() == nil {
 	}
 	for _, p := range c.deleteRecords("__consumer_offsets", 10_000, -1, -1, -1).Topics[0].Partitions {
 		if p.ErrorCode != kerr.InvalidTopicException.Code || p.LowWatermark != -1 {
@@ -57,7 +57,7 @@ func TestDeleteRecordsKeepsWhatIsNotOld(t *testing.T) {
 // that asks twice of a partition is answered once, for the last time.
 func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(9))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(9))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	for i := range int64(4) {
@@ -72,7 +72,7 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 		t.Topic, t.Partitions = c.topic, []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}, {Offset: offset + 1}}
 		r.Topics = append(r.Topics, t)
 	}
-	got := ask[*kmsg.DeleteRecordsResponse](c, r)
+	got := sendRequest[*kmsg.DeleteRecordsResponse](c, r)
 	if len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 1 || got.Topics[0].Partitions[0].LowWatermark != 6 {
 		t.Errorf("asked six times: %+v", got.Topics)
 	}
@@ -81,7 +81,7 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 // However long a request says that it would wait: what it takes is given back with its answer.
 func TestDeleteRecordsGivesBackWhatItTook(t *testing.T) {
 	c := newCluster(t, nil)
-	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
+	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
 	heap := func() int64 {
