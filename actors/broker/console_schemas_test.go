@@ -35,7 +35,7 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 	produceRecords(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")}, &kgo.Record{Topic: "t", Key: []byte("plain")})
 
 	page := getPage(t, b, "/console/topics/t/messages")
-	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "raw data", "00 00 00 00 01 0a 3c 62  3e", "cannot decode some records: it does not fit schema 1", "plain")
+	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "raw data", "00 00 00 00 01 0a 3c 62  3e", "cannot decode some records: data does not match schema 1", "plain")
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "raw data")
 	if page := getPage(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
 		t.Errorf("got a decoded value, want hex:\n%s", page)
@@ -50,7 +50,7 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 	}
 	start := time.Now()
 	for range 3 {
-		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "the registry does not answer", "later")
+		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "schema registry is unreachable", "later")
 	}
 	if took := time.Since(start); took > 30*time.Second {
 		t.Errorf("three pages took %v, want at most 30s", took)

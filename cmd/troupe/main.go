@@ -20,7 +20,7 @@ import (
 )
 
 func main() {
-	args := kafkatools.Called(os.Args)
+	args := kafkatools.ArgsForScriptName(os.Args)
 	if args == nil {
 		args = os.Args[1:]
 	}

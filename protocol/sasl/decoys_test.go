@@ -39,7 +39,7 @@ func TestDecoysMatchUserDistribution(t *testing.T) {
 	}
 	asKafka, asKadm := seen[CredentialParams{ScramSHA512, 8192, 0}], seen[CredentialParams{ScramSHA512, 4096, 24}]
 	if len(seen) != 2 || asKafka < names/5 || asKafka > names/3 || asKadm != names-asKafka {
-		t.Errorf("a quarter is to look as Kafka's and the others as kadm's: %v", seen)
+		t.Errorf("got %v, want one quarter Kafka-style and the rest kadm-style", seen)
 	}
 	if plain[ScramSHA256] == 0 || plain[ScramSHA512] < plain[ScramSHA256] {
 		t.Errorf("got PLAIN decoy mechanisms %v, want both, mostly SHA-512", plain)

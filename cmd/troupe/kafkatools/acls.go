@@ -30,13 +30,13 @@ func newACLsCommand(s *script) *cobra.Command {
 	c := &cobra.Command{
 		Use: "kafka-acls", Short: "Manage ACLs (compatible with kafka-acls.sh)",
 		Example: "  troupe kafka-acls --list --topic orders\n  troupe kafka-acls --add --allow-principal User:alice --operation Read --topic orders",
-		RunE:    s.ask(o.run),
+		RunE:    s.withSession(o.run),
 	}
 	f := c.Flags()
 	f.BoolVar(&o.list, "list", false, "print ACLs")
 	f.BoolVar(&o.add, "add", false, "create ACLs")
 	f.BoolVar(&o.remove, "remove", false, "delete ACLs; requires --force")
-	actions(c, "list", "add", "remove")
+	requireOneAction(c, "list", "add", "remove")
 	f.StringArrayVar(&o.allow, "allow-principal", nil, "principal to allow, such as User:alice")
 	f.StringArrayVar(&o.deny, "deny-principal", nil, "principal to deny")
 	f.StringArrayVar(&o.allowFrom, "allow-host", nil, "client host to allow (default: all hosts)")
@@ -226,7 +226,7 @@ func hostsOrWildcard(hosts []string) []string {
 	return hosts
 }
 
-func (o *aclsOptions) run(ctx context.Context, r *run) error {
+func (o *aclsOptions) run(ctx context.Context, r *session) error {
 	sets, err := o.buildSets()
 	if err != nil {
 		return cli.UsageError(err)
@@ -247,10 +247,10 @@ func (o *aclsOptions) run(ctx context.Context, r *run) error {
 
 // aclErrors reports the failed results by principal.
 func aclErrors(done []acls.Result) error {
-	return each(done, func(d acls.Result) (string, string, error) { return d.Principal, "", d.Err })
+	return joinItemErrors(done, func(d acls.Result) (string, string, error) { return d.Principal, "", d.Err })
 }
 
-func (o *aclsOptions) create(ctx context.Context, r *run, all []acls.ACL) error {
+func (o *aclsOptions) create(ctx context.Context, r *session, all []acls.ACL) error {
 	existing, err := acls.Find(ctx, r.client, all)
 	if err != nil {
 		return err
@@ -276,7 +276,7 @@ func (o *aclsOptions) create(ctx context.Context, r *run, all []acls.ACL) error 
 	return aclErrors(created)
 }
 
-func (o *aclsOptions) listACLs(ctx context.Context, r *run, filters []acls.ACL) error {
+func (o *aclsOptions) listACLs(ctx context.Context, r *session, filters []acls.ACL) error {
 	found, err := acls.Find(ctx, r.client, filters)
 	if err != nil {
 		return err
@@ -324,7 +324,7 @@ func (l *aclListing) add(a acls.ACL) {
 	}
 }
 
-func (l *aclListing) print(r *run) {
+func (l *aclListing) print(r *session) {
 	for _, resource := range l.resources {
 		fmt.Fprintf(r.out, "%s `%s`: \n \t%s \n\n", l.head, resource, strings.Join(l.entries[resource], "\n\t"))
 	}

@@ -80,7 +80,7 @@ func newConfigsCommand(s *script) *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&o.describe, "describe", false, "print settings")
 	f.BoolVar(&o.alter, "alter", false, "change settings")
-	actions(c, "describe", "alter")
+	requireOneAction(c, "describe", "alter")
 	f.StringArrayVar(&o.kinds, "entity-type", nil, "topics, brokers, broker-loggers, groups, users, clients, ips or client-metrics; users and clients may be given together")
 	f.Func("entity-name", "entity `name` or broker ID", func(name string) error {
 		o.names = append(o.names, name)
@@ -100,7 +100,7 @@ func newConfigsCommand(s *script) *cobra.Command {
 		if err := errors.Join(o.applyShorthandFlags(c.Flags()), o.validate()); err != nil {
 			return cli.UsageError(err)
 		}
-		return s.ask(o.run)(c, args)
+		return s.withSession(o.run)(c, args)
 	}
 	return c
 }
@@ -179,22 +179,22 @@ func (o *configsOptions) checkName() error {
 	return nil
 }
 
-func (o *configsOptions) run(ctx context.Context, r *run) error {
+func (o *configsOptions) run(ctx context.Context, r *session) error {
 	of := findEntityType(o.kinds[0])
 	if o.describe && of.quota != "" {
-		return o.tellClients(ctx, r)
+		return o.describeClientConfigs(ctx, r)
 	}
 	if o.describe {
-		return o.tell(ctx, r, of)
+		return o.describeResources(ctx, r, of)
 	}
 	changes, err := o.parseChanges()
 	if err != nil {
 		return cli.UsageError(err)
 	}
 	if of.quota != "" {
-		err = o.changeClients(ctx, r, changes)
+		err = o.alterClientConfigs(ctx, r, changes)
 	} else {
-		err = o.change(ctx, r, of, changes)
+		err = o.alterResource(ctx, r, of, changes)
 	}
 	if err != nil {
 		return err

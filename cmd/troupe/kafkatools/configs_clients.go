@@ -17,27 +17,27 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-// Quotas of users, clients and addresses, and the passwords of users.
+// This file implements kafka-configs for quotas and SCRAM credentials.
 
-// quotas are the names of what users and clients, and addresses, may have.
+// Valid quota keys for users and clients, and for IP addresses.
 var (
-	quotas        = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}
-	addressQuotas = []string{"connection_creation_rate"}
+	clientQuotaKeys = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}
+	ipQuotaKeys     = []string{"connection_creation_rate"}
 )
 
 var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
 
-func (o *configsOptions) tellClients(ctx context.Context, r *run) error {
-	all, err := o.quotasNow(ctx, r)
+func (o *configsOptions) describeClientConfigs(ctx context.Context, r *session) error {
+	all, err := o.fetchQuotas(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, q := range all {
 		var values []string
 		for _, v := range q.Values {
-			values = append(values, v.Key+"="+javacompat.Double(v.Value))
+			values = append(values, v.Key+"="+javacompat.FormatDouble(v.Value))
 		}
-		r.print("Quota configs for %s are %s\n", whose(q.Entity), strings.Join(values, ", "))
+		r.print("Quota configs for %s are %s\n", formatQuotaEntity(q.Entity), strings.Join(values, ", "))
 	}
 	if o.kinds[0] != "users" || len(o.kinds) > 1 || slices.Contains(o.names, "") {
 		return nil
@@ -53,15 +53,15 @@ func (o *configsOptions) tellClients(ctx context.Context, r *run) error {
 		}
 		if u.Err == nil {
 			r.print("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(has, ", "))
-		} else if !errors.Is(u.Err, kerr.ResourceNotFound) { // of whom nothing is said
+		} else if !errors.Is(u.Err, kerr.ResourceNotFound) { // omit users without credentials
 			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, cli.DescribeError(u.Err, u.ErrMessage))
 		}
 	}
 	return nil
 }
 
-// quotasNow are the quotas of those whom the flags name, and of no others.
-func (o *configsOptions) quotasNow(ctx context.Context, r *run) (kadm.DescribedClientQuotas, error) {
+// fetchQuotas returns the quotas that strictly match the selected entities.
+func (o *configsOptions) fetchQuotas(ctx context.Context, r *session) (kadm.DescribedClientQuotas, error) {
 	var filter []kadm.DescribeClientQuotaComponent
 	for i, kind := range o.kinds {
 		f := kadm.DescribeClientQuotaComponent{Type: findEntityType(kind).quota, MatchType: kmsg.QuotasMatchTypeAny}
@@ -75,8 +75,8 @@ func (o *configsOptions) quotasNow(ctx context.Context, r *run) (kadm.DescribedC
 	return r.admin.DescribeClientQuotas(ctx, true, filter)
 }
 
-// whose is whom a quota is for, in the words of Kafka's script.
-func whose(parts kadm.ClientQuotaEntity) string {
+// formatQuotaEntity formats a quota entity as Kafka's script does.
+func formatQuotaEntity(parts kadm.ClientQuotaEntity) string {
 	var all []string
 	for _, kind := range []string{"user", "client-id", "ip"} {
 		for _, p := range parts {
@@ -91,31 +91,31 @@ func whose(parts kadm.ClientQuotaEntity) string {
 	return strings.Join(all, ", ")
 }
 
-func (o *configsOptions) changeClients(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
-	known, passwords := quotas, 0
+func (o *configsOptions) alterClientConfigs(ctx context.Context, r *session, changes []kadm.AlterConfig) error {
+	known, passwords := clientQuotaKeys, 0
 	if o.kinds[0] == "ips" {
-		known = addressQuotas
+		known = ipQuotaKeys
 	}
 	for _, c := range changes {
 		if _, ok := mechanisms[c.Name]; ok && o.kinds[0] == "users" && len(o.kinds) == 1 {
 			passwords++
 		} else if !slices.Contains(known, c.Name) {
-			return cli.Usagef("%s have no %q: there are %s, and for a user alone SCRAM-SHA-256 and SCRAM-SHA-512", strings.Join(o.kinds, " and "), c.Name, strings.Join(known, ", "))
+			return cli.Usagef("entity type %s does not support %q: use %s or, for a single user, SCRAM-SHA-256 or SCRAM-SHA-512", strings.Join(o.kinds, " and "), c.Name, strings.Join(known, ", "))
 		}
 	}
 	switch {
 	case passwords == 0:
-		return o.limit(ctx, r, changes)
+		return o.alterQuotas(ctx, r, changes)
 	case passwords < len(changes):
-		return cli.UsageError(errors.New("quotas and passwords cannot be changed at once"))
+		return cli.UsageError(errors.New("cannot change quotas and passwords in the same command"))
 	case o.names[0] == "":
-		return cli.UsageError(errors.New("--entity-default: each user has a password of its own"))
+		return cli.UsageError(errors.New("--entity-default cannot have a password: specify a user with --entity-name"))
 	}
-	return enrol(ctx, r, o.names[0], changes)
+	return alterCredentials(ctx, r, o.names[0], changes)
 }
 
-// limit changes quotas.
-func (o *configsOptions) limit(ctx context.Context, r *run, changes []kadm.AlterConfig) error {
+// alterQuotas sets or removes quotas of the selected entity.
+func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []kadm.AlterConfig) error {
 	var entry kadm.AlterClientQuotaEntry
 	for i, kind := range o.kinds {
 		part := kadm.ClientQuotaEntityComponent{Type: findEntityType(kind).quota}
@@ -129,13 +129,13 @@ func (o *configsOptions) limit(ctx context.Context, r *run, changes []kadm.Alter
 		if !op.Remove {
 			var err error
 			if op.Value, err = strconv.ParseFloat(strings.TrimSpace(*c.Value), 64); err != nil {
-				return cli.Usagef("%s is a number, not %q", c.Name, *c.Value)
+				return cli.Usagef("%s must be a number, got %q", c.Name, *c.Value)
 			}
 		}
 		entry.Ops = append(entry.Ops, op)
 	}
 	if len(o.remove) > 0 {
-		now, err := o.quotasNow(ctx, r)
+		now, err := o.fetchQuotas(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -150,41 +150,43 @@ func (o *configsOptions) limit(ctx context.Context, r *run, changes []kadm.Alter
 	if err != nil {
 		return err
 	}
-	return each(done, func(a kadm.AlteredClientQuota) (string, string, error) { return whose(a.Entity), a.ErrMessage, a.Err })
+	return joinItemErrors(done, func(a kadm.AlteredClientQuota) (string, string, error) {
+		return formatQuotaEntity(a.Entity), a.ErrMessage, a.Err
+	})
 }
 
-// credential is a password, and how often it is hashed.
-var credential = regexp.MustCompile(`^(?:iterations=(-?[0-9]+),)?password=(.*)$`)
+// credentialPattern matches a SCRAM password with an optional iteration count.
+var credentialPattern = regexp.MustCompile(`^(?:iterations=(-?[0-9]+),)?password=(.*)$`)
 
-// fewest is how often Kafka hashes a password at least, and unless it is told otherwise.
-const fewest = 4096
+// minIterations is Kafka's minimum and default SCRAM iteration count.
+const minIterations = 4096
 
-// enrol changes the passwords of a user.
-func enrol(ctx context.Context, r *run, user string, changes []kadm.AlterConfig) error {
-	var gone []kadm.DeleteSCRAM
-	var next []kadm.UpsertSCRAM
+// alterCredentials sets or deletes a user's SCRAM credentials.
+func alterCredentials(ctx context.Context, r *session, user string, changes []kadm.AlterConfig) error {
+	var deletions []kadm.DeleteSCRAM
+	var upserts []kadm.UpsertSCRAM
 	for _, c := range changes {
 		if c.Op == kadm.DeleteConfig {
-			gone = append(gone, kadm.DeleteSCRAM{User: user, Mechanism: mechanisms[c.Name]})
+			deletions = append(deletions, kadm.DeleteSCRAM{User: user, Mechanism: mechanisms[c.Name]})
 			continue
 		}
-		m := credential.FindStringSubmatch(*c.Value)
-		if m == nil || m[2] == "" { // without the value, which may be a password
-			return cli.Usagef("%s takes [password=…] or [iterations=…,password=…]", c.Name)
+		m := credentialPattern.FindStringSubmatch(*c.Value)
+		if m == nil || m[2] == "" { // do not print the value, which may be a password
+			return cli.Usagef("%s requires [password=…] or [iterations=…,password=…]", c.Name)
 		}
-		one := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[c.Name], Iterations: fewest, Password: m[2]}
+		one := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[c.Name], Iterations: minIterations, Password: m[2]}
 		if m[1] != "" && m[1] != "-1" {
 			n, err := strconv.ParseInt(m[1], 10, 32)
-			if err != nil || n < fewest {
-				return cli.Usagef("%s takes %d iterations or more, not %s", c.Name, fewest, m[1])
+			if err != nil || n < minIterations {
+				return cli.Usagef("%s requires at least %d iterations, got %s", c.Name, minIterations, m[1])
 			}
 			one.Iterations = int32(n)
 		}
-		next = append(next, one)
+		upserts = append(upserts, one)
 	}
-	done, err := r.admin.AlterUserSCRAMs(ctx, gone, next)
+	done, err := r.admin.AlterUserSCRAMs(ctx, deletions, upserts)
 	if err != nil {
 		return err
 	}
-	return each(done.Sorted(), func(a kadm.AlteredUserSCRAM) (string, string, error) { return a.User, a.ErrMessage, a.Err })
+	return joinItemErrors(done.Sorted(), func(a kadm.AlteredUserSCRAM) (string, string, error) { return a.User, a.ErrMessage, a.Err })
 }

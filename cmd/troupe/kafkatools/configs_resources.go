@@ -15,36 +15,37 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Settings of topics, brokers, loggers, groups and client metrics.
+// This file implements kafka-configs for topics, brokers, loggers, groups and client metrics.
 
-// tell prints the settings of one, or of all of a kind.
-func (o *configsOptions) tell(ctx context.Context, r *run, of *entityType) (err error) {
+// describeResources prints the settings of the named entity, or of all entities of the type.
+func (o *configsOptions) describeResources(ctx context.Context, r *session, entity *entityType) (err error) {
 	names := o.names
 	if len(names) == 0 {
-		if names, err = every(ctx, r, of); err != nil {
+		if names, err = listEntityNames(ctx, r, entity); err != nil {
 			return err
 		}
 	}
 	for _, name := range names {
-		all, err := set(ctx, r, of, name, o.all)
+		all, err := fetchConfigs(ctx, r, entity, name, o.all)
 		if err != nil {
 			return err
 		}
 		if name == "" {
-			r.print("Default configs for %s in the cluster are:\n", of.kind)
+			r.print("Default configs for %s in the cluster are:\n", entity.kind)
 		} else {
-			r.print("%s configs for %s %s are:\n", cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(of.kind, "s"), name)
+			r.print("%s configs for %s %s are:\n", cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(entity.kind, "s"), name)
 		}
 		for _, c := range all {
-			r.print("  %s=%s sensitive=%t synonyms={%s}\n", c.Name, value(c.Value), c.IsSensitive, synonyms(c.ConfigSynonyms))
+			r.print("  %s=%s sensitive=%t synonyms={%s}\n", c.Name, valueOrNull(c.Value), c.IsSensitive, formatSynonyms(c.ConfigSynonyms))
 		}
 	}
 	return nil
 }
 
-// every names all of a kind that have settings, and last what counts for all brokers.
-func every(ctx context.Context, r *run, of *entityType) (names []string, err error) {
-	switch of.kind {
+// listEntityNames returns all entities of a type. For brokers, it appends "" for the cluster
+// default.
+func listEntityNames(ctx context.Context, r *session, entity *entityType) (names []string, err error) {
+	switch entity.kind {
 	case "topics":
 		all, err := r.admin.ListTopicsWithInternal(ctx)
 		return all.Names(), err
@@ -61,36 +62,37 @@ func every(ctx context.Context, r *run, of *entityType) (names []string, err err
 		}
 	}
 	q := kmsg.NewPtrListConfigResourcesRequest()
-	q.ResourceTypes = []int8{int8(of.resource)}
-	answer, err := q.RequestWith(ctx, r.client)
+	q.ResourceTypes = []int8{int8(entity.resource)}
+	resp, err := q.RequestWith(ctx, r.client)
 	if err == nil {
-		err = kerr.ErrorForCode(answer.ErrorCode)
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, one := range answer.ConfigResources {
+	for _, one := range resp.ConfigResources {
 		names = append(names, one.Name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
 }
 
-// set are the settings that somebody gave to one of a kind, or all that count for it, by name.
-func set(ctx context.Context, r *run, of *entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+// fetchConfigs returns an entity's overrides, or all effective settings if all is true, sorted by
+// name.
+func fetchConfigs(ctx context.Context, r *session, entity *entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	q, one := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = of.resource, name
+	one.ResourceType, one.ResourceName = entity.resource, name
 	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
-	answer, err := q.RequestWith(ctx, r.client)
+	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return nil, err
 	}
-	source := of.source
-	if of.kind == "brokers" && name == "" {
+	source := entity.source
+	if entity.kind == "brokers" && name == "" {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
 	var found []kmsg.DescribeConfigsResponseResourceConfig
-	for _, a := range answer.Resources {
+	for _, a := range resp.Resources {
 		if err := cli.ResponseError(a.ErrorCode, a.ErrorMessage); err != nil {
 			return nil, err
 		}
@@ -104,22 +106,22 @@ func set(ctx context.Context, r *run, of *entityType, name string, all bool) ([]
 	return found, nil
 }
 
-func value(v *string) string { return *cmp.Or(v, new("null")) }
+func valueOrNull(v *string) string { return *cmp.Or(v, new("null")) }
 
-// javaSources are sources that Kafka calls by other names than its protocol.
+// javaSources maps config sources to their Java names where those differ from kmsg's.
 var javaSources = map[kmsg.ConfigSource]string{kmsg.ConfigSourceClientMetricsConfig: "DYNAMIC_CLIENT_METRICS_CONFIG", kmsg.ConfigSourceGroupConfig: "DYNAMIC_GROUP_CONFIG"}
 
-func synonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
+func formatSynonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
 	var parts []string
 	for _, s := range all {
-		parts = append(parts, cmp.Or(javaSources[s.Source], s.Source.String())+":"+s.Name+"="+value(s.Value))
+		parts = append(parts, cmp.Or(javaSources[s.Source], s.Source.String())+":"+s.Name+"="+valueOrNull(s.Value))
 	}
 	return strings.Join(parts, ", ")
 }
 
-func (o *configsOptions) change(ctx context.Context, r *run, of *entityType, changes []kadm.AlterConfig) error {
+func (o *configsOptions) alterResource(ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig) error {
 	q, one := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName = of.resource, o.names[0]
+	one.ResourceType, one.ResourceName = entity.resource, o.names[0]
 	for _, c := range changes {
 		next := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		if next.Name, next.Value = c.Name, c.Value; c.Op == kadm.DeleteConfig {
@@ -128,11 +130,11 @@ func (o *configsOptions) change(ctx context.Context, r *run, of *entityType, cha
 		one.Configs = append(one.Configs, next)
 	}
 	q.Resources = append(q.Resources, one)
-	answer, err := q.RequestWith(ctx, r.client)
+	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}
-	for _, a := range answer.Resources {
+	for _, a := range resp.Resources {
 		err = errors.Join(err, cli.ResponseError(a.ErrorCode, a.ErrorMessage))
 	}
 	return err

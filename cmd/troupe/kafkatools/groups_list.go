@@ -11,22 +11,22 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// filter is a flag that stands alone, or says which groups are meant.
-type filter struct {
+// filterFlag is a flag with an optional comma-separated list of values to filter by.
+type filterFlag struct {
 	given bool
-	only  []string // in lower case; nil: all
+	only  []string // lowercase; nil matches all values
 }
 
 // String implements pflag.Value.
-func (f *filter) String() string { return strings.Join(f.only, ",") }
+func (f *filterFlag) String() string { return strings.Join(f.only, ",") }
 
-// Type implements pflag.Value. The help shows a value for all others.
-func (f *filter) Type() string { return "bool" }
+// Type implements pflag.Value. It returns "bool" so that help shows no required value.
+func (f *filterFlag) Type() string { return "bool" }
 
 // Set implements pflag.Value.
-func (f *filter) Set(value string) error {
+func (f *filterFlag) Set(value string) error {
 	f.given = true
-	if value == alone {
+	if value == noValue {
 		return nil
 	}
 	f.only = nil
@@ -36,33 +36,33 @@ func (f *filter) Set(value string) error {
 	return nil
 }
 
-// alone is what pflag sets if a flag has no value.
-const alone = "true"
+// noValue is the value that pflag sets for a flag without an argument.
+const noValue = "true"
 
-func (f *filter) flag(flags *pflag.FlagSet, name, usage string) {
-	flags.VarPF(f, name, "", usage).NoOptDefVal = alone
+func (f *filterFlag) register(flags *pflag.FlagSet, name, usage string) {
+	flags.VarPF(f, name, "", usage).NoOptDefVal = noValue
 }
 
-func (f *filter) passes(value string) bool {
+func (f *filterFlag) matches(value string) bool {
 	return f.only == nil || slices.Contains(f.only, strings.ToLower(value))
 }
 
-// states and kinds are what groups of consumers can be; no word is both.
+// Valid values of --state and --type. The lists are disjoint.
 var (
-	states = []string{"preparingrebalance", "completingrebalance", "stable", "dead", "empty", "assigning", "reconciling"}
-	kinds  = []string{"classic", "consumer", "share", "streams"}
+	groupStates = []string{"preparingrebalance", "completingrebalance", "stable", "dead", "empty", "assigning", "reconciling"}
+	groupTypes  = []string{"classic", "consumer", "share", "streams"}
 )
 
-// words takes what stands alone. Kafka's script has the value of --state and --type there, behind
-// a blank, which a flag that may stand alone does not read here.
-func (g *groupsRun) words(_ *cobra.Command, all []string) error {
+// parseFilterArgs assigns positional arguments to --state and --type. Kafka's script accepts a
+// space before an optional flag value, but pflag does not.
+func (g *groupsOptions) parseFilterArgs(_ *cobra.Command, all []string) error {
 	for _, word := range all {
 		f := &g.state
-		if first, _, _ := strings.Cut(strings.ToLower(word), ","); slices.Contains(kinds, first) {
+		if first, _, _ := strings.Cut(strings.ToLower(word), ","); slices.Contains(groupTypes, first) {
 			f = &g.kind
 		}
 		if !f.given || f.only != nil {
-			return fmt.Errorf("%q belongs to no flag", word)
+			return fmt.Errorf("unexpected argument %q", word)
 		}
 		if err := f.Set(word); err != nil {
 			return err
@@ -71,63 +71,63 @@ func (g *groupsRun) words(_ *cobra.Command, all []string) error {
 	return nil
 }
 
-// check refuses flags that would have no effect.
-func (g *groupsRun) check() error {
+// validate rejects unknown filter values and flags that do not apply to the action.
+func (g *groupsOptions) validate() error {
 	for _, f := range []struct {
 		name string
-		of   *filter
+		of   *filterFlag
 		all  []string
-	}{{"state", &g.state, states}, {"type", &g.kind, kinds}} {
+	}{{"state", &g.state, groupStates}, {"type", &g.kind, groupTypes}} {
 		for _, word := range f.of.only {
 			if !slices.Contains(f.all, word) {
-				return fmt.Errorf("--%s: %q is none of %s", f.name, word, strings.Join(f.all, ", "))
+				return fmt.Errorf("--%s: invalid value %q: must be one of %s", f.name, word, strings.Join(f.all, ", "))
 			}
 		}
 	}
 	switch {
 	case !g.describe && (g.members || g.offsets || g.verbose):
-		return errors.New("--members, --offsets and --verbose belong to --describe")
+		return errors.New("--members, --offsets and --verbose require --describe")
 	case !g.list && g.kind.given, !g.list && !g.describe && g.state.given:
-		return errors.New("--type belongs to --list, and --state to --list and --describe")
+		return errors.New("--type requires --list; --state requires --list or --describe")
 	case !g.list && g.state.only != nil:
 		return errors.New("--describe --state takes no value")
 	}
 	return nil
 }
 
-// listed is a group in a list.
-type listed struct {
+// groupListing is one item of `troupe group list` JSON output.
+type groupListing struct {
 	Group    string `json:"Group"`
 	State    string `json:"State"`
 	Type     string `json:"Type"`
 	Protocol string `json:"protocol_type"`
 }
 
-// consumes reports whether it is a group of consumers: the script knows no others.
-func (l listed) consumes() bool { return l.Protocol == "" || l.Protocol == "consumer" }
+// isConsumerGroup reports whether l is a consumer group. The script ignores other groups.
+func (l groupListing) isConsumerGroup() bool { return l.Protocol == "" || l.Protocol == "consumer" }
 
-// listed are the names of all groups, which are printed if that is what is asked for.
-func (g *groupsRun) listed(c *cobra.Command) (names []string, err error) {
-	var all []listed
-	err = g.own(c, &all, "group", "list", "--")
+// listGroups returns the names of matching consumer groups and, with --list, prints them.
+func (g *groupsOptions) listGroups(c *cobra.Command) (names []string, err error) {
+	var all []groupListing
+	err = g.runNativeCommand(c, &all, "group", "list", "--")
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	if g.list && (g.state.given || g.kind.given) {
-		row(w, g.cells("GROUP", "TYPE", "STATE")...)
+		printRow(w, g.listColumns("GROUP", "TYPE", "STATE")...)
 	}
 	for _, one := range all {
-		if !one.consumes() || !g.state.passes(one.State) || !g.kind.passes(one.Type) {
+		if !one.isConsumerGroup() || !g.state.matches(one.State) || !g.kind.matches(one.Type) {
 			continue
 		}
 		names = append(names, one.Group)
 		if g.list {
-			row(w, g.cells(one.Group, capital(one.Type), one.State)...)
+			printRow(w, g.listColumns(one.Group, formatGroupType(one.Type), one.State)...)
 		}
 	}
 	return names, errors.Join(err, w.Flush())
 }
 
-// cells are those of a line that the flags ask for.
-func (g *groupsRun) cells(group, kind, state string) []any {
+// listColumns returns the cells of a --list row for the enabled columns.
+func (g *groupsOptions) listColumns(group, kind, state string) []any {
 	all := []any{group}
 	if g.kind.given {
 		all = append(all, kind)
@@ -138,8 +138,8 @@ func (g *groupsRun) cells(group, kind, state string) []any {
 	return all
 }
 
-// capital is a type as the script writes it; a cluster that tells none is older than the others.
-func capital(kind string) string {
+// formatGroupType capitalizes a group type. Older clusters report no type, which prints as Unknown.
+func formatGroupType(kind string) string {
 	if kind == "" {
 		return "Unknown"
 	}

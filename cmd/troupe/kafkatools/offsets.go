@@ -17,18 +17,18 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-func getOffsets(s *script) *cobra.Command {
-	var topic, both, at string
+func newGetOffsetsCommand(s *script) *cobra.Command {
+	var topic, topicPartitions, at string
 	var partitions []int32
-	var own bool
+	var excludeInternal bool
 	c := &cobra.Command{
-		Use: "kafka-get-offsets", Short: "Kafka's script for where logs begin and end",
+		Use: "kafka-get-offsets", Short: "Print partition offsets (compatible with kafka-get-offsets.sh)",
 		Example: "  troupe kafka-get-offsets --topic orders\n  troupe kafka-get-offsets --topic orders --time earliest\n  troupe kafka-get-offsets --topic-partitions orders:0-3,audit.*",
 	}
-	c.RunE = s.ask(func(ctx context.Context, r *run) error {
-		wanted, err := places(both)
-		if both == "" {
-			wanted, err = placesOf(topic, partitions)
+	c.RunE = s.withSession(func(ctx context.Context, r *session) error {
+		wanted, err := parseTopicPartitions(topicPartitions)
+		if topicPartitions == "" {
+			wanted, err = newPartitionFilter(topic, partitions)
 		}
 		if err != nil {
 			return err
@@ -37,17 +37,17 @@ func getOffsets(s *script) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if own {
+		if excludeInternal {
 			all.FilterInternal()
 		}
 		found := slices.DeleteFunc(all.Sorted(), func(d kadm.TopicDetail) bool {
 			return !slices.ContainsFunc(d.Partitions.Numbers(), func(p int32) bool { return wanted(d.Topic, p) })
 		})
 		if len(found) == 0 {
-			return cli.Failure{Err: errors.New("no topic is meant by this")}
+			return cli.Failure{Err: errors.New("no topic partitions match the filters")}
 		}
-		listed, err := offsetsAt(ctx, r.admin, at, namesOf(found))
-		for _, o := range sorted(listed) {
+		listed, err := offsetsAt(ctx, r.admin, at, topicNames(found))
+		for _, o := range sortedOffsets(listed) {
 			if !wanted(o.Topic, o.Partition) {
 				continue
 			}
@@ -59,41 +59,45 @@ func getOffsets(s *script) *cobra.Command {
 		}
 		return err
 	})
-	c.Flags().StringVar(&topic, "topic", "", "a regular expression (default: all)")
-	c.Flags().Int32SliceVar(&partitions, "partitions", nil, "only these")
-	c.Flags().StringVar(&both, "topic-partitions", "", "topics and partitions in one: TOPIC:PARTITION or TOPIC:FROM-BEFORE, with commas; TOPIC is a regular expression, and each part may be left out")
+	c.Flags().StringVar(&topic, "topic", "", "regular expression for topic names (default: all topics)")
+	c.Flags().Int32SliceVar(&partitions, "partitions", nil, "comma-separated partitions to include")
+	c.Flags().StringVar(&topicPartitions, "topic-partitions", "", "comma-separated TOPIC:PARTITION or TOPIC:START-END filters; TOPIC is a regular "+
+		"expression, END is exclusive, and each part is optional")
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "topic")
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "partitions")
-	c.Flags().StringVar(&at, "time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), or milliseconds since 1970: the first record from then on")
-	c.Flags().BoolVar(&own, "exclude-internal-topics", false, "without the topics of the cluster itself")
+	c.Flags().StringVar(&at, "time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), or Unix milliseconds to find the "+
+		"first record at or after that time")
+	c.Flags().BoolVar(&excludeInternal, "exclude-internal-topics", false, "exclude internal topics")
 	return c
 }
 
-// placesOf are the partitions of the topics that a pattern means; none given are all.
-func placesOf(topic string, partitions []int32) (func(string, int32) bool, error) {
-	wanted, err := matching(topic)
+// newPartitionFilter returns a predicate for a topic pattern and partition list. A nil list matches
+// all partitions.
+func newPartitionFilter(topic string, partitions []int32) (func(string, int32) bool, error) {
+	wanted, err := compileNameFilter(topic)
 	return func(t string, p int32) bool {
 		return wanted(t) && (partitions == nil || slices.Contains(partitions, p))
 	}, err
 }
 
-// place is one item of --topic-partitions.
-var place = regexp.MustCompile(`^([^:,]*)(?::(?:(\d*)|(\d*)-(\d*)))?$`)
+// topicPartitionPattern matches one item of --topic-partitions.
+var topicPartitionPattern = regexp.MustCompile(`^([^:,]*)(?::(?:(\d*)|(\d*)-(\d*)))?$`)
 
-// places are what a list of --topic-partitions means: orders:3, or orders:0-3 for 0, 1 and 2.
-func places(list string) (func(string, int32) bool, error) {
+// parseTopicPartitions converts --topic-partitions to a predicate. Ranges exclude their end:
+// orders:0-3 matches 0, 1 and 2.
+func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 	var all []func(string, int32) bool
 	for item := range strings.SplitSeq(list, ",") {
-		parts := place.FindStringSubmatch(item)
+		parts := topicPartitionPattern.FindStringSubmatch(item)
 		if parts == nil {
-			return nil, cli.Usagef("--topic-partitions: %q is none of TOPIC, TOPIC:PARTITION and TOPIC:FROM-BEFORE", item)
+			return nil, cli.Usagef("--topic-partitions: invalid filter %q: use TOPIC, TOPIC:PARTITION or TOPIC:START-END", item)
 		}
-		topic, err := matching(parts[1])
+		topic, err := compileNameFilter(parts[1])
 		if err != nil {
 			return nil, err
 		}
-		from, errFrom := partitionIn(cmp.Or(parts[2], parts[3]), 0)
-		before, errBefore := partitionIn(parts[4], math.MaxInt32)
+		from, errFrom := parsePartitionOr(cmp.Or(parts[2], parts[3]), 0)
+		before, errBefore := parsePartitionOr(parts[4], math.MaxInt32)
 		if err := errors.Join(errFrom, errBefore); err != nil {
 			return nil, err
 		}
@@ -107,19 +111,19 @@ func places(list string) (func(string, int32) bool, error) {
 	}, nil
 }
 
-// partitionIn is the partition that a text names, or another if it names none.
-func partitionIn(s string, otherwise int64) (int64, error) {
+// parsePartitionOr parses a partition number, or returns otherwise if s is empty.
+func parsePartitionOr(s string, otherwise int64) (int64, error) {
 	if s == "" {
 		return otherwise, nil
 	}
 	n, err := strconv.ParseInt(s, 10, 32)
 	if err != nil {
-		return 0, cli.Usagef("%s is no partition", s)
+		return 0, cli.Usagef("invalid partition number %s", s)
 	}
 	return n, nil
 }
 
-func sorted(all kadm.ListedOffsets) (list []kadm.ListedOffset) {
+func sortedOffsets(all kadm.ListedOffsets) (list []kadm.ListedOffset) {
 	all.Each(func(o kadm.ListedOffset) { list = append(list, o) })
 	slices.SortFunc(list, func(a, b kadm.ListedOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -127,7 +131,7 @@ func sorted(all kadm.ListedOffsets) (list []kadm.ListedOffset) {
 	return list
 }
 
-// offsetsAt are where logs are at a time, as all scripts name it.
+// offsetsAt lists the offsets of topics for a --time value.
 func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []string) (kadm.ListedOffsets, error) {
 	switch at {
 	case "latest", "-1":
@@ -139,7 +143,7 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 	}
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
-		return nil, cli.UsageError(fmt.Errorf("--time is latest, earliest, max-timestamp or milliseconds since 1970, not %q", at))
+		return nil, cli.UsageError(fmt.Errorf("--time must be latest, earliest, max-timestamp or Unix milliseconds, got %q", at))
 	}
 	return admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 }

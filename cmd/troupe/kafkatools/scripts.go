@@ -20,41 +20,41 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/verifiable"
 )
 
-// script is what the flags that all scripts have say.
+// script holds the flags common to all scripts.
 type script struct {
 	javacompat.Client
-	timeout int64 // ms; 0: as long as the command gives it
+	timeout int64 // milliseconds; 0 uses the command's default
 }
 
-// Commands are the scripts.
+// Commands returns a command for each supported Kafka script.
 func Commands(version string) []*cobra.Command {
 	var all []*cobra.Command
-	for _, make := range []func(*script) *cobra.Command{
-		topics, consumerGroups, newConfigsCommand, newACLsCommand, getOffsets, consoleProducer, consoleConsumer,
-		below(streams.Reset), below(perftest.Producer), below(perftest.Consumer), below(perftest.ShareConsumer), below(perftest.Latency),
-		below(verifiable.Producer), below(verifiable.Consumer),
+	for _, newCommand := range []func(*script) *cobra.Command{
+		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand, newConsoleProducerCommand, newConsoleConsumerCommand,
+		adaptCommand(streams.Reset), adaptCommand(perftest.Producer), adaptCommand(perftest.Consumer), adaptCommand(perftest.ShareConsumer), adaptCommand(perftest.Latency),
+		adaptCommand(verifiable.Producer), adaptCommand(verifiable.Consumer),
 	} {
 		s := &script{Client: javacompat.Client{Version: version}}
-		c := make(s)
+		c := newCommand(s)
 		c.Aliases = []string{c.Name() + ".sh"}
 		if c.Args == nil {
 			c.Args = cobra.NoArgs
 		}
 		c.Flags().SortFlags = false
-		s.Flags(c.Flags())
+		s.AddFlags(c.Flags())
 		all = append(all, c)
 	}
 	return all
 }
 
-// below is a script of a room below this one.
-func below(make func(*javacompat.Client) *cobra.Command) func(*script) *cobra.Command {
-	return func(s *script) *cobra.Command { return make(&s.Client) }
+// adaptCommand adapts a subpackage's command constructor to accept a script.
+func adaptCommand(newCommand func(*javacompat.Client) *cobra.Command) func(*script) *cobra.Command {
+	return func(s *script) *cobra.Command { return newCommand(&s.Client) }
 }
 
-// Called returns the command line of a script by whose name this program was called, as by a link
-// from kafka-topics.sh to it; nil if it was called by its own. The script may be none of these.
-func Called(args []string) []string {
+// ArgsForScriptName returns the subcommand and arguments to run if the binary was invoked through a
+// kafka-* link, or nil otherwise. It does not check that the script is supported.
+func ArgsForScriptName(args []string) []string {
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(args[0]), ".exe"), ".sh")
 	if !strings.HasPrefix(name, "kafka-") {
 		return nil
@@ -62,15 +62,15 @@ func Called(args []string) []string {
 	return append([]string{name}, args[1:]...)
 }
 
-// run is one run of a script.
-type run struct {
+// session holds the clients and output streams of one script invocation.
+type session struct {
 	out, err io.Writer
 	client   *kgo.Client
 	admin    *kadm.Client
 }
 
-// print prints a line. Texts in it are others', and a terminal would obey what may be in them.
-func (r *run) print(format string, args ...any) {
+// print writes formatted output. It escapes string arguments to prevent terminal escape injection.
+func (r *session) print(format string, args ...any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
 			args[i] = cli.EscapeNonPrintable(s)
@@ -79,8 +79,8 @@ func (r *run) print(format string, args ...any) {
 	fmt.Fprintf(r.out, format, args...)
 }
 
-// row prints a line of a table, and its texts as print does.
-func row(table io.Writer, cells ...any) {
+// printRow writes a tab-separated row with non-printable characters escaped.
+func printRow(table io.Writer, cells ...any) {
 	var texts []string
 	for _, c := range cells {
 		texts = append(texts, cli.EscapeNonPrintable(fmt.Sprint(c)))
@@ -88,13 +88,14 @@ func row(table io.Writer, cells ...any) {
 	fmt.Fprintln(table, strings.Join(texts, "\t"))
 }
 
-// within is how long a cluster may take to answer what is no stream.
-const within = 60 * time.Second
+// requestTimeout limits non-streaming commands.
+const requestTimeout = 60 * time.Second
 
-// ask makes what a command runs of what it asks the cluster.
-func (s *script) ask(do func(context.Context, *run) error) func(*cobra.Command, []string) error {
+// withSession returns a cobra RunE function that connects to the cluster and calls do within
+// requestTimeout.
+func (s *script) withSession(do func(context.Context, *session) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
-		ctx, cancel := context.WithTimeout(cli.SignalContext(c), within)
+		ctx, cancel := context.WithTimeout(cli.SignalContext(c), requestTimeout)
 		defer cancel()
 		r, err := s.connect(ctx, c)
 		if err != nil {
@@ -105,32 +106,35 @@ func (s *script) ask(do func(context.Context, *run) error) func(*cobra.Command, 
 	}
 }
 
-func (s *script) connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (*run, error) {
+func (s *script) connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt) (*session, error) {
 	k, err := s.Connect(ctx, more...)
 	if err != nil {
 		return nil, err
 	}
-	return &run{c.OutOrStdout(), c.ErrOrStderr(), k, kadm.NewClient(k)}, nil
+	return &session{c.OutOrStdout(), c.ErrOrStderr(), k, kadm.NewClient(k)}, nil
 }
 
-// actions are flags of which exactly one says what is to be done.
-func actions(c *cobra.Command, names ...string) {
+// requireOneAction requires exactly one of the named flags.
+func requireOneAction(c *cobra.Command, names ...string) {
 	c.MarkFlagsOneRequired(names...)
 	c.MarkFlagsMutuallyExclusive(names...)
 }
 
-// matching reports whether a name is one of those that a regular expression describes, as all
-// scripts take it: a comma is an or.
-func matching(pattern string) (func(string) bool, error) {
+// compileNameFilter returns a predicate that matches entire names against pattern. An empty pattern
+// matches all names.
+func compileNameFilter(pattern string) (func(string) bool, error) {
 	if pattern == "" {
 		return func(string) bool { return true }, nil
 	}
-	r, err := regexp.Compile(whole(pattern))
+	r, err := regexp.Compile(anchorPattern(pattern))
 	if err != nil {
 		return nil, cli.UsageError(err)
 	}
 	return r.MatchString, nil
 }
 
-// whole is a regular expression that describes names from end to end.
-func whole(pattern string) string { return "^(?:" + strings.ReplaceAll(pattern, ",", "|") + ")$" }
+// anchorPattern anchors pattern at both ends and converts commas to alternation, as Kafka's scripts
+// do.
+func anchorPattern(pattern string) string {
+	return "^(?:" + strings.ReplaceAll(pattern, ",", "|") + ")$"
+}

@@ -13,20 +13,19 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-func TestConfigsToAdd(t *testing.T) {
+func TestParseAddConfig(t *testing.T) {
 	got, err := parseAddConfig("retention.ms=1,cleanup.policy=[compact,delete],segment.ms=")
 	if err != nil || len(got) != 3 || *got[1].Value != "compact,delete" || got[1].Name != "cleanup.policy" || *got[2].Value != "" {
 		t.Errorf("%+v %v", got, err)
 	}
 	for _, wrong := range []string{"retention.ms", "=1", "a=[b,c"} {
 		if got, err := parseAddConfig(wrong); err == nil {
-			t.Errorf("%q is %+v", wrong, got)
+			t.Errorf("parse %q: got %+v, want an error", wrong, got)
 		}
 	}
 }
 
-// Numbers are printed as Java does.
-// What Kafka's documentation of --topic-partitions says of its patterns.
+// The cases follow Kafka's documentation of --topic-partitions.
 func TestTopicPartitions(t *testing.T) {
 	for list, want := range map[string]string{
 		"orders":        "orders/0 orders/1 orders/2 orders/3",
@@ -37,7 +36,7 @@ func TestTopicPartitions(t *testing.T) {
 		":0":            "orders/0 audit/0",
 		"order":         "",
 	} {
-		wanted, err := places(list)
+		wanted, err := parseTopicPartitions(list)
 		var got []string
 		for _, topic := range []string{"orders", "audit"} {
 			for p := range int32(4) {
@@ -51,61 +50,61 @@ func TestTopicPartitions(t *testing.T) {
 		}
 	}
 	for _, wrong := range []string{"a:b", "a:1:2", "a:1-2-3", "a:99999999999", "(:1"} {
-		if _, err := places(wrong); err == nil {
-			t.Errorf("%q is understood", wrong)
+		if _, err := parseTopicPartitions(wrong); err == nil {
+			t.Errorf("invalid filter %q was accepted", wrong)
 		}
 	}
 }
 
-func TestLinesOfRecords(t *testing.T) {
+func TestFormatRecord(t *testing.T) {
 	r := &kgo.Record{Key: []byte("k"), Partition: 1, Offset: 1 << 62, Headers: []kgo.RecordHeader{{Key: "a"}}}
 	for set, want := range map[string]string{
 		"": "null", "print.key=true": "k\tnull", "print.key=true print.offset=true key.separator=| null.literal=none": "Offset:4611686018427387904|k|none",
 		"print.headers=true print.partition=true print.value=false": "Partition:1\ta:null",
 		"print.key=True print.epoch=TRUE print.value=no":            "Epoch:0\tk",
-		"value.deserializer=" + asItIs:                              "null",
+		"value.deserializer=" + stringDeserializer:                  "null",
 	} {
-		set, err := javacompat.Pairs("--property", strings.Fields(set))
-		form, wrong := printedBy(set)
+		set, err := javacompat.ParsePairs("--property", strings.Fields(set))
+		form, wrong := newRecordFormatter(set)
 		if err != nil || wrong != nil {
 			t.Fatal(err, wrong)
 		}
-		if got := string(form.line(r)); got != want+"\n" {
+		if got := string(form.formatRecord(r)); got != want+"\n" {
 			t.Errorf("%v: %q, want %q", set, got, want)
 		}
 	}
 }
 
-// What has no effect is refused, and what stands between parts is as it was typed.
-func TestPropertiesOfTheConsoleConsumer(t *testing.T) {
+// Unsupported properties are rejected, and separators are used verbatim.
+func TestFormatterProperties(t *testing.T) {
 	r := &kgo.Record{Value: []byte("v"), Headers: []kgo.RecordHeader{{Key: "a"}, {Key: "b"}}}
-	form, err := printedBy(map[string]string{"print.headers": "true", "headers.separator": ";", "line.separator": "|", "null.literal": ""})
+	form, err := newRecordFormatter(map[string]string{"print.headers": "true", "headers.separator": ";", "line.separator": "|", "null.literal": ""})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := string(form.line(r)); got != "a:;b:\tv|" {
+	if got := string(form.formatRecord(r)); got != "a:;b:\tv|" {
 		t.Errorf("%q", got)
 	}
 	for name, value := range map[string]string{"print.colour": "true", "key-separator": ":", "value.deserializer": "org.apache.kafka.common.serialization.LongDeserializer"} {
-		if _, err := printedBy(map[string]string{name: value}); err == nil {
-			t.Errorf("%s=%s is taken", name, value)
+		if _, err := newRecordFormatter(map[string]string{name: value}); err == nil {
+			t.Errorf("unsupported property %s=%s was accepted", name, value)
 		}
 	}
 }
 
-// A link to the binary by a script's name is the script.
-func TestCalledByAnotherName(t *testing.T) {
+// Invoking the binary through a link named after a script runs that script.
+func TestArgsForScriptName(t *testing.T) {
 	for _, name := range []string{"/usr/bin/kafka-topics.sh", "kafka-topics.exe"} {
-		if got := Called([]string{name, "--list"}); !slices.Equal(got, []string{"kafka-topics", "--list"}) {
+		if got := ArgsForScriptName([]string{name, "--list"}); !slices.Equal(got, []string{"kafka-topics", "--list"}) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
-	if got := Called([]string{"troupe", "server"}); got != nil {
+	if got := ArgsForScriptName([]string{"troupe", "server"}); got != nil {
 		t.Errorf("%q", got)
 	}
 }
 
-// What --remove takes away is what it names, as with Kafka's script, and never all there is.
+// As in Kafka, --remove deletes only the specified ACLs.
 func TestACLsToRemove(t *testing.T) {
 	for _, wrong := range []aclsOptions{
 		{}, {allow: []string{"User:a"}}, {operations: []string{"Read"}}, {consumer: true, topics: []string{"t"}}, {consumer: true, groups: []string{"g"}}, {producer: true, txns: []string{"x"}},
@@ -126,17 +125,17 @@ func TestACLsToRemove(t *testing.T) {
 		Subject: acls.Subject{Permission: kmsg.ACLPermissionTypeAllow, Principal: "User:a", Host: "*"}, Operation: kmsg.ACLOperationAll,
 	}
 	if got := sets[0].ACLs(); !slices.Equal(got, []acls.ACL{want}) {
-		t.Errorf("other operations, or those from some hosts, go too: %+v", got)
+		t.Errorf("got removal filters %+v, want only the exact ACL", got)
 	}
 }
 
-// Groups, clients and users are named by others, and a terminal would obey such a name.
-func TestNamesAreNoCommands(t *testing.T) {
+// Group, client and user names are untrusted and may contain terminal escape sequences.
+func TestOutputEscapesControlCharacters(t *testing.T) {
 	var out strings.Builder
 	evil := "a\x1b]0;b\a\nc"
-	r := &run{out: &out}
+	r := &session{out: &out}
 	r.print("%s\n", evil)
-	row(&out, evil, 1)
+	printRow(&out, evil, 1)
 	list := aclListing{"ACLs", nil, map[string][]string{}}
 	list.add(acls.ACL{Resource: acls.Resource{Name: evil}, Subject: acls.Subject{Principal: evil, Host: evil}})
 	list.print(r)
@@ -145,8 +144,8 @@ func TestNamesAreNoCommands(t *testing.T) {
 	}
 }
 
-// A value of --state or --type may stand behind a blank, as Kafka's script takes it.
-func TestGroupsOfAStateAndAType(t *testing.T) {
+// As in Kafka, a space may separate --state or --type from its value.
+func TestGroupStateAndTypeFilters(t *testing.T) {
 	for line, want := range map[string]string{
 		"--list --state Empty":                     "[empty] []",
 		"--list --type Classic,consumer --state":   "[] [classic consumer]",
@@ -158,14 +157,14 @@ func TestGroupsOfAStateAndAType(t *testing.T) {
 		"--describe --type":                        "",
 		"--delete --members":                       "",
 	} {
-		g := &groupsRun{script: &script{}}
+		g := &groupsOptions{script: &script{}}
 		c := g.command()
 		err := c.ParseFlags(strings.Fields(line))
 		if err == nil {
 			err = c.Args(c, c.Flags().Args())
 		}
 		if err == nil {
-			err = g.check()
+			err = g.validate()
 		}
 		if got := fmt.Sprint(g.state.only, g.kind.only); (err == nil) != (want != "") || err == nil && got != want {
 			t.Errorf("%s: %s %v, want %q", line, got, err, want)
@@ -173,9 +172,9 @@ func TestGroupsOfAStateAndAType(t *testing.T) {
 	}
 }
 
-func TestPartitionsInALine(t *testing.T) {
+func TestFormatPartitions(t *testing.T) {
 	for names, want := range map[string]string{"": "-", "a-0": "a:0", "a-b-0 a-b-2 c-1": "a-b:0,2;c:1"} {
-		if got := partitions(strings.Fields(names)); got != want {
+		if got := formatPartitions(strings.Fields(names)); got != want {
 			t.Errorf("%s: %s, want %s", names, got, want)
 		}
 	}

@@ -17,57 +17,57 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// topicsRun is what the flags of kafka-topics say.
-type topicsRun struct {
+// topicsOptions holds the kafka-topics flags.
+type topicsOptions struct {
 	list, create, describe, alter, remove                         bool
 	topic                                                         string
 	partitions                                                    int32
 	replicas                                                      int16
 	config                                                        []string
-	placed                                                        string
-	lenient, known, own                                           bool
+	replicaAssignment                                             string
+	ifNotExists, ifExists, excludeInternal                        bool
 	underReplicated, unavailable, underMinISR, atMinISR, override bool
 }
 
-func topics(s *script) *cobra.Command {
-	t := &topicsRun{}
+func newTopicsCommand(s *script) *cobra.Command {
+	t := &topicsOptions{}
 	c := &cobra.Command{
-		Use: "kafka-topics", Short: "Kafka's script for topics",
+		Use: "kafka-topics", Short: "Manage topics (compatible with kafka-topics.sh)",
 		Example: "  troupe kafka-topics --bootstrap-server localhost:9092 --list\n  troupe kafka-topics --create --topic orders --partitions 6",
-		RunE:    s.ask(t.run),
+		RunE:    s.withSession(t.run),
 	}
 	f := c.Flags()
 	f.BoolVar(&t.list, "list", false, "print the names of topics")
-	f.BoolVar(&t.create, "create", false, "make a topic")
+	f.BoolVar(&t.create, "create", false, "create a topic")
 	f.BoolVar(&t.describe, "describe", false, "print partitions and settings")
-	f.BoolVar(&t.alter, "alter", false, "give topics more partitions")
+	f.BoolVar(&t.alter, "alter", false, "increase the partition count")
 	f.BoolVar(&t.remove, "delete", false, "delete topics")
-	actions(c, "list", "create", "describe", "alter", "delete")
-	f.StringVar(&t.topic, "topic", "", "a topic; but for --create a regular expression")
-	f.Int32Var(&t.partitions, "partitions", -1, "how many")
-	f.Int16Var(&t.replicas, "replication-factor", -1, "on how many brokers each partition is kept")
-	f.StringVar(&t.placed, "replica-assignment", "", "the brokers of each partition, the first to lead it: 1:2,2:3 are two partitions")
+	requireOneAction(c, "list", "create", "describe", "alter", "delete")
+	f.StringVar(&t.topic, "topic", "", "topic name for --create; a regular expression for other actions")
+	f.Int32Var(&t.partitions, "partitions", -1, "number of partitions")
+	f.Int16Var(&t.replicas, "replication-factor", -1, "number of replicas per partition")
+	f.StringVar(&t.replicaAssignment, "replica-assignment", "", "broker IDs per partition, preferred leader first; 1:2,2:3 defines two partitions")
 	c.MarkFlagsMutuallyExclusive("replica-assignment", "replication-factor")
-	f.StringArrayVar(&t.config, "config", nil, "name=value, for --create")
-	f.BoolVar(&t.lenient, "if-not-exists", false, "a topic that is there is no error")
-	f.BoolVar(&t.known, "if-exists", false, "a topic that is not there is no error")
-	f.BoolVar(&t.own, "exclude-internal", false, "without the topics of the cluster itself")
-	f.BoolVar(&t.underReplicated, "under-replicated-partitions", false, "only partitions with replicas that are not in sync")
-	f.BoolVar(&t.unavailable, "unavailable-partitions", false, "only partitions without a leader")
-	f.BoolVar(&t.underMinISR, "under-min-isr-partitions", false, "only partitions with fewer replicas in sync than writes need")
-	f.BoolVar(&t.atMinISR, "at-min-isr-partitions", false, "only partitions with just as many as writes need")
-	f.BoolVar(&t.override, "topics-with-overrides", false, "only topics with settings of their own")
+	f.StringArrayVar(&t.config, "config", nil, "topic setting for --create, as name=value")
+	f.BoolVar(&t.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
+	f.BoolVar(&t.ifExists, "if-exists", false, "succeed if the topic does not exist")
+	f.BoolVar(&t.excludeInternal, "exclude-internal", false, "exclude internal topics")
+	f.BoolVar(&t.underReplicated, "under-replicated-partitions", false, "show only partitions with out-of-sync replicas")
+	f.BoolVar(&t.unavailable, "unavailable-partitions", false, "show only partitions without a leader")
+	f.BoolVar(&t.underMinISR, "under-min-isr-partitions", false, "show only partitions with an ISR smaller than min.insync.replicas")
+	f.BoolVar(&t.atMinISR, "at-min-isr-partitions", false, "show only partitions with an ISR size equal to min.insync.replicas")
+	f.BoolVar(&t.override, "topics-with-overrides", false, "show only topics with non-default settings")
 	return c
 }
 
-func (t *topicsRun) run(ctx context.Context, r *run) error {
+func (t *topicsOptions) run(ctx context.Context, r *session) error {
 	if t.topic == "" && !t.list && !t.describe {
 		return cli.UsageError(errors.New("--topic is needed"))
 	}
 	if t.create {
-		return t.make(ctx, r)
+		return t.createTopic(ctx, r)
 	}
-	wanted, err := matching(t.topic)
+	wanted, err := compileNameFilter(t.topic)
 	if err != nil {
 		return err
 	}
@@ -75,21 +75,21 @@ func (t *topicsRun) run(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
-	if t.own {
+	if t.excludeInternal {
 		all.FilterInternal()
 	}
 	found := slices.DeleteFunc(all.Sorted(), func(d kadm.TopicDetail) bool { return !wanted(d.Topic) })
 	if len(found) == 0 && t.topic != "" && !t.list {
-		if t.known {
+		if t.ifExists {
 			return nil
 		}
-		return cli.Failure{Err: fmt.Errorf("there is no topic that is %q", t.topic)}
+		return cli.Failure{Err: fmt.Errorf("no topic matches %q", t.topic)}
 	}
-	return t.with(ctx, r, found)
+	return t.runAction(ctx, r, found)
 }
 
-// with does with some topics what the flags say.
-func (t *topicsRun) with(ctx context.Context, r *run, found []kadm.TopicDetail) error {
+// runAction lists, describes, deletes or alters the matched topics.
+func (t *topicsOptions) runAction(ctx context.Context, r *session, found []kadm.TopicDetail) error {
 	switch {
 	case t.list:
 		for _, d := range found {
@@ -97,43 +97,43 @@ func (t *topicsRun) with(ctx context.Context, r *run, found []kadm.TopicDetail) 
 		}
 		return nil
 	case t.describe:
-		return t.tell(ctx, r, found)
+		return t.describeTopics(ctx, r, found)
 	case t.remove:
-		done, err := r.admin.DeleteTopics(ctx, namesOf(found)...)
-		return errors.Join(err, each(done.Sorted(), func(d kadm.DeleteTopicResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
+		done, err := r.admin.DeleteTopics(ctx, topicNames(found)...)
+		return errors.Join(err, joinItemErrors(done.Sorted(), func(d kadm.DeleteTopicResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
 	}
 	if t.partitions < 1 {
-		return cli.UsageError(errors.New("--alter is for --partitions; settings are changed by kafka-configs"))
+		return cli.UsageError(errors.New("--alter requires --partitions; use kafka-configs to change settings"))
 	}
-	if t.placed != "" {
-		return t.growAt(ctx, r, found)
+	if t.replicaAssignment != "" {
+		return t.addAssignedPartitions(ctx, r, found)
 	}
-	done, err := r.admin.UpdatePartitions(ctx, int(t.partitions), namesOf(found)...)
-	return errors.Join(err, each(done.Sorted(), func(d kadm.CreatePartitionsResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
+	done, err := r.admin.UpdatePartitions(ctx, int(t.partitions), topicNames(found)...)
+	return errors.Join(err, joinItemErrors(done.Sorted(), func(d kadm.CreatePartitionsResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
 }
 
-func namesOf(all []kadm.TopicDetail) (names []string) {
+func topicNames(all []kadm.TopicDetail) (names []string) {
 	for _, d := range all {
 		names = append(names, d.Topic)
 	}
 	return names
 }
 
-// each is an error that names every item that failed.
-func each[T any](all []T, of func(T) (name, message string, err error)) error {
-	var failed []error
+// joinItemErrors returns an error that names each failed item, or nil if all succeeded.
+func joinItemErrors[T any](all []T, of func(T) (name, message string, err error)) error {
+	var failure []error
 	for _, one := range all {
 		if name, message, err := of(one); err != nil {
-			failed = append(failed, fmt.Errorf("%s: %s", cli.Sanitize(name), cli.DescribeError(err, message)))
+			failure = append(failure, fmt.Errorf("%s: %s", cli.Sanitize(name), cli.DescribeError(err, message)))
 		}
 	}
-	if failed == nil {
+	if failure == nil {
 		return nil
 	}
-	return cli.Failure{Err: errors.Join(failed...)}
+	return cli.Failure{Err: errors.Join(failure...)}
 }
 
-func (t *topicsRun) make(ctx context.Context, r *run) error {
+func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 	q, one := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
 	one.Topic, one.NumPartitions, one.ReplicationFactor = t.topic, t.partitions, t.replicas
 	for _, pair := range t.config {
@@ -143,10 +143,10 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 		}
 		one.Configs = append(one.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value))})
 	}
-	if t.placed != "" {
-		all, err := assignment(t.placed)
+	if t.replicaAssignment != "" {
+		all, err := parseReplicaAssignment(t.replicaAssignment)
 		if err == nil && t.partitions >= 0 {
-			err = errors.New("--replica-assignment says how many partitions there are: leave --partitions out")
+			err = errors.New("--partitions cannot be combined with --replica-assignment when creating a topic")
 		}
 		if err != nil {
 			return cli.UsageError(err)
@@ -156,15 +156,15 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 		}
 	}
 	q.Topics = append(q.Topics, one)
-	answer, err := q.RequestWith(ctx, r.client)
+	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}
-	for _, made := range answer.Topics {
-		if t.lenient && made.ErrorCode == kerr.TopicAlreadyExists.Code {
+	for _, created := range resp.Topics {
+		if t.ifNotExists && created.ErrorCode == kerr.TopicAlreadyExists.Code {
 			return nil
 		}
-		if err := cli.ResponseError(made.ErrorCode, made.ErrorMessage); err != nil {
+		if err := cli.ResponseError(created.ErrorCode, created.ErrorMessage); err != nil {
 			return err
 		}
 		r.print("Created topic %s.\n", t.topic)
@@ -172,21 +172,21 @@ func (t *topicsRun) make(ctx context.Context, r *run) error {
 	return nil
 }
 
-// some reports whether only some partitions are asked for.
-func (t *topicsRun) some() bool {
+// hasPartitionFilter reports whether a partition health filter is set.
+func (t *topicsOptions) hasPartitionFilter() bool {
 	return t.underReplicated || t.unavailable || t.underMinISR || t.atMinISR
 }
 
-func (t *topicsRun) shows(p kadm.PartitionDetail, least int) bool {
-	return !t.some() || t.underReplicated && len(p.ISR) < len(p.Replicas) || t.unavailable && p.Leader < 0 ||
-		t.underMinISR && (p.Leader < 0 || len(p.ISR) < least) || t.atMinISR && len(p.ISR) == least
+func (t *topicsOptions) matchesPartitionFilter(p kadm.PartitionDetail, minISR int) bool {
+	return !t.hasPartitionFilter() || t.underReplicated && len(p.ISR) < len(p.Replicas) || t.unavailable && p.Leader < 0 ||
+		t.underMinISR && (p.Leader < 0 || len(p.ISR) < minISR) || t.atMinISR && len(p.ISR) == minISR
 }
 
-func (t *topicsRun) tell(ctx context.Context, r *run, all []kadm.TopicDetail) error {
+func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []kadm.TopicDetail) error {
 	if len(all) == 0 {
 		return nil
 	}
-	configs, err := r.admin.DescribeTopicConfigs(ctx, namesOf(all)...)
+	configs, err := r.admin.DescribeTopicConfigs(ctx, topicNames(all)...)
 	if err != nil {
 		return err
 	}
@@ -194,43 +194,43 @@ func (t *topicsRun) tell(ctx context.Context, r *run, all []kadm.TopicDetail) er
 		if d.Err != nil {
 			return d.Err
 		}
-		of, _ := configs.On(d.Topic, nil) // who may not see settings sees none
-		set, least := overrides(of.Configs)
+		of, _ := configs.On(d.Topic, nil) // empty without the DescribeConfigs permission
+		set, minISR := nonDefaultConfigs(of.Configs)
 		if t.override && len(set) == 0 {
 			continue
 		}
-		if !t.some() {
+		if !t.hasPartitionFilter() {
 			r.print("Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
 				d.Topic, base64.RawURLEncoding.EncodeToString(d.ID[:]), len(d.Partitions), d.Partitions.NumReplicas(), strings.Join(set, ","))
 		}
 		for _, p := range d.Partitions.Sorted() {
-			if t.override || !t.shows(p, least) {
+			if t.override || !t.matchesPartitionFilter(p, minISR) {
 				continue
 			}
 			leader := "none"
 			if p.Leader >= 0 {
 				leader = strconv.Itoa(int(p.Leader))
 			}
-			r.print("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: N/A\tLastKnownElr: N/A\n", d.Topic, p.Partition, leader, numbers(p.Replicas), numbers(p.ISR))
+			r.print("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: N/A\tLastKnownElr: N/A\n", d.Topic, p.Partition, leader, joinIDs(p.Replicas), joinIDs(p.ISR))
 		}
 	}
 	return nil
 }
 
-// overrides are the settings that are not Kafka's defaults, and how many replicas have to be in
-// sync.
-func overrides(all []kadm.Config) (set []string, least int) {
+// nonDefaultConfigs returns non-default settings as name=value, and the value of
+// min.insync.replicas.
+func nonDefaultConfigs(all []kadm.Config) (set []string, minISR int) {
 	for _, c := range all {
 		if c.Source != kmsg.ConfigSourceDefaultConfig {
 			set = append(set, c.Key+"="+c.MaybeValue())
 		}
 		if c.Key == "min.insync.replicas" {
-			least, _ = strconv.Atoi(c.MaybeValue())
+			minISR, _ = strconv.Atoi(c.MaybeValue())
 		}
 	}
-	return set, least
+	return set, minISR
 }
 
-func numbers(all []int32) string {
+func joinIDs(all []int32) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(all), "[]"), " ", ",")
 }

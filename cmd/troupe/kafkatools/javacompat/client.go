@@ -17,36 +17,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/jaas"
 )
 
-// Client is what the flags that all scripts have say.
+// Client holds the connection flags common to all scripts.
 type Client struct {
-	Version  string // of the binary
-	Servers  string
-	File     string   // of settings
-	property []string // what could be lines of it
-	Named    []string // the same, by the name that the flag had before Kafka 4.2
+	Version          string // Troupe version
+	Servers          string
+	File             string   // path of the client properties file
+	property         []string // name=value overrides for File
+	LegacyProperties []string // overrides given through pre-4.2 flag names
 
 	flags *pflag.FlagSet
 }
 
-// Flags gives a script the flags that all have.
-func (s *Client) Flags(f *pflag.FlagSet) {
+// AddFlags registers the common connection flags.
+func (s *Client) AddFlags(f *pflag.FlagSet) {
 	s.flags = f
-	f.StringVar(&s.Servers, "bootstrap-server", "", "host:port of any brokers, with commas (default: bootstrap.servers of the settings, else as of the profile and TROUPE_BROKERS)")
-	f.StringVar(&s.File, "command-config", "", "a properties file of a Java client; certificates have to be PEM")
-	f.StringArrayVar(&s.property, "command-property", nil, "name=value, what could be a line of that file")
+	f.StringVar(&s.Servers, "bootstrap-server", "", "comma-separated broker host:port addresses (default: the bootstrap.servers property, "+
+		"then the profile or TROUPE_BROKERS)")
+	f.StringVar(&s.File, "command-config", "", "Java client properties file; certificates must be in PEM format")
+	f.StringArrayVar(&s.property, "command-property", nil, "client property as name=value; overrides --command-config")
 }
 
-// Connect connects to the cluster, once a broker has answered.
+// Connect returns a client after verifying that a broker responds.
 func (s *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
-	set, err := s.Connection()
+	set, err := s.ConnectionSettings()
 	if err != nil {
 		return nil, err
 	}
 	return cli.Connect(ctx, s.Version, s.Servers, set, more...)
 }
 
-// Pairs are what flags such as --property say: name=value.
-func Pairs(flag string, all []string) (map[string]string, error) {
+// ParsePairs parses name=value arguments. flag names the flag in errors.
+func ParsePairs(flag string, all []string) (map[string]string, error) {
 	set := map[string]string{}
 	for _, one := range all {
 		name, value, ok := strings.Cut(one, "=")
@@ -58,23 +59,22 @@ func Pairs(flag string, all []string) (map[string]string, error) {
 	return set, nil
 }
 
-// otherNames are settings of Java's clients whose names here are others.
-var otherNames = map[string]string{
+// renamedProperties maps Java client properties to their Troupe CLI names.
+var renamedProperties = map[string]string{
 	"ssl.truststore.location": "ssl.ca.location",
 	"ssl.keystore.location":   "ssl.certificate.location",
 }
 
-// taken are settings of a connection that a file may have. All others are about how Java's clients
-// work inside.
-var taken = []string{
+// connectionProperties lists the connection properties that are passed through unchanged.
+var connectionProperties = []string{
 	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token", "client.id",
 	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "enable.ssl.certificate.verification",
 }
 
-// Settings are those of a Java client, by their names.
+// Settings maps Java client property names to values.
 type Settings map[string]string
 
-// Settings are those that the file and the flags have.
+// Settings merges the properties file with flag overrides and resolves config provider references.
 func (s *Client) Settings() (Settings, error) {
 	set := Settings{}
 	if s.File != "" {
@@ -84,7 +84,7 @@ func (s *Client) Settings() (Settings, error) {
 		}
 		set = p.Map()
 	}
-	more, err := Pairs("--command-property", slices.Concat(s.Named, s.property))
+	more, err := ParsePairs("--command-property", slices.Concat(s.LegacyProperties, s.property))
 	if err != nil {
 		return nil, err
 	}
@@ -95,17 +95,17 @@ func (s *Client) Settings() (Settings, error) {
 	return set, nil
 }
 
-// Connection are the settings that say how a cluster is reached, as name=value. They also say
-// which cluster, unless a flag does.
-func (s *Client) Connection() ([]string, error) {
-	if err := s.blank(); err != nil {
+// ConnectionSettings returns the connection properties as name=value. They include
+// bootstrap.servers unless a flag overrides it.
+func (s *Client) ConnectionSettings() ([]string, error) {
+	if err := s.rejectEmptyConnectionFlags(); err != nil {
 		return nil, err
 	}
 	java, err := s.Settings()
 	if err != nil {
 		return nil, err
 	}
-	set, err := connectionOf(java)
+	set, err := translateConnectionSettings(java)
 	if err != nil {
 		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 	}
@@ -117,29 +117,30 @@ func (s *Client) Connection() ([]string, error) {
 
 const serversName = "bootstrap.servers"
 
-// blank refuses an empty flag that says which cluster is meant: the profile's may be another.
-func (s *Client) blank() (err error) {
+// rejectEmptyConnectionFlags rejects explicitly empty connection flags, because falling back to the
+// profile could select the wrong cluster.
+func (s *Client) rejectEmptyConnectionFlags() (err error) {
 	if s.flags == nil {
 		return nil
 	}
 	s.flags.Visit(func(f *pflag.Flag) {
-		where := slices.Contains([]string{"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config"}, f.Name)
-		if where && f.Value.String() == "" {
-			err = cli.Usagef("--%s is empty: see whether a variable is not set", f.Name)
+		selectsCluster := slices.Contains([]string{"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config"}, f.Name)
+		if selectsCluster && f.Value.String() == "" {
+			err = cli.Usagef("--%s is empty: check for an unset shell variable", f.Name)
 		}
 	})
 	return err
 }
 
-// AsBefore gives the scripts for records the names that --command-config and --command-property had
-// before Kafka 4.2. Their files have settings of more than the connection.
-func (s *Client) AsBefore(f *pflag.FlagSet, kind string) {
-	f.StringVar(&s.File, kind+".config", "", "as --command-config")
-	f.StringArrayVar(&s.Named, kind+"-property", nil, "as --command-property")
+// AddLegacyFlags registers the pre-4.2 names of --command-config and --command-property. kind is
+// "producer" or "consumer". These files may also contain non-connection settings.
+func (s *Client) AddLegacyFlags(f *pflag.FlagSet, kind string) {
+	f.StringVar(&s.File, kind+".config", "", "alias for --command-config")
+	f.StringArrayVar(&s.LegacyProperties, kind+"-property", nil, "alias for --command-property")
 }
 
-// Unless takes a setting of a Java client for a flag that was not given.
-func (s Settings) Unless(f *pflag.FlagSet, flag, name string) error {
+// SetFlagDefault sets flag from the named property unless it was given on the command line.
+func (s Settings) SetFlagDefault(f *pflag.FlagSet, flag, name string) error {
 	if value := s[name]; value != "" && !f.Changed(flag) {
 		if err := f.Set(flag, value); err != nil {
 			return cli.UsageError(fmt.Errorf("%s: %w", name, err))
@@ -148,23 +149,25 @@ func (s Settings) Unless(f *pflag.FlagSet, flag, name string) error {
 	return nil
 }
 
-func connectionOf(java map[string]string) (set []string, err error) {
+func translateConnectionSettings(java map[string]string) (set []string, err error) {
 	for name, value := range java {
 		switch {
 		case name == "sasl.jaas.config":
-			who, err := login(value)
+			credentials, err := credentialsFromJAAS(value)
 			if err != nil {
 				return nil, err
 			}
-			set = append(set, who...)
-		case otherNames[name] != "":
+			set = append(set, credentials...)
+		case renamedProperties[name] != "":
 			if kind := strings.ToUpper(java[strings.TrimSuffix(name, "location")+"type"]); kind != "" && kind != "PEM" {
-				return nil, fmt.Errorf("%s is a %s store: write it as PEM (keytool -exportcert -rfc, or openssl pkcs12) and name that as %s", name, kind, otherNames[name])
+				return nil, fmt.Errorf("%s is an unsupported %s store: convert it to PEM (keytool -exportcert -rfc, or "+
+					"openssl pkcs12) and set %s", name, kind, renamedProperties[name])
 			}
-			set = append(set, otherNames[name]+"="+value)
+			set = append(set, renamedProperties[name]+"="+value)
 		case name == "ssl.endpoint.identification.algorithm" && value == "":
-			return nil, fmt.Errorf("%s is empty, so that any broker with a certificate would be trusted: say enable.ssl.certificate.verification=false if that is meant", name)
-		case slices.Contains(taken, name):
+			return nil, fmt.Errorf("empty %s would disable host name verification: set "+
+				"enable.ssl.certificate.verification=false to disable verification explicitly", name)
+		case slices.Contains(connectionProperties, name):
 			set = append(set, name+"="+value)
 		}
 	}
@@ -172,18 +175,18 @@ func connectionOf(java map[string]string) (set []string, err error) {
 	return set, nil
 }
 
-// login finds who logs in in what Java calls a JAAS configuration.
-func login(text string) ([]string, error) {
+// credentialsFromJAAS converts a JAAS configuration to SASL client settings.
+func credentialsFromJAAS(text string) ([]string, error) {
 	modules, err := jaas.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	var found map[string]string
-	if len(modules) > 0 { // Kafka takes no more than one
+	if len(modules) > 0 { // Kafka allows only one module
 		found = modules[0].Options
 	}
 	if found["username"] == "" {
-		return nil, fmt.Errorf("sasl.jaas.config names no user: only modules with username and password are known here")
+		return nil, fmt.Errorf("sasl.jaas.config has no username: only login modules with username and password are supported")
 	}
 	set := []string{"sasl.username=" + found["username"], "sasl.password=" + found["password"]}
 	if token := found["tokenauth"]; token != "" {

@@ -1,3 +1,3 @@
-// Package javacompat is what Kafka's scripts have of Java: the settings of its clients, as options of
-// ours, and its ways to write numbers, dates and durations.
+// Package javacompat translates Java client properties to franz-go options and implements the Java
+// number, date and duration formats that Kafka's scripts use.
 package javacompat

@@ -11,7 +11,7 @@ import (
 
 // A file for Java's clients says how a cluster is reached, as far as it can be understood.
 func TestCommandConfig(t *testing.T) {
-	got, err := connectionOf(map[string]string{
+	got, err := translateConnectionSettings(map[string]string{
 		"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "request.timeout.ms": "1000", "ssl.truststore.type": "PEM", "ssl.truststore.location": "ca.pem",
 		"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="a b" password="c\"d;";`,
 	})
@@ -19,11 +19,11 @@ func TestCommandConfig(t *testing.T) {
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
-	got, err = connectionOf(map[string]string{"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="ID" password="x" tokenauth="true";`})
+	got, err = translateConnectionSettings(map[string]string{"sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="ID" password="x" tokenauth="true";`})
 	if want := []string{"sasl.password=x", "sasl.tokenauth=true", "sasl.username=ID"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q %v, want %q", got, err, want)
 	}
-	got, err = connectionOf(map[string]string{"sasl.jaas.config": `PlainLoginModule required username='a' password="b//c" /* password="old" */ // username="old"` + "\n;"})
+	got, err = translateConnectionSettings(map[string]string{"sasl.jaas.config": `PlainLoginModule required username='a' password="b//c" /* password="old" */ // username="old"` + "\n;"})
 	if want := []string{"sasl.password=b//c", "sasl.username=a"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("with comments: %q %v, want %q", got, err, want)
 	}
@@ -32,7 +32,7 @@ func TestCommandConfig(t *testing.T) {
 		"a JKS store": {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
 		"any broker":  {"ssl.endpoint.identification.algorithm": ""},
 	} {
-		if got, err := connectionOf(set); err == nil {
+		if got, err := translateConnectionSettings(set); err == nil {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -40,12 +40,12 @@ func TestCommandConfig(t *testing.T) {
 
 func TestDurationsOfJava(t *testing.T) {
 	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "5s"} {
-		if got, err := Duration(iso); got != want || err != nil {
+		if got, err := ConvertISODuration(iso); got != want || err != nil {
 			t.Errorf("%s: %s %v, want %s", iso, got, err, want)
 		}
 	}
 	for _, wrong := range []string{"", "P", "1h", "PT", "PT1.5H", "P99999999999999999999D", "PT99999999999999999999H", "P768614336404564651D", "P20001D"} {
-		if got, err := Duration(wrong); err == nil {
+		if got, err := ConvertISODuration(wrong); err == nil {
 			t.Errorf("%q is %s", wrong, got)
 		}
 	}
@@ -53,7 +53,7 @@ func TestDurationsOfJava(t *testing.T) {
 
 func TestNumbersOfJava(t *testing.T) {
 	for n, want := range map[float64]string{0: "0.0", 50: "50.0", 0.5: "0.5", 1048576: "1048576.0", 1e7: "1.0E7", 10485760: "1.048576E7", 0.0001: "1.0E-4"} {
-		if got := Double(n); got != want {
+		if got := FormatDouble(n); got != want {
 			t.Errorf("%v is %s, want %s", n, got, want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestDatesOfJava(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 67e6, time.UTC)
 	for pattern, want := range map[string]string{"yyyy-MM-dd HH:mm:ss:SSS": "2026-01-02 15:04:05:067", "d.M.yy'T'H''": "2.1.26T15'", "MMM": "", "hh a": "", "'open": ""} {
 		got := ""
-		if write, err := Dates(pattern); err == nil {
+		if write, err := NewDateFormatter(pattern); err == nil {
 			got = write(at)
 		}
 		if got != want {
@@ -74,7 +74,7 @@ func TestDatesOfJava(t *testing.T) {
 
 // A measurement is of the settings that it was asked for, or says which of them do not count.
 func TestSettingsOfAProducer(t *testing.T) {
-	o, _ := (&Client{Named: []string{"acks=1", "linger.ms=7", "send.buffer.bytes=1", "sasl.mechanism=PLAIN"}}).Options()
+	o, _ := (&Client{LegacyProperties: []string{"acks=1", "linger.ms=7", "send.buffer.bytes=1", "sasl.mechanism=PLAIN"}}).Options()
 	k, err := kgo.NewClient(o.Producer(100)...)
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestSettingsOfAProducer(t *testing.T) {
 		t.Errorf("%v %q", err, &notes)
 	}
 	for _, wrong := range []string{"acks=2", "linger.ms=-1", "batch.size=x", "acks=1 enable.idempotence=true", "acks=0 transactional.id=t"} {
-		o, _ := (&Client{Named: strings.Fields(wrong)}).Options()
+		o, _ := (&Client{LegacyProperties: strings.Fields(wrong)}).Options()
 		if o.Producer(100); o.Check(&notes) == nil {
 			t.Errorf("%s is taken", wrong)
 		}
@@ -98,7 +98,7 @@ func TestSettingsOfAProducer(t *testing.T) {
 // The settings say which cluster is meant, unless the flag does.
 func TestServersOfTheSettings(t *testing.T) {
 	for flag, want := range map[string][]string{"": {"bootstrap.servers=a:1,b:2"}, "c:3": nil} {
-		got, err := (&Client{Servers: flag, Named: []string{"bootstrap.servers=a:1, b:2"}}).Connection()
+		got, err := (&Client{Servers: flag, LegacyProperties: []string{"bootstrap.servers=a:1, b:2"}}).ConnectionSettings()
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("with %q: %q %v, want %q", flag, got, err, want)
 		}

@@ -92,7 +92,7 @@ func (o *Options) Check(notes io.Writer) error {
 		return cli.UsageError(o.wrong)
 	}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
-		return o.read[name] || slices.Contains(taken, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 	})
 	if unread = append(unread, o.overruled...); len(unread) > 0 {
 		fmt.Fprintf(notes, "without effect here: %s\n", cli.Sanitize(strings.Join(unread, ", ")))

@@ -109,7 +109,7 @@ func (l *latency) run(c *cobra.Command) error {
 			return cli.Failf("%s: after %d records: %s", cli.Sanitize(l.topic), n, err)
 		}
 		if all.add(0, took); n%1000 == 0 {
-			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.Double(float64(took)/float64(time.Millisecond)))
+			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.FormatDouble(float64(took)/float64(time.Millisecond)))
 		}
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Avg latency: %.4f ms\nPercentiles: 50th = %d, 99th = %d, 99.9th = %d\n", all.mean(), all.percentile(500), all.percentile(990), all.percentile(999))

@@ -44,7 +44,7 @@ others. It names those that have no effect here. The first record that fails end
 					return cli.Usagef("%q belongs to no flag", word)
 				}
 			}
-			j.Named = append(j.Named, words...)
+			j.LegacyProperties = append(j.LegacyProperties, words...)
 			return nil
 		},
 	}
@@ -57,7 +57,7 @@ others. It names those that have no effect here. The first record that fails end
 	f.Int64Var(&p.reportingMS, "reporting-interval", 5000, "after how many milliseconds a line says how it goes")
 	f.StringVar(&p.transactional, "transactional-id", "", "write in transactions")
 	f.Int64Var(&p.transactionMS, "transaction-duration-ms", 3000, "write in transactions, each so long")
-	f.StringArrayVar(&j.Named, "producer-props", nil, "as --command-property; both take several, with blanks between")
+	f.StringArrayVar(&j.LegacyProperties, "producer-props", nil, "as --command-property; both take several, with blanks between")
 	f.StringVar(&j.File, "producer.config", "", "as --command-config")
 	return c
 }

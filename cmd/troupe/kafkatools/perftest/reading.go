@@ -44,7 +44,7 @@ func (r *reading) flags(c *cobra.Command) {
 // options checks the flags, and returns the settings.
 func (r *reading) options(c *cobra.Command) (o *javacompat.Options, err error) {
 	r.out = c.OutOrStdout()
-	if r.date, err = javacompat.Dates(r.dates); err != nil {
+	if r.date, err = javacompat.NewDateFormatter(r.dates); err != nil {
 		return nil, cli.Usagef("--date-format: %w", err)
 	}
 	o, err = r.Options()

@@ -53,7 +53,7 @@ func (s *scenario) read(c *cobra.Command) (err error) {
 	case given("to-datetime"):
 		where, err = "@"+s.datetime, javacompat.CheckDatetime(s.datetime)
 	case given("by-duration"):
-		where, err = javacompat.Duration(s.duration)
+		where, err = javacompat.ConvertISODuration(s.duration)
 		where = "@" + where
 	}
 	var wrong error

@@ -11,11 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 )
 
-// own runs one of the project's own commands on the script's cluster. Its answer is read into what
-// is given; into nil it goes to the script's output as it is. Names that others chose come last,
-// behind a "--".
-func (s *script) own(c *cobra.Command, answer any, args ...string) error {
-	set, err := s.Connection()
+// runNativeCommand runs a troupe command in process with the script's connection settings. It
+// decodes the JSON output into resp or, if resp is nil, passes the output through. args must
+// contain "--" before any user-supplied names.
+func (s *script) runNativeCommand(c *cobra.Command, resp any, args ...string) error {
+	set, err := s.ConnectionSettings()
 	if err != nil {
 		return err
 	}
@@ -35,15 +35,15 @@ func (s *script) own(c *cobra.Command, answer any, args ...string) error {
 	root.SetOut(c.OutOrStdout())
 	root.SetErr(c.ErrOrStderr())
 	var out bytes.Buffer
-	if answer != nil {
+	if resp != nil {
 		root.SetOut(&out)
 		flags = append(flags, "--format", "json")
 	}
 	root.SetArgs(slices.Insert(args, slices.Index(args, "--"), flags...))
 	err = root.ExecuteContext(c.Context())
-	if answer != nil && out.Len() > 0 {
-		if wrong := json.Unmarshal(out.Bytes(), answer); wrong != nil {
-			return wrong
+	if resp != nil && out.Len() > 0 {
+		if decodeErr := json.Unmarshal(out.Bytes(), resp); decodeErr != nil {
+			return decodeErr
 		}
 	}
 	return err

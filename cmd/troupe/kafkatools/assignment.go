@@ -1,0 +1,59 @@
+package kafkatools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+// parseReplicaAssignment parses the broker IDs of each partition, such as 1:2,2:3.
+func parseReplicaAssignment(text string) (all [][]int32, err error) {
+	for part := range strings.SplitSeq(text, ",") {
+		var replicas []int32
+		for word := range strings.SplitSeq(part, ":") {
+			id, err := strconv.ParseInt(strings.TrimSpace(word), 10, 32)
+			if err != nil || slices.Contains(replicas, int32(id)) {
+				return nil, fmt.Errorf("--replica-assignment: %q must be distinct broker IDs separated by colons", part)
+			}
+			replicas = append(replicas, int32(id))
+		}
+		if all = append(all, replicas); len(replicas) != len(all[0]) {
+			return nil, errors.New("--replica-assignment: all partitions must have the same number of replicas")
+		}
+	}
+	return all, nil
+}
+
+// addAssignedPartitions adds partitions using --replica-assignment. The flag also lists existing
+// partitions, which are not moved.
+func (t *topicsOptions) addAssignedPartitions(ctx context.Context, r *session, found []kadm.TopicDetail) error {
+	all, err := parseReplicaAssignment(t.replicaAssignment)
+	if err != nil {
+		return cli.UsageError(err)
+	}
+	q := kmsg.NewPtrCreatePartitionsRequest()
+	q.TimeoutMillis = int32(requestTimeout.Milliseconds())
+	for _, d := range found {
+		one := kmsg.NewCreatePartitionsRequestTopic()
+		one.Topic, one.Count = d.Topic, t.partitions
+		for _, replicas := range all[min(len(d.Partitions), len(all)):] {
+			one.Assignment = append(one.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: replicas})
+		}
+		q.Topics = append(q.Topics, one)
+	}
+	resp, err := q.RequestWith(ctx, r.client)
+	if err != nil {
+		return err
+	}
+	return joinItemErrors(resp.Topics, func(d kmsg.CreatePartitionsResponseTopic) (string, string, error) {
+		return d.Topic, "", cli.ResponseError(d.ErrorCode, d.ErrorMessage)
+	})
+}

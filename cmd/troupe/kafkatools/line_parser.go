@@ -1,0 +1,165 @@
+package kafkatools
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/records"
+)
+
+// lineParser splits kafka-console-producer input lines into headers, key and value.
+type lineParser struct {
+	key, headers bool
+	lenient      bool              // tolerate missing separators (ignore.error)
+	separators   map[string]string // by property name
+	null         string            // null.marker; empty disables it
+}
+
+// defaultSeparators returns Kafka's default input separators by property name.
+func defaultSeparators() map[string]string {
+	return map[string]string{"key.separator": "\t", "headers.delimiter": "\t", "headers.separator": ",", "headers.key.separator": ":"}
+}
+
+// newLineParser builds a parser from the reader properties.
+func newLineParser(set map[string]string) (*lineParser, error) {
+	f := &lineParser{separators: defaultSeparators()}
+	for name, value := range set {
+		yes := strings.EqualFold(strings.TrimSpace(value), "true")
+		switch name {
+		case "parse.key":
+			f.key = yes
+		case "parse.headers":
+			f.headers = yes
+		case "ignore.error":
+			f.lenient = yes
+		case "null.marker":
+			f.null = value
+		default:
+			if _, ok := f.separators[name]; !ok {
+				return nil, fmt.Errorf("--property: %s is not supported; use `troupe produce --format` for other input formats", name)
+			}
+			f.separators[name] = value
+		}
+	}
+	return f, f.validate()
+}
+
+// validate rejects empty or ambiguous separators.
+func (f *lineParser) validate() error {
+	for name, text := range f.separators {
+		if text == "" || text == f.null {
+			return fmt.Errorf("--property: %s must be non-empty and differ from null.marker", name)
+		}
+	}
+	b := f.separators
+	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] || b["headers.separator"] == b["headers.key.separator"] {
+		return errors.New("--property: headers.delimiter, headers.separator and headers.key.separator have to differ")
+	}
+	return nil
+}
+
+// isValueOnly reports whether each line is used verbatim as the record value.
+func (f *lineParser) isValueOnly() bool { return !f.key && !f.headers && f.null == "" }
+
+// parseRecord converts an input line to a record.
+func (f *lineParser) parseRecord(line string) (*kgo.Record, error) {
+	r := &kgo.Record{}
+	if f.headers {
+		all, rest, err := f.cutField(line, "headers.delimiter")
+		if err != nil {
+			return nil, err
+		}
+		if all != nil && *all != "" && !f.isNull(*all) {
+			if r.Headers, err = f.parseHeaders(*all); err != nil {
+				return nil, err
+			}
+		}
+		line = rest
+	}
+	if f.key {
+		key, rest, err := f.cutField(line, "key.separator")
+		if err != nil {
+			return nil, err
+		}
+		if line = rest; key != nil {
+			r.Key = f.bytesOrNull(*key)
+		}
+	}
+	r.Value = f.bytesOrNull(line)
+	return r, nil
+}
+
+// cutField splits line at the named separator. If it is missing and the parser is lenient, part is
+// nil.
+func (f *lineParser) cutField(line, by string) (part *string, rest string, err error) {
+	first, rest, ok := strings.Cut(line, f.separators[by])
+	switch {
+	case ok:
+		return &first, rest, nil
+	case f.lenient:
+		return nil, line, nil
+	}
+	return nil, "", fmt.Errorf("missing %s (%q) in %q", by, f.separators[by], line)
+}
+
+func (f *lineParser) parseHeaders(text string) (all []kgo.RecordHeader, err error) {
+	for one := range strings.SplitSeq(text, f.separators["headers.separator"]) {
+		key, value, err := f.cutField(one, "headers.key.separator")
+		switch {
+		case err != nil:
+			return nil, err
+		case key == nil:
+			all = append(all, kgo.RecordHeader{Key: value})
+		case f.isNull(*key):
+			return nil, fmt.Errorf("a header has no key in %q", text)
+		default:
+			all = append(all, kgo.RecordHeader{Key: *key, Value: f.bytesOrNull(value)})
+		}
+	}
+	return all, nil
+}
+
+func (f *lineParser) isNull(text string) bool { return f.null != "" && text == f.null }
+
+func (f *lineParser) bytesOrNull(text string) []byte {
+	if f.isNull(text) {
+		return nil
+	}
+	return []byte(text)
+}
+
+// jsonLineReader converts input lines to the format of `troupe produce --format json`.
+type jsonLineReader struct {
+	*lineParser
+	in   *bufio.Reader
+	next bytes.Reader
+	line int
+}
+
+// Read implements io.Reader.
+func (t *jsonLineReader) Read(b []byte) (int, error) {
+	if t.next.Len() == 0 {
+		line, err := t.in.ReadString('\n')
+		if line == "" {
+			return 0, cmp.Or(err, io.ErrNoProgress)
+		}
+		t.line++
+		r, err := t.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
+		if err != nil {
+			return 0, fmt.Errorf("line %d: %w", t.line, err)
+		}
+		text, err := records.AppendJSON(nil, r)
+		if err != nil {
+			return 0, err
+		}
+		t.next.Reset(text)
+	}
+	return t.next.Read(b)
+}
