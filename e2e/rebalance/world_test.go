@@ -158,13 +158,13 @@ func (w *world) ask(r kmsg.Request, reply coordination.Reply) {
 	who, around := member.Client{ID: "storm", Host: "/127.0.0.1"}, w.around
 	switch r := r.(type) {
 	case *kmsg.JoinGroupRequest:
-		w.core.Consumer.JoinAny(w.now, who, r, around, reply)
+		w.core.Consumer.ClassicJoin(w.now, who, r, around, reply)
 	case *kmsg.SyncGroupRequest:
-		w.core.Consumer.SyncAny(w.now, r, reply)
+		w.core.Consumer.ClassicSync(w.now, r, reply)
 	case *kmsg.HeartbeatRequest:
-		w.core.Consumer.HeartbeatAny(w.now, r, around, reply)
+		w.core.Consumer.ClassicHeartbeat(w.now, r, around, reply)
 	case *kmsg.LeaveGroupRequest:
-		w.core.Consumer.LeaveAny(w.now, r, reply)
+		w.core.Consumer.ClassicLeave(w.now, r, reply)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		w.core.Consumer.Heartbeat(w.now, who, r, around(), reply)
 	case *kmsg.ShareGroupHeartbeatRequest:

@@ -25,7 +25,7 @@ type Coordinator struct {
 	*offsets.Manager
 	Classic  *classic.Service
 	Consumer *consumer.Service
-	Share    *share.Groups
+	Share    *share.Service
 	Streams  *streams.Groups
 }
 

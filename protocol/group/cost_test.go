@@ -35,7 +35,7 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 5, "g", fmt.Sprintf("m%03d", i), 60_000, "consumer"
 		metadata := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
-		s.core.Consumer.JoinAny(s.now, member.Client{}, r, s.surroundings, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
+		s.core.Consumer.ClassicJoin(s.now, member.Client{}, r, s.surroundings, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
 		s.settle()
 		return out
 	}
@@ -51,7 +51,7 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	return testing.AllocsPerRun(100, func() {
-		s.core.Consumer.HeartbeatAny(s.now, r, s.surroundings, func(r kmsg.Response) {
+		s.core.Consumer.ClassicHeartbeat(s.now, r, s.surroundings, func(r kmsg.Response) {
 			if code := r.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatal(kerr.ErrorForCode(code))
 			}

@@ -28,7 +28,7 @@ func TestLongMemberIDsAreNotTaken(t *testing.T) {
 	r.Version, r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis = 9, "g", strings.Repeat("x", 30_000), "consumer", 1000
 	r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}
 	code := int16(-1)
-	core.Consumer.JoinAny(1, member.Client{}, r, around, func(r kmsg.Response) { code = r.(*kmsg.JoinGroupResponse).ErrorCode })
+	core.Consumer.ClassicJoin(1, member.Client{}, r, around, func(r kmsg.Response) { code = r.(*kmsg.JoinGroupResponse).ErrorCode })
 	core.Committed(1, len(core.TakeWrites()))
 	if code != kerr.UnknownMemberID.Code {
 		t.Errorf("a member with an id of 30,000 bytes is told %v", kerr.ErrorForCode(code))

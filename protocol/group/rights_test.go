@@ -46,11 +46,11 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 	r.SubscribedTopicRegex, r.Topics = &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	around := s.surroundings()
 	around.AuthorizedTopics = func() []string { t.Error("all topics are gone through"); return nil }
-	if seeks := s.core.Consumer.Seeks(s.now, r, around); seeks != regex {
+	if seeks := s.core.Consumer.RegexToResolve(s.now, r, around); seeks != regex {
 		t.Errorf("it seeks %q", seeks)
 	}
 	around.RegexResult = &member.RegexResult{Regex: regex, Version: around.Version, ACLVersion: around.ACLVersion, Topics: []string{"t"}}
-	if seeks := s.core.Consumer.Seeks(s.now, r, around); seeks != "" {
+	if seeks := s.core.Consumer.RegexToResolve(s.now, r, around); seeks != "" {
 		t.Errorf("it seeks %q again", seeks)
 	}
 	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, around, func(r kmsg.Response) {
@@ -59,7 +59,7 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 		}
 	})
 	s.settle()
-	if around.RegexResult = nil; s.core.Consumer.Seeks(s.now, r, around) != "" {
+	if around.RegexResult = nil; s.core.Consumer.RegexToResolve(s.now, r, around) != "" {
 		t.Error("it seeks what the group knows")
 	}
 }
@@ -88,7 +88,7 @@ func TestNothingIsSoughtForWhoIsRefused(t *testing.T) {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = 1, at.group, at.member, at.epoch, 1000
 		r.SubscribedTopicRegex, r.Topics = &at.regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		if seeks := s.core.Consumer.Seeks(s.now, r, s.surroundings()); (seeks != "") != at.seeks {
+		if seeks := s.core.Consumer.RegexToResolve(s.now, r, s.surroundings()); (seeks != "") != at.seeks {
 			t.Errorf("%+v: %q is sought", at, seeks)
 		}
 	}

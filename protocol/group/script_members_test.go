@@ -36,7 +36,7 @@ func (s *script) join(a args, group string) {
 		r.Protocols = append(r.Protocols, rp)
 	}
 	who := a.text("as", "?")
-	s.core.Consumer.JoinAny(s.now, member.Client{ID: who, Host: "/host"}, r, s.surroundings, func(r kmsg.Response) { s.joined(who, r.(*kmsg.JoinGroupResponse)) })
+	s.core.Consumer.ClassicJoin(s.now, member.Client{ID: who, Host: "/host"}, r, s.surroundings, func(r kmsg.Response) { s.joined(who, r.(*kmsg.JoinGroupResponse)) })
 }
 
 func (s *script) joined(who string, r *kmsg.JoinGroupResponse) {
@@ -69,7 +69,7 @@ func (s *script) sync(a args, group string) {
 		}
 	}
 	who := a.text("as", "?")
-	s.core.Consumer.SyncAny(s.now, r, func(r kmsg.Response) {
+	s.core.Consumer.ClassicSync(s.now, r, func(r kmsg.Response) {
 		if o := r.(*kmsg.SyncGroupResponse); o.ErrorCode != 0 {
 			s.say("%s: sync %s", who, code(o.ErrorCode))
 		} else {
@@ -97,7 +97,7 @@ func (s *script) leave(a args, group string) {
 	m := kmsg.NewLeaveGroupRequestMember()
 	m.MemberID, m.InstanceID = r.MemberID, a.maybe("instance")
 	r.Members = append(r.Members, m)
-	s.core.Consumer.LeaveAny(s.now, r, func(resp kmsg.Response) {
+	s.core.Consumer.ClassicLeave(s.now, r, func(resp kmsg.Response) {
 		o := resp.(*kmsg.LeaveGroupResponse)
 		if r.Version >= 3 && o.ErrorCode == 0 {
 			s.say("%s", code(o.Members[0].ErrorCode))

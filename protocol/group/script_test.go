@@ -185,7 +185,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	case "beat":
 		r := kmsg.NewPtrHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 4, group, a.text("id", ""), int32(a.number("gen", -1)), a.maybe("instance")
-		s.core.Consumer.HeartbeatAny(s.now, r, s.surroundings, func(r kmsg.Response) { s.say("%s", code(r.(*kmsg.HeartbeatResponse).ErrorCode)) })
+		s.core.Consumer.ClassicHeartbeat(s.now, r, s.surroundings, func(r kmsg.Response) { s.say("%s", code(r.(*kmsg.HeartbeatResponse).ErrorCode)) })
 	case "leave":
 		s.leave(a, group)
 	case "commit":
@@ -193,7 +193,7 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	case "consume":
 		s.consume(a, group)
 	case "lost":
-		s.core.Consumer.Lost(s.now, group, a.text("as", "?"), uint64(a.number("connection", 0)), a.number("interval", 2000))
+		s.core.Consumer.OnDisconnect(s.now, group, a.text("as", "?"), uint64(a.number("connection", 0)), a.number("interval", 2000))
 	case "topic":
 		s.sizes[a.text("topic", "t")] = int(a.number("partitions", 2))
 		s.version++

@@ -127,7 +127,7 @@ func TestMembersShare(t *testing.T) {
 	s.core = again
 	s.core.OnLoaded(s.now)
 	s.says(s.beat("b", 2), "5 2")
-	if begun, vacant := s.core.Share.Begun("g"); len(begun) != 1 || len(begun[0].Partitions) != 4 || vacant {
+	if begun, vacant := s.core.Share.InitializedTopics("g"); len(begun) != 1 || len(begun[0].Partitions) != 4 || vacant {
 		t.Errorf("begun with %+v, vacant: %v", begun, vacant)
 	}
 	other := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -196,7 +196,7 @@ func TestWhereAGroupBeginsHasToFit(t *testing.T) {
 	core := New(Config{Offsets: offsets.Config{Budget: left}}, nil)
 	refused := 0
 	for i := range 10 {
-		core.Share.Begin(1, string(rune('a'+i)), []share.BegunTopic{{ID: [16]byte{1}, Name: "t", Partitions: make([]int32, 10_000)}}, nil, func(err *kerr.Error) {
+		core.Share.UpdateInitializedTopics(1, string(rune('a'+i)), []share.InitializedTopic{{ID: [16]byte{1}, Name: "t", Partitions: make([]int32, 10_000)}}, nil, func(err *kerr.Error) {
 			if err == kerr.CoordinatorNotAvailable {
 				refused++
 			}
@@ -212,14 +212,14 @@ func TestShareGroupTracksAddedPartitions(t *testing.T) {
 	config := Config{Share: share.Config{SessionTimeoutMS: sessionsOf(1000), MaxSize: 3}}
 	s := &sharing{T: t, core: New(config, nil), now: 1}
 	id := [16]byte{1}
-	grown := []share.BegunTopic{{ID: id, Name: "t", Partitions: []int32{0, 1, 2, 3}}}
+	grown := []share.InitializedTopic{{ID: id, Name: "t", Partitions: []int32{0, 1, 2, 3}}}
 	consume := func(partitions int) {
 		s.size = partitions
 		s.beat("a", member.JoinEpoch)
 		s.beat("a", member.LeaveEpoch)
 	}
-	alter := func(set []share.BegunTopic, deleted ...[16]byte) {
-		s.core.Share.Begin(s.now, "g", set, deleted, func(err *kerr.Error) {
+	alter := func(set []share.InitializedTopic, deleted ...[16]byte) {
+		s.core.Share.UpdateInitializedTopics(s.now, "g", set, deleted, func(err *kerr.Error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -247,7 +247,7 @@ func TestShareGroupTracksAddedPartitions(t *testing.T) {
 			}
 		}
 		s.core.OnLoaded(s.now)
-		topics, _ := s.core.Share.Begun("g")
+		topics, _ := s.core.Share.InitializedTopics("g")
 		if got := share.FindTopic(topics, id); got.FirstAdded != step.firstAdded || len(got.Partitions) != s.size {
 			t.Fatalf("%s: got %+v, want %d partitions and FirstAdded %d", step.name, got, s.size, step.firstAdded)
 		}

@@ -420,7 +420,7 @@ func TestTasksFindTheirState(t *testing.T) {
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}
 	var joined *kmsg.JoinGroupResponse
-	s.core.Consumer.JoinAny(s.now, member.Client{}, join, s.surroundings, func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) })
+	s.core.Consumer.ClassicJoin(s.now, member.Client{}, join, s.surroundings, func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) })
 	if s.settle(); joined == nil || joined.ErrorCode != 0 {
 		t.Errorf("a member of the classic protocol is not let into a group that is empty: %+v", joined)
 	}

@@ -125,7 +125,7 @@ func deleteGroups(c *Call) {
 		var remove Command
 		remove = func(_ int64, coord *group.Coordinator) {
 			// Delete share-partition state first, because it can be found only through the group.
-			if initialized, empty := coord.Share.Begun(id); empty && len(initialized) > 0 {
+			if initialized, empty := coord.Share.InitializedTopics(id); empty && len(initialized) > 0 {
 				c.deleteShareState(id, initialized, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
 				return
 			}

@@ -13,7 +13,7 @@ import (
 func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.JoinAny(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Respond) {
+		if coord.Consumer.ClassicJoin(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Respond) {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
@@ -29,7 +29,7 @@ func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 func syncGroup(c *Call) {
 	request := c.Body.(*kmsg.SyncGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.SyncAny(now, request, c.Respond) {
+		if coord.Consumer.ClassicSync(now, request, c.Respond) {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
@@ -48,7 +48,7 @@ func (c *Call) releaseRequestMemory() { c.pending.ShrinkRequest(len(c.ClientID))
 func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.HeartbeatRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.HeartbeatAny(now, request, lazyGroupEnv(c, tracker, request.Group), c.Respond)
+		coord.Consumer.ClassicHeartbeat(now, request, lazyGroupEnv(c, tracker, request.Group), c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.HeartbeatResponse)
 		r.ErrorCode = err.Kafka.Code
@@ -60,7 +60,7 @@ func heartbeat(c *Call, tracker *coordinator.TopicTracker) {
 func leaveGroup(c *Call) {
 	request := c.Body.(*kmsg.LeaveGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.LeaveAny(now, request, c.Respond)
+		coord.Consumer.ClassicLeave(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.LeaveGroupResponse)
 		r.ErrorCode = err.Kafka.Code

@@ -80,7 +80,7 @@ func (b *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 	request, image := b.Body.(*kmsg.ConsumerGroupHeartbeatRequest), b.Cluster.Image()
 	env := newGroupEnv(image, b.Call, b.tracker, request.Group)
 	env.RegexResult = b.found
-	if regex := coord.Consumer.Seeks(now, request, env); regex != "" {
+	if regex := coord.Consumer.RegexToResolve(now, request, env); regex != "" {
 		b.image, b.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
@@ -216,7 +216,7 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 // coordinator on another node has received no heartbeats on this connection.
 func (a *connectedMember) notifyDisconnected(connection uint64) {
 	a.group.Do(func(now int64, coord *group.Coordinator) {
-		coord.Consumer.Lost(now, a.group.id, a.member, connection, a.intervalMS)
+		coord.Consumer.OnDisconnect(now, a.group.id, a.member, connection, a.intervalMS)
 	}, func(*protocol.Error) {})
 }
 

@@ -58,7 +58,7 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
 		}})
 		if r != alter {
-			groups.core.Share.Begin(1, "g", []sharegroup.BegunTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
+			groups.core.Share.UpdateInitializedTopics(1, "g", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
 			groups.core.Committed(1, len(groups.core.TakeWrites()))
 		}
 		p := server.NewPending()
@@ -71,7 +71,7 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 		if max(c.replicas, c.states) != 1 {
 			t.Errorf("%T: %d replicas and %d states were asked", r, c.replicas, c.states)
 		}
-		if begun, _ := groups.core.Share.Begun("g"); r == alter && len(begun) != 1 {
+		if begun, _ := groups.core.Share.InitializedTopics("g"); r == alter && len(begun) != 1 {
 			t.Errorf("the group has begun with %d topics", len(begun))
 		}
 	}

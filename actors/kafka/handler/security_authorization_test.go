@@ -250,7 +250,7 @@ func answeredAudited(t *testing.T, a *API, rights allowing, log *audit.Log) (kms
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
-		groups.core.Share.Begin(1, "t", []sharegroup.BegunTopic{{ID: c.Image().Topics["t"].ID, Name: "t"}}, nil, func(*kerr.Error) {})
+		groups.core.Share.UpdateInitializedTopics(1, "t", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t"}}, nil, func(*kerr.Error) {})
 		groups.core.Committed(1, len(groups.core.TakeWrites()))
 	}
 	table.Handle(&server.Request{

@@ -36,11 +36,11 @@ func describeShareGroupOffsets(c *Call) {
 			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
 		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
-			if err := coord.Share.NotShared(want.GroupID); err != nil {
+			if err := coord.Share.CheckGroupExists(want.GroupID); err != nil {
 				reject(err)
 				return
 			}
-			initialized, _ := coord.Share.Begun(want.GroupID)
+			initialized, _ := coord.Share.InitializedTopics(want.GroupID)
 			c.readShareOffsets(want, initialized, out, lags, func() { all.collect(func() {}) })
 		}, reject)
 	}
@@ -49,7 +49,7 @@ func describeShareGroupOffsets(c *Call) {
 
 // readShareOffsets stores one group's start offsets in out, then calls done. If the topic list is
 // null, it reads all initialized topics that the client may describe.
-func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.BegunTopic, out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func()) {
+func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.InitializedTopic, out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func()) {
 	topics := want.Topics
 	if topics == nil {
 		for _, t := range initialized { // The list may include deleted topics.
@@ -174,7 +174,7 @@ func alterShareGroupOffsets(c *Call) {
 		reject(errGroupDenied)
 		return
 	}
-	var toInitialize []sharegroup.BegunTopic
+	var toInitialize []sharegroup.InitializedTopic
 	var updates []func(*resultCollector)
 	initialized, seen := make(map[string]bool), make(partitionSet)
 	for _, t := range request.Topics {
@@ -194,7 +194,7 @@ func alterShareGroupOffsets(c *Call) {
 			}
 			if !initialized[topic.Name] {
 				initialized[topic.Name] = true
-				toInitialize = append(toInitialize, sharegroup.BegunTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
+				toInitialize = append(toInitialize, sharegroup.InitializedTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
 			}
 			command := sharestate.Command{Act: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, Is: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
 			updates = append(updates, func(all *resultCollector) {
@@ -215,9 +215,9 @@ func alterShareGroupOffsets(c *Call) {
 	}
 	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Begin(now, request.GroupID, toInitialize, nil, func(err *kerr.Error) {
+			coord.Share.UpdateInitializedTopics(now, request.GroupID, toInitialize, nil, func(err *kerr.Error) {
 				if err != nil {
-					reject(shareInitError(coord.Share.NotShared(request.GroupID), err))
+					reject(shareInitError(coord.Share.CheckGroupExists(request.GroupID), err))
 					return
 				}
 				all := &resultCollector{remaining: len(updates) + 1, done: func() { c.Respond(r) }}
@@ -280,8 +280,8 @@ func deleteShareGroupOffsets(c *Call) {
 	}
 	topics := distinct(request.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
-		initialized, empty := coord.Share.Begun(request.GroupID)
-		if err := coord.Share.NotShared(request.GroupID); err != nil {
+		initialized, empty := coord.Share.InitializedTopics(request.GroupID)
+		if err := coord.Share.CheckGroupExists(request.GroupID); err != nil {
 			reject(err)
 			return
 		}
@@ -289,11 +289,11 @@ func deleteShareGroupOffsets(c *Call) {
 			reject(withDefaultMessage(kerr.NonEmptyGroup))
 			return
 		}
-		byName := make(map[string]*sharegroup.BegunTopic, len(initialized))
+		byName := make(map[string]*sharegroup.InitializedTopic, len(initialized))
 		for i := range initialized {
 			byName[initialized[i].Name] = &initialized[i]
 		}
-		var deleted []sharegroup.BegunTopic
+		var deleted []sharegroup.InitializedTopic
 		for _, t := range topics {
 			out := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
 			out.Topic = t.Topic
@@ -317,7 +317,7 @@ func deleteShareGroupOffsets(c *Call) {
 
 // deleteShareState deletes an empty share group's partition state for topics, then removes them
 // from the group's initialized topics. It calls either reject or done.
-func (c *Call) deleteShareState(id string, topics []sharegroup.BegunTopic, reject func(*protocol.Error), done func()) {
+func (c *Call) deleteShareState(id string, topics []sharegroup.InitializedTopic, reject func(*protocol.Error), done func()) {
 	var failed *kerr.Error
 	all := &resultCollector{remaining: 1, done: func() {
 		if failed != nil {
@@ -325,7 +325,7 @@ func (c *Call) deleteShareState(id string, topics []sharegroup.BegunTopic, rejec
 			return
 		}
 		c.Group(id, authz.Delete).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Begin(now, id, nil, topicIDs(topics), func(err *kerr.Error) {
+			coord.Share.UpdateInitializedTopics(now, id, nil, topicIDs(topics), func(err *kerr.Error) {
 				if err != nil {
 					reject(&protocol.Error{Kafka: err})
 					return
@@ -349,7 +349,7 @@ func (c *Call) deleteShareState(id string, topics []sharegroup.BegunTopic, rejec
 	all.collect(func() {})
 }
 
-func topicIDs(topics []sharegroup.BegunTopic) (all [][16]byte) {
+func topicIDs(topics []sharegroup.InitializedTopic) (all [][16]byte) {
 	for _, t := range topics {
 		all = append(all, t.ID)
 	}

@@ -44,8 +44,8 @@ func TestLagOfShareGroupsFromAfar(t *testing.T) {
 		if one.known {
 			c.ends = map[storage.RaftGroupID]int64{topic.Partitions[0].RaftGroup: 10}
 		}
-		read := []sharegroup.BegunTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}, {ID: topic.ID, Name: "t", Partitions: []int32{0}}}
-		groups.core.Share.Begin(1, "g", read, nil, func(*kerr.Error) {})
+		read := []sharegroup.InitializedTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}, {ID: topic.ID, Name: "t", Partitions: []int32{0}}}
+		groups.core.Share.UpdateInitializedTopics(1, "g", read, nil, func(*kerr.Error) {})
 		groups.core.Committed(1, len(groups.core.TakeWrites()))
 		r, p := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), server.NewPending()
 		r.Version, r.Groups = one.version, []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}

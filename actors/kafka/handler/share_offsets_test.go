@@ -17,8 +17,8 @@ import (
 // kafka-share-groups prints.
 func TestWhyNoShareOffsetsAreDeleted(t *testing.T) {
 	c, groups := &afar{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
-	read := []sharegroup.BegunTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}}
-	groups.core.Share.Begin(1, "g", read, nil, func(*kerr.Error) {})
+	read := []sharegroup.InitializedTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}}
+	groups.core.Share.UpdateInitializedTopics(1, "g", read, nil, func(*kerr.Error) {})
 	groups.core.Committed(1, len(groups.core.TakeWrites()))
 	r, p := kmsg.NewPtrDeleteShareGroupOffsetsRequest(), server.NewPending()
 	r.GroupID, r.Topics = "g", []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}, {Topic: "nothing"}}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
-	of "github.com/troupe-mq/troupe/protocol/group/member"
+	groupmember "github.com/troupe-mq/troupe/protocol/group/member"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -93,8 +93,8 @@ func (s *subscriber) leave() {
 		s.commit(n)
 	}
 	s.drop()
-	if s.epoch = of.LeaveEpoch; s.instance != nil && !s.World.OneIn(4) {
-		s.epoch = of.StaticLeaveEpoch
+	if s.epoch = groupmember.LeaveEpoch; s.instance != nil && !s.World.OneIn(4) {
+		s.epoch = groupmember.StaticLeaveEpoch
 	}
 	s.ask(s.beat())
 }
@@ -163,10 +163,10 @@ func (s *subscriber) beat() *kmsg.ConsumerGroupHeartbeatRequest {
 	if r.MemberEpoch < 0 {
 		return r
 	}
-	if s.full || s.epoch == of.JoinEpoch {
+	if s.full || s.epoch == groupmember.JoinEpoch {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalancesFor.Milliseconds()), []string{feedTopic}
 	}
-	if s.full || s.epoch == of.JoinEpoch || len(s.lost) > 0 {
+	if s.full || s.epoch == groupmember.JoinEpoch || len(s.lost) > 0 {
 		has := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.TopicIDs[feedTopic], Partitions: s.reads()}
 		if r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}; len(has.Partitions) > 0 {
 			r.Topics = append(r.Topics, has)
@@ -201,7 +201,7 @@ func (s *subscriber) heartbeat() {
 		s.unanswered = 0
 	case code == kerr.UnknownMemberID.Code, code == kerr.FencedMemberEpoch.Code, code == kerr.GroupIDNotFound.Code:
 		s.drop()
-		s.epoch = of.JoinEpoch
+		s.epoch = groupmember.JoinEpoch
 	case code == kerr.UnreleasedInstanceID.Code: // until the session of its last life is over
 	case code == kerr.UnsupportedVersion.Code:
 		s.upgradeFeatureLevel()

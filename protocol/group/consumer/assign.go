@@ -24,11 +24,11 @@ func (g *group) updateSubscription(now int64, m *groupMember, updated *member.Me
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return err
 	}
-	found, err := g.find(now, updated.Regex, ctx)
+	found, err := g.refreshRegex(now, updated.Regex, ctx)
 	if err != nil {
 		return &protocol.Error{Kafka: err}
 	}
-	defer g.unlook(updated.Regex, found)
+	defer g.invalidateUnwrittenRegex(updated.Regex, found)
 	if len(records) == 0 && found == nil && g.metadataVersion == ctx.Version {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 	}
 	name, members := g.preferredAssignor(), g.sortedMembers()
 	if name == "uniform" { // this assignor moves partitions of earlier members first
-		members = g.byTurn(now)
+		members = g.membersByNextHeartbeat(now)
 	}
 	spec.Members = g.assignorMembers(members, topics)
 	var records []coordination.Record

@@ -32,7 +32,7 @@ func (c *Service) lookupOrDowngrade(now int64, id string) *group {
 func (g *group) toClassicMember(m *groupMember) classic.Member {
 	converted := classic.Member{
 		ID: m.id, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMS: m.RebalanceMS, SessionMS: m.Classic.SessionMS,
-		Assignment: g.toldClassic(m),
+		Assignment: g.encodeClassicAssignment(m),
 	}
 	for _, p := range m.Classic.Protocols {
 		out := kmsg.NewJoinGroupRequestProtocol()

@@ -37,8 +37,8 @@ type group struct {
 	// The remaining fields are volatile. metadataVersion is the RequestContext.Version for which
 	// Hash is valid, or 0 to force a refresh.
 	metadataVersion uint64
-	topicIDs        map[string][16]byte // subscribed topics as of metadataVersion
-	regexCache      map[string]*look    // by regular expression
+	topicIDs        map[string][16]byte         // subscribed topics as of metadataVersion
+	regexCache      map[string]*regexCacheEntry // by regular expression
 	// hasUnownedPartitions is set if a member has left since the last assignment. lastExpeditedAt
 	// is the last time that this bypassed the assignment interval.
 	hasUnownedPartitions bool
@@ -80,7 +80,7 @@ func New(manager *offsets.Manager, classic *classic.Service, config Config, newI
 func (c *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
 		BaseGroup: member.BaseGroup{Group: base}, service: c, members: make(map[string]*groupMember), targets: make(map[string]*member.TargetAssignment), regexes: make(map[string]*member.ResolvedRegex),
-		static: make(map[string]string), owners: make(map[member.Partition]string), regexCache: make(map[string]*look),
+		static: make(map[string]string), owners: make(map[member.Partition]string), regexCache: make(map[string]*regexCacheEntry),
 	}
 	base.SetMembership(g)
 	return g
@@ -94,7 +94,7 @@ func (c *Service) lookupGroup(id string) *group {
 
 // Decode decodes a consumer group record. It returns nil for other record types.
 func (c *Service) Decode(r coordination.Record) (coordination.Change, error) {
-	return member.Decode(c.manager, types, c.convertGroup, r)
+	return member.Decode(c.manager, recordTypes, c.convertGroup, r)
 }
 
 func (g *group) state() string {

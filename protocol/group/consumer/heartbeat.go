@@ -24,18 +24,18 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Consu
 	if err := c.validateHeartbeat(r); err != nil {
 		return nil, err
 	}
-	g, err := c.groupFor(now, r, ctx.Topics)
+	g, err := c.getOrCreateGroup(now, r, ctx.Topics)
 	if err != nil {
 		return nil, err
 	}
 	if r.MemberEpoch < 0 {
-		return g.left(now, r)
+		return g.handleLeave(now, r)
 	}
-	m, joined, err := g.welcome(r)
+	m, joined, err := g.getOrCreateMember(r)
 	if err != nil {
 		return nil, err
 	}
-	g.there(now, m, r.Topics, ctx.SessionTimeoutMS)
+	g.touchMember(now, m, r.Topics, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
 	updated, previous := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
 	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
@@ -52,27 +52,27 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Consu
 	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
 	out := g.heartbeatResponse(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(previous.Assigned))
 	out.HeartbeatIntervalMillis = g.scheduleNextHeartbeat(now, m, joined != nil, ctx.HeartbeatIntervalMS)
-	g.OnSessionRenewed(m.due())
+	g.OnSessionRenewed(m.nextDeadline())
 	return out, nil
 }
 
 // reconcileMember recomputes the target assignment if necessary, then moves m one step toward its
 // target.
-func (g *group) reconcileMember(now int64, m *groupMember, reported owned, ctx member.RequestContext) *kerr.Error {
+func (g *group) reconcileMember(now int64, m *groupMember, reported ownedPartitions, ctx member.RequestContext) *kerr.Error {
 	m.nextHeartbeatAt = now
 	if g.Epoch > g.targetEpoch.Epoch && g.shouldAssignNow(now, m) {
 		if err := g.updateTargetAssignment(now, ctx); err != nil {
 			return err
 		}
 	}
-	next := g.next(m, reported)
+	next := g.nextAssignment(m, reported)
 	if next.Equal(&m.CurrentAssignment) {
 		return nil
 	}
 	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
-	g.watch(now, m)
+	g.resetRevokeDeadline(now, m)
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (g *group) scheduleNextHeartbeat(now int64, m *groupMember, joined bool, in
 		// Limit the group to about 1,000 expedited heartbeats per second.
 		intervalMS = min(intervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members))))
 	case len(g.members) > 1:
-		intervalMS = apart(now, m.id, intervalMS)
+		intervalMS = staggeredInterval(now, m.id, intervalMS)
 	}
 	m.nextHeartbeatAt = now + intervalMS
 	return int32(intervalMS)

@@ -52,7 +52,7 @@ func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs can't be negative.")
-	case owned(r.Topics).count() > maxOwnedPartitions:
+	case ownedPartitions(r.Topics).count() > maxOwnedPartitions:
 		return protocol.Errorf(kerr.InvalidRequest, "TopicPartitions can't be more than 1000000.")
 	case r.ServerAssignor != nil && !slices.Contains(c.config.Assignors, *r.ServerAssignor):
 		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", *r.ServerAssignor,

@@ -10,13 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// This file takes requests of the classic protocol for a group of any kind. Members of a
-// consumer group may use it while the group's clients are brought from one protocol to the other:
-// the coordinator assigns, and what a member is to have it is told as if a leader had.
+// This file routes classic protocol requests for all group types. During a migration, a consumer
+// group can have classic members. The coordinator computes their assignments and delivers them as
+// if they came from a group leader.
 
-// JoinAny is Join for a group of any kind. One that was of consumers, or of an application, becomes
-// classic when it has no members; its offsets stay. waits is as classic.Groups has it.
-func (c *Service) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext, reply coordination.Reply) (waits bool) {
+// ClassicJoin handles JoinGroup for any group type. An empty consumer or streams group becomes a
+// classic group and retains its offsets. See classic.Service.Join for the result.
+func (c *Service) ClassicJoin(now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext, reply coordination.Reply) (pending bool) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	kind := c.manager.Membership(r.Group)
 	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
@@ -37,34 +37,34 @@ func (c *Service) JoinAny(now int64, client member.Client, r *kmsg.JoinGroupRequ
 	if id == "" {
 		id = client.WithTruncatedID().ID + "-" + c.newID()
 	}
-	updated, says, err := g.reader(client, r, ctx().Topics)
+	updated, reported, err := g.parseClassicJoin(client, r, ctx().Topics)
 	switch {
 	case err != nil:
 		reject(r.MemberID, err)
 	case r.MemberID == "" && r.InstanceID == nil && r.Version >= 4:
 		reject(id, kerr.MemberIDRequired)
 	default:
-		if err := g.joinClassic(now, id, r, updated, says, ctx(), reply); err != nil {
+		if err := g.joinClassic(now, id, r, updated, reported, ctx(), reply); err != nil {
 			reject(r.MemberID, err)
 		}
 	}
-	return false // members wait for the coordinator at most
+	return false // never waits for other members
 }
 
-// reader is what a member says by the classic protocol: what it reads, and what it has.
-func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Metadata, owned, *kerr.Error) {
+// parseClassicJoin validates r and extracts the member metadata and owned partitions.
+func (g *group) parseClassicJoin(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Metadata, ownedPartitions, *kerr.Error) {
 	if err := g.service.classic.ValidateJoin(r); err != nil {
 		return nil, nil, err
 	}
 	protocols := classic.CloneUniqueProtocols(r.Protocols)
-	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 || !g.shares(r.MemberID, protocols) {
+	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 || !g.supportsClassicProtocols(r.MemberID, protocols) {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
-	var is kmsg.ConsumerMemberMetadata
-	if err := is.ReadFrom(protocols[0].Metadata); err != nil || len(is.Topics) > member.MaxSubscribedTopics {
+	var subscription kmsg.ConsumerMemberMetadata
+	if err := subscription.ReadFrom(protocols[0].Metadata); err != nil || len(subscription.Topics) > member.MaxSubscribedTopics {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
-	updated := &member.Metadata{Instance: r.InstanceID, Rack: is.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(is.Topics)}
+	updated := &member.Metadata{Instance: r.InstanceID, Rack: subscription.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(subscription.Topics)}
 	if updated.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || updated.RebalanceMS < 0 {
 		updated.RebalanceMS = r.SessionTimeoutMillis
 	}
@@ -72,18 +72,18 @@ func (g *group) reader(client member.Client, r *kmsg.JoinGroupRequest, topics of
 	for _, p := range protocols {
 		updated.Classic.Protocols = append(updated.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
-	says := owned{}
-	for _, t := range is.OwnedPartitions {
+	reported := ownedPartitions{}
+	for _, t := range subscription.OwnedPartitions {
 		if id, n := topics(t.Topic); n > 0 {
-			says = append(says, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: t.Partitions})
+			reported = append(reported, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: t.Partitions})
 		}
 	}
-	return updated, says, nil
+	return updated, reported, nil
 }
 
-// shares reports whether one of the protocols is also that of all others who use the classic
-// protocol, as they may be the only ones again.
-func (g *group) shares(id string, protocols []kmsg.JoinGroupRequestProtocol) bool {
+// supportsClassicProtocols reports whether all other classic members support one of protocols, as a
+// later downgrade requires.
+func (g *group) supportsClassicProtocols(id string, protocols []kmsg.JoinGroupRequestProtocol) bool {
 	votes, others := make(map[string]int), 0
 	for _, m := range g.members {
 		if m.Classic == nil || m.id == id {
@@ -102,9 +102,9 @@ func (g *group) shares(id string, protocols []kmsg.JoinGroupRequestProtocol) boo
 	return false
 }
 
-// joinClassic lets a member in, or on, which then asks for its assignment.
-func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, says owned, ctx member.RequestContext, reply coordination.Reply) *kerr.Error {
-	m, joined := g.members[id], []coordination.Record(nil)
+// joinClassic adds or updates a classic member, which must then send SyncGroup.
+func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, reported ownedPartitions, ctx member.RequestContext, reply coordination.Reply) *kerr.Error {
+	m, joinRecords := g.members[id], []coordination.Record(nil)
 	if r.InstanceID != nil {
 		static := g.members[g.static[*r.InstanceID]]
 		switch {
@@ -113,26 +113,26 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, upda
 		case r.MemberID != "" && static.id != id:
 			return kerr.FencedInstanceID
 		case static != nil && static.id != id:
-			m, joined = g.replace(static, id)
+			m, joinRecords = g.replaceStaticMember(static, id)
 		}
 	}
 	if m == nil {
 		if len(g.members) >= g.service.config.MaxSize {
 			return kerr.GroupMaxSizeReached
 		}
-		m, joined = &groupMember{id: id}, []coordination.Record{}
+		m, joinRecords = &groupMember{id: id}, []coordination.Record{}
 	}
-	g.there(now, m, says, int64(r.SessionTimeoutMillis))
-	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
+	g.touchMember(now, m, reported, int64(r.SessionTimeoutMillis))
+	if err := g.updateSubscription(now, m, updated, joinRecords, ctx); err != nil {
 		return err.Kafka
 	}
 	m = g.members[id]
 	m.Touch(now, int64(r.SessionTimeoutMillis))
-	if err := g.reconcileMember(now, m, says, ctx); err != nil {
+	if err := g.reconcileMember(now, m, reported, ctx); err != nil {
 		return err
 	}
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
-	m.joinDeadline = now + int64(m.RebalanceMS) // or else it has to ask for what it is to have
+	m.joinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
 	protocol, kind := m.Classic.Protocols[0].Name, classic.ConsumerType
 	out.MemberID, out.Generation, out.Protocol, out.ProtocolType = id, m.Epoch, &protocol, &kind
@@ -141,8 +141,8 @@ func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, upda
 	return nil
 }
 
-// byClassic finds a member that uses the classic protocol and names its epoch as the generation.
-func (g *group) byClassic(id string, instance *string, generation int32) (*groupMember, *kerr.Error) {
+// validateClassicMember returns the classic member id if generation equals its epoch.
+func (g *group) validateClassicMember(id string, instance *string, generation int32) (*groupMember, *kerr.Error) {
 	if err := member.ValidateInstanceID(g.static, instance, id); err != nil {
 		return nil, err
 	}
@@ -156,83 +156,84 @@ func (g *group) byClassic(id string, instance *string, generation int32) (*group
 	return m, nil
 }
 
-// behindTarget reports whether a member has to join again: there is another target, it has to give
-// something up, or what it waited for is free.
-func (g *group) behindTarget(m *groupMember) bool {
+// needsRejoin reports whether m has an outdated epoch, must revoke partitions or can acquire
+// released partitions.
+func (g *group) needsRejoin(m *groupMember) bool {
 	if m.Epoch < g.Epoch || m.State == member.Unrevoked {
 		return true
 	}
-	next := g.next(m, nil)
+	next := g.nextAssignment(m, nil)
 	return m.State == member.Unreleased && !next.Equal(&m.CurrentAssignment)
 }
 
-// callBack has a member join again, within the time that it gave itself.
-func (m *groupMember) callBack(now int64) *kerr.Error {
+// requestRejoin starts the member's rebalance timeout if necessary and returns
+// REBALANCE_IN_PROGRESS.
+func (m *groupMember) requestRejoin(now int64) *kerr.Error {
 	if m.joinDeadline == 0 {
 		m.joinDeadline = now + int64(m.RebalanceMS)
 	}
 	return kerr.RebalanceInProgress
 }
 
-// HeartbeatAny is Heartbeat for a group of any kind.
-func (c *Service) HeartbeatAny(now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply) {
+// ClassicHeartbeat handles Heartbeat for any group type.
+func (c *Service) ClassicHeartbeat(now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		c.classic.Heartbeat(now, r, reply)
 		return
 	}
-	answer := func(err *kerr.Error) kmsg.Response {
+	response := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 		if err != nil {
 			out.ErrorCode = err.Code
 		}
 		return out
 	}
-	reply = c.manager.BeginRequest(r.Group, reply, answer)
-	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
+	reply = c.manager.BeginRequest(r.Group, reply, response)
+	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 		updated := m.Metadata
-		if refused := g.updateSubscription(now, m, &updated, nil, ctx()); refused != nil {
-			err = refused.Kafka
-		} else if g.behindTarget(m) {
-			err = m.callBack(now)
+		if updateErr := g.updateSubscription(now, m, &updated, nil, ctx()); updateErr != nil {
+			err = updateErr.Kafka
+		} else if g.needsRejoin(m) {
+			err = m.requestRejoin(now)
 		}
 	}
-	reply(answer(err))
+	reply(response(err))
 }
 
-// SyncAny is Sync for a group of any kind. waits is as classic.Groups has it.
-func (c *Service) SyncAny(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (waits bool) {
+// ClassicSync handles SyncGroup for any group type. See classic.Service.Sync for the result.
+func (c *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		return c.classic.Sync(now, r, reply)
 	}
 	reject := func(err *kerr.Error) { reply(classic.SyncErrorResponse(r, err)) }
 	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.SyncErrorResponse(r, err) })
-	m, err := g.byClassic(r.MemberID, r.InstanceID, r.Generation)
+	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
 		reject(err)
 	case r.ProtocolType != nil && *r.ProtocolType != classic.ConsumerType, r.Protocol != nil && *r.Protocol != m.Classic.Protocols[0].Name:
 		reject(kerr.InconsistentGroupProtocol)
 	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.metadataVersion == 0:
-		// There is another target; who has to give something up is told what it keeps first. Or what the
-		// topics are called is not known here yet.
+		// Rejoin if the target changed or topic names are not resolved yet. A revoking member first
+		// receives its reduced assignment.
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
-		reject(m.callBack(now))
+		reject(m.requestRejoin(now))
 	default:
 		m.joinDeadline = 0
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 		out := r.ResponseKind().(*kmsg.SyncGroupResponse)
-		out.Protocol, out.ProtocolType, out.MemberAssignment = r.Protocol, r.ProtocolType, g.toldClassic(m)
+		out.Protocol, out.ProtocolType, out.MemberAssignment = r.Protocol, r.ProtocolType, g.encodeClassicAssignment(m)
 		reply(out)
 	}
 	return false
 }
 
-// toldClassic is what a member has, as a leader would have written it.
-func (g *group) toldClassic(m *groupMember) []byte {
+// encodeClassicAssignment encodes the member's assignment in the classic consumer format.
+func (g *group) encodeClassicAssignment(m *groupMember) []byte {
 	names := make(map[[16]byte]string)
 	for name, id := range g.topicIDs {
 		names[id] = name
@@ -246,8 +247,8 @@ func (g *group) toldClassic(m *groupMember) []byte {
 	return out.AppendTo(nil)
 }
 
-// LeaveAny is Leave for a group of any kind.
-func (c *Service) LeaveAny(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
+// ClassicLeave handles LeaveGroup for any group type.
+func (c *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coordination.Reply) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		c.classic.Leave(now, r, reply)
@@ -266,31 +267,32 @@ func (c *Service) LeaveAny(now int64, r *kmsg.LeaveGroupRequest, reply coordinat
 		}
 	}
 	for _, m := range r.Members {
-		answer := kmsg.NewLeaveGroupResponseMember()
-		answer.MemberID, answer.InstanceID = m.MemberID, m.InstanceID
+		response := kmsg.NewLeaveGroupResponseMember()
+		response.MemberID, response.InstanceID = m.MemberID, m.InstanceID
 		if err := g.leaveClassic(now, m.MemberID, m.InstanceID); err != nil {
-			answer.ErrorCode = err.Code
+			response.ErrorCode = err.Code
 		}
-		out.Members = append(out.Members, answer)
+		out.Members = append(out.Members, response)
 	}
 	reply(out)
 }
 
-// leaveClassic takes a member out; a static one also if an administrator names its instance only.
+// leaveClassic removes a classic member. Administrators may identify a static member by instance ID
+// alone.
 func (g *group) leaveClassic(now int64, id string, instance *string) *kerr.Error {
 	if instance != nil {
-		switch at := g.static[*instance]; {
-		case at == "":
+		switch ownerID := g.static[*instance]; {
+		case ownerID == "":
 			return kerr.UnknownMemberID
-		case id != "" && at != id:
+		case id != "" && ownerID != id:
 			return kerr.FencedInstanceID
 		default:
-			id = at
+			id = ownerID
 		}
 	}
 	m := g.members[id]
 	if m == nil || m.Classic == nil {
 		return kerr.UnknownMemberID
 	}
-	return g.remove(now, m)
+	return g.removeMembers(now, m)
 }

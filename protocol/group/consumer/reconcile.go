@@ -6,18 +6,18 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// owned are the partitions that a member says it has; nil if it does not say.
-type owned []kmsg.ConsumerGroupHeartbeatRequestTopic
+// ownedPartitions lists the partitions reported in a heartbeat. It is nil if the field was omitted.
+type ownedPartitions []kmsg.ConsumerGroupHeartbeatRequestTopic
 
-func (o owned) count() (n int) {
+func (o ownedPartitions) count() (n int) {
 	for _, t := range o {
 		n += len(t.Partitions)
 	}
 	return n
 }
 
-// within reports whether a member says what it has, and all of that is in a set.
-func (o owned) within(s member.Partitions) bool {
+// isSubsetOf reports whether o is non-nil and contained in s.
+func (o ownedPartitions) isSubsetOf(s member.Partitions) bool {
 	for _, t := range o {
 		for _, p := range t.Partitions {
 			if !s.Has(member.Partition{Topic: t.TopicID, Index: p}) {
@@ -28,8 +28,8 @@ func (o owned) within(s member.Partitions) bool {
 	return o != nil
 }
 
-// free reports whether a member says what it has, and none of that is in a set.
-func (o owned) free(s member.Partitions) bool {
+// isDisjointFrom reports whether o is non-nil and shares no partition with s.
+func (o ownedPartitions) isDisjointFrom(s member.Partitions) bool {
 	for _, t := range o {
 		for _, p := range t.Partitions {
 			if s.Has(member.Partition{Topic: t.TopicID, Index: p}) {
@@ -40,48 +40,48 @@ func (o owned) free(s member.Partitions) bool {
 	return o != nil
 }
 
-// next is what a member has after a heartbeat in which it said what it owns: the next step towards
-// its target, if it can take one.
+// nextAssignment computes the member's next reconciliation step from the partitions that it
+// reports.
 //
-// What it is to keep it keeps. As long as it has to give something up it stays in its epoch, and is
-// given nothing. Then it has the epoch of its target, and of that all that nobody else has; the
-// rest follows when the others gave it up.
-func (g *group) next(m *groupMember, says owned) member.CurrentAssignment {
+// Partitions in the target are retained. Until the member has revoked the rest, it receives neither
+// the target epoch nor new partitions. It then receives the unowned target partitions, and the
+// remainder as other members release them.
+func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.CurrentAssignment {
 	epoch := m.Epoch
 	switch {
 	case m.State == member.Stable && m.Epoch == g.targetEpoch.Epoch:
 		return m.CurrentAssignment
-	case m.State == member.Unrevoked && !says.free(m.Revoking):
+	case m.State == member.Unrevoked && !reported.isDisjointFrom(m.Revoking):
 		return m.CurrentAssignment
 	case m.State == member.Unrevoked:
 		epoch++
 	}
-	var to member.Partitions
+	var target member.Partitions
 	if t := g.targets[m.id]; t != nil {
-		to = t.Partitions
+		target = t.Partitions
 	}
-	since := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
-	keeps, leaves := m.Assigned.SplitBy(to)
-	if revoking := member.NewPartitions(leaves, since); len(leaves) > 0 && !says.free(revoking) {
-		is := m.WithEpoch(epoch)
-		is.State, is.Assigned, is.Revoking = member.Unrevoked, member.NewPartitions(keeps, since), revoking
-		return is
+	assignedEpoch := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
+	retained, revoked := m.Assigned.SplitBy(target)
+	if revoking := member.NewPartitions(revoked, assignedEpoch); len(revoked) > 0 && !reported.isDisjointFrom(revoking) {
+		next := m.WithEpoch(epoch)
+		next.State, next.Assigned, next.Revoking = member.Unrevoked, member.NewPartitions(retained, assignedEpoch), revoking
+		return next
 	}
-	is := m.WithEpoch(g.targetEpoch.Epoch)
-	is.State, is.Revoking = member.Stable, nil
-	_, wants := to.SplitBy(m.Assigned)
-	for _, p := range wants {
+	next := m.WithEpoch(g.targetEpoch.Epoch)
+	next.State, next.Revoking = member.Stable, nil
+	_, missing := target.SplitBy(m.Assigned)
+	for _, p := range missing {
 		if owner := g.owners[p]; owner == "" || owner == m.id {
-			keeps = append(keeps, p)
+			retained = append(retained, p)
 		} else {
-			is.State = member.Unreleased
+			next.State = member.Unreleased
 		}
 	}
-	is.Assigned = member.NewPartitions(keeps, func(p member.Partition) int32 {
+	next.Assigned = member.NewPartitions(retained, func(p member.Partition) int32 {
 		if epoch, had := m.Assigned.Epoch(p); had {
 			return epoch
 		}
 		return g.targetEpoch.Epoch
 	})
-	return is
+	return next
 }

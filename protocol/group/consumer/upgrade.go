@@ -9,43 +9,43 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// upgrade makes a classic group whose members are consumers one of this kind, as somebody joins by
-// its protocol. Its members stay, with what they have, and their generation is the epoch.
-// Who waits for a rebalance is told to join again.
-func (c *Service) upgrade(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
-	is := old.Generation()
-	if c.config.DisableMixedGroups || c.config.DisableUpgrade || is.ProtocolType != classic.ConsumerType || len(is.Members) > c.config.MaxSize {
+// upgradeClassicGroup converts a classic group when a consumer protocol member joins. Members
+// retain their partitions and the generation becomes the epoch. Pending requests fail with
+// REBALANCE_IN_PROGRESS.
+func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
+	generation := old.Generation()
+	if c.config.DisableMixedGroups || c.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType || len(generation.Members) > c.config.MaxSize {
 		return kerr.GroupIDNotFound
 	}
-	epoch := max(is.Number, 1)
+	epoch := max(generation.Number, 1)
 	taken := make(map[member.Partition]bool)
-	in := func(t *member.RecordType, subject string) member.Key {
+	key := func(t *member.RecordType, subject string) member.Key {
 		return member.Key{RecordType: t, Group: old.ID, Subject: subject}
 	}
 	records := old.Tombstones()
 	var all []*member.Metadata
-	for i := range is.Members {
-		m := &is.Members[i]
-		updated, has, ok := asReader(m, topics)
+	for i := range generation.Members {
+		m := &generation.Members[i]
+		metadata, owned, ok := fromClassicMember(m, topics)
 		if !ok {
 			return kerr.GroupIDNotFound
 		}
-		all = append(all, updated)
-		var keeps []member.Partition
-		for _, p := range has {
-			if !taken[p] { // leaders may err
+		all = append(all, metadata)
+		var retained []member.Partition
+		for _, p := range owned {
+			if !taken[p] { // the leader may have assigned it twice
 				taken[p] = true
-				keeps = append(keeps, p)
+				retained = append(retained, p)
 			}
 		}
-		since := func(member.Partition) int32 { return epoch }
-		records = append(records, in(memberType, m.ID).Record(updated), in(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(keeps, nil)}),
-			in(currentType, m.ID).Record(&member.CurrentAssignment{Epoch: epoch, PreviousEpoch: epoch, Assigned: member.NewPartitions(keeps, since)}))
+		assignedEpoch := func(member.Partition) int32 { return epoch }
+		records = append(records, key(memberType, m.ID).Record(metadata), key(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(retained, nil)}),
+			key(currentType, m.ID).Record(&member.CurrentAssignment{Epoch: epoch, PreviousEpoch: epoch, Assigned: member.NewPartitions(retained, assignedEpoch)}))
 	}
 	if member.CountSubscriptions(all, nil) > member.MaxGroupSubscriptions {
 		return kerr.GroupMaxSizeReached
 	}
-	records = append(records, in(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}), in(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
+	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}), key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
 	if !c.manager.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -53,32 +53,32 @@ func (c *Service) upgrade(now int64, old *classic.Group, topics offsets.TopicLoo
 	if err := old.Write(records); err != nil {
 		return err
 	}
-	c.lookupGroup(old.ID).OnLoaded(max(now, c.manager.LoadedAt())) // no session ends sooner than it was to
+	c.lookupGroup(old.ID).OnLoaded(max(now, c.manager.LoadedAt())) // do not shorten sessions
 	return nil
 }
 
-// asReader is a member as one of a consumer group, and what it has: by the last assignment, or, if
-// that was taken back, by what it said when it joined.
-func asReader(m *classic.Member, topics offsets.TopicLookup) (updated *member.Metadata, has []member.Partition, ok bool) {
+// fromClassicMember returns the metadata and owned partitions of m. The partitions come from its
+// last assignment or, if that was cleared, from its JoinGroup subscription.
+func fromClassicMember(m *classic.Member, topics offsets.TopicLookup) (metadata *member.Metadata, owned []member.Partition, ok bool) {
 	if len(m.Protocols) == 0 {
 		return nil, nil, false
 	}
-	var is kmsg.ConsumerMemberMetadata
-	if err := is.ReadFrom(m.Protocols[0].Metadata); err != nil {
+	var subscription kmsg.ConsumerMemberMetadata
+	if err := subscription.ReadFrom(m.Protocols[0].Metadata); err != nil {
 		return nil, nil, false
 	}
-	updated = &member.Metadata{
-		Instance: m.Instance, Rack: is.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost, Topics: member.SortedUnique(is.Topics), RebalanceMS: m.RebalanceMS,
+	metadata = &member.Metadata{
+		Instance: m.Instance, Rack: subscription.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost, Topics: member.SortedUnique(subscription.Topics), RebalanceMS: m.RebalanceMS,
 		Classic: &member.ClassicMetadata{SessionMS: m.SessionMS},
 	}
 	for _, p := range m.Protocols {
-		updated.Classic.Protocols = append(updated.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+		metadata.Classic.Protocols = append(metadata.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	add := func(topic string, indexes []int32) {
 		id, n := topics(topic)
 		for _, i := range indexes {
 			if i >= 0 && int(i) < n {
-				has = append(has, member.Partition{Topic: id, Index: i})
+				owned = append(owned, member.Partition{Topic: id, Index: i})
 			}
 		}
 	}
@@ -87,10 +87,10 @@ func asReader(m *classic.Member, topics offsets.TopicLookup) (updated *member.Me
 		for _, t := range assigned.Topics {
 			add(t.Topic, t.Partitions)
 		}
-		return updated, has, true
+		return metadata, owned, true
 	}
-	for _, t := range is.OwnedPartitions {
+	for _, t := range subscription.OwnedPartitions {
 		add(t.Topic, t.Partitions)
 	}
-	return updated, has, true
+	return metadata, owned, true
 }

@@ -1,5 +1,4 @@
-// Package share is the kind of group whose members share the records of partitions, not the
-// partitions (KIP-932): who they are, which partitions each is to read, and which the group has
-// begun with. What was done with the records is kept by protocol/sharestate, and shared out by
-// protocol/sharedelivery.
+// Package share manages share group membership, assignments and initialized partitions (KIP-932).
+// Several members can consume one partition. protocol/sharestate stores record delivery state, and
+// protocol/sharedelivery distributes the records.
 package share

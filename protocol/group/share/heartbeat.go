@@ -14,66 +14,67 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// Heartbeat takes a ShareGroupHeartbeat request (KIP-932): it is how members join, say what
-// they read, learn where they are to read it, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.RequestContext, reply coordination.Reply) {
-	refuse := func(err *protocol.Error) kmsg.Response {
+// Heartbeat handles a ShareGroupHeartbeat request (KIP-932). Members use it to join, update
+// subscriptions, receive assignments and leave.
+func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext, reply coordination.Reply) {
+	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.HandleRequest(r.GroupID, reply, refuse, func() (kmsg.Response, *protocol.Error) { return c.beat(now, client, r, around) })
+	c.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) { return c.handleHeartbeat(now, client, r, ctx) })
 }
 
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, around member.RequestContext) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
-	if err := refused(r); err != nil {
+func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
+	if err := validateHeartbeat(r); err != nil {
 		return nil, err
 	}
-	g, err := c.groupFor(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
+	g, err := c.getOrCreateGroup(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
 	if err != nil {
 		return nil, err
 	}
-	m, err := g.welcome(r)
+	m, err := g.getOrCreateMember(r)
 	if err != nil {
 		return nil, err
 	}
 	if r.MemberEpoch == member.LeaveEpoch {
-		return g.left(m, r)
+		return g.handleLeave(m, r)
 	}
-	m.Touch(now, around.SessionTimeoutMS)
-	if err := g.note(m, heard(&m.Metadata, client.WithTruncatedID(), r), around); err != nil {
+	m.Touch(now, ctx.SessionTimeoutMS)
+	if err := g.updateSubscription(m, mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), ctx); err != nil {
 		return nil, err
 	}
 	m = g.members[r.MemberID]
-	m.Touch(now, around.SessionTimeoutMS)
-	had := m.Assigned
-	if err := g.advance(now, m, around); err != nil {
+	m.Touch(now, ctx.SessionTimeoutMS)
+	previous := m.Assigned
+	if err := g.reconcileMember(now, m, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
 	m.RenewThroughCommit(now, g.Group, nil)
 	g.OnSessionRenewed(m.ExpiresAt)
-	full := r.MemberEpoch != m.Epoch || r.SubscribedTopicNames != nil || !m.Assigned.Equal(had)
-	return g.answer(r, m, around, full), nil
+	full := r.MemberEpoch != m.Epoch || r.SubscribedTopicNames != nil || !m.Assigned.Equal(previous)
+	return g.heartbeatResponse(r, m, ctx, full), nil
 }
 
-// welcome finds the member that a heartbeat is of, or makes one that joins.
-func (g *group) welcome(r *kmsg.ShareGroupHeartbeatRequest) (*sharer, *protocol.Error) {
-	m, most := g.members[r.MemberID], g.in.config.MaxSize
+// getOrCreateMember validates and returns the sender of r, creating an unregistered member for a
+// join.
+func (g *group) getOrCreateMember(r *kmsg.ShareGroupHeartbeatRequest) (*groupMember, *protocol.Error) {
+	m, maxSize := g.members[r.MemberID], g.service.config.MaxSize
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
-	case m == nil && len(g.members) >= most:
-		return nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", most)
+	case m == nil && len(g.members) >= maxSize:
+		return nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", maxSize)
 	case m == nil:
-		return &sharer{id: r.MemberID}, nil
+		return &groupMember{id: r.MemberID}, nil
 	case r.MemberEpoch > member.JoinEpoch && r.MemberEpoch != m.Epoch && r.MemberEpoch != m.PreviousEpoch:
-		return nil, protocol.Errorf(kerr.FencedMemberEpoch, "The share group member has epoch %d, and the coordinator knows it by %d. It must rejoin.", r.MemberEpoch, m.Epoch)
+		return nil, protocol.Errorf(kerr.FencedMemberEpoch, "Share group member epoch %d does not match the current epoch %d. The member must rejoin.", r.MemberEpoch, m.Epoch)
 	}
 	return m, nil
 }
 
-// refused tells why a heartbeat cannot be one, nil if it can.
-func refused(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
+// validateHeartbeat checks the fields of r independently of group state.
+func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 	if err := (member.Identity{Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch}).Validate(); err != nil {
 		return err
 	}
@@ -83,157 +84,159 @@ func refused(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 	case r.MemberEpoch == member.JoinEpoch && len(r.SubscribedTopicNames) == 0:
 		return protocol.Errorf(kerr.InvalidRequest, "SubscribedTopicNames must be set in first request.")
 	case len(r.SubscribedTopicNames) > member.MaxSubscribedTopics:
-		return protocol.Errorf(kerr.InvalidRequest, "A member names at most %d topics.", member.MaxSubscribedTopics)
+		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics.", member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
-			return protocol.Errorf(kerr.InvalidRequest, "No topic has a name of %d bytes.", len(t))
+			return protocol.Errorf(kerr.InvalidRequest, "Subscribed topic name is too long: %d bytes.", len(t))
 		}
 	}
 	return nil
 }
 
-// groupFor returns the share group of an id. It may be made, of one that nobody is in.
-func (c *Groups) groupFor(now int64, id string, make bool) (*group, *protocol.Error) {
-	if g := c.group(id); g != nil {
+// getOrCreateGroup returns share group id. If create is set, it creates the group or converts a
+// group that has no members or offsets.
+func (c *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *protocol.Error) {
+	if g := c.lookupGroup(id); g != nil {
 		return g, nil
 	}
-	if kind := c.all.Membership(id); !make || kind != nil && (!kind.IsEmpty() || c.all.HasOffsets(id)) {
+	if kind := c.manager.Membership(id); !create || kind != nil && (!kind.IsEmpty() || c.manager.HasOffsets(id)) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a share group.", id)
 	}
-	in, err := c.all.ResetOrCreateGroup(now, id)
+	base, err := c.manager.ResetOrCreateGroup(now, id)
 	if err != nil {
 		return nil, err
 	}
-	return c.turn(in), nil
+	return c.convertGroup(base), nil
 }
 
-// heard is what a member says of itself after a heartbeat: what it leaves out is as before.
-func heard(v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest) *member.Metadata {
-	said := *v
-	said.ClientID, said.ClientHost = client.ID, client.Host
+// mergeHeartbeatMetadata returns a copy of v updated with the fields present in r.
+func mergeHeartbeatMetadata(v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest) *member.Metadata {
+	updated := *v
+	updated.ClientID, updated.ClientHost = client.ID, client.Host
 	if r.RackID != nil {
-		said.Rack = r.RackID
+		updated.Rack = r.RackID
 	}
 	if r.SubscribedTopicNames != nil {
-		said.Topics = member.SortedUnique(r.SubscribedTopicNames)
+		updated.Topics = member.SortedUnique(r.SubscribedTopicNames)
 	}
-	return &said
+	return &updated
 }
 
-// note writes what a member says of itself, if that is new, with the group's next epoch if the
-// assignment rests on it.
-func (g *group) note(m *sharer, said *member.Metadata, around member.RequestContext) *protocol.Error {
+// updateSubscription persists changed member metadata and bumps the group epoch if the change
+// affects the assignment.
+func (g *group) updateSubscription(m *groupMember, updated *member.Metadata, ctx member.RequestContext) *protocol.Error {
 	var records []coordination.Record
-	joins, was := g.members[m.id] == nil, &m.Metadata
-	if joins {
-		was = nil
+	isNew, previous := g.members[m.id] == nil, &m.Metadata
+	if isNew {
+		previous = nil
 	}
-	if joins || !m.Metadata.Equal(said) {
-		records = append(records, g.Key(memberType, m.id).Record(&subscriber{*said}))
+	if isNew || !m.Metadata.Equal(updated) {
+		records = append(records, g.Key(memberType, m.id).Record(&memberMetadata{*updated}))
 	}
-	says := len(records) > 0
-	if !says && g.seen == around.Version {
+	changed := len(records) > 0
+	if !changed && g.metadataVersion == ctx.Version {
 		return nil
 	}
-	if err := g.CheckWriteBlocked(around.Version, says); err != nil {
+	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return err
 	}
-	all := member.CollectMetadata(m.id, said, g.members)
+	all := member.CollectMetadata(m.id, updated, g.members)
 	if err := member.CheckSubscriptionLimit(all, &m.Metadata, nil); err != nil {
 		return err
 	}
-	hash, _, needs := member.ComputeMetadataHash(all, nil, around.Topics)
-	if says && !member.FitsMemoryBudget(g.Group, all, was, nil, around.Topics, needs) {
+	hash, _, assignmentBytes := member.ComputeMetadataHash(all, nil, ctx.Topics)
+	if changed && !member.FitsMemoryBudget(g.Group, all, previous, nil, ctx.Topics, assignmentBytes) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
-	if joins || hash != g.Hash || !slices.Equal(m.Topics, said.Topics) {
+	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
 		records = append(records, g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
 	}
-	if err := g.WriteUpdate(around.Version, says, records); err != nil {
+	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
 	}
-	g.seen = around.Version
+	g.metadataVersion = ctx.Version
 	return nil
 }
 
-// advance has targets decided if something has changed and it is time, and a member have its own.
-func (g *group) advance(now int64, m *sharer, around member.RequestContext) *kerr.Error {
-	last := g.targeted
-	if g.Epoch > last.Epoch && (last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now)) {
-		if err := g.assign(now, around.Topics); err != nil {
+// reconcileMember recomputes an outdated target assignment once the assignment interval has
+// elapsed, then gives m its target.
+func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestContext) *kerr.Error {
+	last := g.targetEpoch
+	if g.Epoch > last.Epoch && (last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now)) {
+		if err := g.updateTargetAssignment(now, ctx.Topics); err != nil {
 			return err
 		}
 	}
-	if m.Epoch == g.targeted.Epoch {
+	if m.Epoch == g.targetEpoch.Epoch {
 		return nil
 	}
-	next := holding{m.WithEpoch(g.targeted.Epoch)}
+	next := currentAssignment{m.WithEpoch(g.targetEpoch.Epoch)}
 	if next.Assigned = nil; g.targets[m.id] != nil {
 		next.Assigned = g.targets[m.id].Partitions
 	}
 	return g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)})
 }
 
-// assign decides anew where each member is to read, and notes which partitions the group has begun
-// with.
-func (g *group) assign(now int64, topics offsets.TopicLookup) *kerr.Error {
-	if !g.Writable() { // it would be decided in vain, for every heartbeat
+// updateTargetAssignment runs the assignor and persists the changed targets and initialized
+// partitions.
+func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *kerr.Error {
+	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
 	members := slices.Sorted(maps.Keys(g.members))
-	all, sizes := g.wishes(members, topics)
+	all, spec := g.buildAssignorInput(members, topics)
 	var records []coordination.Record
-	for i, gets := range assignor.Simple(sizes) {
-		var has []member.Partition
-		for _, p := range gets {
-			has = append(has, member.Partition{Topic: all[p.Topic].ID, Index: p.Index})
+	for i, assigned := range assignor.Simple(spec) {
+		var partitions []member.Partition
+		for _, p := range assigned {
+			partitions = append(partitions, member.Partition{Topic: all[p.Topic].ID, Index: p.Index})
 		}
-		next := &member.TargetAssignment{Partitions: member.NewPartitions(has, nil)}
+		next := &member.TargetAssignment{Partitions: member.NewPartitions(partitions, nil)}
 		if before := g.targets[members[i]]; before == nil || !before.Partitions.Equal(next.Partitions) {
 			records = append(records, g.Key(targetType, members[i]).Record(next))
 		}
 	}
-	if began := g.begun.with(all, topics); !slices.EqualFunc(began, g.begun, BegunTopic.equal) {
-		records = append(records, g.Key(begunType, "").Record(&began))
+	if initialized := g.initialized.mergeTopics(all, topics); !slices.EqualFunc(initialized, g.initialized, InitializedTopic.equal) {
+		records = append(records, g.Key(initializedType, "").Record(&initialized))
 	}
 	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
-// wishes are the topics that members read, which assignors know by number, and what each of them
-// reads and had.
-func (g *group) wishes(members []string, topics offsets.TopicLookup) (all []BegunTopic, sizes assignor.Group) {
-	at, ids := make(map[string]int), make(map[[16]byte]int)
+// buildAssignorInput returns the subscribed topics in assignor index order, and the members'
+// subscriptions and previous targets.
+func (g *group) buildAssignorInput(members []string, topics offsets.TopicLookup) (all []InitializedTopic, spec assignor.Group) {
+	byName, ids := make(map[string]int), make(map[[16]byte]int)
 	for _, id := range members {
-		var one assignor.Member
+		var memberSpec assignor.Member
 		for _, name := range g.members[id].Topics {
-			t, seen := at[name]
+			t, seen := byName[name]
 			if !seen {
 				topic, n := topics(name)
 				if n == 0 {
 					continue
 				}
-				t, at[name], ids[topic] = len(all), len(all), len(all)
-				all, sizes.Topics = append(all, BegunTopic{ID: topic, Name: name, Partitions: upTo(n)}), append(sizes.Topics, int32(n))
+				t, byName[name], ids[topic] = len(all), len(all), len(all)
+				all, spec.Topics = append(all, InitializedTopic{ID: topic, Name: name, Partitions: partitionRange(n)}), append(spec.Topics, int32(n))
 			}
-			one.Topics = append(one.Topics, t)
+			memberSpec.Topics = append(memberSpec.Topics, t)
 		}
-		slices.Sort(one.Topics)
-		sizes.Members = append(sizes.Members, one)
+		slices.Sort(memberSpec.Topics)
+		spec.Members = append(spec.Members, memberSpec)
 	}
 	for i, id := range members {
 		if before := g.targets[id]; before != nil {
 			for _, p := range before.Partitions.All() {
-				if t, there := ids[p.Topic]; there {
-					sizes.Members[i].Had = append(sizes.Members[i].Had, assignor.Partition{Topic: t, Index: p.Index})
+				if t, exists := ids[p.Topic]; exists {
+					spec.Members[i].Had = append(spec.Members[i].Had, assignor.Partition{Topic: t, Index: p.Index})
 				}
 			}
 		}
 	}
-	return all, sizes
+	return all, spec
 }
 
-func upTo(n int) []int32 {
+func partitionRange(n int) []int32 {
 	all := make([]int32, n)
 	for i := range all {
 		all[i] = int32(i)
@@ -241,32 +244,32 @@ func upTo(n int) []int32 {
 	return all
 }
 
-func (t BegunTopic) equal(o BegunTopic) bool {
+func (t InitializedTopic) equal(o InitializedTopic) bool {
 	return t.ID == o.ID && t.Name == o.Name && t.FirstAdded == o.FirstAdded && slices.Equal(t.Partitions, o.Partitions)
 }
 
-// with adds topics, and leaves out those that are gone.
-func (v begun) with(more []BegunTopic, topics offsets.TopicLookup) begun {
-	var all begun
+// mergeTopics returns the union of v and added, omitting deleted topics.
+func (v initializedTopics) mergeTopics(added []InitializedTopic, topics offsets.TopicLookup) initializedTopics {
+	var all initializedTopics
 	for _, t := range v {
 		id, n := topics(t.Name)
-		if n > 0 && id == t.ID && !slices.ContainsFunc(more, func(o BegunTopic) bool { return o.ID == t.ID }) {
+		if n > 0 && id == t.ID && !slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID }) {
 			all = append(all, t)
 		}
 	}
-	all = append(all, v.trackAdded(more)...)
-	slices.SortFunc(all, func(a, b BegunTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
+	all = append(all, v.trackAdded(added)...)
+	slices.SortFunc(all, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return all
 }
 
-// answer tells a member its epoch and, if it is to know, its assignment. Who came after the last
-// one asks again sooner.
-func (g *group) answer(r *kmsg.ShareGroupHeartbeatRequest, m *sharer, around member.RequestContext, full bool) *kmsg.ShareGroupHeartbeatResponse {
+// heartbeatResponse builds a response with the member's epoch and, if full is set, its assignment.
+// The heartbeat interval is shortened while an assignment is pending.
+func (g *group) heartbeatResponse(r *kmsg.ShareGroupHeartbeatRequest, m *groupMember, ctx member.RequestContext, full bool) *kmsg.ShareGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := m.id
-	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(around.HeartbeatIntervalMS)
+	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(ctx.HeartbeatIntervalMS)
 	if m.Epoch < g.Epoch {
-		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
 	if !full {
 		return out
@@ -282,9 +285,9 @@ func (g *group) answer(r *kmsg.ShareGroupHeartbeatRequest, m *sharer, around mem
 	return out
 }
 
-// left has a member leave.
-func (g *group) left(m *sharer, r *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
-	if err := g.remove(m); err != nil {
+// handleLeave removes m and returns the response to its leave heartbeat.
+func (g *group) handleLeave(m *groupMember, r *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
+	if err := g.removeMembers(m); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)

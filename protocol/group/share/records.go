@@ -6,22 +6,22 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Types of the records of a share group.
+// Share group record types.
 var (
-	// what a member said
-	memberType = &member.RecordType{Number: 10, HasSubject: true, New: member.NewValue[subscriber]}
+	// member metadata
+	memberType = &member.RecordType{Number: 10, HasSubject: true, New: member.NewValue[memberMetadata]}
 	// the group's epoch
 	epochType = &member.RecordType{Number: 11, New: member.NewValue[groupEpoch]}
-	// the epoch that targets are for
+	// target assignment epoch
 	targetEpochType = &member.RecordType{Number: 12, New: member.NewValue[member.TargetEpoch]}
-	// what a member is to have
+	// member target assignment
 	targetType = &member.RecordType{Number: 13, HasSubject: true, New: member.NewValue[member.TargetAssignment]}
-	// what a member has
-	currentType = &member.RecordType{Number: 14, HasSubject: true, New: member.NewValue[holding]}
-	// the partitions that the group has begun to read
-	begunType = &member.RecordType{Number: 15, New: member.NewValue[begun]}
+	// member current assignment
+	currentType = &member.RecordType{Number: 14, HasSubject: true, New: member.NewValue[currentAssignment]}
+	// initialized partitions
+	initializedType = &member.RecordType{Number: 15, New: member.NewValue[initializedTopics]}
 
-	types = []*member.RecordType{memberType, epochType, targetEpochType, targetType, currentType, begunType}
+	recordTypes = []*member.RecordType{memberType, epochType, targetEpochType, targetType, currentType, initializedType}
 )
 
 // groupEpoch is the epoch of a group (ShareGroupMetadataValue).
@@ -38,57 +38,57 @@ func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
 	member.ReadTags(b)
 }
 
-// subscriber is what a member said of itself (ShareGroupMemberMetadataValue).
-type subscriber struct{ member.Metadata }
+// memberMetadata holds a member's identity and subscription (ShareGroupMemberMetadataValue).
+type memberMetadata struct{ member.Metadata }
 
 // AppendTo implements member.Value.
-func (v *subscriber) AppendTo(b []byte) []byte {
+func (v *memberMetadata) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactString(kbin.AppendCompactNullableString(b, v.Rack), v.ClientID)
 	return member.AppendTags(member.AppendStrings(kbin.AppendCompactString(b, v.ClientHost), v.Topics))
 }
 
 // ReadFrom implements member.Value.
-func (v *subscriber) ReadFrom(b *kbin.Reader) {
+func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
 	v.Rack, v.ClientID, v.ClientHost, v.Topics = b.CompactNullableString(), b.CompactString(), b.CompactString(), member.ReadStrings(b)
 	member.ReadTags(b)
 }
 
-// holding is what a member has (ShareGroupCurrentMemberAssignmentValue).
-type holding struct{ member.CurrentAssignment }
+// currentAssignment holds a member's epoch and partitions (ShareGroupCurrentMemberAssignmentValue).
+type currentAssignment struct{ member.CurrentAssignment }
 
 // AppendTo implements member.Value.
-func (v *holding) AppendTo(b []byte) []byte {
+func (v *currentAssignment) AppendTo(b []byte) []byte {
 	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.Epoch), v.PreviousEpoch), int8(v.State))
 	return member.AppendTags(v.Assigned.AppendTo(b))
 }
 
 // ReadFrom implements member.Value.
-func (v *holding) ReadFrom(b *kbin.Reader) {
+func (v *currentAssignment) ReadFrom(b *kbin.Reader) {
 	v.Epoch, v.PreviousEpoch, v.State, v.Assigned = b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
 	member.ReadTags(b)
 }
 
-// begun are the partitions that a group has begun to read: there may be states of them
-// (ShareGroupStatePartitionMetadataValue). Those that Kafka is about to prepare, or to delete, are
-// not told apart: a state is made when the partition's leader asks for it.
-type begun []BegunTopic
+// initializedTopics lists the partitions that may have share state
+// (ShareGroupStatePartitionMetadataValue). Kafka's initializing and deleting lists are unused,
+// because state is created when the partition leader first requests it.
+type initializedTopics []InitializedTopic
 
-// BegunTopic is a topic that a share group has begun to read.
-type BegunTopic struct {
+// InitializedTopic is a topic that a share group has started to consume.
+type InitializedTopic struct {
 	ID         [16]byte
 	Name       string
-	Partitions []int32 // in order
+	Partitions []int32 // sorted
 	// FirstAdded is the index of the first partition that was added after the group started to consume
 	// the topic, or 0 if no partition was added.
 	FirstAdded int32
 }
 
-// firstAddedTag is the tagged field for BegunTopic.FirstAdded. It is a Troupe extension, which Kafka's
-// tools and older Troupe versions skip.
+// firstAddedTag is the tagged field for InitializedTopic.FirstAdded. It is a Troupe extension,
+// which Kafka's tools and older Troupe versions skip.
 const firstAddedTag = 1000
 
 // AppendTo implements member.Value.
-func (v *begun) AppendTo(b []byte) []byte {
+func (v *initializedTopics) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*v))
 	for _, t := range *v {
 		b = member.AppendInt32s(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
@@ -103,11 +103,11 @@ func (v *begun) AppendTo(b []byte) []byte {
 }
 
 // ReadFrom implements member.Value.
-func (v *begun) ReadFrom(b *kbin.Reader) {
-	read := func(numbers bool) (all begun) {
+func (v *initializedTopics) ReadFrom(b *kbin.Reader) {
+	read := func(hasPartitions bool) (all initializedTopics) {
 		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-			t := BegunTopic{ID: b.Uuid(), Name: b.CompactString()}
-			if numbers {
+			t := InitializedTopic{ID: b.Uuid(), Name: b.CompactString()}
+			if hasPartitions {
 				t.Partitions = member.ReadInt32s(b)
 			}
 			member.EachTag(b, func(tag uint32, field *kbin.Reader) {
@@ -125,60 +125,59 @@ func (v *begun) ReadFrom(b *kbin.Reader) {
 	member.ReadTags(b)
 }
 
-func (v begun) size() (n int64) {
+func (v initializedTopics) size() (n int64) {
 	for _, t := range v {
 		n += 64 + int64(len(t.Name)+4*len(t.Partitions))
 	}
 	return n
 }
 
-// ApplyRecord implements member.Learner: it takes what a record says.
-func (g *group) ApplyRecord(of string, v member.Value) {
+// ApplyRecord implements member.RecordApplier.
+func (g *group) ApplyRecord(subject string, v member.Value) {
 	switch v := v.(type) {
 	case *groupEpoch:
 		g.GroupEpoch = v.GroupEpoch
 	case *member.TargetEpoch:
-		g.targeted = *v
+		g.targetEpoch = *v
 	case *member.TargetAssignment:
-		g.ApplyTombstone(g.Key(targetType, of))
-		g.targets[of] = v
+		g.ApplyTombstone(g.Key(targetType, subject))
+		g.targets[subject] = v
 		g.AdjustMemory(v.Partitions.Size())
-	case *begun:
-		g.AdjustMemory(v.size() - g.begun.size())
-		g.begun = *v
-	case *subscriber:
-		m := g.member(of)
+	case *initializedTopics:
+		g.AdjustMemory(v.size() - g.initialized.size())
+		g.initialized = *v
+	case *memberMetadata:
+		m := g.ensureMember(subject)
 		g.AdjustMemory(v.Size() - m.Metadata.Size())
 		m.Metadata = v.Metadata
-	case *holding:
-		m := g.member(of)
+	case *currentAssignment:
+		m := g.ensureMember(subject)
 		g.AdjustMemory(v.Assigned.Size() - m.Assigned.Size())
 		m.CurrentAssignment = v.CurrentAssignment
 	}
 }
 
-// member returns a member, of whom this may be the first that is known.
-func (g *group) member(id string) *sharer {
+// ensureMember returns member id, creating it if this is its first record.
+func (g *group) ensureMember(id string) *groupMember {
 	m := g.members[id]
 	if m == nil {
-		m = &sharer{id: id}
+		m = &groupMember{id: id}
 		g.members[id] = m
 		g.AdjustMemory(int64(2*len(id)) + m.Metadata.Size())
 	}
 	return m
 }
 
-// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
-// said of itself.
+// ApplyTombstone implements member.RecordApplier. A member metadata tombstone removes the member.
 func (g *group) ApplyTombstone(k member.Key) {
 	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()
 	case targetEpochType:
-		g.targeted = member.TargetEpoch{}
-	case begunType:
-		g.AdjustMemory(-g.begun.size())
-		g.begun = nil
+		g.targetEpoch = member.TargetEpoch{}
+	case initializedType:
+		g.AdjustMemory(-g.initialized.size())
+		g.initialized = nil
 	case targetType:
 		if t := g.targets[k.Subject]; t != nil {
 			delete(g.targets, k.Subject)

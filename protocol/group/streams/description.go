@@ -41,12 +41,12 @@ func (g *group) asks(now int64, m *worker) bool {
 // UpdateDescription takes a StreamsGroupTopologyDescriptionUpdate request. The description is kept
 // in the record of its topology, and so goes with that.
 func (c *Groups) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest, reply coordination.Reply) {
-	refuse := func(err *protocol.Error) kmsg.Response {
+	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.all.HandleRequest(r.Group, reply, refuse, func() (kmsg.Response, *protocol.Error) {
+	c.all.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
 		g := c.group(r.Group)
 		switch {
 		case r.Group == "" || r.MemberID == "":

@@ -40,16 +40,16 @@ type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
 // Heartbeat takes a StreamsGroupHeartbeat request (KIP-1071): it is how members join, say
 // what the application does and which tasks they have, learn which they are to have, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, around Surroundings, reply Reply) {
-	refuse := func(err *protocol.Error) kmsg.Response {
+func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx Surroundings, reply Reply) {
+	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
 	var missing []kmsg.TopicInfo
 	answer := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
-	c.all.HandleRequest(r.Group, answer, refuse, func() (kmsg.Response, *protocol.Error) {
-		out, makes, err := c.beat(now, client, r, around)
+	c.all.HandleRequest(r.Group, answer, reject, func() (kmsg.Response, *protocol.Error) {
+		out, makes, err := c.beat(now, client, r, ctx)
 		if makes {
 			missing = c.group(r.Group).plan.Missing
 		}
@@ -58,7 +58,7 @@ func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroup
 }
 
 // beat answers a heartbeat, and reports whether missing topics are to be made for it.
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, around Surroundings) (out *kmsg.StreamsGroupHeartbeatResponse, makes bool, err *protocol.Error) {
+func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx Surroundings) (out *kmsg.StreamsGroupHeartbeatResponse, makes bool, err *protocol.Error) {
 	if err := refused(r); err != nil {
 		return nil, false, err
 	}
@@ -75,20 +75,20 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 		return nil, false, err
 	}
 	says := workOf(r)
-	g.there(now, m, says, around.SessionTimeoutMS)
+	g.there(now, m, says, ctx.SessionTimeoutMS)
 	g.gather(now)
 	had := m.working
 	said := m.streamer.heard(client.WithTruncatedID(), r)
-	if err := g.note(m, said, joined, r.Topology, around); err != nil {
+	if err := g.updateMemberAndTopology(m, said, joined, r.Topology, ctx); err != nil {
 		return nil, false, err
 	}
 	m = g.members[m.id]
-	m.Touch(now, around.SessionTimeoutMS)
-	if makes, err = g.makes(m, r.Topology, around.Principal, client.Host); err != nil {
+	m.Touch(now, ctx.SessionTimeoutMS)
+	if makes, err = g.makes(m, r.Topology, ctx.Principal, client.Host); err != nil {
 		return nil, false, err
 	}
 	g.listen(m, r)
-	if err := g.advance(now, m, says, around); err != nil {
+	if err := g.advance(now, m, says, ctx); err != nil {
 		return nil, false, &protocol.Error{Kafka: err}
 	}
 	m.RenewThroughCommit(now, g.Group, nil)
@@ -98,7 +98,7 @@ func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeart
 	}
 	// who says that it has something else does not know what became of its last request
 	full := r.MemberEpoch != m.epoch || !m.assigned.equal(had.assigned) || says != nil && !says.equal(m.assigned)
-	out = g.answer(r, m, around, full)
+	out = g.answer(r, m, ctx, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.asks(now, m)
 	return out, makes, nil
 }
@@ -114,13 +114,13 @@ func (g *group) gather(now int64) {
 }
 
 // advance has targets decided if it is time, and a member take its next step towards its own.
-func (g *group) advance(now int64, m *worker, says *work, around Surroundings) *kerr.Error {
+func (g *group) advance(now int64, m *worker, says *work, ctx Surroundings) *kerr.Error {
 	if g.epoch > g.targeted.Epoch && g.due(now) {
-		if err := g.assign(now, around); err != nil {
+		if err := g.updateTargetAssignment(now, ctx); err != nil {
 			return err
 		}
 	}
-	g.onward(now, around)
+	g.onward(now, ctx)
 	next := g.next(m, says)
 	if next.epoch == m.epoch && next.previous == m.previous && next.stage == m.stage && next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
 		return nil
@@ -137,24 +137,24 @@ func (g *group) advance(now int64, m *worker, says *work, around Surroundings) *
 // is something to do.
 func (g *group) due(now int64) bool {
 	last := g.targeted
-	return last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.shares() && g.idle()
+	return last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.canAssignTasks() && g.hasNoActiveTargets()
 }
 
 // answer tells a member its epoch, how the group is and, if it is to know, which tasks it has. Who
 // waits for something asks again sooner.
-func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, around Surroundings, full bool) *kmsg.StreamsGroupHeartbeatResponse {
+func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, ctx Surroundings, full bool) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(around.HeartbeatIntervalMS)
+	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
 	if g.waits != 0 || len(g.plan.Missing) > 0 || m.stage == member.Unreleased || m.epoch < g.epoch && m.stage == member.Stable {
-		out.HeartbeatIntervalMillis = int32(min(around.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
-	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = around.Warmups.Lag, int32(min(around.Warmups.Lag, math.MaxInt32))
-	out.TaskOffsetIntervalMillis = around.TaskOffsetsMS
-	out.Status = g.statuses(m, around)
+	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = ctx.Warmups.Lag, int32(min(ctx.Warmups.Lag, math.MaxInt32))
+	out.TaskOffsetIntervalMillis = ctx.TaskOffsetsMS
+	out.Status = g.statuses(m, ctx)
 	if full {
 		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks = m.assigned[active].wire(), m.assigned[standby].wire(), m.assigned[warmup].wire()
 	}
-	g.locate(around.Topics)
+	g.locate(ctx.Topics)
 	if out.EndpointInformationEpoch = g.where.epoch; r.EndpointInformationEpoch != g.where.epoch {
 		out.PartitionsByUserEndpoint = g.where.all
 	}
@@ -162,7 +162,7 @@ func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, around S
 }
 
 // statuses tell a member what is with its group beside errors.
-func (g *group) statuses(m *worker, around Surroundings) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
+func (g *group) statuses(m *worker, ctx Surroundings) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
 	say := func(s topology.Status, detail string, args ...any) {
 		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...)})
 	}
@@ -170,12 +170,12 @@ func (g *group) statuses(m *worker, around Surroundings) (all []kmsg.StreamsGrou
 		say(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.shape.Epoch)
 	}
 	if !g.plan.Ready() {
-		say(g.plan.Status, "%s", g.unready(around.Hidden))
+		say(g.plan.Status, "%s", g.unready(ctx.Hidden))
 	}
 	if g.ends != "" {
 		say(topology.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.ends)
 	}
-	if without := m.without(around.Tags); len(without) > 0 {
+	if without := m.without(ctx.Tags); len(without) > 0 {
 		say(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+
 			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(without, ", "))
 	}

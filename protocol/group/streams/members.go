@@ -78,9 +78,9 @@ func (g *group) instance(r *kmsg.StreamsGroupHeartbeatRequest) (m *worker, joine
 }
 
 // remove takes members out: their tasks are free.
-func (g *group) remove(now int64, gone ...*worker) *kerr.Error {
+func (g *group) remove(now int64, removed ...*worker) *kerr.Error {
 	var records []coordination.Record
-	for _, m := range gone {
+	for _, m := range removed {
 		records = append(records, g.without(m.id)...)
 	}
 	after := g.groupEpoch

@@ -19,16 +19,16 @@ func (g *group) Deadline() (next int64) {
 // Expire implements offsets.Kind: who was not heard of for its session is removed, and who did not
 // give up in time what others wait for.
 func (g *group) Expire(now int64) {
-	var gone []*worker
+	var removed []*worker
 	for _, m := range g.inOrder() {
 		if m.revokeBy != 0 && m.revokeBy <= now || m.PendingResponses == 0 && m.ExpiresAt <= now {
-			gone = append(gone, m)
+			removed = append(removed, m)
 		}
 	}
-	if len(gone) == 0 || g.remove(now, gone...) == nil {
+	if len(removed) == 0 || g.remove(now, removed...) == nil {
 		return
 	}
-	for _, m := range gone {
+	for _, m := range removed {
 		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeBy)
 	}
 }

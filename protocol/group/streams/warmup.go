@@ -52,17 +52,17 @@ func (g *group) detour(interim map[string]work) {
 
 // onward begins another epoch with the same targets if members can come nearer to them, once they
 // have done what they were told before.
-func (g *group) onward(now int64, around Surroundings) {
+func (g *group) onward(now int64, ctx Surroundings) {
 	w := &g.warming
 	if w.unheardUntil != 0 && now >= w.unheardUntil {
 		w.unheardUntil, w.stale = 0, true
 	}
-	if !w.known && g.shares() {
-		w.by, w.inherits = around.Warmups, true
-		g.detour(g.detours(around.Warmups))
+	if !w.known && g.canAssignTasks() {
+		w.by, w.inherits = ctx.Warmups, true
+		g.detour(g.detours(ctx.Warmups))
 	}
-	if w.by != around.Warmups {
-		w.by, w.stale = around.Warmups, true
+	if w.by != ctx.Warmups {
+		w.by, w.stale = ctx.Warmups, true
 	}
 	waits := w.stale && (w.inherits || len(w.interim) > 0)
 	if !waits || g.epoch != g.targeted.Epoch || !g.rests() || !g.Writable() {
@@ -70,7 +70,7 @@ func (g *group) onward(now int64, around Surroundings) {
 	}
 	strays := w.inherits && g.strays()
 	w.stale, w.inherits = false, false
-	if interim := g.detours(around.Warmups); strays || !maps.EqualFunc(interim, w.interim, work.equal) {
+	if interim := g.detours(ctx.Warmups); strays || !maps.EqualFunc(interim, w.interim, work.equal) {
 		g.turnTo(now, interim)
 	}
 }

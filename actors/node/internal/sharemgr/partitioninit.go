@@ -75,7 +75,7 @@ func (s *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
 // queryPartitionInitLocal is queryPartitionInit for a group coordinated by this node.
 func (s *Manager) queryPartitionInitLocal(k sharestate.Key, done func(added bool, err *kerr.Error)) {
 	s.options.Groups.DoLinearizable(k.Group, func(_ int64, core *group.Coordinator) {
-		all, _ := core.Share.Begun(k.Group)
+		all, _ := core.Share.InitializedTopics(k.Group)
 		topic := sharegroup.FindTopic(all, k.Topic)
 		if !slices.Contains(topic.Partitions, k.Partition) {
 			done(false, kerr.InvalidRequest)

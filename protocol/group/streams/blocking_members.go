@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// BlockingMembers returns the members that have yet to give up tasks which others are to have.
+// BlockingMembers returns the members with unacknowledged task revocations.
 func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.BlockingMember) {
 	for _, m := range g.inOrder() {
 		if m.revokeBy == 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// ApplyRecord implements member.Learner: it takes what a record says.
-func (g *group) ApplyRecord(of string, v member.Value) {
+// ApplyRecord implements member.RecordApplier.
+func (g *group) ApplyRecord(subject string, v member.Value) {
 	g.where.fresh, g.stale = false, true
 	switch v := v.(type) {
 	case *groupEpoch:
@@ -21,21 +21,21 @@ func (g *group) ApplyRecord(of string, v member.Value) {
 		g.digest = digestOf(g.shape)
 		g.AdjustMemory(topology.Size(g.shape) + topology.DescriptionSize(g.description))
 	case *workTarget:
-		g.ApplyTombstone(g.Key(targetType, of))
-		g.targets[of] = v.work
+		g.ApplyTombstone(g.Key(targetType, subject))
+		g.targets[subject] = v.work
 		g.AdjustMemory(v.size())
 	case *streamer:
-		m := g.member(of)
+		m := g.ensureMember(subject)
 		g.AdjustMemory(v.size() - m.streamer.size())
-		member.UpdateInstanceID(g.static, of, m.instance, v.instance)
+		member.UpdateInstanceID(g.static, subject, m.instance, v.instance)
 		m.streamer = *v
 	case *working:
-		g.have(g.member(of), v)
+		g.setCurrentAssignment(g.ensureMember(subject), v)
 	}
 }
 
-// member returns a member, of whom this may be the first that is known.
-func (g *group) member(id string) *worker {
+// ensureMember returns member id, creating it if this is its first record.
+func (g *group) ensureMember(id string) *worker {
 	m := g.members[id]
 	if m == nil {
 		m = &worker{id: id}
@@ -45,15 +45,15 @@ func (g *group) member(id string) *worker {
 	return m
 }
 
-// have gives a member what it has now, and frees what it had.
-func (g *group) have(m *worker, v *working) {
+// setCurrentAssignment replaces the assignment of m and updates the task indexes and memory usage.
+func (g *group) setCurrentAssignment(m *worker, v *working) {
 	for _, w := range []work{m.assigned, m.revoking} {
 		for role, s := range w {
 			for _, t := range s {
 				if role == active && g.does[t.task] == m.id {
 					delete(g.does, t.task)
 				}
-				g.release(t.task, m.id)
+				g.removeTaskHolder(t.task, m.id)
 			}
 		}
 		g.AdjustMemory(-4 * w.size())
@@ -72,7 +72,7 @@ func (g *group) have(m *worker, v *working) {
 	}
 }
 
-func (g *group) release(t task, id string) {
+func (g *group) removeTaskHolder(t task, id string) {
 	all := g.holds[t]
 	if at := slices.Index(all, id); at >= 0 {
 		all = slices.Delete(all, at, at+1)
@@ -82,8 +82,7 @@ func (g *group) release(t task, id string) {
 	}
 }
 
-// ApplyTombstone implements member.Learner: it forgets what a key names. A member is forgotten with what it
-// said of itself.
+// ApplyTombstone implements member.RecordApplier. A member metadata tombstone removes the member.
 func (g *group) ApplyTombstone(k member.Key) {
 	g.where.fresh = false
 	switch k.RecordType {
@@ -101,11 +100,11 @@ func (g *group) ApplyTombstone(k member.Key) {
 		delete(g.targets, k.Subject)
 	case currentType:
 		if m := g.members[k.Subject]; m != nil {
-			g.have(m, &working{})
+			g.setCurrentAssignment(m, &working{})
 		}
 	case memberType:
 		if m := g.members[k.Subject]; m != nil {
-			g.have(m, &working{})
+			g.setCurrentAssignment(m, &working{})
 			g.remember(m, nil)
 			g.AdjustMemory(-int64(2*len(m.id)) - m.streamer.size())
 			g.AdjustMemory(-g.interim[k.Subject].size())
