@@ -156,7 +156,7 @@ func (n *Node) initAuthorizer() error {
 		return err
 	}
 	if enabled {
-		n.guard = authz.NewGuard(s)
+		n.guard = authz.NewRulesCache(s)
 	}
 	return nil
 }

@@ -112,9 +112,9 @@ func (n *Node) localConfig() metadata.LocalConfig {
 // Authorizer implements handler.ClientServices.
 func (n *Node) Authorizer() authz.Authorizer {
 	if n.guard == nil {
-		return authz.Open{}
+		return authz.AllowAll{}
 	}
-	return n.guard.By(n.nodeCtx.Image().ACLs)
+	return n.guard.RulesFor(n.nodeCtx.Image().ACLs)
 }
 
 // Audit implements handler.ClientServices.

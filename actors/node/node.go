@@ -48,8 +48,8 @@ type Node struct {
 	transactions  *txnmgr.Manager
 	shares        *sharemgr.Manager
 	server        Server
-	guard         *authz.Guard    // nil if authorization is disabled
-	security      *authn.Security // client authentication
+	guard         *authz.RulesCache // nil if authorization is disabled
+	security      *authn.Security   // client authentication
 	quotas        *quota.Keeper
 	clientMetrics *clientmetrics.Keeper // KIP-714 client telemetry
 

@@ -84,7 +84,7 @@ func New(o Options) *Console {
 		o.Gate = httpauth.New(httpauth.Options{})
 	}
 	if o.Access == nil {
-		o.Access = func() authz.Authorizer { return authz.Open{} }
+		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -131,7 +131,7 @@ func (c *Console) authorizeClusterSection(r *http.Request) error {
 // display.
 func (c *Console) checkClusterDescribe(v httpauth.Caller) (denial httpError, hidden bool) {
 	switch {
-	case c.options.Gate.Allows(v, authz.Describe, authz.TheCluster):
+	case c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource):
 		return httpError{}, false
 	case v.Principal == authz.Anonymous:
 		return httpError{http.StatusUnauthorized, "authentication required: viewing cluster status requires the Describe permission on the cluster"}, true
@@ -151,7 +151,7 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	to := Path
-	if !c.options.Gate.Allows(v, authz.Describe, authz.TheCluster) {
+	if !c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource) {
 		to += "topics" // the user cannot view the cluster overview
 	}
 	http.Redirect(w, r, to, http.StatusFound)
@@ -182,7 +182,7 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 		identity.Principal = authz.Anonymous // client certificates are not forwarded
 	}
 	rules, hasACLs := c.options.Access().(*authz.Rules)
-	if caller.IsAdmin || !hasACLs || !rules.NamesHosts(identity.Principal) {
+	if caller.IsAdmin || !hasACLs || !rules.HasHostACLs(identity.Principal) {
 		return nil
 	}
 	local, err := localAddresses()
@@ -194,7 +194,7 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 		identity.Host, origin = netip.Addr{}, "behind a proxy"
 	}
 	// A local user can already connect from any local address.
-	if slices.Contains(local, identity.Host) || !rules.Gains(identity, local) {
+	if slices.Contains(local, identity.Host) || !rules.GainsAccessVia(identity, local) {
 		return nil
 	}
 	return httpError{http.StatusForbidden, fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+

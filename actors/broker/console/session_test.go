@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 )
 
-type denyAllAuthorizer struct{ authz.Open }
+type denyAllAuthorizer struct{ authz.AllowAll }
 
 func (denyAllAuthorizer) Allows(authz.Client, authz.Operation, authz.Resource) bool { return false }
 

@@ -22,16 +22,16 @@ import (
 )
 
 // adminOnlyAuth authenticates admin and guest, and authorizes only admin.
-type adminOnlyAuth struct{ authz.Open }
+type adminOnlyAuth struct{ authz.AllowAll }
 
-func (adminOnlyAuth) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
+func (adminOnlyAuth) AuthenticatePassword(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return authz.Anonymous, errors.New("wrong user or password")
 	}
 	return authz.Principal{Type: "User", Name: user}, nil
 }
 
-func (adminOnlyAuth) Certificate(*x509.Certificate) (authz.Principal, error) {
+func (adminOnlyAuth) AuthenticateCertificate(*x509.Certificate) (authz.Principal, error) {
 	return authz.Anonymous, errors.New("certificates are not accepted")
 }
 

@@ -37,11 +37,11 @@ const (
 
 // Users authenticates the cluster's users. Implementations must be safe for concurrent use.
 type Users interface {
-	// Password verifies a user's password and returns the principal. Attempts are rate limited by
+	// AuthenticatePassword verifies a user's password and returns the principal. Attempts are rate limited by
 	// source address.
-	Password(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error)
-	// Certificate returns the principal for a client certificate that TLS has verified.
-	Certificate(*x509.Certificate) (authz.Principal, error)
+	AuthenticatePassword(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error)
+	// AuthenticateCertificate returns the principal for a client certificate that TLS has verified.
+	AuthenticateCertificate(*x509.Certificate) (authz.Principal, error)
 }
 
 // Options configures a Gate. The zero value allows all reads, and changes from the local machine.
@@ -69,7 +69,7 @@ type Gate struct {
 // New returns a Gate with the given options.
 func New(o Options) *Gate {
 	if o.Access == nil {
-		o.Access = func() authz.Authorizer { return authz.Open{} }
+		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
 	return &Gate{options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst)}
 }
@@ -109,7 +109,7 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 		return v, newDenial(http.StatusForbidden, "credentials were sent unencrypted; remote authentication requires TLS (set "+
 			"metrics.listen to an https:// address)")
 	case basic && g.options.Users != nil:
-		p, err := g.options.Users.Password(r.Context(), v.Host, user, password)
+		p, err := g.options.Users.AuthenticatePassword(r.Context(), v.Host, user, password)
 		if err != nil {
 			return v, newDenial(http.StatusUnauthorized, "%v", err)
 		}
@@ -120,7 +120,7 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 		}
 		v.IsAdmin = true
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && g.options.Users != nil:
-		p, err := g.options.Users.Certificate(r.TLS.PeerCertificates[0])
+		p, err := g.options.Users.AuthenticateCertificate(r.TLS.PeerCertificates[0])
 		if err != nil {
 			return v, newDenial(http.StatusForbidden, "%v", err)
 		}
@@ -175,7 +175,7 @@ func (g *Gate) Allows(v Caller, o authz.Operation, r authz.Resource) bool {
 
 // hasNoAuthorizer reports whether ACL enforcement is disabled.
 func (g *Gate) hasNoAuthorizer() bool {
-	_, open := g.options.Access().(authz.Open)
+	_, open := g.options.Access().(authz.AllowAll)
 	return open
 }
 
@@ -187,7 +187,7 @@ func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		v, denial := g.Authenticate(r)
-		if denial == nil && !g.Allows(v, authz.Describe, authz.TheCluster) {
+		if denial == nil && !g.Allows(v, authz.Describe, authz.ClusterResource) {
 			denial = g.permissionDenial(v, "view cluster status", authz.Describe)
 		}
 		if denial == nil && r.Header.Get("Authorization") == "" { // ACLs allow anonymous access
@@ -229,7 +229,7 @@ func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, den
 		v.Principal = adminPrincipal
 	}
 	g.options.Audit.Record(audit.Decision{
-		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.TheCluster, Allowed: denial == nil,
+		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.ClusterResource, Allowed: denial == nil,
 	})
 }
 
@@ -254,7 +254,7 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 	case g.hasNoAuthorizer() && (!isLoopbackRequest(r) || IsForwarded(r)):
 		return v, newDenial(http.StatusUnauthorized, "remote changes require admin.token; configure it on this node and pass it with "+
 			"--token or TROUPE_ADMIN_TOKEN")
-	case !g.Allows(v, authz.Alter, authz.TheCluster):
+	case !g.Allows(v, authz.Alter, authz.ClusterResource):
 		return v, g.permissionDenial(v, "change the cluster", authz.Alter)
 	}
 	if !g.changeLimiter.AllowN(g.now(), 1) {

@@ -54,14 +54,14 @@ func setLocalAddr(r *http.Request, at string) {
 // fakeUsers authenticates admin and guest. fakeAuthorizer grants guest no permissions.
 type fakeUsers struct{}
 
-func (fakeUsers) Password(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
+func (fakeUsers) AuthenticatePassword(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return authz.Anonymous, errors.New("wrong user or password")
 	}
 	return authz.Principal{Type: "User", Name: user}, nil
 }
 
-func (fakeUsers) Certificate(c *x509.Certificate) (authz.Principal, error) {
+func (fakeUsers) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, error) {
 	if c.Subject.CommonName == "" {
 		return authz.Anonymous, errors.New("no name")
 	}
@@ -69,10 +69,10 @@ func (fakeUsers) Certificate(c *x509.Certificate) (authz.Principal, error) {
 }
 
 // fakeAuthorizer grants admin all cluster operations and viewer only Describe.
-type fakeAuthorizer struct{ authz.Open }
+type fakeAuthorizer struct{ authz.AllowAll }
 
 func (fakeAuthorizer) Allows(c authz.Client, o authz.Operation, r authz.Resource) bool {
-	return r == authz.TheCluster && (c.Principal.Name == "admin" || c.Principal.Name == "viewer" && o == authz.Describe)
+	return r == authz.ClusterResource && (c.Principal.Name == "admin" || c.Principal.Name == "viewer" && o == authz.Describe)
 }
 
 // ACLs apply to every authentication method, and admin tokens bypass them. Remote plaintext

@@ -117,7 +117,7 @@ func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
 	for _, w := range []struct {
 		session *authn.Session
 		counts  bool
-	}{{security.Listener("SASL_PLAINTEXT").Open(netip.Addr{}, nil), false}, {nil, true}} {
+	}{{security.Listener("SASL_PLAINTEXT").NewSession(netip.Addr{}, nil), false}, {nil, true}} {
 		table.Handle(&server.Request{Body: body, Connection: &server.Connection{Session: w.session}}, server.NewPending())
 		if counted != w.counts {
 			t.Errorf("counted: %v, want %v", counted, w.counts)

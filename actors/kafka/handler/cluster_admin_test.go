@@ -43,7 +43,7 @@ func (o *fakeCluster) Audit() *audit.Log { return o.audit }
 
 func (o *fakeCluster) Authorizer() authz.Authorizer {
 	if o.authorizer == nil {
-		return authz.Open{}
+		return authz.AllowAll{}
 	}
 	return o.authorizer
 }

@@ -71,7 +71,7 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 	c, handle := &Call{Request: r, Cluster: t.cluster, groups: t.groups, transactions: t.txns, shares: t.shares, log: t.log, pending: p}, t.handlers[r.Body.Key()].handle
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
 	// user's quota and throttle each other.
-	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.Known() {
+	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.IsAuthenticated() {
 		c.handleWithQuotas(q, handle)
 		return
 	}

@@ -205,7 +205,7 @@ func TestANewTopicIsAlteredAtANodeThatIsBehind(t *testing.T) {
 }
 
 // forbidding lets nobody do anything.
-type forbidding struct{ authz.Open }
+type forbidding struct{ authz.AllowAll }
 
 func (forbidding) Allows(authz.Client, authz.Operation, authz.Resource) bool { return false }
 
@@ -259,9 +259,9 @@ func loggedIn(t *testing.T, handle func(*Call)) func(*Call) {
 		t.Fatal(err)
 	}
 	listener := security.Listener("SASL_PLAINTEXT")
-	session := listener.Open(netip.Addr{}, nil)
+	session := listener.NewSession(netip.Addr{}, nil)
 	listener.Protocol = authn.SSL // for a moment: there a client is known without an exchange
-	if err := session.Encrypted(tls.ConnectionState{}); err != nil {
+	if err := session.OnTLSHandshake(tls.ConnectionState{}); err != nil {
 		t.Fatal(err)
 	}
 	listener.Protocol = authn.SASLPlaintext

@@ -37,7 +37,7 @@ func (c *Call) authorizeACLAccess(o authz.Operation) *protocol.Error {
 	if err := c.AuthorizeCluster(o); err != nil {
 		return err
 	}
-	if _, open := c.Cluster.Authorizer().(authz.Open); open {
+	if _, open := c.Cluster.Authorizer().(authz.AllowAll); open {
 		return errNoAuthorizer
 	}
 	return nil
@@ -60,7 +60,7 @@ func describeACLs(c *Call) {
 		c.Respond(r)
 		return
 	}
-	for _, a := range filter.Among(c.Cluster.Image().ACLs.All()) {
+	for _, a := range filter.Select(c.Cluster.Image().ACLs.All()) {
 		if n := len(r.Resources); n == 0 || !isSameACLResource(r.Resources[n-1], a) {
 			resource := kmsg.NewDescribeACLsResponseResource()
 			resource.ResourceType, resource.ResourcePatternType, resource.ResourceName = kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
@@ -180,7 +180,7 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 		if compared += len(candidates); compared > maxACLComparisons {
 			return errFiltersTooBroad
 		}
-		for _, a := range filter.Among(candidates) {
+		for _, a := range filter.Select(candidates) {
 			toDelete[a] = true
 			found++
 			r.Results[i].MatchingACLs = append(r.Results[i].MatchingACLs, deletedACL(a))

@@ -16,14 +16,14 @@ import (
 // guarding is a cluster whose authorizer decides by its own ACLs; what none names is for everybody.
 type guarding struct {
 	*fakeCluster
-	guard *authz.Guard
+	guard *authz.RulesCache
 }
 
-func (g guarding) Authorizer() authz.Authorizer { return g.guard.By(g.Image().ACLs) }
+func (g guarding) Authorizer() authz.Authorizer { return g.guard.RulesFor(g.Image().ACLs) }
 
 func newGuarding(t *testing.T, levels map[string]int16) guarding {
 	t.Helper()
-	g := guarding{&fakeCluster{machine: metadata.NewMachine()}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
+	g := guarding{&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
 	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
 		t.Fatal(r, err)

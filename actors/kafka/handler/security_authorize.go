@@ -56,7 +56,7 @@ func (c *Call) authorizedOperations(requested bool, r authz.Resource) int32 {
 	if !requested {
 		return operationsOmitted
 	}
-	return authz.Operations(c.Cluster.Authorizer(), c.From, r)
+	return authz.AuthorizedOperations(c.Cluster.Authorizer(), c.From, r)
 }
 
 // clusterOperations is authorizedOperations for the cluster resource. The set is empty if the
@@ -65,7 +65,7 @@ func (c *Call) clusterOperations(requested bool) int32 {
 	if requested && !c.isAllowedOnCluster(authz.Describe) {
 		return 0
 	}
-	return c.authorizedOperations(requested, authz.TheCluster)
+	return c.authorizedOperations(requested, authz.ClusterResource)
 }
 
 // Topic looks up a topic by ID or name and authorizes operation o on it. An unauthorized client
@@ -116,13 +116,13 @@ func (c *Call) authorizedTopicLookup(o authz.Operation) offsets.TopicLookup {
 
 // isAllowedOnCluster calls isAllowed for the cluster resource.
 func (c *Call) isAllowedOnCluster(o authz.Operation) bool {
-	return c.isAllowed(o, authz.TheCluster.Kind, authz.TheCluster.Name)
+	return c.isAllowed(o, authz.ClusterResource.Kind, authz.ClusterResource.Name)
 }
 
 // AuthorizeCluster returns CLUSTER_AUTHORIZATION_FAILED unless the client may perform o on the
 // cluster.
 func (c *Call) AuthorizeCluster(o authz.Operation) *protocol.Error {
-	if !c.authorize(o, authz.TheCluster.Kind, authz.TheCluster.Name) {
+	if !c.authorize(o, authz.ClusterResource.Kind, authz.ClusterResource.Name) {
 		return errClusterDenied
 	}
 	return nil

@@ -31,7 +31,7 @@ var errTokensDisabled = protocol.Errorf(kerr.DelegationTokenAuthDisabled, "Deleg
 // checkTokenRequestsAllowed returns an error if delegation tokens are disabled or this session may
 // not use the token APIs.
 func (c *Call) checkTokenRequestsAllowed() *protocol.Error {
-	if !c.Connection.Session.MayHaveTokens() {
+	if !c.Connection.Session.CanManageTokens() {
 		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed, "Delegation token requests require a client that is authenticated by a method other "+
 			"than a delegation token")
 	}

@@ -21,10 +21,10 @@ import (
 // ruled is a cluster whose ACLs count.
 type ruled struct {
 	*guarded
-	guard *authz.Guard
+	guard *authz.RulesCache
 }
 
-func (r *ruled) Authorizer() authz.Authorizer { return r.guard.By(r.Image().ACLs) }
+func (r *ruled) Authorizer() authz.Authorizer { return r.guard.RulesFor(r.Image().ACLs) }
 
 // turns are those of a coordinator, which does nothing else during one.
 type turns struct {
@@ -217,7 +217,7 @@ func TestWhatWasFoundBeforeIsNoNews(t *testing.T) {
 // A regular expression finds a topic from the first heartbeat on after its member may know of it,
 // and no longer than that.
 func TestRegularExpressionsFollowACLs(t *testing.T) {
-	c := &ruled{&guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, authz.NewGuard(authz.Settings{AllowEveryone: true})}
+	c := &ruled{&guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
 	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
 	table := NewTable(c, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))
 	epoch, all := int32(0), "t.*"

@@ -66,7 +66,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 	host, _ := netip.ParseAddr(address)
 	raw, session, metered, scheduled := nc, (*authn.Session)(nil), (*handshakeConn)(nil), (*preauth.Handshake)(nil)
 	if l := s.options.Security.Listener(listener); l != nil {
-		session = l.Open(host, closed)
+		session = l.NewSession(host, closed)
 		if l.TLS != nil {
 			metered = &handshakeConn{Conn: raw}
 			scheduled = s.handshakes.Handshake(metered)

@@ -54,11 +54,11 @@ func (c *conn) beginAuthentication() error {
 	c.handshakeConn.finish()
 	if err != nil {
 		if err != io.EOF { // a port probe is not a failed handshake
-			session.NotEncrypted()
+			session.OnTLSFailure()
 		}
 		return handshakeError(err)
 	}
-	if err := session.Encrypted(t.ConnectionState()); err != nil {
+	if err := session.OnTLSHandshake(t.ConnectionState()); err != nil {
 		return authError{err}
 	}
 	// The writer sets a deadline per response. Later writes by TLS itself must not hit the login
@@ -72,7 +72,7 @@ func (c *conn) beginAuthentication() error {
 // leavePreauthIfAuthenticated removes an authenticated connection from the pre-authentication
 // limiter.
 func (c *conn) leavePreauthIfAuthenticated() {
-	if c.state.Session.Known() {
+	if c.state.Session.IsAuthenticated() {
 		c.server.preauthConns.Leave(c)
 	}
 }
@@ -80,7 +80,7 @@ func (c *conn) leavePreauthIfAuthenticated() {
 // isLoginTimeout reports whether err is a read timeout of an unauthenticated client. It excludes
 // shutdown, which also interrupts reads with a deadline.
 func (c *conn) isLoginTimeout(err error) bool {
-	return errors.Is(err, os.ErrDeadlineExceeded) && !c.state.Session.Known() && !c.server.isStopping()
+	return errors.Is(err, os.ErrDeadlineExceeded) && !c.state.Session.IsAuthenticated() && !c.server.isStopping()
 }
 
 // pendingAuthStep names the authentication step that the client has not completed.
@@ -107,7 +107,7 @@ func handshakeError(err error) error {
 
 // currentBudget returns the request budget for the connection's authentication state.
 func (c *conn) currentBudget() *requestBudget {
-	if c.state.Session.Known() {
+	if c.state.Session.IsAuthenticated() {
 		return c.server.budget
 	}
 	return c.server.preauthBudget
@@ -115,7 +115,7 @@ func (c *conn) currentBudget() *requestBudget {
 
 // maxRequestBytes returns the current request size limit, which can be lower during authentication.
 func (c *conn) maxRequestBytes() int {
-	if c.state.Session.LoggingIn() {
+	if c.state.Session.IsAuthenticating() {
 		if l := c.server.options.Security.Listener(c.listener); l.MaxBytes > 0 {
 			return min(l.MaxBytes, c.server.options.MaxRequestBytes)
 		}
@@ -128,7 +128,7 @@ func (c *conn) checkRequestAllowed(h protocol.Header) error {
 	if c.state.Session == nil {
 		return nil
 	}
-	if err := c.state.Session.Admits(h.Key.Int16()); err != nil {
+	if err := c.state.Session.CheckRequest(h.Key.Int16()); err != nil {
 		return authError{err}
 	}
 	return nil
@@ -140,7 +140,7 @@ func (c *conn) checkSession() error {
 	if session == nil {
 		return nil
 	}
-	if err := session.Refused(); err != nil {
+	if err := session.Err(); err != nil {
 		return authError{err}
 	}
 	c.leavePreauthIfAuthenticated()

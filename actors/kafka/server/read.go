@@ -78,7 +78,7 @@ func (c *conn) awaitRequest() error {
 			c.requestStart = latency.Now()
 		}
 		c.reading.Store(err == nil && !c.isUnused()) // a partial first request does not prevent eviction
-		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 || !c.state.Session.Known() {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 || !c.state.Session.IsAuthenticated() {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 	if d > 0 {
 		at = time.Now().Add(d)
 	}
-	if !c.state.Session.Known() && (at.IsZero() || c.loginDeadline.Before(at)) {
+	if !c.state.Session.IsAuthenticated() && (at.IsZero() || c.loginDeadline.Before(at)) {
 		at = c.loginDeadline
 	}
 	c.nc.SetReadDeadline(at)
@@ -122,7 +122,7 @@ func (s progressReader) Read(b []byte) (int, error) {
 
 // readRequest reads and dispatches one request or raw SASL token.
 func (c *conn) readRequest() error {
-	if c.state.Session != nil && c.state.Session.Raw() {
+	if c.state.Session != nil && c.state.Session.ExpectsRawToken() {
 		return c.exchangeRawSASLToken()
 	}
 	grant, err := c.beginRequest()

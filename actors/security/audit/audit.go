@@ -145,7 +145,7 @@ func ParseOperations(list string) (all []authz.Operation, err error) {
 		if name = strings.TrimSpace(name); name == "" {
 			continue
 		}
-		o, known := authz.OperationNamed(name)
+		o, known := authz.ParseOperation(name)
 		if !known {
 			return nil, errors.New("unknown operation " + name + ": use all or an ACL operation such as Write, Alter or AlterConfigs")
 		}

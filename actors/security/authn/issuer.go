@@ -59,7 +59,7 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 			return nil, err
 		}
 		s.watched = append(s.watched, file)
-		return func(kid string) []jose.JSONWebKey { return of(file.Get(), kid) }, nil
+		return func(kid string) []jose.JSONWebKey { return keysByID(file.Get(), kid) }, nil
 	case "http", "https":
 		interval := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
 		k := &keySet{url: endpoint, refreshInterval: max(interval, jwksRetryInterval), now: s.options.Now}
@@ -71,11 +71,11 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 
 // find returns the keys with the given ID, blocking on a fetch if none is cached.
 func (k *keySet) find(kid string) []jose.JSONWebKey {
-	if known := of(k.keys.Load(), kid); len(known) > 0 {
+	if known := keysByID(k.keys.Load(), kid); len(known) > 0 {
 		return known
 	}
 	_ = k.fetchIfStale(context.Background(), minJWKSFetchInterval) // a failure yields no keys; refresh logs fetch errors
-	return of(k.keys.Load(), kid)
+	return keysByID(k.keys.Load(), kid)
 }
 
 // fetchIfStale fetches the keys unless the last fetch ended less than maxAge ago.

@@ -11,37 +11,36 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 )
 
-// firstLine is a log that calls done once something is written to it.
-type firstLine struct {
+// notifyingWriter buffers output and calls done after each write.
+type notifyingWriter struct {
 	strings.Builder
 	done func()
 }
 
-func (l *firstLine) Write(b []byte) (int, error) {
+func (l *notifyingWriter) Write(b []byte) (int, error) {
 	defer l.done()
 	return l.Builder.Write(b)
 }
 
-// What logs the node in at the issuer is sent there, and is neither in the log nor in what is said
-// of a URL that is wrong.
-func TestTheIssuersPasswordIsNotShown(t *testing.T) {
-	asks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// Credentials in the JWKS URL reach the issuer but never appear in logs or errors.
+func TestJWKSCredentialsRedacted(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, password, _ := r.BasicAuth(); password != "hunter2" {
-			t.Errorf("the issuer is sent the password %q", password)
+			t.Errorf("got password %q, want hunter2", password)
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
-	defer asks.Close()
-	for _, at := range []string{
-		strings.Replace(asks.URL, "//", "//troupe:hunter2@", 1),
+	defer server.Close()
+	for _, endpoint := range []string{
+		strings.Replace(server.URL, "//", "//troupe:hunter2@", 1),
 		"http://troupe:hunter2@127.0.0.1:1/keys", "http://hunter2@127.0.0.1:1/keys", "http://127.0.0.1:1/keys?key=hunter2",
 		"ftp://troupe:hunter2@issuer/keys", "troupe:hunter2@issuer/keys", "https://troupe:hunter2/x@issuer/keys", "https://troupe:hunter2%@issuer/keys",
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
-		log := &firstLine{done: cancel}
+		log := &notifyingWriter{done: cancel}
 		s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Logger: slog.New(slog.NewTextHandler(log, nil)), Settings: map[string]string{
 			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.issuer": "i", "sasl.oauthbearer.expected.audience": "a",
-			"sasl.oauthbearer.jwks.endpoint.url": at,
+			"sasl.oauthbearer.jwks.endpoint.url": endpoint,
 		}})
 		if err == nil {
 			s.Watch(ctx, actors.Goroutines{})
@@ -49,8 +48,8 @@ func TestTheIssuersPasswordIsNotShown(t *testing.T) {
 			log.WriteString(err.Error())
 		}
 		cancel()
-		if said := log.String(); said == "" || strings.Contains(said, "hunter2") {
-			t.Errorf("of %s it says: %s", at, said)
+		if message := log.String(); message == "" || strings.Contains(message, "hunter2") {
+			t.Errorf("%s: got output %s, want a redacted error", endpoint, message)
 		}
 	}
 }

@@ -61,18 +61,18 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 		return err
 	}
 	l.TLS, err = certs.Server(source, certs.ServerOptions{
-		ClientAuth: in.of("ssl.client.auth"), Protocols: in.list("ssl.enabled.protocols"), Ciphers: in.list("ssl.cipher.suites"),
+		ClientAuth: in.text("ssl.client.auth"), Protocols: in.list("ssl.enabled.protocols"), Ciphers: in.list("ssl.cipher.suites"),
 	})
 	if err != nil {
 		return err
 	}
-	l.requiresClientCert = strings.EqualFold(in.of("ssl.client.auth"), "required")
+	l.requiresClientCert = strings.EqualFold(in.text("ssl.client.auth"), "required")
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
 		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect", "listener", l.Name, "not_after", i.NotAfter)
 	}
 	l.security.sources = append(l.security.sources, source)
 	l.security.watched = append(l.security.watched, source)
-	l.rules, err = parseRules(in.of("ssl.principal.mapping.rules"))
+	l.rules, err = parseRules(in.text("ssl.principal.mapping.rules"))
 	return err
 }
 
@@ -107,7 +107,7 @@ func (l *Listener) configureMechanism(in listenerSettings, name string) (newExch
 	case sasl.NameScramSHA512:
 		return l.configureScram(sasl.ScramSHA512), nil
 	case sasl.NameOAuthBearer:
-		return l.bearer(in)
+		return l.configureOAuthBearer(in)
 	case "GSSAPI":
 		return nil, errors.New("sasl.enabled.mechanisms: GSSAPI (Kerberos) is not supported; use SCRAM-SHA-256, " +
 			"SCRAM-SHA-512, PLAIN or OAUTHBEARER")

@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// Names and rules as Java 21 and Kafka 4.4 tell them: X500Principal.getName, and
-// SslPrincipalMapper.
-func TestNamesAreJavas(t *testing.T) {
+// Expected values come from Java 21's X500Principal.getName and Kafka 4.4's SslPrincipalMapper.
+func TestFormatSubjectMatchesJava(t *testing.T) {
 	for der, want := range map[string]string{
 		"3051310b30090603550406130255533110300e060355040a13074f722c61636c65310d300b060355040b13044a617661310d300b0603550403130444756b653112301006092a864886f70d0109011603622c63":             `1.2.840.113549.1.9.1=#1603622c63,CN=Duke,OU=Java,O=Or\,acle,C=US`,
 		"3022310a3008060355040a1301783114300806035504031301613008060355040b130162":                                                                                                           `CN=a+OU=b,O=x`,
@@ -27,22 +26,22 @@ func TestNamesAreJavas(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := formatSubject(raw); err != nil || got != want {
-			t.Errorf("%s, %v, want %s", got, err, want)
+			t.Errorf("got %s, %v; want %s", got, err, want)
 		}
 	}
 	if name, err := formatSubject([]byte{0x30, 3, 1, 2, 3}); err == nil {
-		t.Errorf("what is no name is %q", name)
+		t.Errorf("invalid subject: got %q, want an error", name)
 	}
 }
 
-const documented = `RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/,RULE:^CN=(.*?),OU=(.*?),O=(.*?),L=(.*?),ST=(.*?),C=(.*?)$/$1@$2/L,RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L,DEFAULT`
+const kafkaExampleRules = `RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/,RULE:^CN=(.*?),OU=(.*?),O=(.*?),L=(.*?),ST=(.*?),C=(.*?)$/$1@$2/L,RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L,DEFAULT`
 
-func TestRulesAreKafkas(t *testing.T) {
+func TestMappingRulesMatchKafka(t *testing.T) {
 	for _, c := range []struct{ rules, name, want string }{
-		{documented, `CN=Duke,OU=ServiceUsers,O=Org,C=US`, `Duke`},
-		{documented, `CN=duke,OU=SME,O=mycp,L=Fulton,ST=MD,C=US`, `duke@sme`},
-		{documented, `cn=Adm.In9,o=x`, `adm.in9`},
-		{documented, `OU=JavaSoft,O=Sun Microsystems,C=US`, `OU=JavaSoft,O=Sun Microsystems,C=US`},
+		{kafkaExampleRules, `CN=Duke,OU=ServiceUsers,O=Org,C=US`, `Duke`},
+		{kafkaExampleRules, `CN=duke,OU=SME,O=mycp,L=Fulton,ST=MD,C=US`, `duke@sme`},
+		{kafkaExampleRules, `cn=Adm.In9,o=x`, `adm.in9`},
+		{kafkaExampleRules, `OU=JavaSoft,O=Sun Microsystems,C=US`, `OU=JavaSoft,O=Sun Microsystems,C=US`},
 		{`RULE:^CN=(.*?),OU=(.*?)$/$1$21\$x$9/U`, `CN=a,OU=b`, `AB1$X$9`},
 		{`RULE:^CN=(.*?),OU=(.*?)$/$1$21\$x$9/U`, `CN=a`, ``},
 		{`RULE:CN=(.*?)/$1/`, `CN=abc`, `abc`},
@@ -55,18 +54,18 @@ func TestRulesAreKafkas(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := all.apply(c.name); got != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%s makes %q of %s (%v), want %q", c.rules, got, c.name, err, c.want)
+			t.Errorf("rules %s: got %q for %s (%v), want %q", c.rules, got, c.name, err, c.want)
 		}
 	}
-	for rules, says := range map[string]string{`RULE:a/b`: "neither", `CN=x`: "neither", `RULE:(?=a)b/c/`: "look-around", `RULE:(a)\1/c/`: "look-around"} {
-		if _, err := parseRules(rules); err == nil || !strings.Contains(err.Error(), says) {
+	for rules, wantErr := range map[string]string{`RULE:a/b`: "neither", `CN=x`: "neither", `RULE:(?=a)b/c/`: "look-around", `RULE:(a)\1/c/`: "look-around"} {
+		if _, err := parseRules(rules); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%s: %v", rules, err)
 		}
 	}
 }
 
-// A certificate says a name as its subject has it: nothing within one of its values passes for
-// another part of a name, for ACLs are written for the whole text and rules look for parts of it.
+// An attribute value must never inject another name component, because ACLs and mapping rules match
+// the formatted text.
 func FuzzNames(f *testing.F) {
 	f.Add([]byte("Duke"), []byte("Or,acle"))
 	f.Add([]byte("admin,O=acme"), []byte(`x\`))
@@ -77,7 +76,7 @@ func FuzzNames(f *testing.F) {
 		}
 		raw, err := asn1.Marshal(pkix.RDNSequence{value(10, o), value(3, cn)})
 		if err != nil {
-			t.Skip() // it is in no certificate
+			t.Skip() // cannot occur in a certificate
 		}
 		name, err := formatSubject(raw)
 		if err != nil {
@@ -85,8 +84,8 @@ func FuzzNames(f *testing.F) {
 		}
 		bare := regexp.MustCompile(`\\(?s:.)`).ReplaceAllString(name, "")
 		if strings.Count(bare, ",") != 1 || strings.Count(bare, "=") != 2 || strings.Contains(bare, "+") || !strings.HasPrefix(name, "CN=") || !strings.Contains(bare, ",O=") {
-			t.Errorf("%q and %q are %q", cn, o, name)
+			t.Errorf("CN %q and O %q formatted ambiguously as %q", cn, o, name)
 		}
-		_, _ = formatSubject(cn) // what is no name at all ends nothing
+		_, _ = formatSubject(cn) // invalid input must not panic
 	})
 }

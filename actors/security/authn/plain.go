@@ -26,7 +26,7 @@ func (p passwords) add(user, password string) {
 // configurePlain sets up SASL/PLAIN for users from the users file, the JAAS setting and the
 // cluster's SCRAM credentials.
 func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, error), error) {
-	text := in.ofMechanism(sasl.NamePlain, "sasl.jaas.config")
+	text := in.mechanismText(sasl.NamePlain, "sasl.jaas.config")
 	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + plainModule)
 	}
@@ -36,11 +36,11 @@ func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, e
 
 // newPasswordVerifier returns a function that checks a password against all user sources.
 func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password string) bool, error) {
-	configured, err := parseJAAS(in.ofMechanism(sasl.NamePlain, "sasl.jaas.config"))
+	configured, err := parseJAAS(in.mechanismText(sasl.NamePlain, "sasl.jaas.config"))
 	if err != nil {
 		return nil, err
 	}
-	files := filewatch.Files(in.of("sasl.plain.users.file"))
+	files := filewatch.Files(in.text("sasl.plain.users.file"))
 	file, err := filewatch.New("SASL/PLAIN users file", files, parseUsers)
 	if err != nil {
 		return nil, err

@@ -10,17 +10,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// alice is the one user of a cluster, by SCRAM.
-type alice struct {
+// singleUser is a Users with only the SCRAM user alice.
+type singleUser struct {
 	noUsers
 	credential sasl.Credential
 }
 
-func (a alice) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
+func (a singleUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
 	return a.credential, user == "alice"
 }
 
-func withAlice(t *testing.T) *Listener {
+func newScramListener(t *testing.T) *Listener {
 	t.Helper()
 	salted, err := sasl.ScramSHA256.SaltPassword("secret", []byte("salt"), sasl.MinIterations)
 	if err != nil {
@@ -28,7 +28,7 @@ func withAlice(t *testing.T) *Listener {
 	}
 	s, err := New(Options{
 		Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"},
-		Users: alice{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)},
+		Users: singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -36,85 +36,84 @@ func withAlice(t *testing.T) *Listener {
 	return s.Listener("SASL_PLAINTEXT")
 }
 
-func (l *Listener) begins(t *testing.T, mechanism string) *Session {
+func (l *Listener) beginExchange(t *testing.T, mechanism string) *Session {
 	t.Helper()
-	s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
+	s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
 	if _, err := s.Handshake(mechanism, 1); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// Who has listened to a login cannot log in by what was said, not even on the same connection.
-func TestALoginIsNotRepeated(t *testing.T) {
-	l := withAlice(t)
-	s := l.begins(t, sasl.NameScramSHA256)
+// Recorded SCRAM messages cannot be replayed, even on the same connection.
+func TestScramReplayRejected(t *testing.T) {
+	l := newScramListener(t)
+	s := l.beginExchange(t, sasl.NameScramSHA256)
 	client, err := scram.SHA256.NewClient("alice", "secret", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	talk, heard := client.NewConversation(), [][]byte(nil)
-	for said := ""; !s.Known(); {
-		if said, err = talk.Step(said); err != nil {
+	conversation, recorded := client.NewConversation(), [][]byte(nil)
+	for message := ""; !s.IsAuthenticated(); {
+		if message, err = conversation.Step(message); err != nil {
 			t.Fatal(err)
 		}
-		heard = append(heard, []byte(said))
-		response, err := s.Authenticate([]byte(said))
+		recorded = append(recorded, []byte(message))
+		response, err := s.Authenticate([]byte(message))
 		if err != nil || response.Err != nil {
 			t.Fatal(err, response.Err)
 		}
-		said = string(response.Token)
+		message = string(response.Token)
 	}
-	if _, err := s.Handshake(sasl.NameScramSHA256, 1); err != nil { // a login is renewed
+	if _, err := s.Handshake(sasl.NameScramSHA256, 1); err != nil { // reauthentication
 		t.Fatal(err)
 	}
-	for where, s := range map[string]*Session{"another connection": l.begins(t, sasl.NameScramSHA256), "the same connection": s} {
-		if response, err := s.Authenticate(heard[0]); err != nil || response.Err != nil {
+	for where, s := range map[string]*Session{"another connection": l.beginExchange(t, sasl.NameScramSHA256), "the same connection": s} {
+		if response, err := s.Authenticate(recorded[0]); err != nil || response.Err != nil {
 			t.Fatal(err, response.Err)
 		}
-		if response, err := s.Authenticate(heard[1]); err != nil || response.Err == nil || s.Refused() == nil {
-			t.Errorf("%s: what was heard is taken: %+v, %v", where, response, err)
+		if response, err := s.Authenticate(recorded[1]); err != nil || response.Err == nil || s.Err() == nil {
+			t.Errorf("%s: got %+v, %v; want the replay rejected", where, response, err)
 		}
 	}
 }
 
-// Nobody is talked into a weaker mechanism than the listener offers, nor into another one later.
-func TestMechanismsAreNotTalkedDown(t *testing.T) {
-	l := withAlice(t)
+// A client can neither select a disabled mechanism nor switch during an exchange.
+func TestMechanismDowngradeRejected(t *testing.T) {
+	l := newScramListener(t)
 	for _, weaker := range []string{sasl.NamePlain, "ANONYMOUS", "scram-sha-256", ""} {
-		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
-		if offered, err := s.Handshake(weaker, 1); err != kerr.UnsupportedSaslMechanism || len(offered) != 2 || s.Refused() == nil {
+		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
+		if offered, err := s.Handshake(weaker, 1); err != kerr.UnsupportedSaslMechanism || len(offered) != 2 || s.Err() == nil {
 			t.Errorf("%q: %v, %v", weaker, offered, err)
 		}
 	}
-	s := l.begins(t, sasl.NameScramSHA256)
-	if _, err := s.Handshake(sasl.NameScramSHA512, 1); err != kerr.IllegalSaslState || s.Refused() == nil {
-		t.Errorf("another mechanism within an exchange: %v", err)
+	s := l.beginExchange(t, sasl.NameScramSHA256)
+	if _, err := s.Handshake(sasl.NameScramSHA512, 1); err != kerr.IllegalSaslState || s.Err() == nil {
+		t.Errorf("mechanism switch: got %v, want ILLEGAL_SASL_STATE", err)
 	}
 	for _, first := range []string{"p=tls-unique,,n=alice,r=x", "n,,m=must-know,n=alice,r=x"} {
-		s := l.begins(t, sasl.NameScramSHA256)
-		if response, err := s.Authenticate([]byte(first)); err != nil || response.Err == nil || s.Refused() == nil {
+		s := l.beginExchange(t, sasl.NameScramSHA256)
+		if response, err := s.Authenticate([]byte(first)); err != nil || response.Err == nil || s.Err() == nil {
 			t.Errorf("%q: %+v, %v", first, response, err)
 		}
 	}
 }
 
-// changing is a cluster whose user alice changes, or is deleted.
-type changing struct {
+// mutableUser is a Users whose credential for alice can be changed or deleted.
+type mutableUser struct {
 	noUsers
 	credential *sasl.Credential
 }
 
-func (c *changing) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
+func (c *mutableUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool) {
 	if c.credential == nil || user != "alice" {
 		return sasl.Credential{}, false
 	}
 	return *c.credential, true
 }
 
-// Who holds the last message of a login back does not log in by a password that was changed or
-// deleted meanwhile.
-func TestALoginThatIsHeldBackEndsWithItsPassword(t *testing.T) {
+// Delaying the final SCRAM message does not preserve a changed or deleted password.
+func TestScramFailsIfCredentialChangesMidExchange(t *testing.T) {
 	credential := func(password string) *sasl.Credential {
 		salted, err := sasl.ScramSHA256.SaltPassword(password, []byte("salt"), sasl.MinIterations)
 		if err != nil {
@@ -122,30 +121,30 @@ func TestALoginThatIsHeldBackEndsWithItsPassword(t *testing.T) {
 		}
 		return new(sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations))
 	}
-	for meanwhile, c := range map[string]struct {
-		becomes *sasl.Credential
-		known   bool
+	for name, c := range map[string]struct {
+		updated *sasl.Credential
+		wantOK  bool
 	}{"the same": {credential("secret"), true}, "changed": {credential("other"), false}, "deleted": {nil, false}} {
-		users := &changing{credential: credential("secret")}
+		users := &mutableUser{credential: credential("secret")}
 		security, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256"}, Users: users})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := security.Listener("SASL_PLAINTEXT").begins(t, sasl.NameScramSHA256)
+		s := security.Listener("SASL_PLAINTEXT").beginExchange(t, sasl.NameScramSHA256)
 		client, err := scram.SHA256.NewClient("alice", "secret", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		talk := client.NewConversation()
-		first, _ := talk.Step("")
+		conversation := client.NewConversation()
+		first, _ := conversation.Step("")
 		response, _ := s.Authenticate([]byte(first))
-		last, err := talk.Step(string(response.Token))
+		last, err := conversation.Step(string(response.Token))
 		if err != nil {
 			t.Fatal(err)
 		}
-		users.credential = c.becomes
-		if response, _ = s.Authenticate([]byte(last)); s.Known() != c.known || (response.Err == nil) != c.known {
-			t.Errorf("%s: known is %v after %v", meanwhile, s.Known(), response.Err)
+		users.credential = c.updated
+		if response, _ = s.Authenticate([]byte(last)); s.IsAuthenticated() != c.wantOK || (response.Err == nil) != c.wantOK {
+			t.Errorf("%s: unexpected result authenticated=%v, error %v", name, s.IsAuthenticated(), response.Err)
 		}
 	}
 }

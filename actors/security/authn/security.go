@@ -92,7 +92,7 @@ func New(o Options) (*Security, error) {
 		}
 		s.listeners[name] = l
 	}
-	if err := s.openWeb(o.HTTPS); err != nil {
+	if err := s.configureWeb(o.HTTPS); err != nil {
 		return nil, fmt.Errorf("HTTP: %w", err)
 	}
 	return s, nil

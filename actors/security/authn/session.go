@@ -15,220 +15,224 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// Session is one connection's client on its way to be known, and after. It belongs to the goroutine
-// that reads the connection.
+// Session is the authentication state of one connection. It is owned by the connection's reader
+// goroutine.
 type Session struct {
-	of   *Listener
-	from netip.Addr
-	gone <-chan struct{} // closed when the connection is
+	listener *Listener
+	from     netip.Addr
+	closed   <-chan struct{} // closed when the connection closes
 
-	principal authz.Principal
-	known     bool      // who the client is
-	token     string    // the id of the delegation token that it is known by; empty: by none
-	stored    bool      // its user had a password in the cluster when it logged in
-	expires   time.Time // when it is to log in again; zero: never
-	mechanism string    // by which it logs in, or has; empty before
-	exchange  sasl.Exchange
-	claimed   string // who it says that it is in this exchange; empty before its first token
-	raw       bool   // its tokens come without a request around them (SaslHandshake v0)
-	refused   error  // nothing more is taken from it
+	principal          authz.Principal
+	authenticated      bool      // principal has been verified
+	token              string    // ID of the delegation token used to log in, if any
+	hadScramCredential bool      // the user had a SCRAM credential at login
+	expires            time.Time // reauthentication deadline; zero means none
+	mechanism          string    // SASL mechanism; empty before the handshake
+	exchange           sasl.Exchange
+	claimedUser        string // unverified user name in the current exchange; empty before the first token
+	raw                bool   // tokens have no Kafka request header (SaslHandshake v0)
+	err                error  // if set, all further requests are rejected
 }
 
-// Open begins the session of a connection. Nothing of it waits any longer once gone is closed.
-func (l *Listener) Open(from netip.Addr, gone <-chan struct{}) *Session {
-	return &Session{of: l, from: from, gone: gone, principal: authz.Anonymous}
+// NewSession creates the session of a connection. Closing closed interrupts its blocking calls.
+func (l *Listener) NewSession(from netip.Addr, closed <-chan struct{}) *Session {
+	return &Session{listener: l, from: from, closed: closed, principal: authz.Anonymous}
 }
 
-// Principal is who the client is.
+// Principal returns the client's principal, which is anonymous before authentication.
 func (s *Session) Principal() authz.Principal { return s.principal }
 
-// Known reports whether the client has proved who it is. nil is a session where nobody is asked.
-func (s *Session) Known() bool { return s == nil || s.known }
+// IsAuthenticated reports whether authentication has completed. It returns true for a nil Session,
+// which requires none.
+func (s *Session) IsAuthenticated() bool { return s == nil || s.authenticated }
 
-// LoggingIn reports whether the client is not known yet, or has begun to renew its login. What it
-// sends then is for the mechanisms, which are made for Listener.MaxBytes.
-func (s *Session) LoggingIn() bool { return s != nil && (!s.known || s.exchange != nil) }
+// IsAuthenticating reports whether the client is unauthenticated or is reauthenticating.
+// Listener.MaxBytes limits its input in that state.
+func (s *Session) IsAuthenticating() bool { return s != nil && (!s.authenticated || s.exchange != nil) }
 
-// MayHaveTokens reports whether the client may ask for delegation tokens and change them: it has
-// proved who it is, and not by such a token. A user that was deleted since may not, or they would
-// come back by one.
-func (s *Session) MayHaveTokens() bool {
-	if s == nil || !s.known || s.token != "" || s.stored && !s.of.security.hasScramUser(s.principal.Name) {
+// CanManageTokens reports whether the client may create or modify delegation tokens. It must have
+// authenticated without a delegation token. A user deleted since login is denied, because a token
+// would restore access.
+func (s *Session) CanManageTokens() bool {
+	if s == nil || !s.authenticated || s.token != "" || s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {
 		return false
 	}
-	return s.of.Protocol.SASL() || s.principal != authz.Anonymous
+	return s.listener.Protocol.SASL() || s.principal != authz.Anonymous
 }
 
-// Refused says why the connection is to end; nil if it is not.
-func (s *Session) Refused() error { return s.refused }
+// Err returns the error that requires closing the connection, or nil.
+func (s *Session) Err() error { return s.err }
 
-// Raw reports whether what comes next is a token and not a request.
-func (s *Session) Raw() bool { return s.raw && s.exchange != nil }
+// ExpectsRawToken reports whether the next frame is a raw SASL token rather than a request.
+func (s *Session) ExpectsRawToken() bool { return s.raw && s.exchange != nil }
 
-// Encrypted takes the end of the TLS handshake. Where there is no SASL the certificate says who the
-// client is, or nobody does.
-func (s *Session) Encrypted(c tls.ConnectionState) error {
-	if s.of.Protocol.SASL() {
+// OnTLSHandshake handles a completed TLS handshake. Without SASL, it derives the principal from the
+// client certificate. A client without a certificate stays anonymous.
+func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
+	if s.listener.Protocol.SASL() {
 		return nil
 	}
 	if len(c.PeerCertificates) > 0 {
 		name, err := formatSubject(c.PeerCertificates[0].RawSubject)
 		if err == nil {
-			name, err = s.of.rules.apply(name)
+			name, err = s.listener.rules.apply(name)
 		}
 		if err != nil {
-			return s.refuse("TLS", fmt.Errorf("the certificate of %.200s says nobody: %w", c.PeerCertificates[0].Subject, err))
+			return s.reject("TLS", fmt.Errorf("map certificate subject %.200s to a principal: %w", c.PeerCertificates[0].Subject, err))
 		}
 		s.principal.Name = name
 	}
-	s.known = true
-	s.count("TLS", "ok")
+	s.authenticated = true
+	s.recordOutcome("TLS", "ok")
 	return nil
 }
 
-// NotEncrypted takes a TLS handshake that failed.
-func (s *Session) NotEncrypted() { s.count("TLS", "refused") }
+// OnTLSFailure counts a failed TLS handshake.
+func (s *Session) OnTLSFailure() { s.recordOutcome("TLS", "refused") }
 
-// Admits returns an error for a request that the client may not send now.
-func (s *Session) Admits(key int16) error {
+// CheckRequest returns an error if the session state does not permit the API key.
+func (s *Session) CheckRequest(key int16) error {
 	login := key == kmsg.SASLHandshake.Int16() || key == kmsg.SASLAuthenticate.Int16()
 	switch {
-	case s.refused != nil:
-		return s.refused
-	case login && s.of.Protocol.SASL():
+	case s.err != nil:
+		return s.err
+	case login && s.listener.Protocol.SASL():
 		return nil
-	case !s.known && key == kmsg.ApiVersions.Int16(): // an ended login would stay by it
+	case !s.authenticated && key == kmsg.ApiVersions.Int16(): // must not keep an expired session alive
 		return nil
-	case !s.known:
-		return fmt.Errorf("it sent %s before it has logged in: set the client's security.protocol to %s", kmsg.NameForKey(key), s.of.Protocol)
-	case !s.expires.IsZero() && s.of.security.options.Now().After(s.expires):
-		return errors.New("its login has expired, and it has not logged in again")
+	case !s.authenticated:
+		return fmt.Errorf("received %s before authentication: set the client's security.protocol to %s", kmsg.NameForKey(key), s.listener.Protocol)
+	case !s.expires.IsZero() && s.listener.security.options.Now().After(s.expires):
+		return errors.New("session expired without reauthentication")
 	case s.token != "":
-		if _, ok := s.of.security.delegationTokens.lookupValid(s.token); !ok {
-			return errors.New("the delegation token that it has logged in by has ended")
+		if _, ok := s.listener.security.delegationTokens.lookupValid(s.token); !ok {
+			return errors.New("the session's delegation token has expired or was removed")
 		}
 	}
 	return nil
 }
 
-// Handshake takes the name of the mechanism that the client wants to log in by, and returns those
-// that there are.
+// Handshake handles SaslHandshake. It starts an exchange for the requested mechanism and returns
+// the enabled mechanisms.
 func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Error) {
-	if !s.of.Protocol.SASL() || s.exchange != nil {
-		s.refused = errors.New("it asked for a mechanism of SASL out of order")
+	if !s.listener.Protocol.SASL() || s.exchange != nil {
+		s.err = errors.New("unexpected SaslHandshake: SASL is disabled or an exchange is in progress")
 		return []string{}, kerr.IllegalSaslState
 	}
-	m := s.of.findMechanism(mechanism)
-	if m == nil || s.known && mechanism != s.mechanism {
-		_ = s.refuse("SASL", fmt.Errorf("it asked for the mechanism %.30q: there are %v, and a login is renewed by the one it was made by", mechanism, s.of.Mechanisms()))
-		return s.of.Mechanisms(), kerr.UnsupportedSaslMechanism
+	m := s.listener.findMechanism(mechanism)
+	if m == nil || s.authenticated && mechanism != s.mechanism {
+		_ = s.reject("SASL", fmt.Errorf("cannot use SASL mechanism %.30q: enabled mechanisms are %v, and reauthentication "+
+			"must use the original mechanism", mechanism, s.listener.Mechanisms()))
+		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
 	exchange, err := m.newExchange()
 	if err != nil {
-		s.refused = err
-		return s.of.Mechanisms(), kerr.UnsupportedSaslMechanism
+		s.err = err
+		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
-	s.mechanism, s.exchange, s.raw, s.claimed = mechanism, exchange, version == 0, ""
-	return s.of.Mechanisms(), nil
+	s.mechanism, s.exchange, s.raw, s.claimedUser = mechanism, exchange, version == 0, ""
+	return s.listener.Mechanisms(), nil
 }
 
-// Answer is what a client is answered to a token.
-type Answer struct {
+// Response is the server's reply to a SASL token.
+type Response struct {
 	Token    []byte
-	Err      *protocol.Error // why it is refused; nil if it is not
-	Delay    time.Duration   // how long the answer is held
-	Lifetime time.Duration   // after which the client is to log in again; 0: never
+	Err      *protocol.Error // authentication failure, or nil
+	Delay    time.Duration   // delay before sending the response
+	Lifetime time.Duration   // time until reauthentication is required; 0 means never
 }
 
-// errTooMany ends a connection without an answer: that is for the client to try again.
-var errTooMany = errors.New("too many logins as its user, or from its address, have failed: nobody has looked at this one")
+// errTooManyFailures closes the connection without a response, so that the client retries.
+var errTooManyFailures = errors.New("too many failed logins for this user or address; credentials were not checked")
 
-// Authenticate takes a token. It returns an error if the connection is to end without an answer.
-func (s *Session) Authenticate(token []byte) (Answer, error) {
+// Authenticate processes a SASL token. If it returns an error, the caller must close the connection
+// without responding.
+func (s *Session) Authenticate(token []byte) (Response, error) {
 	if s.exchange == nil {
-		s.refused = errors.New("it sent a token of SASL out of order")
-		return Answer{Err: protocol.Errorf(kerr.IllegalSaslState, "a SaslHandshake comes first")}, nil
+		s.err = errors.New("received SASL token without a preceding SaslHandshake")
+		return Response{Err: protocol.Errorf(kerr.IllegalSaslState, "SaslHandshake must precede SaslAuthenticate")}, nil
 	}
 	if s.mechanism == sasl.NamePlain {
-		if !passwordCheckSlots.Take(s.from, s.gone) {
-			return Answer{}, s.refuse(s.mechanism, errClientDisconnected)
+		if !passwordCheckSlots.Take(s.from, s.closed) {
+			return Response{}, s.reject(s.mechanism, errClientDisconnected)
 		}
 		defer passwordCheckSlots.Give()
 	}
 	return s.step(token)
 }
 
-// step takes a token of an exchange that has begun.
-func (s *Session) step(token []byte) (Answer, error) {
-	now, attempts := s.of.security.options.Now(), &s.of.security.loginLimiter
-	if s.claimed == "" {
-		s.claimed = sasl.ClaimedUser(s.mechanism, token)
+// step advances the current exchange with token and applies the login rate limits.
+func (s *Session) step(token []byte) (Response, error) {
+	now, attempts := s.listener.security.options.Now(), &s.listener.security.loginLimiter
+	if s.claimedUser == "" {
+		s.claimedUser = sasl.ClaimedUser(s.mechanism, token)
 	}
-	if s.claimed != "" && !attempts.allowAttempt(s.from, s.claimed, now) {
-		return Answer{}, s.refuse(s.mechanism, errTooMany)
+	if s.claimedUser != "" && !attempts.allowAttempt(s.from, s.claimedUser, now) {
+		return Response{}, s.reject(s.mechanism, errTooManyFailures)
 	}
 	response, outcome, err := s.exchange.Step(token)
-	if err != nil && s.claimed != "" { // nobody guesses a signature
-		attempts.recordFailure(s.from, s.claimed, now)
+	if err != nil && s.claimedUser != "" { // signed tokens cannot be guessed and are not rate-limited
+		attempts.recordFailure(s.from, s.claimedUser, now)
 	}
 	switch {
 	case err == nil && outcome == nil:
-		return Answer{Token: response}, nil
+		return Response{Token: response}, nil
 	case err == nil:
-		err = s.login(outcome, now)
+		err = s.completeLogin(outcome, now)
 	}
 	s.exchange = nil
 	if err != nil {
-		_ = s.refuse(s.mechanism, s.told(err))
-		return Answer{Delay: s.of.failureDelay, Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s", s.mechanism, public(err))}, nil
+		_ = s.reject(s.mechanism, s.wrapLoginError(err))
+		return Response{Delay: s.listener.failureDelay, Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s", s.mechanism, clientErrorMessage(err))}, nil
 	}
-	attempts.recordSuccess(s.from, s.claimed, now)
-	s.count(s.mechanism, "ok")
-	a := Answer{Token: response}
+	attempts.recordSuccess(s.from, s.claimedUser, now)
+	s.recordOutcome(s.mechanism, "ok")
+	a := Response{Token: response}
 	if !s.expires.IsZero() {
 		a.Lifetime = max(s.expires.Sub(now), time.Millisecond)
 	}
 	return a, nil
 }
 
-// login notes who the client is, which it may not change.
-func (s *Session) login(o *sasl.Identity, now time.Time) error {
-	if s.known && o.User != s.principal.Name {
-		return &sasl.AuthError{User: o.User, Err: fmt.Errorf("it was %s before, and a login is renewed by the same user", s.principal)}
+// completeLogin sets the principal and session expiry. Reauthentication must not change the user.
+func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
+	if s.authenticated && o.User != s.principal.Name {
+		return &sasl.AuthError{User: o.User, Err: fmt.Errorf("reauthentication must use the original principal %s", s.principal)}
 	}
-	s.principal.Name, s.known, s.token = o.User, true, o.Token
-	s.stored = s.of.security.hasScramUser(o.User)
+	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
+	s.hadScramCredential = s.listener.security.hasScramUser(o.User)
 	s.expires = o.Expires
-	if life := s.of.maxSessionLifetime; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
+	if life := s.listener.maxSessionLifetime; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)
 	}
 	return nil
 }
 
-// told is an error for the log, with the user that the client claims to be.
-func (s *Session) told(err error) error {
+// wrapLoginError adds the mechanism and claimed user name to err for logging.
+func (s *Session) wrapLoginError(err error) error {
 	user := ""
 	if r := (*sasl.AuthError)(nil); errors.As(err, &r) {
 		user = fmt.Sprintf(" as %.100q", r.User)
 	}
-	return fmt.Errorf("it could not log in%s by %s: %w", user, s.mechanism, err)
+	return fmt.Errorf("failed to authenticate%s with %s: %w", user, s.mechanism, err)
 }
 
-// public is what the client is told of an error: its own mistakes, and nothing of users or tokens.
-func public(err error) string {
+// clientErrorMessage returns the text sent to the client. It describes protocol errors but reveals
+// nothing about users or tokens.
+func clientErrorMessage(err error) string {
 	if errors.Is(err, sasl.ErrCredentials) || errors.As(err, new(*sasl.AuthError)) {
 		return sasl.ErrCredentials.Error()
 	}
 	return err.Error()
 }
 
-// refuse notes that nothing more is taken from the client, and why.
-func (s *Session) refuse(by string, err error) error {
-	s.refused = err
-	s.count(by, "refused")
+// reject marks the session as failed, counts the failure and returns err.
+func (s *Session) reject(method string, err error) error {
+	s.err = err
+	s.recordOutcome(method, "refused")
 	return err
 }
 
-func (s *Session) count(by, result string) {
-	s.of.security.recordOutcome(Outcome{s.of.Name, by, result})
+func (s *Session) recordOutcome(method, result string) {
+	s.listener.security.recordOutcome(Outcome{s.listener.Name, method, result})
 }

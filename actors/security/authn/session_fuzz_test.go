@@ -19,16 +19,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// lending has alice, and a delegation token of hers.
-type lending struct{ alice }
+// userWithToken adds a delegation token owned by alice.
+type userWithToken struct{ singleUser }
 
-func (lending) Token(id string) (metadata.Token, bool) {
+func (userWithToken) Token(id string) (metadata.Token, bool) {
 	return metadata.Token{ID: id, Owner: "alice", Expires: 1 << 50}, id == "token"
 }
 
-// withEverything is a listener with all mechanisms, and users whose secrets nobody knows. Its time
-// goes on, so that no attempt is one too many.
-func withEverything(f testing.TB) *Listener {
+// newAllMechanismsListener returns a listener with every mechanism and random secrets. Its clock
+// advances on each read, which avoids rate limiting.
+func newAllMechanismsListener(f testing.TB) *Listener {
 	f.Helper()
 	salted, err := sasl.ScramSHA256.SaltPassword(rand.Text(), []byte("salt"), sasl.MinIterations)
 	if err != nil {
@@ -49,7 +49,7 @@ func withEverything(f testing.TB) *Listener {
 	now := time.Unix(1_800_000_000, 0)
 	s, err := New(Options{
 		Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { now = now.Add(time.Second); return now },
-		Users: lending{alice{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)}},
+		Users: userWithToken{singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)}},
 		Settings: map[string]string{
 			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", configdef.TokenSecret: rand.Text(),
 			"sasl.oauthbearer.jwks.endpoint.url": "file://" + keys, "sasl.oauthbearer.expected.issuer": "i", "sasl.oauthbearer.expected.audience": "a",
@@ -61,21 +61,21 @@ func withEverything(f testing.TB) *Listener {
 	return s.Listener("SASL_PLAINTEXT")
 }
 
-// Whatever is sent in whatever order, nobody gets in without a secret.
+// No message sequence authenticates without a secret.
 func FuzzSession(f *testing.F) {
-	l := withEverything(f)
+	l := newAllMechanismsListener(f)
 	f.Add("PLAIN", "PLAIN", []byte("\x00alice\x00secret"), []byte(""))
 	f.Add("SCRAM-SHA-256", "SCRAM-SHA-512", []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add("SCRAM-SHA-256", "PLAIN", []byte("n,,n=token,r=abc,tokenauth=true"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add("OAUTHBEARER", "OAUTHBEARER", []byte("n,,\x01auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.\x01\x01"), []byte("\x01"))
 	f.Fuzz(func(t *testing.T, mechanism, other string, one, two []byte) {
-		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
+		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
 		for at, name := range []string{mechanism, other, mechanism} {
-			_, _ = s.Handshake(name, int16(at%2)) // refused, the next comes anyway
+			_, _ = s.Handshake(name, int16(at%2)) // continue even after a rejection
 			for _, token := range [][]byte{one, two} {
 				_, _ = s.Authenticate(token)
-				if s.Known() || s.Principal() != authz.Anonymous {
-					t.Fatalf("%q, then %q: %q and %q are %s", mechanism, other, one, two, s.Principal())
+				if s.IsAuthenticated() || s.Principal() != authz.Anonymous {
+					t.Fatalf("mechanisms %q, %q with tokens %q, %q authenticated as %s", mechanism, other, one, two, s.Principal())
 				}
 			}
 		}

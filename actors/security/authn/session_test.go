@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// logsIn has alice log in by PLAIN, or renew her login.
-func (s *Session) logsIn(t *testing.T) {
+// mustLogIn authenticates or reauthenticates as alice with PLAIN.
+func (s *Session) mustLogIn(t *testing.T) {
 	t.Helper()
 	if _, err := s.Handshake(sasl.NamePlain, 1); err != nil {
 		t.Fatal(err)
@@ -24,34 +24,33 @@ func (s *Session) logsIn(t *testing.T) {
 	}
 }
 
-// Whose login has ended may log in again, and nothing else: not even what strangers may, whose time
-// is short.
-func TestALoginThatHasEndedAdmitsOnlyAnother(t *testing.T) {
+// An expired session rejects even ApiVersions, because no login timeout limits it.
+func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 	for how, end := range map[string]func(*Session, func(time.Duration)){
-		"it has expired":      func(_ *Session, pass func(time.Duration)) { pass(time.Minute + time.Second) },
-		"its token has ended": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
+		"session expired":          func(_ *Session, advanceClock func(time.Duration)) { advanceClock(time.Minute + time.Second) },
+		"delegation token removed": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
 	} {
-		l, pass := guarded(t)
+		l, advanceClock := newPasswordListener(t)
 		l.maxSessionLifetime = time.Minute
-		s := l.Open(netip.MustParseAddr("192.0.2.1"), nil)
-		s.logsIn(t)
-		end(s, pass)
+		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
+		s.mustLogIn(t)
+		end(s, advanceClock)
 		for key := range kmsg.Key(kmsg.MaxKey + 1) {
-			if err := s.Admits(key.Int16()); (err == nil) != (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
-				t.Errorf("%s, and %s is answered: %v", how, key.Name(), err)
+			if err := s.CheckRequest(key.Int16()); (err == nil) != (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
+				t.Errorf("%s: unexpected CheckRequest(%s) result: %v", how, key.Name(), err)
 			}
 		}
-		s.logsIn(t)
+		s.mustLogIn(t)
 		for key := range kmsg.Key(kmsg.MaxKey + 1) {
-			if err := s.Admits(key.Int16()); err != nil {
-				t.Errorf("%s and is renewed: %s: %v", how, key.Name(), err)
+			if err := s.CheckRequest(key.Int16()); err != nil {
+				t.Errorf("%s, after reauthentication: %s: %v", how, key.Name(), err)
 			}
 		}
 	}
 }
 
-// hostileTokens are first tokens of all mechanisms, of about so many bytes, in which something is
-// repeated wherever a reader might keep each of them.
+// hostileTokens returns initial tokens of about the given size for all mechanisms, with repeated
+// elements that could amplify parser allocations.
 func hostileTokens(bytes int) (all []string) {
 	text := func(json string) string { return base64.RawURLEncoding.EncodeToString([]byte(json)) }
 	bearer := func(parts ...string) string { return "n,,\x01auth=Bearer " + strings.Join(parts, ".") + "\x01\x01" }
@@ -65,24 +64,24 @@ func hostileTokens(bytes int) (all []string) {
 	return all
 }
 
-// Strangers are counted by the bytes that they send. So no mechanism makes much more of those.
-func TestTokensTakeMemoryInProportion(t *testing.T) {
-	const times, besides = 12, 2 << 20
-	l := withEverything(t)
-	for _, bytes := range []int{longestHeader - 100, l.MaxBytes - 200} {
+// Unauthenticated clients are charged by bytes sent, so no mechanism may allocate much more.
+func TestSASLAllocationProportionalToInput(t *testing.T) {
+	const factor, overhead = 12, 2 << 20
+	l := newAllMechanismsListener(t)
+	for _, bytes := range []int{maxJWTHeaderBytes - 100, l.MaxBytes - 200} {
 		for _, token := range hostileTokens(bytes) {
 			for _, mechanism := range l.Mechanisms() {
-				s, sent := l.begins(t, mechanism), []byte(token)
-				if took := allocated(func() { _, _ = s.Authenticate(sent) }); took > times*len(token)+besides {
-					t.Errorf("%s takes %d bytes for the %d of %.60q", mechanism, took, len(token), token)
+				s, sent := l.beginExchange(t, mechanism), []byte(token)
+				if took := allocatedBytes(func() { _, _ = s.Authenticate(sent) }); took > factor*len(token)+overhead {
+					t.Errorf("%s allocated %d bytes for the %d-byte token %.60q", mechanism, took, len(token), token)
 				}
 			}
 		}
 	}
 }
 
-// allocated is how many bytes f allocates, garbage included.
-func allocated(f func()) int {
+// allocatedBytes returns the total bytes allocated by f, including garbage.
+func allocatedBytes(f func()) int {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// listenerSettings are Kafka's broker settings as they count for one listener.
+// listenerSettings resolves Kafka broker settings with one listener's overrides.
 type listenerSettings struct {
 	all      configdef.Values
 	listener string
@@ -25,15 +25,15 @@ func (s listenerSettings) value(name string) configdef.Value {
 	return configdef.Broker(name).DefaultValue()
 }
 
-// of returns the text of a string or password setting.
-func (s listenerSettings) of(name string) string { return s.value(name).Text() }
+// text returns the value of a string or password setting.
+func (s listenerSettings) text(name string) string { return s.value(name).Text() }
 
-// ofMechanism is of for what is set for a mechanism of the listener.
-func (s listenerSettings) ofMechanism(mechanism, name string) string {
+// mechanismText is like text but prefers listener.name.LISTENER.MECHANISM.NAME.
+func (s listenerSettings) mechanismText(mechanism, name string) string {
 	if v, ok := s.all["listener.name."+strings.ToLower(s.listener)+"."+strings.ToLower(mechanism)+"."+name]; ok {
 		return v.Text()
 	}
-	return s.of(name)
+	return s.text(name)
 }
 
 func (s listenerSettings) list(name string) []string { return s.value(name).List() }
@@ -43,17 +43,17 @@ func (s listenerSettings) millis(name string) time.Duration {
 	return min(s.value(name).Millis(), 1<<62)
 }
 
-// stores are the key store and the trust store.
+// stores returns the key store and trust store settings.
 func (s listenerSettings) stores() certs.Stores {
 	return certs.Stores{
 		Keys: certs.Store{
-			Type: s.of("ssl.keystore.type"), Location: s.of("ssl.keystore.location"), Password: s.of("ssl.keystore.password"),
-			Text:        strings.TrimSpace(s.of("ssl.keystore.key") + "\n" + s.of("ssl.keystore.certificate.chain")),
-			KeyPassword: s.of("ssl.key.password"),
+			Type: s.text("ssl.keystore.type"), Location: s.text("ssl.keystore.location"), Password: s.text("ssl.keystore.password"),
+			Text:        strings.TrimSpace(s.text("ssl.keystore.key") + "\n" + s.text("ssl.keystore.certificate.chain")),
+			KeyPassword: s.text("ssl.key.password"),
 		},
 		Trust: certs.Store{
-			Type: s.of("ssl.truststore.type"), Location: s.of("ssl.truststore.location"), Password: s.of("ssl.truststore.password"),
-			Text: s.of("ssl.truststore.certificates"),
+			Type: s.text("ssl.truststore.type"), Location: s.text("ssl.truststore.location"), Password: s.text("ssl.truststore.password"),
+			Text: s.text("ssl.truststore.certificates"),
 		},
 	}
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// A wrong password takes as long for a user that there is as for one that there is not: both are
-// hashed, which is nearly all of it. So nobody finds out names by a clock, over SASL or over HTTP.
-func TestTimeTellsNoNames(t *testing.T) {
-	l := withAlice(t)
+// Hashing dominates the login time and runs for both known and unknown users, over SASL and HTTP.
+func TestLoginTimingHidesUserExistence(t *testing.T) {
+	l := newScramListener(t)
 	s := l.security
-	holds, err := l.newPasswordVerifier(listenerSettings{s.settings, l.Name})
+	verify, err := l.newPasswordVerifier(listenerSettings{s.settings, l.Name})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ways := map[string]func(user string){
-		"PLAIN": func(user string) { _, _, _ = sasl.NewPlain(holds).Step([]byte("\x00" + user + "\x00guess")) },
-		"HTTP":  func(user string) { _, _ = s.Web().Password(t.Context(), netip.Addr{}, user, "guess") },
+	methods := map[string]func(user string){
+		"PLAIN": func(user string) { _, _, _ = sasl.NewPlain(verify).Step([]byte("\x00" + user + "\x00guess")) },
+		"HTTP":  func(user string) { _, _ = s.Web().AuthenticatePassword(t.Context(), netip.Addr{}, user, "guess") },
 	}
-	for way, guess := range ways {
+	for method, guess := range methods {
 		fastest := map[string]time.Duration{"alice": math.MaxInt64, "mallory": math.MaxInt64}
-		for range 20 { // the fastest of them was not disturbed
+		for range 20 { // the minimum filters out scheduling noise
 			for user, before := range fastest {
 				began := time.Now()
 				guess(user)
@@ -32,7 +31,7 @@ func TestTimeTellsNoNames(t *testing.T) {
 			}
 		}
 		if known, unknown := fastest["alice"], fastest["mallory"]; known > 3*unknown || unknown > 3*known {
-			t.Errorf("%s: a wrong password takes %s for alice and %s for nobody", way, known, unknown)
+			t.Errorf("%s: got %s for a known user and %s for an unknown user, want within a factor of 3", method, known, unknown)
 		}
 	}
 }

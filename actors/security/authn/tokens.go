@@ -14,32 +14,32 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// signatures are those that tokens may have. They are made with a key that the broker does not
-// hold: a token that is signed by a secret (HMAC), or not at all, is refused before its key is
-// looked for.
-var signatures = []jose.SignatureAlgorithm{
+// signatureAlgorithms lists the accepted JWT algorithms, all asymmetric. HMAC-signed and unsigned
+// tokens are rejected before key lookup.
+var signatureAlgorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// verifier says who a token is of, by Kafka's settings sasl.oauthbearer.*.
-type verifier struct {
-	keys     func(kid string) []jose.JSONWebKey
-	audience []string
-	issuer   string
-	user     string // the claim that names the user
-	skew     time.Duration
-	now      func() time.Time
+// jwtVerifier validates OAuth bearer tokens according to sasl.oauthbearer.*.
+type jwtVerifier struct {
+	keys      func(kid string) []jose.JSONWebKey
+	audience  []string
+	issuer    string
+	userClaim string // the claim that names the user
+	skew      time.Duration
+	now       func() time.Time
 }
 
-func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), error) {
-	v := verifier{
-		audience: in.list("sasl.oauthbearer.expected.audience"), issuer: in.of("sasl.oauthbearer.expected.issuer"),
-		user: in.of("sasl.oauthbearer.sub.claim.name"), now: l.security.options.Now,
+func (l *Listener) configureOAuthBearer(in listenerSettings) (func() (sasl.Exchange, error), error) {
+	v := jwtVerifier{
+		audience: in.list("sasl.oauthbearer.expected.audience"), issuer: in.text("sasl.oauthbearer.expected.issuer"),
+		userClaim: in.text("sasl.oauthbearer.sub.claim.name"), now: l.security.options.Now,
 	}
-	endpoint := in.of("sasl.oauthbearer.jwks.endpoint.url")
+	endpoint := in.text("sasl.oauthbearer.jwks.endpoint.url")
 	if endpoint == "" || len(v.audience) == 0 || v.issuer == "" {
-		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience: " +
-			"without the last two, tokens that were made for others would open the door")
+		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, " +
+			"sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience: without the " +
+			"last two, tokens issued for other services would be accepted")
 	}
 	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
 	var err error
@@ -49,38 +49,39 @@ func (l *Listener) bearer(in listenerSettings) (func() (sasl.Exchange, error), e
 	return func() (sasl.Exchange, error) { return sasl.NewBearer(v.verify), nil }, nil
 }
 
-// longestHeader bounds the part of a token that is decoded before its signature is looked at, which
-// can take a hundred times its size in memory. Most have 100 bytes; one with a chain of
-// certificates has some thousands.
-const longestHeader = 16 << 10
+// maxJWTHeaderBytes limits the header, which is decoded before signature verification and can
+// expand a hundredfold in memory. Typical headers have 100 bytes, or a few thousand with a
+// certificate chain.
+const maxJWTHeaderBytes = 16 << 10
 
-// verify returns who a token is of. Errors have nothing of the token.
-func (v *verifier) verify(token string) (sasl.Identity, error) {
-	if header, _, _ := strings.Cut(token, "."); len(header) > longestHeader {
-		return sasl.Identity{}, fmt.Errorf("the header of the token has %d bytes, at most %d", len(header), longestHeader)
+// verify validates token and returns its identity. Errors never include the encoded token.
+func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
+	if header, _, _ := strings.Cut(token, "."); len(header) > maxJWTHeaderBytes {
+		return sasl.Identity{}, fmt.Errorf("JWT header too large: got %d bytes, maximum is %d", len(header), maxJWTHeaderBytes)
 	}
-	parsed, err := jwt.ParseSigned(token, signatures)
+	parsed, err := jwt.ParseSigned(token, signatureAlgorithms)
 	if err != nil || len(parsed.Headers) != 1 {
-		return sasl.Identity{}, errors.New("the token is not a JWT with a signature by RSA, ECDSA or EdDSA")
+		return sasl.Identity{}, errors.New("token is not a JWT signed with RSA, ECDSA or EdDSA")
 	}
 	claims, all := jwt.Claims{}, map[string]any{}
-	if err := v.claims(parsed, &claims, &all); err != nil {
+	if err := v.decodeVerifiedClaims(parsed, &claims, &all); err != nil {
 		return sasl.Identity{}, err
 	}
-	user, _ := all[v.user].(string)
+	user, _ := all[v.userClaim].(string)
 	if user == "" {
-		return sasl.Identity{}, fmt.Errorf("the token has no claim %s", v.user)
+		return sasl.Identity{}, fmt.Errorf("the token has no claim %s", v.userClaim)
 	}
-	if err := v.holds(claims); err != nil {
+	if err := v.validateClaims(claims); err != nil {
 		return sasl.Identity{}, &sasl.AuthError{User: user, Err: err}
 	}
 	return sasl.Identity{User: user, Expires: claims.Expiry.Time()}, nil
 }
 
-var errSignature = errors.New("the token's signature is of no key that its issuer has published")
+var errSignature = errors.New("token signature matches no key published by the issuer")
 
-// claims reads the claims if the signature is one of the issuer's.
-func (v *verifier) claims(t *jwt.JSONWebToken, into ...any) error {
+// decodeVerifiedClaims decodes the claims if an issuer key verifies the signature, and returns
+// errSignature otherwise.
+func (v *jwtVerifier) decodeVerifiedClaims(t *jwt.JSONWebToken, into ...any) error {
 	header := t.Headers[0]
 	for _, key := range v.keys(header.KeyID) {
 		if !key.IsPublic() || !key.Valid() || key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != header.Algorithm {
@@ -93,30 +94,30 @@ func (v *verifier) claims(t *jwt.JSONWebToken, into ...any) error {
 	return errSignature
 }
 
-// holds looks whether a token is for us, and for now.
-func (v *verifier) holds(c jwt.Claims) error {
+// validateClaims checks the issuer, audience and validity period.
+func (v *jwtVerifier) validateClaims(c jwt.Claims) error {
 	now := v.now()
 	switch {
 	case c.Issuer != v.issuer:
-		return fmt.Errorf("the token is of the issuer %.100q", c.Issuer)
+		return fmt.Errorf("unexpected token issuer %.100q", c.Issuer)
 	case !slices.ContainsFunc(v.audience, c.Audience.Contains):
-		return errors.New("the token is for another audience")
+		return errors.New("token audience does not match sasl.oauthbearer.expected.audience")
 	case c.Expiry == nil:
-		return errors.New("the token does not say when it expires")
+		return errors.New("token has no exp claim")
 	case now.After(c.Expiry.Time().Add(v.skew)):
 		return errors.New("the token has expired")
 	case c.NotBefore != nil && now.Add(v.skew).Before(c.NotBefore.Time()), c.IssuedAt != nil && now.Add(v.skew).Before(c.IssuedAt.Time()):
-		return errors.New("the token does not hold yet")
+		return errors.New("token is not valid yet")
 	}
 	return nil
 }
 
-// parseKeys reads a JWKS. Keys of kinds that are not known are left out, as those that are no
-// public keys: one that is a secret would let everybody sign who reads it.
+// parseKeys parses a JWKS. It skips unknown key types and non-public keys, which would let any
+// reader of the JWKS sign tokens.
 func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 	var raw struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(text, &raw); err != nil {
-		return nil, errors.New("it is no JSON Web Key Set")
+		return nil, errors.New("invalid JSON Web Key Set")
 	}
 	set := &jose.JSONWebKeySet{}
 	for _, r := range raw.Keys {
@@ -126,14 +127,13 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 		}
 	}
 	if len(set.Keys) == 0 {
-		return nil, errors.New("there is no public key in it")
+		return nil, errors.New("JSON Web Key Set contains no public key")
 	}
 	return set, nil
 }
 
-// of returns the keys of a set that a token may be signed by: those with its id, or all if it has
-// none.
-func of(set *jose.JSONWebKeySet, kid string) []jose.JSONWebKey {
+// keysByID returns the keys with ID kid, or all keys if kid is blank.
+func keysByID(set *jose.JSONWebKeySet, kid string) []jose.JSONWebKey {
 	switch {
 	case set == nil:
 		return nil

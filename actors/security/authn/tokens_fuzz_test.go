@@ -11,7 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// Nobody makes a token by chance, and none ends the node or is repeated to whoever reads the log.
+// Arbitrary input is never accepted, never panics and never appears in an error.
 func FuzzToken(f *testing.F) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -19,7 +19,7 @@ func FuzzToken(f *testing.F) {
 	}
 	now := func() time.Time { return time.Unix(1_800_000_000, 0) }
 	keys := []jose.JSONWebKey{{Key: key.Public(), KeyID: "a"}}
-	v := &verifier{keys: func(string) []jose.JSONWebKey { return keys }, audience: []string{"troupe"}, issuer: "i", user: "sub", now: now}
+	v := &jwtVerifier{keys: func(string) []jose.JSONWebKey { return keys }, audience: []string{"troupe"}, issuer: "i", userClaim: "sub", now: now}
 	f.Add("eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.")
 	f.Add("eyJhbGciOiJIUzI1NiIsImtpZCI6ImEifQ.eyJzdWIiOiJhbGljZSJ9.c2lnbmF0dXJl")
 	f.Add("eyJhbGciOiJFUzI1NiIsImtpZCI6ImEifQ.eyJzdWIiOiJhbGljZSJ9.c2lnbmF0dXJl")
@@ -28,7 +28,7 @@ func FuzzToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, token string) {
 		o, err := v.verify(token)
 		if err == nil {
-			t.Fatalf("%q is of %s", token, o.User)
+			t.Fatalf("token %q accepted for user %s", token, o.User)
 		}
 		if len(token) > 20 && strings.Contains(err.Error(), token) {
 			t.Errorf("an error shows the token: %v", err)

@@ -22,22 +22,22 @@ import (
 
 // issuer signs tokens and publishes its keys, unless it is down.
 type issuer struct {
-	t     *testing.T
-	keys  atomic.Pointer[jose.JSONWebKeySet] // nil: it is down
-	asked atomic.Int32
+	t        *testing.T
+	keys     atomic.Pointer[jose.JSONWebKeySet] // nil simulates an outage
+	requests atomic.Int32
 	*httptest.Server
 }
 
 func newIssuer(t *testing.T) *issuer {
 	i := &issuer{t: t}
 	i.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		i.asked.Add(1)
+		i.requests.Add(1)
 		keys := i.keys.Load()
 		if keys == nil {
 			http.Error(w, "down", http.StatusServiceUnavailable)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(keys) // the client says if it cannot be read
+		_ = json.NewEncoder(w).Encode(keys) // the client reports an unreadable response
 	}))
 	t.Cleanup(i.Close)
 	return i
@@ -52,7 +52,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// publish has the issuer show the public keys of these ids.
+// publish serves the given public keys by ID.
 func (i *issuer) publish(keys map[string]*ecdsa.PrivateKey) {
 	set := &jose.JSONWebKeySet{}
 	for id, k := range keys {
@@ -61,9 +61,9 @@ func (i *issuer) publish(keys map[string]*ecdsa.PrivateKey) {
 	i.keys.Store(set)
 }
 
-func sign(t *testing.T, by jose.SignatureAlgorithm, key any, id string, claims map[string]any) string {
+func sign(t *testing.T, algorithm jose.SignatureAlgorithm, key any, id string, claims map[string]any) string {
 	t.Helper()
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: by, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", id))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", id))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,15 +82,15 @@ func sign(t *testing.T, by jose.SignatureAlgorithm, key any, id string, claims m
 	return token
 }
 
-func unsigned(claims map[string]any) string {
-	text, _ := json.Marshal(claims) // of plain values
+func unsignedToken(claims map[string]any) string {
+	text, _ := json.Marshal(claims) // cannot fail for plain values
 	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none","kid":"a"}`)) + "." + base64.RawURLEncoding.EncodeToString(text) + "."
 }
 
-// Tokens hold that the issuer made, for us and for now; no other does, however it is signed.
+// A token needs the issuer's signature, the expected audience and a current validity period.
 func TestTokens(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	i, a, stranger := newIssuer(t), newKey(t), newKey(t)
+	i, a, unknownKey := newIssuer(t), newKey(t), newKey(t)
 	i.publish(map[string]*ecdsa.PrivateKey{"a": a})
 	s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { return now }, Settings: map[string]string{
 		"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": i.URL,
@@ -131,41 +131,41 @@ func TestTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, token := range map[string]string{
-		"no signature":         unsigned(claims()),
-		"by the public key":    sign(t, jose.HS256, public, "a", claims()),
-		"by another key":       sign(t, jose.ES256, stranger, "a", claims()),
-		"expired":              sign(t, jose.ES256, a, "a", claims("exp", now.Add(-time.Minute).Unix())),
-		"for ever":             sign(t, jose.ES256, a, "a", claims("exp", nil)),
-		"not yet":              sign(t, jose.ES256, a, "a", claims("nbf", now.Add(time.Minute).Unix())),
-		"of another issuer":    sign(t, jose.ES256, a, "a", claims("iss", "https://other")),
-		"for another audience": sign(t, jose.ES256, a, "a", claims("aud", "console")),
-		"of nobody":            sign(t, jose.ES256, a, "a", claims("sub", nil)),
-		"no token":             "hello",
+		"no signature":             unsignedToken(claims()),
+		"HMAC with the public key": sign(t, jose.HS256, public, "a", claims()),
+		"unknown key":              sign(t, jose.ES256, unknownKey, "a", claims()),
+		"expired":                  sign(t, jose.ES256, a, "a", claims("exp", now.Add(-time.Minute).Unix())),
+		"no expiry":                sign(t, jose.ES256, a, "a", claims("exp", nil)),
+		"not valid yet":            sign(t, jose.ES256, a, "a", claims("nbf", now.Add(time.Minute).Unix())),
+		"wrong issuer":             sign(t, jose.ES256, a, "a", claims("iss", "https://other")),
+		"wrong audience":           sign(t, jose.ES256, a, "a", claims("aud", "console")),
+		"no subject":               sign(t, jose.ES256, a, "a", claims("sub", nil)),
+		"no token":                 "hello",
 	} {
 		if o, err := login(token); o != nil || err == nil {
 			t.Errorf("%s: %+v", name, o)
 		}
 	}
-	rotates(t, i, a, &now, func(key crypto.Signer, id string) error {
+	checkKeyRotation(t, i, a, &now, func(key crypto.Signer, id string) error {
 		_, err := login(sign(t, jose.ES256, key, id, claims()))
 		return err
 	})
 }
 
-// rotates has the issuer take another key and go down: what was known holds, what is new is asked
-// for once in a while.
-func rotates(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login func(crypto.Signer, string) error) {
+// checkKeyRotation verifies that new keys trigger rate-limited fetches and that cached keys survive
+// an outage.
+func checkKeyRotation(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login func(crypto.Signer, string) error) {
 	t.Helper()
 	b := newKey(t)
 	i.publish(map[string]*ecdsa.PrivateKey{"a": a, "b": b})
-	before := i.asked.Load()
+	before := i.requests.Load()
 	for range 3 {
 		if err := login(b, "b"); err == nil {
-			t.Error("a key is known that nobody has asked for")
+			t.Error("new key accepted before a fetch")
 		}
 	}
-	if n := i.asked.Load(); n != before {
-		t.Errorf("the issuer was asked %d times within a moment", n-before)
+	if n := i.requests.Load(); n != before {
+		t.Errorf("got %d fetches within the minimum interval, want 0", n-before)
 	}
 	*now = now.Add(minJWKSFetchInterval)
 	if err := login(b, "b"); err != nil {
@@ -174,14 +174,14 @@ func rotates(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login
 	i.keys.Store(nil)
 	*now = now.Add(minJWKSFetchInterval)
 	if err := login(b, "c"); err == nil {
-		t.Error("a key of nobody is taken")
+		t.Error("unknown key ID accepted")
 	}
 	if err := login(a, "a"); err != nil {
 		t.Errorf("while the issuer is down: %v", err)
 	}
 }
 
-// Who is asked for tokens of anybody's, for anybody, is not started.
+// OAUTHBEARER cannot start without a JWKS URL, audience and issuer.
 func TestTokensNeedAudienceAndIssuer(t *testing.T) {
 	for _, missing := range []string{"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"} {
 		settings := map[string]string{

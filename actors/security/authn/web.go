@@ -11,24 +11,24 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
-// WebListener is the name that settings have for HTTP: listener.name.https.ssl.keystore.location
-// and so on.
+// WebListener is the listener name in HTTP settings, as in
+// listener.name.https.ssl.keystore.location.
 const WebListener = "HTTPS"
 
-// Web is how people and programs prove over HTTP who they are: as on a listener for clients. All
-// methods are safe for any goroutine.
+// Web authenticates HTTP clients with the same credentials as Kafka listeners. It is safe for
+// concurrent use.
 type Web struct {
 	TLS *tls.Config // nil if connections are not encrypted
 
-	listener *Listener
-	holds    func(user, password string) bool
+	listener       *Listener
+	verifyPassword func(user, password string) bool
 }
 
-// Web returns how it is done on this node.
+// Web returns the node's HTTP authenticator.
 func (s *Security) Web() *Web { return s.web }
 
-// openWeb makes it.
-func (s *Security) openWeb(encrypted bool) error {
+// configureWeb creates the HTTP authenticator, with TLS if encrypted is set.
+func (s *Security) configureWeb(encrypted bool) error {
 	in := listenerSettings{s.settings, WebListener}
 	l := &Listener{Name: WebListener, security: s}
 	if encrypted {
@@ -36,47 +36,48 @@ func (s *Security) openWeb(encrypted bool) error {
 			return err
 		}
 	}
-	holds, err := l.newPasswordVerifier(in)
-	s.web = &Web{l.TLS, l, holds}
+	verify, err := l.newPasswordVerifier(in)
+	s.web = &Web{l.TLS, l, verify}
 	return err
 }
 
-// Password returns whose a password is: those of SCRAM and PLAIN count. It waits for its turn
-// until ctx ends.
-func (w *Web) Password(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error) {
+// AuthenticatePassword verifies the password of a SCRAM or PLAIN user and returns the principal. It
+// waits for a password check slot until ctx is canceled.
+func (w *Web) AuthenticatePassword(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error) {
 	if !passwordCheckSlots.Take(from, ctx.Done()) {
 		return authz.Anonymous, errClientDisconnected
 	}
 	defer passwordCheckSlots.Give()
 	now, attempts := w.listener.security.options.Now(), &w.listener.security.loginLimiter
 	if !attempts.allowAttempt(from, user, now) {
-		w.count("BASIC", "refused")
-		return authz.Anonymous, errTooMany
+		w.recordOutcome("BASIC", "refused")
+		return authz.Anonymous, errTooManyFailures
 	}
-	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.holds(user, password) {
+	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.verifyPassword(user, password) {
 		attempts.recordFailure(from, user, now)
-		w.count("BASIC", "refused")
+		w.recordOutcome("BASIC", "refused")
 		return authz.Anonymous, sasl.ErrCredentials
 	}
 	attempts.recordSuccess(from, user, now)
-	w.count("BASIC", "ok")
+	w.recordOutcome("BASIC", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
 }
 
-// Certificate returns whose a certificate is, by ssl.principal.mapping.rules.
-func (w *Web) Certificate(c *x509.Certificate) (authz.Principal, error) {
+// AuthenticateCertificate maps a verified certificate to a principal using
+// ssl.principal.mapping.rules.
+func (w *Web) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, error) {
 	name, err := formatSubject(c.RawSubject)
 	if err == nil {
 		name, err = w.listener.rules.apply(name)
 	}
 	if err != nil {
-		w.count("TLS", "refused")
-		return authz.Anonymous, fmt.Errorf("the certificate of %.200s says nobody: %w", c.Subject, err)
+		w.recordOutcome("TLS", "refused")
+		return authz.Anonymous, fmt.Errorf("map certificate subject %.200s to a principal: %w", c.Subject, err)
 	}
-	w.count("TLS", "ok")
+	w.recordOutcome("TLS", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: name}, nil
 }
 
-func (w *Web) count(by, result string) {
-	w.listener.security.recordOutcome(Outcome{WebListener, by, result})
+func (w *Web) recordOutcome(method, result string) {
+	w.listener.security.recordOutcome(Outcome{WebListener, method, result})
 }

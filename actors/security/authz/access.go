@@ -1,6 +1,6 @@
-// Package authz says whether a principal may do an operation to a resource, in Kafka's terms: the
-// same operations, kinds of resources and numbers as in its ACLs. It decides and knows nothing of
-// connections, requests or errors.
+// Package authz decides whether a principal may perform an operation on a resource, using Kafka's
+// ACL operations, resource types and protocol codes. It is independent of connections and request
+// handling.
 package authz
 
 import (
@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Operation is what somebody wants to do to a resource, by its number in Kafka's protocol.
+// Operation is a Kafka ACL operation code.
 type Operation int8
 
-// The operations.
+// ACL operations.
 const (
-	All             Operation = 2 // only in ACLs: every one
+	All             Operation = 2 // matches every operation; valid only in ACLs
 	Read            Operation = 3
 	Write           Operation = 4
 	Create          Operation = 5
@@ -38,8 +38,8 @@ var operationNames = map[Operation]string{
 // String returns Kafka's name.
 func (o Operation) String() string { return operationNames[o] }
 
-// OperationNamed returns the operation of a name, in whatever case; false if there is none.
-func OperationNamed(name string) (Operation, bool) {
+// ParseOperation looks up an operation by case-insensitive name and reports whether it exists.
+func ParseOperation(name string) (Operation, bool) {
 	for o, n := range operationNames {
 		if strings.EqualFold(n, name) {
 			return o, true
@@ -48,10 +48,10 @@ func OperationNamed(name string) (Operation, bool) {
 	return 0, false
 }
 
-// Kind is a kind of resources, by its number in Kafka's protocol.
+// Kind is a Kafka ACL resource type code.
 type Kind int8
 
-// The kinds of resources.
+// Resource types.
 const (
 	Topic           Kind = 2
 	Group           Kind = 3
@@ -60,7 +60,7 @@ const (
 	DelegationToken Kind = 6
 	User            Kind = 7
 
-	kinds = 8 // more than any kind's number
+	numKinds = 8 // exclusive upper bound of the codes
 )
 
 var kindNames = map[Kind]string{
@@ -70,19 +70,19 @@ var kindNames = map[Kind]string{
 // String returns Kafka's name.
 func (k Kind) String() string { return kindNames[k] }
 
-// operations are those that a kind of resource knows, in order, as in Kafka's
+// supportedOperations lists each resource type's operations in order, like Kafka's
 // AclEntry.supportedOperations.
-var operations = map[Kind][]Operation{
+var supportedOperations = map[Kind][]Operation{
 	Topic:           {Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs},
 	Group:           {Read, Delete, Describe, DescribeConfigs, AlterConfigs},
 	Cluster:         {Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite},
 	TransactionalID: {Write, Describe},
 }
 
-// How the name in an ACL is meant, and what it says, by their numbers in Kafka's protocol.
+// Kafka's pattern type and permission type codes.
 const (
-	Literal  = 3 // the name itself; Wildcard is every name
-	Prefixed = 4 // all names that begin so
+	Literal  = 3 // exact match; Wildcard matches every name
+	Prefixed = 4 // prefix match
 
 	Deny  = 2
 	Allow = 3
@@ -90,56 +90,55 @@ const (
 	Wildcard = "*"
 )
 
-// Resource is what an operation is done to.
+// Resource identifies the target of an operation.
 type Resource struct {
 	Kind Kind
 	Name string
 }
 
-// TheCluster is the one resource of its kind.
-var TheCluster = Resource{Cluster, "kafka-cluster"}
+// ClusterResource is the only resource of type Cluster.
+var ClusterResource = Resource{Cluster, "kafka-cluster"}
 
-// Principal is who somebody is.
+// Principal is a client identity, such as User:alice.
 type Principal struct{ Type, Name string }
 
-// everybody is how ACLs name all principals, of whatever type.
-var everybody = Principal{Type: "User", Name: Wildcard}
+// wildcardPrincipal matches principals of every type in an ACL.
+var wildcardPrincipal = Principal{Type: "User", Name: Wildcard}
 
-// Anonymous is everybody who has not said who they are.
+// Anonymous is the principal of unauthenticated clients.
 var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 
-// String returns the principal as ACLs name it.
+// String returns the principal as Type:name.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// Client is who asks, and from where.
+// Client is the principal and source address of a request.
 type Client struct {
 	Principal Principal
 	Host      netip.Addr
 }
 
-// Authorizer decides. Its methods are called for every request, on any goroutine, and do not
-// wait.
+// Authorizer makes access decisions. Its methods run for every request, so they must be safe for
+// concurrent use and must not block.
 type Authorizer interface {
-	// Allows reports whether a client may do an operation to a resource.
+	// Allows reports whether c may perform o on r.
 	Allows(c Client, o Operation, r Resource) bool
-	// AllowsAny reports whether there may be a resource of a kind that a client may do an operation
-	// to.
+	// AllowsAny reports whether c may perform o on at least one possible resource of type k.
 	AllowsAny(c Client, o Operation, k Kind) bool
 }
 
-// Open lets everybody do everything, as a Kafka broker without an authorizer.
-type Open struct{}
+// AllowAll permits every operation, like a Kafka broker without an authorizer.
+type AllowAll struct{}
 
 // Allows implements Authorizer.
-func (Open) Allows(Client, Operation, Resource) bool { return true }
+func (AllowAll) Allows(Client, Operation, Resource) bool { return true }
 
 // AllowsAny implements Authorizer.
-func (Open) AllowsAny(Client, Operation, Kind) bool { return true }
+func (AllowAll) AllowsAny(Client, Operation, Kind) bool { return true }
 
-// Operations returns what a client may do to a resource, as clients are told when they ask for it
-// (KIP-430): bit n stands for the operation n.
-func Operations(a Authorizer, c Client, r Resource) (bits int32) {
-	for _, o := range operations[r.Kind] {
+// AuthorizedOperations returns the operations that c may perform on r as a KIP-430 bit set, in
+// which bit n represents operation n.
+func AuthorizedOperations(a Authorizer, c Client, r Resource) (bits int32) {
+	for _, o := range supportedOperations[r.Kind] {
 		if a.Allows(c, o, r) {
 			bits |= 1 << o
 		}

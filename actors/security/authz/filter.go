@@ -10,50 +10,50 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Numbers that only filters have: what stands for every kind, pattern, operation and permission,
-// and for every pattern that a name matches.
+// Codes valid only in filters: ANY matches every value of a field, and MATCH selects every pattern
+// that applies to a name.
 const (
-	anything = 1
-	matches  = 2
+	filterAny    = 1
+	patternMatch = 2
 )
 
-// the largest numbers of Kafka's protocol
+// Highest codes in the Kafka protocol.
 const (
-	lastKind      = int8(User)
-	lastOperation = int8(TwoPhaseCommit)
+	maxKind      = int8(User)
+	maxOperation = int8(TwoPhaseCommit)
 )
 
-// Filter is what ACLs are asked for by: each field narrows them. nil is everything.
+// Filter selects the ACLs that match all of its fields. A nil field matches any value.
 type Filter struct {
 	Kind, Pattern         int8
 	Name, Principal, Host *string
 	Operation, Permission int8
 }
 
-// Check tells why Kafka would not take the filter; nil if it would.
+// Check returns Kafka's error if the filter contains an unknown code.
 func (f Filter) Check() *protocol.Error {
-	if !within(f.Kind, anything, lastKind) || !within(f.Pattern, anything, Prefixed) || !within(f.Operation, anything, lastOperation) || !within(f.Permission, anything, Allow) {
+	if !inRange(f.Kind, filterAny, maxKind) || !inRange(f.Pattern, filterAny, Prefixed) || !inRange(f.Operation, filterAny, maxOperation) || !inRange(f.Permission, filterAny, Allow) {
 		return protocol.Errorf(kerr.InvalidRequest, "Filters contain UNKNOWN elements")
 	}
 	return nil
 }
 
-func within(n, low, high int8) bool { return n >= low && n <= high }
+func inRange(n, low, high int8) bool { return n >= low && n <= high }
 
-// Matches reports whether an ACL is among those.
+// Matches reports whether a satisfies the filter.
 func (f Filter) Matches(a metadata.ACL) bool {
-	return (f.Kind == anything || f.Kind == a.Kind) && f.matchesName(a) &&
+	return (f.Kind == filterAny || f.Kind == a.Kind) && f.matchesName(a) &&
 		(f.Principal == nil || *f.Principal == a.Principal) && (f.Host == nil || *f.Host == a.Host) &&
-		(f.Operation == anything || f.Operation == a.Operation) && (f.Permission == anything || f.Permission == a.Permission)
+		(f.Operation == filterAny || f.Operation == a.Operation) && (f.Permission == filterAny || f.Permission == a.Permission)
 }
 
 func (f Filter) matchesName(a metadata.ACL) bool {
 	switch {
-	case f.Pattern != anything && f.Pattern != matches && f.Pattern != a.Pattern:
+	case f.Pattern != filterAny && f.Pattern != patternMatch && f.Pattern != a.Pattern:
 		return false
 	case f.Name == nil || *f.Name == a.Name:
 		return true
-	case f.Pattern != matches:
+	case f.Pattern != patternMatch:
 		return false
 	case a.Pattern == Prefixed:
 		return strings.HasPrefix(*f.Name, a.Name)
@@ -61,8 +61,8 @@ func (f Filter) matchesName(a metadata.ACL) bool {
 	return a.Name == Wildcard
 }
 
-// Among returns the ACLs that match, in order.
-func (f Filter) Among(acls []metadata.ACL) (found []metadata.ACL) {
+// Select returns the matching ACLs in order.
+func (f Filter) Select(acls []metadata.ACL) (found []metadata.ACL) {
 	for _, a := range acls {
 		if f.Matches(a) {
 			found = append(found, a)
@@ -71,18 +71,18 @@ func (f Filter) Among(acls []metadata.ACL) (found []metadata.ACL) {
 	return found
 }
 
-// CheckACL tells why an ACL cannot be created, in Kafka's words; nil if it can.
+// CheckACL validates a new ACL, using Kafka's error messages.
 func CheckACL(a metadata.ACL) *protocol.Error {
 	switch {
-	case Kind(a.Kind) == Cluster && a.Name != TheCluster.Name:
-		return protocol.Errorf(kerr.InvalidRequest, "The only valid name for the CLUSTER resource is %s", TheCluster.Name)
+	case Kind(a.Kind) == Cluster && a.Name != ClusterResource.Name:
+		return protocol.Errorf(kerr.InvalidRequest, "The only valid name for the CLUSTER resource is %s", ClusterResource.Name)
 	case a.Name == "":
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid empty resource name")
-	case !within(a.Kind, int8(Topic), lastKind):
+	case !inRange(a.Kind, int8(Topic), maxKind):
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid resourceType %d", a.Kind)
 	case a.Pattern != Literal && a.Pattern != Prefixed:
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid patternType %d", a.Pattern)
-	case !within(a.Operation, int8(All), lastOperation):
+	case !inRange(a.Operation, int8(All), maxOperation):
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid operation %d", a.Operation)
 	case a.Permission != Deny && a.Permission != Allow:
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid permissionType %d", a.Permission)
@@ -97,8 +97,8 @@ func CheckACL(a metadata.ACL) *protocol.Error {
 		if err != nil {
 			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': %v", a.Host, err)
 		}
-		if net.Addr().Is4In6() { // clients are known by their IPv4 addresses
-			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': write the network as one of IPv4", a.Host)
+		if net.Addr().Is4In6() { // client addresses are unmapped before matching
+			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': use IPv4 notation instead of an IPv4-mapped address", a.Host)
 		}
 	}
 	return a.CheckSize()

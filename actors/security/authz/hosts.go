@@ -5,29 +5,32 @@ import (
 	"strings"
 )
 
-// hosts are those that an ACL is about: one, a network (KIP-1276), or every one. The zero value is
-// none.
-type hosts struct {
-	every bool
-	net   netip.Prefix
+// hostPattern matches one address, a CIDR range (KIP-1276) or all hosts. The zero value matches
+// nothing.
+type hostPattern struct {
+	wildcard bool
+	net      netip.Prefix
 }
 
-// hostsOf reads the host of an ACL. A name of a host is none: clients are known by their addresses.
-func hostsOf(s string) hosts {
+// parseHostPattern parses an ACL's host field. A DNS name matches nothing, because clients are
+// identified by address.
+func parseHostPattern(s string) hostPattern {
 	if s == Wildcard {
-		return hosts{every: true}
+		return hostPattern{wildcard: true}
 	}
 	if strings.Contains(s, "/") {
 		net, _ := netip.ParsePrefix(s)
-		return hosts{net: net}
+		return hostPattern{net: net}
 	}
 	a, err := netip.ParseAddr(s)
 	if err != nil {
-		return hosts{}
+		return hostPattern{}
 	}
 	a = a.Unmap().WithZone("")
-	return hosts{net: netip.PrefixFrom(a, a.BitLen())}
+	return hostPattern{net: netip.PrefixFrom(a, a.BitLen())}
 }
 
-// have reports whether a host is one of them.
-func (h hosts) have(a netip.Addr) bool { return h.every || h.net.Contains(a.Unmap().WithZone("")) }
+// contains reports whether a matches the pattern.
+func (h hostPattern) contains(a netip.Addr) bool {
+	return h.wildcard || h.net.Contains(a.Unmap().WithZone(""))
+}

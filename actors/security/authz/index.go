@@ -2,13 +2,13 @@ package authz
 
 import "github.com/troupe-mq/troupe/raft/metadata"
 
-// Index has ACLs by what filters name, for who holds many filters against them.
+// Index groups ACLs by name, principal and host to evaluate many filters efficiently.
 type Index struct {
 	all                         []metadata.ACL
 	byName, byPrincipal, byHost map[string][]metadata.ACL
 }
 
-// NewIndex makes the index of some ACLs.
+// NewIndex indexes the given ACLs.
 func NewIndex(all []metadata.ACL) *Index {
 	x := &Index{all, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}}
 	for _, a := range all {
@@ -19,7 +19,7 @@ func NewIndex(all []metadata.ACL) *Index {
 	return x
 }
 
-// Candidates returns ACLs among which are all that a filter matches, in order.
+// Candidates returns an ordered superset of the ACLs that match f.
 func (x *Index) Candidates(f Filter) []metadata.ACL {
 	fewest := x.all
 	narrow := func(by map[string][]metadata.ACL, named *string) {
@@ -27,7 +27,7 @@ func (x *Index) Candidates(f Filter) []metadata.ACL {
 			fewest = by[*named]
 		}
 	}
-	if f.Pattern != matches { // else prefixes of the name match too, and the wildcard
+	if f.Pattern != patternMatch { // MATCH also selects prefixes and the wildcard
 		narrow(x.byName, f.Name)
 	}
 	narrow(x.byPrincipal, f.Principal)

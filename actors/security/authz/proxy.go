@@ -7,42 +7,42 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// NamesHosts reports whether it may matter where a principal asks from.
-func (r *Rules) NamesHosts(p Principal) bool {
-	if own := r.books[p]; own != nil && own.super {
+// HasHostACLs reports whether p's permissions can depend on its source address.
+func (r *Rules) HasHostACLs(p Principal) bool {
+	if own := r.byPrincipal[p]; own != nil && own.super {
 		return false
 	}
-	some := func(a metadata.ACL) bool { return a.Host != Wildcard }
-	return slices.ContainsFunc(r.books[p].acls(), some) || slices.ContainsFunc(r.everyone.acls(), some)
+	isHostSpecific := func(a metadata.ACL) bool { return a.Host != Wildcard }
+	return slices.ContainsFunc(r.byPrincipal[p].acls(), isHostSpecific) || slices.ContainsFunc(r.wildcard.acls(), isHostSpecific)
 }
 
-// Gains reports whether a client might be allowed more if somebody asked in its name from one of
-// some other addresses: an allow holds there and not for the client, or a deny holds for the client
-// and not there. ACLs that differ in their hosts alone count as one. A client without a host may be
-// anywhere. It errs towards true, and looks at each ACL of the client.
-func (r *Rules) Gains(c Client, others []netip.Addr) bool {
-	if !r.NamesHosts(c.Principal) {
+// GainsAccessVia reports whether c could gain permissions if its requests came from one of proxies.
+// That is the case if an allow applies to a proxy but not to c, or a deny applies to c but not to a
+// proxy. ACLs that differ only by host are treated as one, and a client without a host may be at
+// any address. The check can return false positives and scans all of the client's ACLs.
+func (r *Rules) GainsAccessVia(c Client, proxies []netip.Addr) bool {
+	if !r.HasHostACLs(c.Principal) {
 		return false
 	}
 	type rule struct {
 		pattern
 		kind, operation, permission int8
 	}
-	rules := make(map[rule][]hosts)
-	for _, a := range slices.Concat(r.books[c.Principal].acls(), r.everyone.acls()) {
-		of := rule{pattern{a.Pattern, a.Name}, a.Kind, a.Operation, a.Permission}
-		rules[of] = append(rules[of], hostsOf(a.Host))
+	rules := make(map[rule][]hostPattern)
+	for _, a := range slices.Concat(r.byPrincipal[c.Principal].acls(), r.wildcard.acls()) {
+		key := rule{pattern{a.Pattern, a.Name}, a.Kind, a.Operation, a.Permission}
+		rules[key] = append(rules[key], parseHostPattern(a.Host))
 	}
-	for of, all := range rules {
-		holds := func(at netip.Addr) bool {
-			return slices.ContainsFunc(all, func(h hosts) bool { return h.have(at) })
+	for key, all := range rules {
+		applies := func(at netip.Addr) bool {
+			return slices.ContainsFunc(all, func(h hostPattern) bool { return h.contains(at) })
 		}
-		lifted := func(at netip.Addr) bool { return !holds(at) }
-		if of.permission == Allow {
-			if !holds(c.Host) && slices.ContainsFunc(others, holds) {
+		doesNotApply := func(at netip.Addr) bool { return !applies(at) }
+		if key.permission == Allow {
+			if !applies(c.Host) && slices.ContainsFunc(proxies, applies) {
 				return true
 			}
-		} else if (holds(c.Host) || !c.Host.IsValid()) && slices.ContainsFunc(others, lifted) {
+		} else if (applies(c.Host) || !c.Host.IsValid()) && slices.ContainsFunc(proxies, doesNotApply) {
 			return true
 		}
 	}

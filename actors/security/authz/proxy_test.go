@@ -8,12 +8,12 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestWhoGainsByAnotherAddress(t *testing.T) {
+func TestGainsAccessVia(t *testing.T) {
 	node := []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("10.1.0.1")}
 	const allow, deny = "allow User:alice Read literal foo ", "deny User:* Read literal foo "
 	for _, c := range []struct {
 		acls            string
-		known, anywhere bool // alice gains, at 10.0.0.1 and if it is not known where she is
+		known, anywhere bool // expected results at 10.0.0.1 and at an unknown address
 	}{
 		{allow + "*," + deny + "*", false, false},
 		{allow + "127.0.0.1", true, true},
@@ -33,14 +33,14 @@ func TestWhoGainsByAnotherAddress(t *testing.T) {
 		for one := range strings.SplitSeq(c.acls, ",") {
 			acls = append(acls, acl(t, one))
 		}
-		rules := NewRules(Settings{}).With(given(t, acls...))
-		known, anywhere := rules.Gains(alice, node), rules.Gains(Client{Principal: alice.Principal}, node)
+		rules := NewRules(Settings{}).WithACLs(given(t, acls...))
+		known, anywhere := rules.GainsAccessVia(alice, node), rules.GainsAccessVia(Client{Principal: alice.Principal}, node)
 		if known != c.known || anywhere != c.anywhere {
-			t.Errorf("%s: %t, and from anywhere %t", c.acls, known, anywhere)
+			t.Errorf("%s: unexpected results: %t for a known address, %t for an unknown address", c.acls, known, anywhere)
 		}
-		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).With(given(t, acls...))
-		if super.Gains(alice, node) {
-			t.Errorf("%s: a super user gains", c.acls)
+		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).WithACLs(given(t, acls...))
+		if super.GainsAccessVia(alice, node) {
+			t.Errorf("%s: got true for a super user, want false", c.acls)
 		}
 	}
 }

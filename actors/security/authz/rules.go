@@ -6,105 +6,105 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Rules decide by ACLs, as Kafka's StandardAuthorizer does: a deny wins, without an allow it is no.
-// They are those of one metadata.ACLs, made ready for quick answers, and never change.
+// Rules is an immutable, indexed form of metadata.ACLs. Like Kafka's StandardAuthorizer, it gives
+// denials precedence and denies by default.
 type Rules struct {
-	acls     *metadata.ACLs
-	edition  uint32
-	books    map[Principal]*book // of super users too
-	everyone *book               // what ACLs say of User:*; nil if there are none
-	// named has the resources that any ACL names: nil unless everybody may do everything to others
-	named func() *names
+	acls        *metadata.ACLs
+	version     uint32
+	byPrincipal map[Principal]*principalACLs // includes super users
+	wildcard    *principalACLs               // ACLs of User:*, or nil
+	// protected returns the resources matched by any ACL. It is nil unless AllowEveryone is set.
+	protected func() *protectedResources
 }
 
 var _ Authorizer = (*Rules)(nil)
 
-// NewRules makes the rules of a cluster without ACLs. Everybody is no super user: of User:* there,
-// Kafka makes one only of who is called so.
+// NewRules returns Rules without ACLs. User:* in super.users is ignored, because Kafka does not
+// treat it as a wildcard there.
 func NewRules(s Settings) *Rules {
-	r := &Rules{books: make(map[Principal]*book)}
+	r := &Rules{byPrincipal: make(map[Principal]*principalACLs)}
 	for _, p := range s.SuperUsers {
-		if p != everybody {
-			r.books[p] = &book{super: true}
+		if p != wildcardPrincipal {
+			r.byPrincipal[p] = &principalACLs{super: true}
 		}
 	}
 	if s.AllowEveryone {
-		r.named = func() *names { return &names{} }
+		r.protected = func() *protectedResources { return &protectedResources{} }
 	}
 	return r
 }
 
-// With returns the rules of other ACLs under the same settings. What did not change is taken over.
-func (r *Rules) With(acls *metadata.ACLs) *Rules {
-	next := &Rules{acls: acls, edition: editions.Add(1), books: make(map[Principal]*book, len(r.books))}
-	for p, b := range r.books {
+// WithACLs returns Rules for acls with the same settings, reusing the indexes of unchanged
+// principals.
+func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
+	next := &Rules{acls: acls, version: versionCounter.Add(1), byPrincipal: make(map[Principal]*principalACLs, len(r.byPrincipal))}
+	for p, b := range r.byPrincipal {
 		if b.super {
-			next.books[p] = b
+			next.byPrincipal[p] = b
 		}
 	}
 	if acls != nil {
 		for principal, list := range acls.ByPrincipal {
 			p, _ := ParsePrincipal(principal) // was checked when the ACL was created
-			switch b := r.books[p]; {
-			case b == nil || !b.super && !b.of(list):
-				next.books[p] = newBook(list)
+			switch b := r.byPrincipal[p]; {
+			case b == nil || !b.super && !b.isBuiltFrom(list):
+				next.byPrincipal[p] = newPrincipalACLs(list)
 			default:
-				next.books[p] = b
+				next.byPrincipal[p] = b
 			}
 		}
 	}
-	next.everyone = next.books[everybody]
-	if r.named != nil {
-		next.named = sync.OnceValue(func() *names { return newNames(acls) })
+	next.wildcard = next.byPrincipal[wildcardPrincipal]
+	if r.protected != nil {
+		next.protected = sync.OnceValue(func() *protectedResources { return newProtectedResources(acls) })
 	}
 	return next
 }
 
-// Edition stands for what a principal may do, which is the same while either number is: All is that
-// of everybody's ACLs, Own that of those which count for it.
-type Edition struct{ All, Own uint64 }
+// Version identifies a principal's permissions, which are unchanged if either field is unchanged.
+// All covers the entire ACL set, and Own covers the ACLs that apply to the principal.
+type Version struct{ All, Own uint64 }
 
-// Edition returns that of a principal. Where everybody may do everything to what no ACL names,
-// every ACL counts.
-func (r *Rules) Edition(p Principal) Edition {
-	e, own := Edition{All: uint64(r.edition)}, r.books[p]
+// Version returns the version of p's permissions. With AllowEveryone, every ACL affects it.
+func (r *Rules) Version(p Principal) Version {
+	e, own := Version{All: uint64(r.version)}, r.byPrincipal[p]
 	switch {
 	case own != nil && own.super:
-	case r.named != nil:
+	case r.protected != nil:
 		e.Own = e.All
 	default:
-		e.Own = own.number()<<32 | r.everyone.number()
+		e.Own = own.versionOrZero()<<32 | r.wildcard.versionOrZero()
 	}
 	return e
 }
 
 // Allows implements Authorizer.
-func (r *Rules) Allows(c Client, o Operation, to Resource) bool {
-	own := r.books[c.Principal]
+func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
+	own := r.byPrincipal[c.Principal]
 	if own != nil && own.super {
 		return true
 	}
-	mine, all := own.about(to.Kind), r.everyone.about(to.Kind)
-	q := inquiry{from: c.Host, asked: setOf(o)}
-	q.deniable = (mine.denied|all.denied)&q.asked != 0
-	if mine.answer(&q, to.Name); !q.settled() {
-		all.answer(&q, to.Name)
+	ownIndex, all := own.indexFor(resource.Kind), r.wildcard.indexFor(resource.Kind)
+	q := accessQuery{from: c.Host, requested: setOf(o)}
+	q.deniable = (ownIndex.denied|all.denied)&q.requested != 0
+	if ownIndex.evaluate(&q, resource.Name); !q.isDecided() {
+		all.evaluate(&q, resource.Name)
 	}
-	return !q.denied && (q.allowed || r.named != nil && !r.named().has(to))
+	return !q.denied && (q.allowed || r.protected != nil && !r.protected().contains(resource))
 }
 
-// AllowsAny implements Authorizer by the rules of KIP-679: an allow counts unless a deny covers all
-// that it names. It looks at each ACL of the client.
+// AllowsAny implements Authorizer according to KIP-679: an allow counts unless a deny covers its
+// entire pattern. It scans all of the client's ACLs.
 func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
-	if r.Allows(c, o, Resource{k, "hardcode"}) { // Kafka's name: any that no ACL has
+	if r.Allows(c, o, Resource{k, "hardcode"}) { // Kafka's placeholder for a name without ACLs
 		return true
 	}
 	var allows []metadata.ACL
 	denies := make(map[pattern]bool)
-	for _, b := range []*book{r.books[c.Principal], r.everyone} {
+	for _, b := range []*principalACLs{r.byPrincipal[c.Principal], r.wildcard} {
 		for _, a := range b.acls() {
 			switch {
-			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All || !hostsOf(a.Host).have(c.Host):
+			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All || !parseHostPattern(a.Host).contains(c.Host):
 			case a.Permission == Allow:
 				allows = append(allows, a)
 			default:
@@ -116,21 +116,21 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 		return false
 	}
 	for _, a := range allows {
-		if !covered(a, denies) {
+		if !isFullyDenied(a, denies) {
 			return true
 		}
 	}
 	return false
 }
 
-// pattern is what an ACL names of a kind of resources.
+// pattern is an ACL's pattern type and resource name.
 type pattern struct {
 	kind int8
 	name string
 }
 
-// covered reports whether nothing is left of what an ACL allows.
-func covered(a metadata.ACL, denies map[pattern]bool) bool {
+// isFullyDenied reports whether denies covers every resource that a matches.
+func isFullyDenied(a metadata.ACL, denies map[pattern]bool) bool {
 	if a.Pattern == Literal {
 		if a.Name == Wildcard {
 			return false

@@ -110,7 +110,7 @@ func TestTruthTable(t *testing.T) {
 				acls = append(acls, acl(t, one))
 			}
 		}
-		r := NewRules(Settings{AllowEveryone: c.open}).With(given(t, acls...))
+		r := NewRules(Settings{AllowEveryone: c.open}).WithACLs(given(t, acls...))
 		for _, host := range []string{"10.0.0.1", "::ffff:10.0.0.1"} {
 			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.asked, foo); got != c.allows {
 				t.Errorf("%q (open: %v): %v foo from %s is %v, want %v", c.acls, c.open, c.asked, host, got, c.allows)
@@ -124,7 +124,7 @@ func TestSuperUsers(t *testing.T) {
 	if err != nil || !slices.Equal(super, []Principal{{"User", "CN=a,O=b"}, alice.Principal}) {
 		t.Fatal(super, err)
 	}
-	r := NewRules(Settings{SuperUsers: super}).With(given(t, acl(t, "deny User:alice All literal *")))
+	r := NewRules(Settings{SuperUsers: super}).WithACLs(given(t, acl(t, "deny User:alice All literal *")))
 	if !r.Allows(alice, Read, foo) || !r.AllowsAny(alice, Read, Topic) || r.Allows(Client{Principal: Principal{"User", "bob"}}, Read, foo) {
 		t.Error("super users may do everything, and nobody else")
 	}
@@ -135,7 +135,7 @@ func TestSuperUsers(t *testing.T) {
 
 // KIP-679: who may write to any topic may write idempotently.
 func TestEverybodyIsNoSuperUser(t *testing.T) {
-	r := NewRules(Settings{SuperUsers: []Principal{everybody}}).With(given(t, acl(t, "allow User:alice Read literal foo")))
+	r := NewRules(Settings{SuperUsers: []Principal{wildcardPrincipal}}).WithACLs(given(t, acl(t, "allow User:alice Read literal foo")))
 	for name, want := range map[string]bool{"alice": true, "bob": false} {
 		if got := r.Allows(Client{Principal: Principal{Type: "User", Name: name}}, Read, Resource{Topic, "foo"}); got != want {
 			t.Errorf("%s may read: %v", name, got)
@@ -160,7 +160,7 @@ func TestAllowsAny(t *testing.T) {
 		for one := range strings.SplitSeq(acls, ";") {
 			all = append(all, acl(t, one))
 		}
-		if got := NewRules(Settings{}).With(given(t, all...)).AllowsAny(alice, Write, Topic); got != want {
+		if got := NewRules(Settings{}).WithACLs(given(t, all...)).AllowsAny(alice, Write, Topic); got != want {
 			t.Errorf("%s: %v, want %v", acls, got, want)
 		}
 	}
@@ -204,7 +204,7 @@ func TestRandomRules(t *testing.T) {
 		r := NewRules(Settings{AllowEveryone: open})
 		for range 3 {
 			acls := given(t, some.Draw(rt, "acls")...)
-			r = r.With(acls)
+			r = r.WithACLs(acls)
 			for range 20 {
 				c := Client{Principal{"User", users.Draw(rt, "who")}, netip.MustParseAddr(hosts.Draw(rt, "from"))}
 				o, to := operations.Draw(rt, "asked"), Resource{rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to")}
@@ -234,7 +234,7 @@ func many(t testing.TB, n int) *metadata.ACLs {
 
 // BenchmarkAllows is a decision among 10,000 ACLs, half of which are the client's own.
 func BenchmarkAllows(b *testing.B) {
-	r := NewRules(Settings{}).With(many(b, 10_000))
+	r := NewRules(Settings{}).WithACLs(many(b, 10_000))
 	for what, name := range map[string]string{"by name": "team-7771-orders", "by prefix": "team-7777-orders-eu"} {
 		for _, o := range []Operation{Write, Delete} {
 			b.Run(fmt.Sprint(what, " ", o), func(b *testing.B) {
@@ -259,19 +259,19 @@ func BenchmarkChange(b *testing.B) {
 	}
 	other.ByPrincipal["User:u0"] = slices.Clone(other.ByPrincipal["User:u0"])
 	acls[1] = &other
-	g, n := NewGuard(Settings{}), 0
+	g, n := NewRulesCache(Settings{}), 0
 	for b.Loop() {
 		n++
-		g.By(acls[n%2]).Allows(Client{Principal: Principal{"User", "u0"}}, Write, foo)
+		g.RulesFor(acls[n%2]).Allows(Client{Principal: Principal{"User", "u0"}}, Write, foo)
 	}
 }
 
 func TestDecisionsMakeNoGarbage(t *testing.T) {
-	g, acls := NewGuard(Settings{AllowEveryone: true}), many(t, 1000)
+	g, acls := NewRulesCache(Settings{AllowEveryone: true}), many(t, 1000)
 	from := Client{alice.Principal, netip.MustParseAddr("::ffff:10.0.0.1")}
 	if n := testing.AllocsPerRun(100, func() {
-		g.By(acls).Allows(from, Write, Resource{Topic, "team-77-orders"})
-		g.By(acls).Allows(from, Write, foo)
+		g.RulesFor(acls).Allows(from, Write, Resource{Topic, "team-77-orders"})
+		g.RulesFor(acls).Allows(from, Write, foo)
 	}); n != 0 {
 		t.Errorf("%g allocations", n)
 	}
@@ -297,7 +297,7 @@ func TestEditions(t *testing.T) {
 	mine, others, all := []metadata.ACL{acl(t, "allow User:alice Read literal foo")}, []metadata.ACL{acl(t, "allow User:bob Read literal foo")},
 		[]metadata.ACL{acl(t, "deny User:* Read literal foo")}
 	for _, open := range []bool{false, true} {
-		r := NewRules(Settings{AllowEveryone: open}).With(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
+		r := NewRules(Settings{AllowEveryone: open}).WithACLs(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
 		for _, step := range []struct {
 			what string
 			of   map[string][]metadata.ACL
@@ -308,9 +308,9 @@ func TestEditions(t *testing.T) {
 			{"alice's go", map[string][]metadata.ACL{"User:*": all}, false},
 			{"everybody's go", nil, false},
 		} {
-			before := r.Edition(alice.Principal)
-			r = r.With(&metadata.ACLs{ByPrincipal: step.of})
-			after := r.Edition(alice.Principal)
+			before := r.Version(alice.Principal)
+			r = r.WithACLs(&metadata.ACLs{ByPrincipal: step.of})
+			after := r.Version(alice.Principal)
 			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !open) {
 				t.Errorf("%s, open: %v: %v after %v", step.what, open, after, before)
 			}

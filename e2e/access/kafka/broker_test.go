@@ -47,7 +47,7 @@ var operations = map[authz.Kind][]authz.Operation{
 func (g *guest) add(permission int8, o authz.Operation, k authz.Kind) {
 	name := authz.Wildcard
 	if k == authz.Cluster {
-		name = authz.TheCluster.Name
+		name = authz.ClusterResource.Name
 	}
 	g.acls = append(g.acls, kmsg.CreateACLsRequestCreation{
 		ResourceType: kmsg.ACLResourceType(k), ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,

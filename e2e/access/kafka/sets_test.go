@@ -53,7 +53,7 @@ func (d dice) acl() acl {
 		Operation: d.operation(), Permission: pick(d, []int8{authz.Deny, authz.Allow, authz.Allow}),
 	}
 	if a.Kind == int8(authz.Cluster) && d.IntN(4) > 0 {
-		a.Name = authz.TheCluster.Name
+		a.Name = authz.ClusterResource.Name
 	}
 	if d.IntN(4) == 0 {
 		a.Operation = int8(authz.All)

@@ -132,7 +132,7 @@ func decide(t *testing.T, s set) (v verdict) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.Open}).With(kept(t, valid))
+	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.Open}).WithACLs(kept(t, valid))
 	for _, q := range s.Questions {
 		who, err := authz.ParsePrincipal(q.Principal)
 		if err != nil {

@@ -12,17 +12,17 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Settings are what a node is told of who may do what besides ACLs, which it must not share with
+// Settings holds a node's authorizer configuration other than ACLs. It must not be exposed to
 // clients.
 type Settings struct {
-	// SuperUsers may do everything (super.users).
+	// SuperUsers bypass all ACLs (super.users).
 	SuperUsers []Principal
-	// AllowEveryone lets everybody do everything to resources that no ACL names
+	// AllowEveryone permits all access to resources without a matching ACL
 	// (allow.everyone.if.no.acl.found).
 	AllowEveryone bool
 }
 
-// ParsePrincipal reads a principal as ACLs name it: Type:name.
+// ParsePrincipal parses a principal of the form Type:name.
 func ParsePrincipal(s string) (Principal, *protocol.Error) {
 	kind, name, ok := strings.Cut(s, ":")
 	if !ok {
@@ -31,7 +31,8 @@ func ParsePrincipal(s string) (Principal, *protocol.Error) {
 	return Principal{kind, name}, nil
 }
 
-// ParseSuperUsers reads principals with semicolons between them: distinguished names have commas.
+// ParseSuperUsers parses a list of principals. The separator is a semicolon because distinguished
+// names contain commas.
 func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 	for part := range strings.SplitSeq(s, ";") {
 		if part = strings.TrimSpace(part); part == "" {
@@ -46,9 +47,9 @@ func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 	return all, nil
 }
 
-// ReadSettings returns what Kafka's settings say; false if there is no authorizer, and everybody
-// may do everything.
-func ReadSettings(value func(name string) configdef.Value) (s Settings, on bool, err *protocol.Error) {
+// ReadSettings reads the authorizer settings. If enabled is false, no authorizer is configured and
+// all access is allowed.
+func ReadSettings(value func(name string) configdef.Value) (s Settings, enabled bool, err *protocol.Error) {
 	if value("authorizer.class.name").Text() == "" {
 		return Settings{}, false, nil
 	}
@@ -57,22 +58,22 @@ func ReadSettings(value func(name string) configdef.Value) (s Settings, on bool,
 	return s, true, err
 }
 
-// Guard has the rules of a node as of the newest metadata. Safe for any goroutine.
-type Guard struct {
+// RulesCache caches the Rules for the latest ACLs. It is safe for concurrent use.
+type RulesCache struct {
 	rules atomic.Pointer[Rules]
-	mu    sync.Mutex // held while new rules are made
+	mu    sync.Mutex // held while rebuilding the rules
 }
 
-// NewGuard makes a Guard.
-func NewGuard(s Settings) *Guard {
-	g := new(Guard)
+// NewRulesCache returns a cache that initially has no ACLs.
+func NewRulesCache(s Settings) *RulesCache {
+	g := new(RulesCache)
 	g.rules.Store(NewRules(s))
 	return g
 }
 
-// By returns the rules of some ACLs. It makes them if they are others than before, which takes some
-// milliseconds at most.
-func (g *Guard) By(acls *metadata.ACLs) *Rules {
+// RulesFor returns the Rules for acls. It rebuilds them if the ACLs changed, which takes at most a
+// few milliseconds.
+func (g *RulesCache) RulesFor(acls *metadata.ACLs) *Rules {
 	if r := g.rules.Load(); r.acls == acls {
 		return r
 	}
@@ -80,7 +81,7 @@ func (g *Guard) By(acls *metadata.ACLs) *Rules {
 	defer g.mu.Unlock()
 	r := g.rules.Load()
 	if r.acls != acls {
-		r = r.With(acls)
+		r = r.WithACLs(acls)
 		g.rules.Store(r)
 	}
 	return r

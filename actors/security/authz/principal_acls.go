@@ -1,0 +1,185 @@
+package authz
+
+import (
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// operationSet has bit n for the operation n.
+type operationSet uint32
+
+const allOperations = ^operationSet(0)
+
+func setOf(o Operation) operationSet { return 1 << uint8(o) }
+
+// impliedOperations maps an allowed operation to the operations that it also allows. Denials imply
+// nothing.
+var impliedOperations = map[Operation]operationSet{
+	Read: 1 << Describe, Write: 1 << Describe, Delete: 1 << Describe, Alter: 1 << Describe,
+	AlterConfigs: 1 << DescribeConfigs,
+}
+
+// principalACLs holds one principal's ACLs and their lazily built, immutable indexes. A nil value
+// has no ACLs.
+type principalACLs struct {
+	super   bool // super users bypass ACLs
+	version uint32
+	list    []metadata.ACL
+	indexes func() *[numKinds]resourceIndex // by resource type
+}
+
+// versionCounter assigns unique versions to principalACLs and Rules.
+var versionCounter atomic.Uint32
+
+func newPrincipalACLs(list []metadata.ACL) *principalACLs {
+	return &principalACLs{version: versionCounter.Add(1), list: list, indexes: sync.OnceValue(func() *[numKinds]resourceIndex { return buildIndexes(list) })}
+}
+
+// isBuiltFrom reports whether b was built from this same slice, by identity.
+func (b *principalACLs) isBuiltFrom(list []metadata.ACL) bool {
+	return len(b.list) == len(list) && &b.list[0] == &list[0]
+}
+
+// versionOrZero returns b's unique version, or 0 if b is nil.
+func (b *principalACLs) versionOrZero() uint64 {
+	if b == nil {
+		return 0
+	}
+	return uint64(b.version)
+}
+
+func (b *principalACLs) acls() []metadata.ACL {
+	if b == nil {
+		return nil
+	}
+	return b.list
+}
+
+// indexFor returns the index for a resource type. It never returns nil.
+func (b *principalACLs) indexFor(k Kind) *resourceIndex {
+	if b == nil || k < 0 || int(k) >= numKinds {
+		return &emptyIndex
+	}
+	return &b.indexes()[k]
+}
+
+var emptyIndex resourceIndex
+
+// resourceIndex indexes one principal's ACLs for one resource type.
+type resourceIndex struct {
+	wildcard grants // applies to every resource name
+	literal  map[string]*grants
+	prefixed prefixIndex
+	denied   operationSet // union of the denials for all names and hosts
+}
+
+// grants holds the allowed and denied operations of one resource pattern.
+type grants struct {
+	allowed, denied operationSet // for all hosts
+	byHost          *hostGrants  // additional host-specific entries
+}
+
+// hostGrants is a linked list of host-specific permissions.
+type hostGrants struct {
+	hosts           hostPattern
+	allowed, denied operationSet
+	next            *hostGrants
+}
+
+// accessQuery is an authorization check and its partial result.
+type accessQuery struct {
+	from      netip.Addr
+	requested operationSet
+	// deniable is set if an ACL denies the operation on any resource, so that an allow is not
+	// final.
+	deniable        bool
+	allowed, denied bool
+}
+
+func (q *accessQuery) isDecided() bool { return q.denied || q.allowed && !q.deniable }
+
+// applyGrants merges g into the result.
+func (q *accessQuery) applyGrants(g *grants) {
+	q.allowed = q.allowed || g.allowed&q.requested != 0
+	q.denied = q.denied || g.denied&q.requested != 0
+	for s := g.byHost; s != nil; s = s.next {
+		if (s.allowed|s.denied)&q.requested != 0 && s.hosts.contains(q.from) {
+			q.allowed = q.allowed || s.allowed&q.requested != 0
+			q.denied = q.denied || s.denied&q.requested != 0
+		}
+	}
+}
+
+// evaluate applies the grants that match name, cheapest lookup first, until q is decided.
+func (s *resourceIndex) evaluate(q *accessQuery, name string) {
+	if q.applyGrants(&s.wildcard); q.isDecided() {
+		return
+	}
+	if g := s.literal[name]; g != nil {
+		if q.applyGrants(g); q.isDecided() {
+			return
+		}
+	}
+	if g := s.prefixed.longestMatch(name); g != nil {
+		q.applyGrants(g)
+	}
+}
+
+// buildIndexes indexes a sorted ACL list by resource type.
+func buildIndexes(list []metadata.ACL) *[numKinds]resourceIndex {
+	all := new([numKinds]resourceIndex)
+	for _, a := range list {
+		if a.Kind < 0 || int(a.Kind) >= numKinds {
+			continue // this build never queries an unknown resource type
+		}
+		s := &all[a.Kind]
+		s.denied |= s.grantsOf(a).addACL(a)
+	}
+	for k := range all {
+		all[k].prefixed.finalize()
+	}
+	return all
+}
+
+// grantsOf returns the grants for a's pattern, creating them if necessary. ACLs must be added in
+// name order.
+func (s *resourceIndex) grantsOf(a metadata.ACL) *grants {
+	switch {
+	case a.Pattern == Prefixed:
+		return s.prefixed.getOrAppend(a.Name)
+	case a.Name == Wildcard:
+		return &s.wildcard
+	case s.literal == nil:
+		s.literal = make(map[string]*grants)
+	}
+	g := s.literal[a.Name]
+	if g == nil {
+		g = new(grants)
+		s.literal[a.Name] = g
+	}
+	return g
+}
+
+// addACL merges a into g and returns the operations that it denies.
+func (g *grants) addACL(a metadata.ACL) (denied operationSet) {
+	var allowed operationSet
+	ops := setOf(Operation(a.Operation))
+	if Operation(a.Operation) == All {
+		ops = allOperations
+	}
+	if a.Permission == Allow {
+		allowed = ops | impliedOperations[Operation(a.Operation)]
+	} else {
+		denied = ops
+	}
+	if h := parseHostPattern(a.Host); h.wildcard {
+		g.allowed |= allowed
+		g.denied |= denied
+	} else {
+		g.byHost = &hostGrants{h, allowed, denied, g.byHost}
+	}
+	return denied
+}
