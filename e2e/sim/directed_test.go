@@ -42,17 +42,17 @@ func TestASetClockEndsNoSessionAndKeepsNone(t *testing.T) {
 		w.Run(world.Instant(20 * time.Second))
 		set(30 * time.Minute)
 		w.Run(world.Instant(40 * time.Second))
-		if w.Assigned < world.Instant(5*time.Second) {
+		if w.LastAssignedAt < world.Instant(5*time.Second) {
 			t.Fatal("the group was never assigned")
 		}
-		w.Killing = true
+		w.KillMembers = true
 		w.Run(world.Instant(41 * time.Second))
-		w.Killing = false
+		w.KillMembers = false
 		w.Run(world.Instant(42 * time.Second))
 		set(0)
 		w.Run(world.Instant(70 * time.Second))
-		if w.Assigned < world.Instant(42*time.Second) {
-			t.Errorf("the group was last assigned at %s: it still waits for who is gone", time.Duration(w.Assigned))
+		if w.LastAssignedAt < world.Instant(42*time.Second) {
+			t.Errorf("the group was last assigned at %s: it still waits for who is gone", time.Duration(w.LastAssignedAt))
 		}
 	})
 }

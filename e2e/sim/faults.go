@@ -309,7 +309,7 @@ func transfers(d time.Duration) Fault {
 // deaf has clients lose connections, and with them the answers under way.
 func deaf(permille int, d time.Duration) Fault {
 	return Fault{What: fmt.Sprintf("%d in 1000 answers to clients are lost", permille), For: d,
-		begin: func(w *scene) { w.Deaf = permille }, end: func(w *scene) { w.Deaf = 0 }}
+		begin: func(w *scene) { w.ResponseLossPermille = permille }, end: func(w *scene) { w.ResponseLossPermille = 0 }}
 }
 
 // rot damages what one disk holds of partitions: a bit flips, or entries vanish. In one world it is
@@ -354,5 +354,5 @@ func tornWrite(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
 // ambush has brokers killed or cut off that are asked something about a transaction.
 func ambush(w *scene) Fault {
 	times := 2 + w.RandIntN(6)
-	return Fault{What: fmt.Sprintf("%d times whoever works on a transaction is killed or cut off", times), begin: func(w *scene) { w.Ambushes += times }}
+	return Fault{What: fmt.Sprintf("%d times whoever works on a transaction is killed or cut off", times), begin: func(w *scene) { w.PendingTxnCrashes += times }}
 }

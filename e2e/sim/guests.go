@@ -15,17 +15,17 @@ import (
 var guests = []Kind{
 	{
 		Name: "transactions", transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
-		crew: []role{{"txn-a", clients.Transact}, {"txn-b", clients.Transact}, {"committed", clients.CommittedReader}},
+		crew: []role{{"txn-a", clients.Transact}, {"txn-b", clients.Transact}, {"committed", clients.RunReadCommittedConsumer}},
 	},
 	{
 		Name: "consumers", commits: true, settings: clients.FeedSettings, topics: []clients.TopicPlan{clients.FeedPlan},
 		crew: []role{
-			{"feeder", clients.Feeder}, {"subscriber-a", clients.Subscriber}, {"subscriber-b", clients.Subscriber}, {"static", clients.StaticSubscriber},
+			{"feeder", clients.RunFeedProducer}, {"subscriber-a", clients.Subscriber}, {"subscriber-b", clients.Subscriber}, {"static", clients.StaticSubscriber},
 		},
 	},
 	{
 		Name: "shares", settings: clients.JobsSettings, topics: clients.JobsPlans,
-		crew: []role{{"jobs", clients.JobProducer}, {"sharer-a", clients.Sharer}, {"sharer-b", clients.Sharer}},
+		crew: []role{{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer}, {"sharer-b", clients.RunShareConsumer}},
 	},
 	{
 		Name: "streams", settings: clients.WorkSettings, topics: []clients.TopicPlan{clients.WorkPlan},

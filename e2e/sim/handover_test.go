@@ -15,7 +15,7 @@ import (
 func pulse(c *clients.Client, at clients.Partition, over *bool) (longest time.Duration, until world.Instant) {
 	w := c.World
 	last := world.Instant(0)
-	for !*over && !w.Quiet {
+	for !*over && !w.Stopping {
 		if n, ok := c.Leaders[at]; !ok || w.Machines[n].Process == nil || !w.Machines[n].Process.Serving {
 			c.RefreshMetadata()
 		}
@@ -23,10 +23,10 @@ func pulse(c *clients.Client, at clients.Partition, over *bool) (longest time.Du
 			c.Wait(3 * time.Millisecond)
 			continue
 		}
-		p := c.Pack(at, false)
-		if c.Ship(p) {
-			if o := c.Outcome(p); o.Code == 0 && o.Noted == nil {
-				w.Acknowledge(p, o.Base)
+		p := c.NewBatch(at, false)
+		if c.SendBatch(p) {
+			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
+				w.RecordAck(p, o.Base)
 				if d := time.Duration(w.Now - last); last > 0 && d > longest {
 					longest, until = d, w.Now
 				}

@@ -40,7 +40,7 @@ func (w *scene) slowDisks(slow bool) {
 // anyNodes are nodes for as many replicas as a topic has.
 func (w *scene) anyNodes() (nodes []int) {
 	var home []metadata.NodeID
-	image := w.AnImage()
+	image := w.LatestImage()
 	for _, id := range w.NodeIDs {
 		if n := image.Nodes[id]; n != nil && n.AcceptsReplicas() {
 			home = append(home, id)

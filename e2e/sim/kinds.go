@@ -55,12 +55,12 @@ var Kinds = []Kind{
 	{
 		Name: "many", Text: "hundreds of consumer groups and producers, whose offsets expire", fewest: 3, most: 3, steady: true,
 		settings: map[string]string{"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"},
-		crew:     append([]role{{"groups-a", clients.ManyGroups}, {"groups-b", clients.ManyGroups}, {"groups-c", clients.ManyGroups}, {"producers", clients.ManyProducers}}, everyday...),
+		crew:     append([]role{{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups}, {"groups-c", clients.RunManyGroups}, {"producers", clients.RunManyProducers}}, everyday...),
 	},
 	{
 		Name: "large", Text: "batches, groups and metadata of the sizes at which something changes", fewest: 3, most: 3,
 		topics: []clients.TopicPlan{{Name: clients.LargeTopic, Partitions: 1, Apart: true, Configs: map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)}}},
-		crew:   append([]role{{"large", clients.LargeProducer}, {"groups", clients.ManyGroups}}, everyday...),
+		crew:   append([]role{{"large", clients.RunLargeProducer}, {"groups", clients.RunManyGroups}}, everyday...),
 	},
 	{
 		Name: "young", Text: "clients that have topics created while the cluster forms and its nodes come and go", fewest: 3, most: 5, young: true,
@@ -73,7 +73,7 @@ var Kinds = []Kind{
 	{
 		Name: "logs", Text: "topics that are compacted and whose records are deleted by age, and readers to the end", fewest: 3, most: 5, replicas: 3,
 		settings: logsSettings, topics: logsTopics, steady: true,
-		crew: append([]role{{"keyed-a", clients.KeyedProducer}, {"keyed-b", clients.KeyedProducer}, {"end", clients.EndReader}}, everyday...),
+		crew: append([]role{{"keyed-a", clients.RunKeyedProducer}, {"keyed-b", clients.RunKeyedProducer}, {"end", clients.RunReadToEndConsumer}}, everyday...),
 	},
 	{
 		Name: "wide", Text: "one to seven nodes, topics of one to five replicas", fewest: 1, most: 7, replicas: 5,
@@ -83,13 +83,13 @@ var Kinds = []Kind{
 		Name: "transactions", Text: "programs that consume, transform and produce in transactions, by both versions of them, and die", fewest: 3, most: 3,
 		transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
 		crew: append([]role{
-			{"txn-a", clients.Transact}, {"txn-b", clients.Transact}, {"txn-c", clients.Transact}, {"txn-d", clients.Transact}, {"committed", clients.CommittedReader},
+			{"txn-a", clients.Transact}, {"txn-b", clients.Transact}, {"txn-c", clients.Transact}, {"txn-d", clients.Transact}, {"committed", clients.RunReadCommittedConsumer},
 		}, everyday...),
 	},
 	{
 		Name: "shares", Text: "a share group whose jobs are for now or for later, and are done, given back, or given up with a dead letter", fewest: 3, most: 3, steady: true,
 		settings: clients.JobsSettings, topics: clients.JobsPlans,
-		crew: append([]role{{"jobs", clients.JobProducer}, {"sharer-a", clients.Sharer}, {"sharer-b", clients.Sharer}, {"sharer-c", clients.Sharer}}, everyday...),
+		crew: append([]role{{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer}, {"sharer-b", clients.RunShareConsumer}, {"sharer-c", clients.RunShareConsumer}}, everyday...),
 	},
 	{
 		Name: "streams", Text: "an application of the streams protocol, whose workers come, go and vanish", fewest: 3, most: 3, steady: true,
@@ -100,13 +100,13 @@ var Kinds = []Kind{
 		Name: "scant", Text: "nodes with hardly any memory: groups, producers and followers' entries are refused until there is room", fewest: 3, most: 3, steady: true,
 		memory: scantMemory, settings: map[string]string{"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"},
 		topics: []clients.TopicPlan{{Name: clients.LargeTopic, Partitions: 1, Apart: true, Configs: map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)}}},
-		crew:   append([]role{{"groups-a", clients.ManyGroups}, {"groups-b", clients.ManyGroups}, {"producers", clients.ManyProducers}, {"large", clients.LargeProducer}}, everyday...),
+		crew:   append([]role{{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups}, {"producers", clients.RunManyProducers}, {"large", clients.RunLargeProducer}}, everyday...),
 	},
 	{
 		Name: "rush", Text: "a crowd whose transactions begin at the same moments, and write to all partitions at once", fewest: 3, most: 3,
 		transacts: true, topics: []clients.TopicPlan{clients.CopiesPlan},
 		settings: map[string]string{"transaction.marker.linger.ms": "20"},
-		crew:     append(crowdOf(12, "rush", clients.Rush), role{"committed", clients.CommittedReader}, role{"admin", clients.RunAdmin}),
+		crew:     append(crowdOf(12, "rush", clients.RunBurstTransactions), role{"committed", clients.RunReadCommittedConsumer}, role{"admin", clients.RunAdmin}),
 	},
 }
 
@@ -143,8 +143,8 @@ var logsTopics = []clients.TopicPlan{
 
 // everyday are the clients of most worlds.
 var everyday = []role{
-	{"plain", clients.PlainProducer}, {"idem-a", clients.IdempotentProducer}, {"idem-b", clients.IdempotentProducer}, {"reader", clients.Consumer}, {"admin", clients.RunAdmin},
-	{"member-a", clients.GroupMember}, {"member-b", clients.GroupMember}, {"java", clients.JavaConsumer},
+	{"plain", clients.RunPlainProducer}, {"idem-a", clients.RunIdempotentProducer}, {"idem-b", clients.RunIdempotentProducer}, {"reader", clients.RunConsumer}, {"admin", clients.RunAdmin},
+	{"member-a", clients.RunClassicGroupMember}, {"member-b", clients.RunClassicGroupMember}, {"java", clients.RunJavaConsumer},
 }
 
 // KindOf returns the kind of world of that name, the zero Kind for none. It errs if there is none

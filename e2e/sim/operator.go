@@ -40,7 +40,7 @@ const (
 func (o *operator) until(f func() error) error {
 	for end := o.world.Now.Plus(o.patience); ; {
 		err := f()
-		if err == nil || o.world.Quiet || o.world.Now >= end {
+		if err == nil || o.world.Stopping || o.world.Now >= end {
 			return err
 		}
 		o.Wait(500 * time.Millisecond)

@@ -25,7 +25,7 @@ type patient struct {
 
 func (p *patient) live() {
 	p.generation = -1
-	for !p.World.Quiet {
+	for !p.World.Stopping {
 		if p.find() && (p.generation >= 0 || p.join()) {
 			for p.commit() && p.beat() {
 				p.Wait(500 * time.Millisecond)

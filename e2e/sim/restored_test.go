@@ -83,7 +83,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		start(10 * time.Second)
 		w.topic("after") // under ids that no disk has seen
 		why := w.unrest()
-		for ; why != "" && !w.Stopped && w.Now < stopped.Plus(clients.Resting); why = w.unrest() {
+		for ; why != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); why = w.unrest() {
 			w.Run(w.Now.Plus(time.Second))
 		}
 		if n := condemned(); n > 0 || why != "" {

@@ -72,7 +72,7 @@ func run(o world.Options, live func(*scene) []Fault) Report {
 	plan := live(w)
 	w.end()
 	return Report{
-		Seed: o.Seed, World: w.kind.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), Ends: w.Ended(),
+		Seed: o.Seed, World: w.kind.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), Ends: w.TxnOutcomeCounts(),
 		Nodes: w.Options.Nodes, For: w.Options.Duration, Plan: plan, Clients: w.names(), Violations: w.Violations, Story: w.Trace,
 	}
 }
@@ -95,7 +95,7 @@ func newScene(o world.Options) *scene {
 	w := world.New(o, kind.settings, late)
 	w.Memory = kind.memory
 	load := clients.New(w, kind.topics, replicas, kind.transacts)
-	load.Expiring = kind.expiring()
+	load.OffsetsExpire = kind.expiring()
 	return &scene{Load: load, kind: kind}
 }
 
@@ -176,7 +176,7 @@ func (w *scene) heal() {
 	w.Healed = true
 	clear(w.Network.Blocked)
 	w.Network.Noise = nil
-	w.Deaf = 0
+	w.ResponseLossPermille = 0
 	for _, id := range w.NodeIDs {
 		m := w.Machines[id]
 		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
@@ -199,27 +199,27 @@ func (w *scene) heal() {
 // converge waits until a healed world is at rest, and checks it.
 func (w *scene) converge() {
 	w.served()
-	w.Quiet = true
+	w.Stopping = true
 	w.Run(w.Now.Plus(2 * clients.RequestTimeout)) // clients end
 	if !w.rests() {
 		return
 	}
-	w.Atomic()
-	w.Shared()
+	w.CheckTransactions()
+	w.CheckShareGroup()
 	w.Worked()
-	w.Followed()
+	w.CheckConsumerGroup()
 	if !w.rests() { // a client that was away for long may have sent its last batches meanwhile
 		return
 	}
 	w.verify()
 	w.WaitForResponses()
 	w.CheckResourcesReleased()
-	w.CleanedInTheEnd()
+	w.WaitForCompaction()
 }
 
 // rests waits until everything is at rest; false if it does not come to that.
 func (w *scene) rests() bool {
-	until, why := w.Now.Plus(clients.Resting), w.unrest()
+	until, why := w.Now.Plus(clients.ConvergenceTimeout), w.unrest()
 	for ; why != "" && !w.Stopped && w.Now < until; why = w.unrest() {
 		w.Run(w.Now.Plus(500 * time.Millisecond))
 	}
@@ -234,11 +234,11 @@ func (w *scene) rests() bool {
 // for good once its session is over.
 func (w *scene) served() {
 	healed := w.Now
-	w.Run(healed.Plus(clients.Healing))
+	w.Run(healed.Plus(clients.RecoveryPeriod))
 	members := w.has("member-a") || w.has("member-b")
-	for w.Topic && members && w.Assigned < healed {
-		if w.Now > healed.Plus(clients.Resting) {
-			w.ReportViolation(world.Converges, "no member of the group was given its partitions since everything is healed, for %s", clients.Resting)
+	for w.TopicsCreated && members && w.LastAssignedAt < healed {
+		if w.Now > healed.Plus(clients.ConvergenceTimeout) {
+			w.ReportViolation(world.Converges, "no member of the group was given its partitions since everything is healed, for %s", clients.ConvergenceTimeout)
 		}
 		if w.Stopped {
 			return
@@ -297,7 +297,7 @@ func (w *scene) unrest() string {
 			}
 		}
 	}
-	return w.Hanging()
+	return w.DescribeHangingTxn()
 }
 
 // placement is where a partition's replicas live.

@@ -61,7 +61,7 @@ func TestAPartitionIsAwayForAnHour(t *testing.T) {
 		w.Crash(m, world.LoseUnsynced, "it is away for an hour")
 		w.Run(w.Now.Plus(time.Hour))
 		held := ""
-		w.Spawn("observer", func(c *clients.Client) { held = c.Unfinished() })
+		w.Spawn("observer", func(c *clients.Client) { held = c.DescribeUnfinishedTxn() })
 		w.Run(w.Now.Plus(time.Second))
 		if !strings.Contains(held, "Prepare") {
 			t.Errorf("no transaction waits for the partition: %s", held)

@@ -63,7 +63,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 		}
 		v := w.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
 		if plan.Compacted {
-			w.CompactedRight(p, v, r.Node)
+			w.CheckCompactedReplica(p, v, r.Node)
 		}
 		all, ok := w.readAll(p, v, r.Node)
 		switch {
@@ -75,7 +75,7 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 			w.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d", p.Topic, p.Number, from, r.Node)
 		}
 	}
-	for offset, value := range w.At[p] {
+	for offset, value := range w.Observed[p] {
 		if offset >= start && !plan.Compacted {
 			*final = append(*final, history.ConsumedRecord{Partition: p.History(), Offset: offset, Value: value})
 		}
@@ -96,8 +96,8 @@ func (w *scene) readAll(p clients.Partition, v *replica.View, n metadata.NodeID)
 		}
 		for _, c := range chunks {
 			all = append(all, c...)
-			f := &clients.Fetched{End: v.HighWatermark, Next: offset}
-			reader.Read(p, offset, c, f)
+			f := &clients.FetchResult{HighWatermark: v.HighWatermark, Next: offset}
+			reader.RecordBatches(p, offset, c, f)
 			offset = f.Next
 		}
 	}

@@ -19,7 +19,7 @@ const autoTopics = "auto"
 // them, that of the groups too, wherever somebody answers.
 func impatient(c *clients.Client) {
 	w := c.World
-	for n := 0; !w.Quiet; n++ {
+	for n := 0; !w.Stopping; n++ {
 		c.Send(c.RandomNode(), asksFor(fmt.Sprintf("%s%d", autoTopics, w.RandIntN(3))))
 		r := kmsg.NewPtrFindCoordinatorRequest()
 		r.Version, r.CoordinatorKey = 3, clients.GroupName
@@ -28,7 +28,7 @@ func impatient(c *clients.Client) {
 			c.Wait(w.RandDuration(40 * time.Millisecond))
 			continue
 		}
-		c.SleepUpTo(10 * w.Think())
+		c.SleepUpTo(10 * w.ThinkTime())
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // main topic.
 func RunAdmin(c *Client) {
 	w := c.World
-	for !w.Quiet {
+	for !w.Stopping {
 		switch w.RandIntN(7) {
 		case 0:
 			c.createTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
@@ -26,7 +26,7 @@ func RunAdmin(c *Client) {
 		default:
 			c.produceToSideTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		}
-		c.SleepUpTo(6 * w.Think())
+		c.SleepUpTo(6 * w.ThinkTime())
 	}
 }
 
@@ -55,10 +55,10 @@ func (c *Client) produceToSideTopic(name string) {
 	if !c.RefreshMetadata() || c.TopicIDs[name] == [16]byte{} {
 		return
 	}
-	p := c.Pack(Partition{name, 0}, false)
+	p := c.NewBatch(Partition{name, 0}, false)
 	acks := int16(c.World.RandIntN(3) - 1)
-	if c.shipWith(p, acks) && acks != 0 {
-		c.Outcome(p)
+	if c.sendBatchWithAcks(p, acks) && acks != 0 {
+		c.AwaitProduce(p)
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *Client) querySideTopic(p Partition) {
 func (c *Client) produceDuringDeletion(p Partition) {
 	w := c.World
 	for range 20 {
-		c.shipWith(c.Pack(p, false), 0)
+		c.sendBatchWithAcks(c.NewBatch(p, false), 0)
 		c.Wait(w.RandDuration(2 * time.Millisecond))
 	}
 }
@@ -115,7 +115,7 @@ func (c *Client) deleteRecords(p Partition) {
 	if !ok {
 		return
 	}
-	to := int64(len(w.At[p])) // approximates the end offset
+	to := int64(len(w.Observed[p])) // approximates the end offset
 	to = max(to-int64(w.RandIntN(60))-20, 0)
 	if to == 0 {
 		return

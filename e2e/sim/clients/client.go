@@ -73,8 +73,8 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 		return k
 	}
 	closed := make(chan struct{})
-	c.World.connected++
-	k := &connection{to: p, closed: closed, state: &server.Connection{ID: c.World.connected, Closed: closed, Values: map[string]any{}}}
+	c.World.connectionCount++
+	k := &connection{to: p, closed: closed, state: &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}}}
 	c.conns[n] = k
 	c.World.connections = append(c.World.connections, k)
 	return k
@@ -168,7 +168,7 @@ func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q 
 			if isClosed(k.closed) || isClosed(q.done) {
 				return
 			}
-			if w.Permille(w.Deaf) {
+			if w.Permille(w.ResponseLossPermille) {
 				k.close()
 				return
 			}

@@ -11,37 +11,37 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Fetched is what a fetch brought of a partition.
-type Fetched struct {
-	code  int16
-	start int64
-	End   int64 // the high watermark
-	Next  int64 // behind the last batch
-	epoch int32 // of the last batch
-	any   bool
-	near  metadata.NodeID // another replica to read from, -1 for none
+// FetchResult summarizes a Fetch response for one partition.
+type FetchResult struct {
+	code             int16
+	logStart         int64
+	HighWatermark    int64
+	Next             int64 // offset after the last batch
+	epoch            int32 // leader epoch of the last batch
+	hasRecords       bool
+	preferredReplica metadata.NodeID // -1 if not redirected
 }
 
-// fetching is what a fetch is to bring.
-type fetching struct {
-	offset int64
-	epoch  int32 // the leader's, as far as the client knows; -1 for any
-	last   int32 // epoch of the record before the offset, to be held against the log; -1 for none
-	rack   string
-	wait   time.Duration
+// fetchParams holds the parameters of a Fetch request.
+type fetchParams struct {
+	offset           int64
+	epoch            int32 // current leader epoch; -1 disables fencing
+	lastFetchedEpoch int32 // for divergence detection; -1 disables it
+	rack             string
+	wait             time.Duration
 }
 
-// fetch reads a partition from an offset on at its leader; what it reads is noted.
-func (c *Client) fetch(p Partition, offset int64, upper time.Duration) (Fetched, bool) {
+// fetch reads from the partition leader and records the result.
+func (c *Client) fetch(p Partition, offset int64, maxWait time.Duration) (FetchResult, bool) {
 	leader, ok := c.findLeader(p)
 	if !ok {
-		return Fetched{}, false
+		return FetchResult{}, false
 	}
-	return c.fetchFrom(leader, p, fetching{offset: offset, epoch: -1, last: -1, wait: upper})
+	return c.fetchFrom(leader, p, fetchParams{offset: offset, epoch: -1, lastFetchedEpoch: -1, wait: maxWait})
 }
 
-// fetchFrom reads a partition on a node, in any version.
-func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetching) (Fetched, bool) {
+// fetchFrom reads a partition from node n using a random Fetch version.
+func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (FetchResult, bool) {
 	offset := f.offset
 	r := kmsg.NewPtrFetchRequest()
 	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
@@ -50,41 +50,41 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetching) (Fetched,
 	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.Number, offset, 8<<10, f.epoch
-	part.LastFetchedEpoch = f.last
+	part.LastFetchedEpoch = f.lastFetchedEpoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	resp, err := c.Request(n, r)
 	if err != nil {
 		delete(c.Leaders, p)
-		return Fetched{}, false
+		return FetchResult{}, false
 	}
 	a := resp.(*kmsg.FetchResponse)
 	if a.ErrorCode != 0 || len(a.Topics) == 0 {
-		return Fetched{}, false
+		return FetchResult{}, false
 	}
 	got := a.Topics[0].Partitions[0]
-	out := Fetched{code: got.ErrorCode, start: got.LogStartOffset, End: got.HighWatermark, Next: offset, epoch: -1, near: metadata.NodeID(got.PreferredReadReplica)}
+	out := FetchResult{code: got.ErrorCode, logStart: got.LogStartOffset, HighWatermark: got.HighWatermark, Next: offset, epoch: -1, preferredReplica: metadata.NodeID(got.PreferredReadReplica)}
 	if d := got.DivergingEpoch; d.Epoch >= 0 {
-		c.World.ReportViolation(world.NoDataLoss, "%s-%d is said to part at epoch %d, offset %d from what a reader at offset %d has of epoch %d", p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.last)
+		c.World.ReportViolation(world.NoDataLoss, "%s-%d: divergence at epoch %d, offset %d reported to a consumer at offset %d, epoch %d", p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.lastFetchedEpoch)
 	}
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
 		return out, true
 	}
-	c.Read(p, offset, got.RecordBatches, &out)
+	c.RecordBatches(p, offset, got.RecordBatches, &out)
 	return out, true
 }
 
-// Read notes the records of a fetch from an offset on.
-func (c *Client) Read(p Partition, offset int64, b []byte, f *Fetched) {
+// RecordBatches validates and records the fetched records from offset onward, and updates f.
+func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResult) {
 	for len(b) > 0 {
-		one, rest, ok := batch.Next(b)
+		current, rest, ok := batch.Next(b)
 		if !ok {
 			return
 		}
-		records, err := one.Records()
+		records, err := current.Records()
 		if err != nil {
-			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, one.BaseOffset(), err)
+			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, current.BaseOffset(), err)
 			return
 		}
 		for _, r := range records {
@@ -92,22 +92,22 @@ func (c *Client) Read(p Partition, offset int64, b []byte, f *Fetched) {
 				continue
 			}
 			if r.Offset > f.Next && !c.World.compacts(p.Topic) {
-				c.World.ReportViolation(world.NoDataLoss, "%s-%d: a reader at offset %d is given %d, and nothing of what lies between", p.Topic, p.Number, f.Next, r.Offset)
+				c.World.ReportViolation(world.NoDataLoss, "%s-%d: offset gap: expected %d, got %d", p.Topic, p.Number, f.Next, r.Offset)
 			}
-			if r.Offset >= f.End {
-				c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: offset %d was given out, the high watermark is %d", p.Topic, p.Number, r.Offset, f.End)
+			if r.Offset >= f.HighWatermark {
+				c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: fetch returned offset %d, but the high watermark is %d", p.Topic, p.Number, r.Offset, f.HighWatermark)
 			}
 			if c.World.compacts(p.Topic) {
-				c.World.sawKeyed(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
+				c.World.observeKeyedRecord(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
 			} else {
-				c.World.saw(p, r.Offset, valueOf(r.Value), "was read")
+				c.World.observeRecord(p, r.Offset, valueOf(r.Value), "was read")
 			}
-			f.Next, f.any = r.Offset+1, true
+			f.Next, f.hasRecords = r.Offset+1, true
 		}
-		if one.NextOffset() > f.Next && !c.World.compacts(p.Topic) {
-			c.World.ReportViolation(world.NoDataLoss, "%s-%d: a reader at offset %d is given a batch up to %d that has no records for it", p.Topic, p.Number, f.Next, one.NextOffset())
+		if current.NextOffset() > f.Next && !c.World.compacts(p.Topic) {
+			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)", p.Topic, p.Number, f.Next, current.NextOffset())
 		}
-		f.Next, f.epoch = max(f.Next, one.NextOffset()), one.LeaderEpoch()
+		f.Next, f.epoch = max(f.Next, current.NextOffset()), current.LeaderEpoch()
 		b = rest
 	}
 }
@@ -122,8 +122,8 @@ func valueOf(v []byte) string {
 	return string(v)
 }
 
-// offsetOf asks for the offset that a timestamp stands for.
-func (c *Client) offsetOf(p Partition, timestamp int64) (int64, bool) {
+// listOffset sends ListOffsets for a timestamp (-1 for latest, -2 for earliest).
+func (c *Client) listOffset(p Partition, timestamp int64) (int64, bool) {
 	leader, ok := c.findLeader(p)
 	if !ok {
 		return 0, false
@@ -148,27 +148,27 @@ func (c *Client) offsetOf(p Partition, timestamp int64) (int64, bool) {
 	return got.Offset, got.ErrorCode == 0
 }
 
-// Consumer reads the main topic to its end, over and over.
-func Consumer(c *Client) {
+// RunConsumer fetches from random partitions and occasionally rewinds.
+func RunConsumer(c *Client) {
 	w := c.World
 	position := map[Partition]int64{}
-	for !w.Quiet {
+	for !w.Stopping {
 		p := w.aPartition()
 		f, ok := c.fetch(p, position[p], w.RandDuration(time.Second))
 		switch {
 		case ok && f.code == 0:
 			position[p] = f.Next
 		case ok && f.code == kerr.OffsetOutOfRange.Code:
-			if at, ok := c.offsetOf(p, -2); ok {
+			if at, ok := c.listOffset(p, -2); ok {
 				position[p] = at
 			}
 		}
 		if w.OneIn(30) {
-			position[p] = 0 // begins anew
+			position[p] = 0 // rewind
 		}
 		if w.OneIn(10) {
-			c.offsetOf(p, w.Now.Time().Add(-w.RandDuration(time.Minute)).UnixMilli())
+			c.listOffset(p, w.Now.Time().Add(-w.RandDuration(time.Minute)).UnixMilli())
 		}
-		c.SleepUpTo(c.World.Think())
+		c.SleepUpTo(c.World.ThinkTime())
 	}
 }

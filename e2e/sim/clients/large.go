@@ -8,37 +8,36 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// LargeTopic takes batches of more bytes than an entry of a log does.
+// LargeTopic is configured to allow batches larger than the maximum log entry.
 const LargeTopic = "large"
 
-// LargeProducer writes batches of about the sizes at which something changes: what a message
-// between nodes holds, what entries that hold several requests hold, what an entry may hold at
-// most. What is too large is refused; nobody else notices.
-func LargeProducer(c *Client) {
+// RunLargeProducer writes batches near the size limits for peer messages, merged entries and single
+// entries. Oversized batches must be rejected without affecting other clients.
+func RunLargeProducer(c *Client) {
 	w := c.World
-	for n := 0; !w.Quiet; n++ {
+	for n := 0; !w.Stopping; n++ {
 		size := []int{4 << 10, 64 << 10, 1 << 20, 1 << 20}[w.RandIntN(4)]
 		if n == 1 {
-			size = storage.MaxEntryBytes // once in a world: it takes its time to be made
+			size = storage.MaxEntryBytes // only once per run, because it is expensive to build
 		}
 		size += 64 - w.RandIntN(128)
-		p := &sending{at: Partition{LargeTopic, 0}, batch: batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}})}
-		if c.Ship(p) {
-			o := c.largeOutcome(p)
+		p := &pendingBatch{partition: Partition{LargeTopic, 0}, batch: batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}})}
+		if c.SendBatch(p) {
+			o := c.awaitLargeProduce(p)
 			w.Tracef(w.Clients, "a batch of %d bytes: %+v", len(p.batch), o)
-			if o.Noted == nil && o.Code == 0 && size > storage.MaxEntryBytes {
-				w.ReportViolation(world.NoDataLoss, "a batch of %d bytes was acknowledged, an entry takes %d", size, storage.MaxEntryBytes)
+			if o.Err == nil && o.Code == 0 && size > storage.MaxEntryBytes {
+				w.ReportViolation(world.NoDataLoss, "batch of %d bytes was acknowledged, but the maximum entry size is %d", size, storage.MaxEntryBytes)
 			}
 		}
-		c.SleepUpTo(10 * w.Think())
+		c.SleepUpTo(10 * w.ThinkTime())
 	}
 }
 
-// largeOutcome is outcome for what may be too large.
-func (c *Client) largeOutcome(p *sending) outcome {
-	o := c.told(p)
-	if o.Noted == nil && o.Code != kerr.MessageTooLarge.Code {
-		c.mustInvite(o.Code)
+// awaitLargeProduce is like AwaitProduce but also allows MESSAGE_TOO_LARGE.
+func (c *Client) awaitLargeProduce(p *pendingBatch) produceResult {
+	o := c.awaitProduceUnchecked(p)
+	if o.Err == nil && o.Code != kerr.MessageTooLarge.Code {
+		c.checkProduceError(o.Code)
 	}
 	return o
 }

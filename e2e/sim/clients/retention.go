@@ -8,7 +8,7 @@ import (
 )
 
 // OnClockSkew implements world.Observer by tracking the maximum absolute skew.
-func (w *Load) OnClockSkew(skew time.Duration) { w.strayed = max(w.strayed, skew, -skew) }
+func (w *Load) OnClockSkew(skew time.Duration) { w.maxClockSkew = max(w.maxClockSkew, skew, -skew) }
 
 // recordSendTime records a record's send time if its topic has time-based retention.
 func (w *Load) recordSendTime(p Partition, offset int64, sent time.Time) {
@@ -43,10 +43,10 @@ func (w *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 	at, retention := Partition{part.Topic, part.Index}, w.retention(part.Topic)
 	for offset := from; offset < v.LogStart && retention > 0; offset++ {
 		sent, known := w.sent[at][offset]
-		if age := w.Now.Time().Sub(sent); known && age < retention-w.strayed {
+		if age := w.Now.Time().Sub(sent); known && age < retention-w.maxClockSkew {
 			w.ReportViolation(world.NoDataLoss, "%s-%d starts at %d on %s: offset %d was deleted at age %s, but retention.ms is %s "+
 				"and maximum clock skew is %s", at.Topic, at.Number,
-				v.LogStart, p.Name(), offset, age, retention, w.strayed)
+				v.LogStart, p.Name(), offset, age, retention, w.maxClockSkew)
 			return
 		}
 		delete(w.sent[at], offset)

@@ -44,7 +44,7 @@ func (t *transactor) strays(r kmsg.Request) {
 
 // comesLate has a request reach a machine by a connection of its own. Nobody hears the answer.
 func (w *Load) comesLate(name string, n metadata.NodeID, r kmsg.Request) {
-	if w.Quiet {
+	if w.Stopping {
 		return
 	}
 	if q := w.NewClient(name).Send(n, r); q.conn != nil {
@@ -56,10 +56,10 @@ func (w *Load) comesLate(name string, n metadata.NodeID, r kmsg.Request) {
 // question until after what follows from it, if there is an ambush. One that is cut off still talks
 // to clients.
 func (w *Load) ambushed(n metadata.NodeID) {
-	if w.Ambushes == 0 || w.Healed || !w.OneIn(3) {
+	if w.PendingTxnCrashes == 0 || w.Healed || !w.OneIn(3) {
 		return
 	}
-	w.Ambushes--
+	w.PendingTxnCrashes--
 	cut, away := w.OneIn(3), w.RandDuration(6*time.Second)
 	w.After(w.RandDuration(6*time.Millisecond), func() {
 		m := w.Machines[n]

@@ -50,11 +50,11 @@ func StaticSubscriber(c *Client) { subscribe(c, true) }
 
 func subscribe(c *Client, static bool) {
 	w := c.World
-	for life := 0; !w.Quiet; life++ {
+	for life := 0; !w.Stopping; life++ {
 		s := newSubscriber(c, life, static)
-		for rounds := 20 + w.RandIntN(100); rounds > 0 && !w.Quiet; rounds-- {
+		for rounds := 20 + w.RandIntN(100); rounds > 0 && !w.Stopping; rounds-- {
 			s.round()
-			c.SleepUpTo(min(w.Think(), sessionFor/2))
+			c.SleepUpTo(min(w.ThinkTime(), sessionTimeout/2))
 			if w.OneIn(60) {
 				s.dawdle()
 			}
@@ -70,7 +70,7 @@ func subscribe(c *Client, static bool) {
 // dawdle is what a member does whose process stands still: it goes on with what it was at before it
 // hears that it is a member no more.
 func (s *subscriber) dawdle() {
-	s.SleepUpTo(3 * sessionFor)
+	s.SleepUpTo(3 * sessionTimeout)
 	for _, n := range s.reads() {
 		s.commit(n)
 	}
@@ -105,7 +105,7 @@ func (s *subscriber) reads() []int32 { return slices.Sorted(maps.Keys(s.at)) }
 // drop has the member read nothing any more.
 func (s *subscriber) drop() {
 	for n := range s.World.feeds {
-		s.World.gaveUp(int32(n), s.id)
+		s.World.recordRevocation(int32(n), s.id)
 	}
 	clear(s.at)
 	clear(s.lost)
@@ -132,7 +132,7 @@ func (s *subscriber) ask(r kmsg.Request) (kmsg.Response, bool) {
 // it is a static member.
 func (s *subscriber) unheard() {
 	if s.coordinator = -1; s.instance == nil {
-		s.World.hasUntil(s.id, s.World.Now.Plus(lostAfter))
+		s.World.limitOwnership(s.id, s.World.Now.Plus(disconnectedTimeout))
 	}
 }
 
@@ -147,8 +147,8 @@ func (s *subscriber) round() {
 	if s.at[n] < 0 && !s.resume(n) {
 		return
 	}
-	if f, ok := s.fetch(Partition{feedTopic, n}, s.at[n], 300*time.Millisecond); ok && f.code == 0 && f.any {
-		s.World.wasGiven(n, s.id, s.at[n], f.Next)
+	if f, ok := s.fetch(Partition{feedTopic, n}, s.at[n], 300*time.Millisecond); ok && f.code == 0 && f.hasRecords {
+		s.World.recordConsumedRange(n, s.id, s.at[n], f.Next)
 		s.at[n] = f.Next
 	}
 	if s.World.OneIn(3) {
@@ -164,7 +164,7 @@ func (s *subscriber) beat() *kmsg.ConsumerGroupHeartbeatRequest {
 		return r
 	}
 	if s.full || s.epoch == groupmember.JoinEpoch {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalancesFor.Milliseconds()), []string{feedTopic}
+		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{feedTopic}
 	}
 	if s.full || s.epoch == groupmember.JoinEpoch || len(s.lost) > 0 {
 		has := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.TopicIDs[feedTopic], Partitions: s.reads()}
@@ -181,7 +181,7 @@ func (s *subscriber) heartbeat() {
 		return
 	}
 	for n := range s.lost {
-		s.World.gaveUp(n, s.id)
+		s.World.recordRevocation(n, s.id)
 	}
 	r, asked := s.beat(), s.World.Now
 	s.full = true
@@ -226,12 +226,12 @@ func (s *subscriber) told(a *kmsg.ConsumerGroupHeartbeatResponse, asked world.In
 		}
 	}
 	for _, n := range slices.Sorted(maps.Keys(has)) {
-		s.World.owns(n, s.id, asked)
+		s.World.recordOwnership(n, s.id, asked)
 	}
 	for _, n := range s.reads() {
 		if _, keeps := has[n]; !keeps {
 			s.lost[n] = true
-			s.World.hasUntil(s.id, s.unanswered.Plus(rebalancesFor))
+			s.World.limitOwnership(s.id, s.unanswered.Plus(rebalanceTimeout))
 			s.commit(n)
 		}
 	}
@@ -263,7 +263,7 @@ func (s *subscriber) resume(n int32) bool {
 		return false
 	}
 	s.at[n] = max(0, got.Topics[0].Partitions[0].Offset)
-	s.World.begins(n, s.id, s.at[n], asked)
+	s.World.checkFetchedOffset(n, s.id, s.at[n], asked)
 	return true
 }
 
@@ -283,6 +283,6 @@ func (s *subscriber) commit(n int32) {
 	r.Topics = append(r.Topics, t)
 	asked := s.World.Now
 	if resp, ok := s.ask(r); ok && resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
-		s.World.counted(n, s.id, offset, asked)
+		s.World.checkOffsetCommit(n, s.id, offset, asked)
 	}
 }

@@ -77,7 +77,7 @@ func (w *Load) Partitions(wanted ...func(TopicPlan) bool) (all []Partition) {
 
 // Begin creates the topics, once the cluster serves.
 func (w *Load) Begin(c *Client) {
-	for !w.Quiet {
+	for !w.Stopping {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis = 7, 5000
 		for _, plan := range w.Topics() {
@@ -85,7 +85,7 @@ func (w *Load) Begin(c *Client) {
 		}
 		c.Request(c.RandomNode(), r)
 		if c.RefreshMetadata() && w.allThere(c) {
-			w.Topic = true
+			w.TopicsCreated = true
 			w.Tracef(w.Clients, "the topics are there")
 			return
 		}

@@ -55,23 +55,23 @@ func Transact(c *Client) { transact(c, false) }
 func transact(c *Client, rushes bool) {
 	t := &transactor{Client: c, position: make(map[Partition]int64)}
 	w := c.World
-	if w.OneIn(worn) {
-		t.wearOut()
+	if w.OneIn(exhaustEpochsOneIn) {
+		t.exhaustEpochs()
 	}
-	for !w.Quiet {
+	for !w.Stopping {
 		t.implicit, t.rushes = w.OneIn(2), rushes
 		t.life++
-		if t.begin() && t.resume() {
-			for t.transaction() && !w.Quiet {
-				t.pause()
+		if t.begin() && t.fetchGroupOffset() {
+			for t.transaction() && !w.Stopping {
+				t.waitForNextTxn()
 			}
 		}
-		t.SleepUpTo(w.Think())
-		if w.OneIn(6) && !w.Quiet {
+		t.SleepUpTo(w.ThinkTime())
+		if w.OneIn(6) && !w.Stopping {
 			t.SleepUpTo(2 * transactionTimeout) // its last transaction is ended for it
 		}
-		if w.OneIn(successors) {
-			t = t.succeeded(c.name)
+		if w.OneIn(abandonIDOneIn) {
+			t = t.newSuccessor(c.name)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (t *transactor) begin() bool {
 	if !t.find() {
 		return false
 	}
-	resp, err := t.ask(t.coordinator, t.initialisation())
+	resp, err := t.ask(t.coordinator, t.newInitProducerIDRequest())
 	if err != nil {
 		return false
 	}
@@ -101,10 +101,10 @@ func (t *transactor) renew(as identity) {
 		t.identity, t.next = as, make(map[Partition]int32)
 	}
 	w, me := t.World, fmt.Sprintf("%s in its life %d", t.name, t.life)
-	if other, known := w.named[as]; known && other != me {
+	if other, known := w.identityOwners[as]; known && other != me {
 		w.ReportViolation(world.AtomicTransactions, "producer id %d and epoch %d are given to %s, and were to %s", as.id, as.epoch, me, other)
 	}
-	w.named[as] = me
+	w.identityOwners[as] = me
 }
 
 // find asks who coordinates its transactions.
@@ -178,7 +178,7 @@ func (t *transactor) transaction() bool {
 	if w.OneIn(8) && !t.writeAside() {
 		return false
 	}
-	if !t.writeAll(work.Records) {
+	if !t.writeAllPartitions(work.Records) {
 		return false
 	}
 	for k := range 1 + w.RandIntN(4) {
@@ -197,12 +197,12 @@ func (t *transactor) transaction() bool {
 		t.leave(work.Records)
 	}
 	if commit {
-		w.decides(work)
+		w.recordCommitRequested(work)
 	}
 	ended, alive := t.end(commit)
 	w.transactions[number].Outcome = ended
 	if ended == history.TxnCommitted {
-		t.at, w.moved[work.Producer] = work.To, began
+		t.at, w.lastCommitBegan[work.Producer] = work.To, began
 	}
 	return alive && !t.stale
 }

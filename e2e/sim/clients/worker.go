@@ -52,11 +52,11 @@ type worker struct {
 // Worker does tasks of an application, gives up those that it is told to, and now and then leaves,
 // or vanishes.
 func Worker(c *Client) {
-	for life := 0; !c.World.Quiet; life++ {
+	for life := 0; !c.World.Stopping; life++ {
 		w := &worker{Client: c, id: fmt.Sprintf("%s-%d", c.name, life), does: make(map[int32]bool)}
-		for rounds := 10 + c.World.RandIntN(60); rounds > 0 && !c.World.Quiet; rounds-- {
+		for rounds := 10 + c.World.RandIntN(60); rounds > 0 && !c.World.Stopping; rounds-- {
 			w.heartbeat()
-			c.SleepUpTo(c.World.Think())
+			c.SleepUpTo(c.World.ThinkTime())
 		}
 		if w.epoch > 0 && c.World.OneIn(2) {
 			w.epoch = -1
@@ -70,7 +70,7 @@ func Worker(c *Client) {
 func (k *worker) heartbeat() {
 	if k.coordinator == 0 {
 		m := member{Client: k.Client, group: application}
-		if !m.find() {
+		if !m.findCoordinator() {
 			return
 		}
 		k.coordinator = m.coordinator
@@ -82,8 +82,8 @@ func (k *worker) heartbeat() {
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{workTopic}}}}
 	}
 	if k.epoch <= 0 || k.full {
-		for n := range k.World.work {
-			if at := &k.World.work[n]; at.by == k.id && !k.does[int32(n)] {
+		for n := range k.World.taskOwners {
+			if at := &k.World.taskOwners[n]; at.by == k.id && !k.does[int32(n)] {
 				at.over = true
 			}
 		}
@@ -136,7 +136,7 @@ func (k *worker) told(asked world.Instant, a *kmsg.StreamsGroupHeartbeatResponse
 		if !k.does[n] {
 			continue
 		}
-		at := &k.World.work[n]
+		at := &k.World.taskOwners[n]
 		if at.by != k.id && at.by != "" && !at.over && k.World.Now < at.heard.Plus(unheard) {
 			k.World.ReportViolation(world.ExclusiveOwnership, "%s is to do task %d of the application, which %s does", k.id, n, at.by)
 		}
@@ -146,7 +146,7 @@ func (k *worker) told(asked world.Instant, a *kmsg.StreamsGroupHeartbeatResponse
 
 // Worked sees that each task is done by somebody, once everything is at rest.
 func (w *Load) Worked() {
-	if !w.Topic || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Name == workTopic }) {
+	if !w.TopicsCreated || !slices.ContainsFunc(w.plans, func(t TopicPlan) bool { return t.Name == workTopic }) {
 		return
 	}
 	done := 0
@@ -159,10 +159,10 @@ func (w *Load) Worked() {
 			}
 		})
 	})
-	for deadline := w.Now.Plus(Resting); done < tasks && !w.Stopped && w.Now < deadline; {
+	for deadline := w.Now.Plus(ConvergenceTimeout); done < tasks && !w.Stopped && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if done < tasks {
-		w.ReportViolation(world.Converges, "the last worker of the application does %d of %d tasks %s after everything is healed", done, tasks, Resting)
+		w.ReportViolation(world.Converges, "the last worker of the application does %d of %d tasks %s after everything is healed", done, tasks, ConvergenceTimeout)
 	}
 }

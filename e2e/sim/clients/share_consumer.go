@@ -11,35 +11,35 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// sharer is a member of the share group.
-type sharer struct {
+// shareConsumer is a member of the share group.
+type shareConsumer struct {
 	*Client
 	id          string
-	epoch       int32 // of the member
+	epoch       int32 // member epoch
 	coordinator metadata.NodeID
-	reads       map[metadata.TopicID][]int32
-	session     map[metadata.NodeID]int32 // the next epoch there
-	diligent    bool                      // it does all that it is given
+	assignment  map[metadata.TopicID][]int32
+	session     map[metadata.NodeID]int32 // next share session epoch per node
+	acceptAll   bool                      // never release or reject records
 }
 
-// Sharer takes jobs, and says of each what became of it: most are done, some are released or
-// rejected, and now and then it is gone before it has said anything.
-func Sharer(c *Client) {
-	for life := 0; !c.World.Quiet; life++ {
-		s := &sharer{Client: c, id: fmt.Sprintf("%s-%d", c.name, life), session: make(map[metadata.NodeID]int32)}
-		for rounds := 5 + c.World.RandIntN(40); rounds > 0 && !c.World.Quiet; rounds-- {
-			if c.World.jobs.open && s.heartbeat() {
-				s.round()
+// RunShareConsumer acquires records and accepts, releases or rejects them. It periodically
+// restarts, sometimes without leaving the group.
+func RunShareConsumer(c *Client) {
+	for incarnation := 0; !c.World.Stopping; incarnation++ {
+		s := &shareConsumer{Client: c, id: fmt.Sprintf("%s-%d", c.name, incarnation), session: make(map[metadata.NodeID]int32)}
+		for rounds := 5 + c.World.RandIntN(40); rounds > 0 && !c.World.Stopping; rounds-- {
+			if c.World.jobs.configured && s.heartbeat() {
+				s.poll()
 			}
-			c.SleepUpTo(c.World.Think())
+			c.SleepUpTo(c.World.ThinkTime())
 		}
 		s.leave(c.World.OneIn(2))
 	}
 }
 
-// leave ends a life in order, or in silence.
-func (s *sharer) leave(order bool) {
-	if s.epoch > 0 && order {
+// leave closes all connections, after leaving the group if graceful is set.
+func (s *shareConsumer) leave(graceful bool) {
+	if s.epoch > 0 && graceful {
 		s.epoch = -1
 		s.heartbeat()
 	}
@@ -48,11 +48,11 @@ func (s *sharer) leave(order bool) {
 	}
 }
 
-// heartbeat keeps the member in its group; false if it has nothing to read.
-func (s *sharer) heartbeat() bool {
+// heartbeat maintains group membership and reports whether the member has an assignment.
+func (s *shareConsumer) heartbeat() bool {
 	if s.coordinator == 0 {
 		m := member{Client: s.Client, group: shareGroup}
-		if !m.find() {
+		if !m.findCoordinator() {
 			return false
 		}
 		s.coordinator = m.coordinator
@@ -69,42 +69,42 @@ func (s *sharer) heartbeat() bool {
 	}
 	a := resp.(*kmsg.ShareGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
-		s.coordinator, s.epoch, s.reads = 0, 0, nil
+		s.coordinator, s.epoch, s.assignment = 0, 0, nil
 		return false
 	}
 	if s.epoch = a.MemberEpoch; a.Assignment != nil {
-		s.reads = make(map[metadata.TopicID][]int32)
+		s.assignment = make(map[metadata.TopicID][]int32)
 		for _, t := range a.Assignment.TopicPartitions {
-			s.reads[t.TopicID] = t.Partitions
+			s.assignment[t.TopicID] = t.Partitions
 		}
 	}
-	return len(s.reads) > 0
+	return len(s.assignment) > 0
 }
 
-// round takes jobs of one partition, and reports on them.
-func (s *sharer) round() {
-	all := s.reads[s.TopicIDs[jobsTopic]]
+// poll acquires records from a random assigned partition and acknowledges them.
+func (s *shareConsumer) poll() {
+	all := s.assignment[s.TopicIDs[jobsTopic]]
 	if len(all) == 0 {
 		s.RefreshMetadata()
 		return
 	}
 	p := Partition{jobsTopic, all[s.World.RandIntN(len(all))]}
-	upper := 1 + s.World.RandIntN(6)
-	if s.diligent {
-		upper = 1000
+	maxRecords := 1 + s.World.RandIntN(6)
+	if s.acceptAll {
+		maxRecords = 1000
 	}
-	if got := s.fetch(p, upper); len(got) > 0 {
-		if !s.diligent {
-			s.SleepUpTo(s.World.Think())
+	if got := s.fetch(p, maxRecords); len(got) > 0 {
+		if !s.acceptAll {
+			s.SleepUpTo(s.World.ThinkTime())
 		}
 		for n := range int32(jobsPartitions) {
-			s.report(Partition{jobsTopic, n}, got)
+			s.acknowledge(Partition{jobsTopic, n}, got)
 		}
 	}
 }
 
-// fetch takes up to so many jobs of a partition, in a session of their own.
-func (s *sharer) fetch(p Partition, upper int) (got []taken) {
+// fetch acquires records from a partition using the leader's share session.
+func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	leader, ok := s.findLeader(p)
 	if !ok {
 		return nil
@@ -112,17 +112,17 @@ func (s *sharer) fetch(p Partition, upper int) (got []taken) {
 	r := kmsg.NewPtrShareFetchRequest()
 	r.Version, r.GroupID, r.MemberID = 2, kmsg.StringPtr(shareGroup), &s.id
 	r.ShareSessionEpoch, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = s.session[leader], 300, 1, 1<<20
-	r.MaxRecords, r.BatchSize, r.ShareAcquireMode = int32(upper), int32(upper), int8(s.World.RandIntN(2))
+	r.MaxRecords, r.BatchSize, r.ShareAcquireMode = int32(maxRecords), int32(maxRecords), int8(s.World.RandIntN(2))
 	t := kmsg.NewShareFetchRequestTopic()
 	t.TopicID = s.TopicIDs[p.Topic]
 	part := kmsg.NewShareFetchRequestTopicPartition()
 	part.Partition = p.Number
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	books := &s.World.jobs.asked
-	this := books.begin(s.World.Now)
+	unresolved := &s.World.jobs.unresolved
+	attempt := unresolved.begin(s.World.Now)
 	resp, err := s.Request(leader, r)
-	if this.over = s.World.Now; err != nil {
+	if attempt.completedAt = s.World.Now; err != nil {
 		delete(s.Leaders, p)
 		s.session[leader] = 0
 		return nil
@@ -132,26 +132,26 @@ func (s *sharer) fetch(p Partition, upper int) (got []taken) {
 		s.session[leader] = 0
 		return nil
 	}
-	whole := true
+	complete := true
 	for _, t := range a.Topics {
 		for _, part := range t.Partitions {
 			at := Partition{jobsTopic, part.Partition}
 			if part.ErrorCode != 0 {
 				delete(s.Leaders, at)
-				whole = false
+				complete = false
 				continue
 			}
-			got = append(got, s.taken(at, this.asked, part)...)
+			got = append(got, s.recordDeliveries(at, attempt.sentAt, part)...)
 		}
 	}
-	if whole {
-		books.told(this)
+	if complete {
+		unresolved.resolve(attempt)
 	}
 	return got
 }
 
-// taken notes what the member was given.
-func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchResponseTopicPartition) (got []taken) {
+// recordDeliveries validates and returns the acquired records in a response.
+func (s *shareConsumer) recordDeliveries(p Partition, sentAt world.Instant, part kmsg.ShareFetchResponseTopicPartition) (got []delivery) {
 	for b, rest, ok := batch.Next(part.Records); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
@@ -161,9 +161,9 @@ func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchRes
 		for _, r := range records {
 			for _, a := range part.AcquiredRecords {
 				if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
-					t := taken{by: s.id, at: p, offset: r.Offset, asked: asked, got: s.World.Now, count: a.DeliveryCount}
-					s.World.jobs.counts(s.World, t, world.FromUnixMilli(r.Timestamp))
-					s.World.jobs.took(s.World, t, string(r.Value))
+					t := delivery{memberID: s.id, partition: p, offset: r.Offset, sentAt: sentAt, receivedAt: s.World.Now, count: a.DeliveryCount}
+					s.World.jobs.checkDeliveryCount(s.World, t, world.FromUnixMilli(r.Timestamp))
+					s.World.jobs.checkDelivery(s.World, t, string(r.Value))
 					got = append(got, t)
 				}
 			}
@@ -172,10 +172,10 @@ func (s *sharer) taken(p Partition, asked world.Instant, part kmsg.ShareFetchRes
 	return got
 }
 
-// verdict is what becomes of a job.
-func (s *sharer) verdict() sharedelivery.Verdict {
+// randomAckType selects Accept, Release or Reject.
+func (s *shareConsumer) randomAckType() sharedelivery.Verdict {
 	switch n := s.World.RandIntN(8); {
-	case s.diligent || n > 1:
+	case s.acceptAll || n > 1:
 		return sharedelivery.Accept
 	case n == 1:
 		return sharedelivery.Release
@@ -183,8 +183,8 @@ func (s *sharer) verdict() sharedelivery.Verdict {
 	return sharedelivery.Reject
 }
 
-// report says what became of each job, all in one request to a leader.
-func (s *sharer) report(p Partition, all []taken) {
+// acknowledge acknowledges the deliveries of partition p in one request.
+func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 	leader, ok := s.findLeader(p)
 	if !ok || s.session[leader] == 0 {
 		return
@@ -195,35 +195,35 @@ func (s *sharer) report(p Partition, all []taken) {
 	t.TopicID = s.TopicIDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	part.Partition = p.Number
-	var said []sharedelivery.Verdict
-	var of []taken
-	for _, one := range all {
-		if one.at != p {
+	var ackTypes []sharedelivery.Verdict
+	var acked []delivery
+	for _, d := range all {
+		if d.partition != p {
 			continue
 		}
-		v := s.verdict()
-		said, of = append(said, v), append(of, one)
-		s.World.jobs.says(one, v)
+		v := s.randomAckType()
+		ackTypes, acked = append(ackTypes, v), append(acked, d)
+		s.World.jobs.recordAckSent(d, v)
 		b := kmsg.NewShareAcknowledgeRequestTopicPartitionAcknowledgementBatch()
-		b.FirstOffset, b.LastOffset, b.AcknowledgeTypes = one.offset, one.offset, []int8{int8(v)}
+		b.FirstOffset, b.LastOffset, b.AcknowledgeTypes = d.offset, d.offset, []int8{int8(v)}
 		part.AcknowledgementBatches = append(part.AcknowledgementBatches, b)
 	}
-	if len(of) == 0 {
+	if len(acked) == 0 {
 		return
 	}
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	asked := s.World.Now
-	if !s.counts(leader, r) {
+	sentAt := s.World.Now
+	if !s.sendAcknowledge(leader, r) {
 		return
 	}
-	for i, one := range of {
-		s.World.jobs.judged(s.World, one, said[i], asked)
+	for i, d := range acked {
+		s.World.jobs.recordAckSucceeded(s.World, d, ackTypes[i], sentAt)
 	}
 }
 
-// counts sends a report on a partition, and returns whether it is said to count.
-func (s *sharer) counts(leader metadata.NodeID, r *kmsg.ShareAcknowledgeRequest) bool {
+// sendAcknowledge sends a single-partition request and reports whether it succeeded.
+func (s *shareConsumer) sendAcknowledge(leader metadata.NodeID, r *kmsg.ShareAcknowledgeRequest) bool {
 	resp, err := s.Request(leader, r)
 	if err != nil || resp.(*kmsg.ShareAcknowledgeResponse).ErrorCode != 0 {
 		s.session[leader] = 0

@@ -18,11 +18,11 @@ const copiesPartitions = 3
 
 var CopiesPlan = TopicPlan{Name: copiesTopic, Partitions: copiesPartitions, Apart: true}
 
-// CommittedReader reads what transactions wrote as clients do with isolation.level=read_committed.
-func CommittedReader(c *Client) {
+// RunReadCommittedConsumer consumes the transactional output with isolation.level=read_committed.
+func RunReadCommittedConsumer(c *Client) {
 	w := c.World
 	position := make(map[Partition]int64)
-	for !w.Quiet {
+	for !w.Stopping {
 		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
 		if seen, next, ok := c.fetchCommitted(p, position[p]); ok {
 			position[p] = next
@@ -31,12 +31,11 @@ func CommittedReader(c *Client) {
 		if w.OneIn(20) {
 			position[p] = 0
 		}
-		c.SleepUpTo(w.Think())
+		c.SleepUpTo(w.ThinkTime())
 	}
 }
 
-// fetchCommitted returns the records of committed transactions from an offset on, and where to go
-// on.
+// fetchCommitted returns committed records starting at offset, and the next fetch offset.
 func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.ConsumedRecord, next int64, ok bool) {
 	leader, ok := c.findLeader(p)
 	if !ok {
@@ -65,30 +64,30 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 		delete(c.Leaders, p)
 		return nil, offset, false
 	}
-	seen, next = c.filter(p, offset, got)
+	seen, next = c.filterAborted(p, offset, got)
 	return seen, next, true
 }
 
-// filter leaves out of a fetch what was aborted, by the list that came with it.
-func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPartition) (seen []history.ConsumedRecord, next int64) {
+// filterAborted removes control batches and the aborted transactions listed in the Fetch response.
+func (c *Client) filterAborted(p Partition, offset int64, got kmsg.FetchResponseTopicPartition) (seen []history.ConsumedRecord, next int64) {
 	aborted := slices.Clone(got.AbortedTransactions)
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(a.FirstOffset - b.FirstOffset)
 	})
-	gone := make(map[int64]bool) // producers whose open transaction is aborted
+	abortedProducers := make(map[int64]bool) // producers whose current transaction is aborted
 	next = offset
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		if b.NextOffset() > got.LastStableOffset {
-			c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: offset %d was given to a committed reader, the last stable offset is %d", p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
+			c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: read_committed fetch returned offset %d, but the last stable offset is %d", p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
 		}
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
-			gone[aborted[0].ProducerID], aborted = true, aborted[1:]
+			abortedProducers[aborted[0].ProducerID], aborted = true, aborted[1:]
 		}
 		next = max(next, b.NextOffset())
 		if m, ok := b.Marker(); ok && !m.Commit {
-			delete(gone, m.ProducerID)
+			delete(abortedProducers, m.ProducerID)
 		}
-		if b.Control() || b.Transactional() && gone[b.ProducerID()] {
+		if b.Control() || b.Transactional() && abortedProducers[b.ProducerID()] {
 			continue
 		}
 		records, err := b.Records()
@@ -98,7 +97,7 @@ func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPa
 		}
 		for _, r := range records {
 			if r.Offset >= offset {
-				c.mayRead(p, r.Offset, string(r.Value))
+				c.checkCommitRequested(p, r.Offset, string(r.Value))
 				seen = append(seen, history.ConsumedRecord{Partition: p.History(), Offset: r.Offset, Value: string(r.Value)})
 			}
 		}
@@ -106,26 +105,26 @@ func (c *Client) filter(p Partition, offset int64, got kmsg.FetchResponseTopicPa
 	return seen, next
 }
 
-// decides notes that somebody is about to ask for a transaction's commit.
-func (w *Load) decides(t history.Transaction) {
+// recordCommitRequested records that a client is about to request the commit of t.
+func (w *Load) recordCommitRequested(t history.Transaction) {
 	for _, values := range t.Records {
 		for _, v := range values {
-			w.asked[v] = true
+			w.commitRequested[v] = true
 		}
 	}
 }
 
-// mayRead holds what a committed reader is given against what can be committed by now.
-func (c *Client) mayRead(p Partition, offset int64, value string) {
-	if p.Topic == copiesTopic && !c.World.asked[value] {
-		c.World.ReportViolation(world.AtomicTransactions, "%s-%d: a committed reader is given %q at offset %d, and nobody has asked for its commit", p.Topic, p.Number, value, offset)
+// checkCommitRequested verifies that a consumed record's transaction could have committed.
+func (c *Client) checkCommitRequested(p Partition, offset int64, value string) {
+	if p.Topic == copiesTopic && !c.World.commitRequested[value] {
+		c.World.ReportViolation(world.AtomicTransactions, "%s-%d: read_committed fetch returned %q at offset %d before its commit was requested", p.Topic, p.Number, value, offset)
 	}
 }
 
-// Hanging tells which partition a transaction is still open in. Who began it is dead or quiet, so
-// it ends by its timeout at the latest.
-func (w *Load) Hanging() string {
-	if !w.transacts {
+// DescribeHangingTxn describes a partition with an open transaction, or returns "". After the
+// clients stop, every transaction must end within its timeout.
+func (w *Load) DescribeHangingTxn() string {
+	if !w.transactional {
 		return ""
 	}
 	image := w.Image()
@@ -145,30 +144,30 @@ func (w *Load) Hanging() string {
 	return ""
 }
 
-// Atomic checks all transactions, once everything is at rest.
-func (w *Load) Atomic() {
-	if !w.transacts || !w.Topic {
+// CheckTransactions verifies the transaction history after the cluster has stabilized.
+func (w *Load) CheckTransactions() {
+	if !w.transactional || !w.TopicsCreated {
 		return
 	}
 	var final []history.ConsumedRecord
 	var offsets map[string]int64
 	done, open := false, ""
-	judge := func(c *Client) {
+	readFinalState := func(c *Client) {
 		for n := range int32(copiesPartitions) {
-			final = append(final, c.allCommitted(Partition{copiesTopic, n})...)
+			final = append(final, c.readAllCommitted(Partition{copiesTopic, n})...)
 		}
 		offsets = c.finalOffsets()
-		for open = c.Unfinished(); open != ""; open = c.Unfinished() {
+		for open = c.DescribeUnfinishedTxn(); open != ""; open = c.DescribeUnfinishedTxn() {
 			c.SleepUpTo(time.Second)
 		}
 		done = true
 	}
-	w.After(time.Millisecond, func() { w.Spawn("judge", judge) })
-	for deadline := w.Now.Plus(Resting); !done && !w.Stopped && w.Now < deadline; {
+	w.After(time.Millisecond, func() { w.Spawn("judge", readFinalState) })
+	for deadline := w.Now.Plus(ConvergenceTimeout); !done && !w.Stopped && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if !done {
-		w.ReportViolation(world.Converges, "what transactions came to cannot be read for %s after everything is healed; %s", Resting, open)
+		w.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s", ConvergenceTimeout, open)
 		return
 	}
 	found := history.CheckTransactions(w.transactions, final, w.committed, offsets)
@@ -177,17 +176,18 @@ func (w *Load) Atomic() {
 	}
 }
 
-// Unfinished tells which transaction a coordinator has not ended yet, or that one cannot be asked.
-func (c *Client) Unfinished() string {
+// DescribeUnfinishedTxn describes an incomplete transaction or an unavailable coordinator, or
+// returns "".
+func (c *Client) DescribeUnfinishedTxn() string {
 	for _, m := range c.World.Members() {
 		r := kmsg.NewPtrListTransactionsRequest()
 		resp, err := c.Request(m.ID, r)
 		if err != nil {
-			return fmt.Sprintf("%s does not tell its transactions: %v", m.Name(), err)
+			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), err)
 		}
 		a := resp.(*kmsg.ListTransactionsResponse)
 		if a.ErrorCode != 0 {
-			return fmt.Sprintf("%s does not tell its transactions: %v", m.Name(), kerr.ErrorForCode(a.ErrorCode))
+			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), kerr.ErrorForCode(a.ErrorCode))
 		}
 		for _, t := range a.TransactionStates {
 			if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.TransactionState) {
@@ -198,13 +198,13 @@ func (c *Client) Unfinished() string {
 	return ""
 }
 
-// allCommitted reads a partition to its end.
-func (c *Client) allCommitted(p Partition) (all []history.ConsumedRecord) {
+// readAllCommitted reads all committed records of a partition, retrying on errors.
+func (c *Client) readAllCommitted(p Partition) (all []history.ConsumedRecord) {
 	for at := int64(0); ; {
-		end, ok := c.offsetOf(p, -1)
+		end, ok := c.listOffset(p, -1)
 		for ok && at < end {
-			seen, next, answered := c.fetchCommitted(p, at)
-			if !answered {
+			seen, next, fetched := c.fetchCommitted(p, at)
+			if !fetched {
 				break
 			}
 			all, at = append(all, seen...), next
@@ -216,23 +216,23 @@ func (c *Client) allCommitted(p Partition) (all []history.ConsumedRecord) {
 	}
 }
 
-// finalOffsets is how far the groups of transactors have got in the end, but for those that may
-// have lost their offsets with time.
+// finalOffsets returns the committed offset of each transactional group, omitting offsets that may
+// have expired.
 func (c *Client) finalOffsets() map[string]int64 {
-	offsets, asked := make(map[string]int64), make(map[string]bool)
+	offsets, queried := make(map[string]int64), make(map[string]bool)
 	for _, t := range c.World.transactions {
-		if asked[t.Producer] {
+		if queried[t.Producer] {
 			continue
 		}
-		asked[t.Producer] = true
-		if at := c.finalOffset(t.Producer); !c.World.lapsed(t.Producer, at) {
+		queried[t.Producer] = true
+		if at := c.finalOffset(t.Producer); !c.World.mayOffsetHaveExpired(t.Producer, at) {
 			offsets[t.Producer] = at
 		}
 	}
 	return offsets
 }
 
-// finalOffset is how far a transactor's group has got in the end.
+// finalOffset retries until it obtains the group's stable committed offset.
 func (c *Client) finalOffset(group string) int64 {
 	for {
 		if at, ok := c.stableOffset(group); ok {

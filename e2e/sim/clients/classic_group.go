@@ -11,11 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// GroupName is the consumer group of every world.
+// GroupName is the classic consumer group used in every scenario.
 const GroupName = "group"
 
-// member is a consumer in a group: it joins, is given partitions, reads them from where the group
-// has got to, and commits how far it is.
+// member is a classic consumer group member. It consumes its assigned partitions from the committed
+// offsets and commits its progress.
 type member struct {
 	*Client
 	group       string
@@ -26,20 +26,20 @@ type member struct {
 	position    map[Partition]int64
 }
 
-// GroupMember is a consumer that shares the main topic with others.
-func GroupMember(c *Client) {
+// RunClassicGroupMember consumes the main topic as a member of GroupName.
+func RunClassicGroupMember(c *Client) {
 	m := &member{Client: c, group: GroupName}
-	for !c.World.Quiet {
-		if m.find() && m.join() && m.resume() {
-			c.World.Assigned = c.World.Now
+	for !c.World.Stopping {
+		if m.findCoordinator() && m.join() && m.fetchOffsets() {
+			c.World.LastAssignedAt = c.World.Now
 			m.consume()
 		}
-		c.SleepUpTo(c.World.Think())
+		c.SleepUpTo(c.World.ThinkTime())
 	}
 }
 
-// find asks who coordinates the group.
-func (m *member) find() bool {
+// findCoordinator looks up the group coordinator and reports whether it succeeded.
+func (m *member) findCoordinator() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, m.group
 	resp, err := m.Request(m.RandomNode(), r)
@@ -50,7 +50,7 @@ func (m *member) find() bool {
 	return true
 }
 
-// join becomes a member of the next generation and learns what it owns.
+// join joins the next generation and obtains an assignment.
 func (m *member) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType = m.World.randomVersion(2, 9), m.group, m.id, "consumer"
@@ -72,23 +72,23 @@ func (m *member) join() bool {
 		return false
 	}
 	m.id, m.generation = a.MemberID, a.Generation
-	var all []string
+	var memberIDs []string
 	for _, other := range a.Members {
-		all = append(all, other.MemberID)
+		memberIDs = append(memberIDs, other.MemberID)
 	}
-	return m.sync(all)
+	return m.sync(memberIDs)
 }
 
-// sync gives the leader's assignment away and takes the own. An assignment is the numbers of
-// partitions, a byte each.
-func (m *member) sync(all []string) bool {
+// sync sends SyncGroup, with assignments for memberIDs if this member is the leader. An assignment
+// has one byte per partition number.
+func (m *member) sync(memberIDs []string) bool {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = m.World.randomVersion(0, 4), m.group, m.id, m.generation
-	slices.Sort(all)
-	for i, id := range all {
+	slices.Sort(memberIDs)
+	for i, id := range memberIDs {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = id, []byte{}
-		for n := i; n < MainPartitions; n += len(all) {
+		for n := i; n < MainPartitions; n += len(memberIDs) {
 			a.MemberAssignment = append(a.MemberAssignment, byte(n))
 		}
 		r.GroupAssignment = append(r.GroupAssignment, a)
@@ -104,8 +104,8 @@ func (m *member) sync(all []string) bool {
 	return true
 }
 
-// resume asks how far the group has got.
-func (m *member) resume() bool {
+// fetchOffsets initializes the positions from the group's committed offsets.
+func (m *member) fetchOffsets() bool {
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version, r.Group = m.World.randomVersion(2, 7), m.group
 	t := kmsg.NewOffsetFetchRequestTopic()
@@ -114,7 +114,7 @@ func (m *member) resume() bool {
 		t.Partitions = append(t.Partitions, p.Number)
 	}
 	r.Topics = append(r.Topics, t)
-	asked := m.World.Now.Time()
+	sentAt := m.World.Now.Time()
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 		return false
@@ -127,25 +127,25 @@ func (m *member) resume() bool {
 			}
 			p := Partition{MainTopic, got.Partition}
 			m.position[p] = max(got.Offset, 0)
-			m.noteOffset(m.World.History.Reads, p, got.Offset, asked)
+			m.recordOffset(m.World.History.Reads, p, got.Offset, sentAt)
 		}
 	}
 	return true
 }
 
-func (m *member) noteOffset(of map[history.GroupPartition][]history.OffsetObservation, p Partition, offset int64, asked time.Time) {
+func (m *member) recordOffset(observations map[history.GroupPartition][]history.OffsetObservation, p Partition, offset int64, sentAt time.Time) {
 	if m.group != GroupName {
-		return // whoever has many keeps its own books
+		return // RunManyGroups maintains its own model
 	}
 	key := history.GroupPartition{Group: GroupName, Partition: p.History()}
-	of[key] = append(of[key], history.OffsetObservation{Offset: offset, Invoked: asked, Returned: m.World.Now.Time()})
+	observations[key] = append(observations[key], history.OffsetObservation{Offset: offset, Invoked: sentAt, Returned: m.World.Now.Time()})
 }
 
-// consume reads and commits until the group rebalances or the member has had enough: it leaves, or
-// is killed, and comes back as another one.
+// consume fetches and commits until a rebalance or for a random number of rounds. The member then
+// leaves or crashes, and rejoins with a new ID.
 func (m *member) consume() {
 	w := m.World
-	for rounds := 5 + w.RandIntN(60); rounds > 0 && !w.Quiet && !w.Killing; rounds-- {
+	for rounds := 5 + w.RandIntN(60); rounds > 0 && !w.Stopping && !w.KillMembers; rounds-- {
 		if len(m.owned) > 0 {
 			p := m.owned[w.RandIntN(len(m.owned))]
 			m.read(p)
@@ -156,9 +156,9 @@ func (m *member) consume() {
 		if !m.heartbeat() {
 			return
 		}
-		m.SleepUpTo(w.Think())
+		m.SleepUpTo(w.ThinkTime())
 	}
-	if w.Killing || w.OneIn(3) {
+	if w.KillMembers || w.OneIn(3) {
 		m.id = ""
 		return
 	}
@@ -169,16 +169,16 @@ func (m *member) consume() {
 func (m *member) read(p Partition) {
 	f, ok := m.fetch(p, m.position[p], 300*time.Millisecond)
 	switch {
-	case ok && f.code == 0 && f.any:
+	case ok && f.code == 0 && f.hasRecords:
 		m.position[p] = f.Next
 	case ok && f.code == kerr.OffsetOutOfRange.Code:
-		if at, ok := m.offsetOf(p, -2); ok {
+		if at, ok := m.listOffset(p, -2); ok {
 			m.position[p] = max(at, m.position[p])
 		}
 	}
 }
 
-// commit tells how far the member is.
+// commit commits the member's position in p.
 func (m *member) commit(p Partition) bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation, r.MemberID = m.World.randomVersion(2, 9), m.group, m.generation, m.id
@@ -188,12 +188,12 @@ func (m *member) commit(p Partition) bool {
 	part.Partition, part.Offset, part.LeaderEpoch = p.Number, m.position[p], -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
-	asked := m.World.Now.Time()
+	sentAt := m.World.Now.Time()
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil || resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
-	m.noteOffset(m.World.History.Commits, p, part.Offset, asked)
+	m.recordOffset(m.World.History.Commits, p, part.Offset, sentAt)
 	return true
 }
 

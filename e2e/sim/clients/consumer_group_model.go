@@ -1,0 +1,198 @@
+package clients
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// Parameters of the KIP-848 consumer group workload, which reads a topic with a growing partition
+// count.
+const (
+	feedGroup           = "subscribers"
+	feedTopic           = "feed"
+	maxFeedPartitions   = 5
+	sessionTimeout      = 6 * time.Second
+	disconnectedTimeout = sessionTimeout / 3 // see protocol/group/member
+	rebalanceTimeout    = 8 * time.Second
+)
+
+// FeedPlan is the initial configuration of the feed topic.
+var FeedPlan = TopicPlan{Name: feedTopic, Partitions: 2, Apart: true}
+
+// FeedSettings shortens consumer failure detection.
+var FeedSettings = map[string]string{
+	"group.consumer.session.timeout.ms": strconv.Itoa(int(sessionTimeout.Milliseconds())), "group.consumer.min.session.timeout.ms": "1000",
+	"group.consumer.heartbeat.interval.ms": "1000", "group.consumer.min.heartbeat.interval.ms": "500",
+}
+
+// feedPartition is the expected state of a feed partition.
+type feedPartition struct {
+	acked int64 // offset after the last acknowledged record
+	read  int64 // the group has consumed all lower offsets
+	// committed is the latest acknowledged offset commit.
+	committed   int64
+	committedAt world.Instant
+	owner       ownership
+}
+
+// ownership is the interval in which a member may consider an assignment valid: from the assignment
+// response until revocation or session expiry.
+type ownership struct {
+	memberID     string
+	since, until world.Instant
+}
+
+// feedState returns a partition's state, creating it if necessary.
+func (w *Load) feedState(partition int32) *feedPartition {
+	for int(partition) >= len(w.feeds) {
+		w.feeds = append(w.feeds, new(feedPartition))
+	}
+	return w.feeds[partition]
+}
+
+// recordOwnership records an assignment or renewal from a heartbeat sent at sentAt, and verifies
+// that it is exclusive.
+func (w *Load) recordOwnership(partition int32, memberID string, sentAt world.Instant) {
+	o := &w.feedState(partition).owner
+	if o.memberID != memberID && w.Now < o.until {
+		w.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s", memberID, feedTopic, partition, o.memberID, o.since.Time().Sub(world.Instant(0).Time()))
+	}
+	if o.memberID != memberID || w.Now >= o.until {
+		o.memberID, o.since = memberID, w.Now
+	}
+	o.until = sentAt.Plus(sessionTimeout)
+}
+
+// recordRevocation records that a member is about to acknowledge a revocation.
+func (w *Load) recordRevocation(partition int32, memberID string) {
+	if o := &w.feedState(partition).owner; o.memberID == memberID {
+		o.until = 0
+	}
+}
+
+// limitOwnership expires a member's assignments by deadline unless they are renewed.
+func (w *Load) limitOwnership(memberID string, deadline world.Instant) {
+	for _, f := range w.feeds {
+		if f.owner.memberID == memberID {
+			f.owner.until = min(f.owner.until, deadline)
+		}
+	}
+}
+
+// checkOffsetCommit validates a successful commit: no other member owned the partition throughout
+// the request, and the offset did not regress.
+func (w *Load) checkOffsetCommit(partition int32, memberID string, offset int64, sentAt world.Instant) {
+	f := w.feedState(partition)
+	if o := f.owner; o.memberID != memberID && o.since < sentAt && w.Now < o.until {
+		w.ReportViolation(world.ExclusiveOwnership, "commit by %s for %s-%d succeeded while %s owned the partition", memberID, feedTopic, partition, o.memberID)
+	}
+	if offset < f.committed && f.committedAt < sentAt {
+		w.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d", memberID, f.committed, feedTopic, partition, offset)
+	}
+	if offset >= f.committed {
+		f.committed, f.committedAt = offset, w.Now
+	}
+}
+
+// checkFetchedOffset verifies that an OffsetFetch result reflects all earlier commits.
+func (w *Load) checkFetchedOffset(partition int32, memberID string, offset int64, sentAt world.Instant) {
+	if f := w.feedState(partition); offset < f.committed && f.committedAt < sentAt {
+		w.ReportViolation(world.NoDataLoss, "%s: %s-%d: got committed offset %d, want at least %d", memberID, feedTopic, partition, offset, f.committed)
+	}
+}
+
+// recordConsumedRange records that a member consumed [from, to) and verifies that the group skipped
+// no records.
+func (w *Load) recordConsumedRange(partition int32, memberID string, from, to int64) {
+	f := w.feedState(partition)
+	if from > f.read {
+		w.ReportViolation(world.NoDataLoss, "%s consumed %s-%d from offset %d, but the group had only consumed up to %d", memberID, feedTopic, partition, from, f.read)
+	}
+	f.read = max(f.read, to)
+}
+
+// RunFeedProducer writes to the feed topic and occasionally adds a partition.
+func RunFeedProducer(c *Client) {
+	w := c.World
+	for partitions := FeedPlan.Partitions; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
+		if partitions < maxFeedPartitions && w.OneIn(60) {
+			partitions++
+			c.createPartitions(feedTopic, partitions)
+		}
+		at := int32(w.RandIntN(int(partitions)))
+		p := &pendingBatch{partition: Partition{feedTopic, at}}
+		var records []batch.Record
+		for range 1 + w.RandIntN(4) {
+			w.values++
+			records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Value: []byte(c.name + "-" + strconv.Itoa(w.values))})
+		}
+		if p.batch = w.maybeCompress(batch.Build(records)); !c.SendBatch(p) {
+			c.createPartitions(feedTopic, partitions) // the previous request may have failed
+			continue
+		}
+		if o := c.AwaitProduce(p); o.Err == nil && o.Code == 0 {
+			f := w.feedState(at)
+			f.acked = max(f.acked, o.Base+int64(len(records)))
+		}
+	}
+}
+
+// createPartitions requests a new partition count and ignores errors.
+func (c *Client) createPartitions(topic string, partitions int32) {
+	r := kmsg.NewPtrCreatePartitionsRequest()
+	r.Version, r.TimeoutMillis = 3, 5000
+	t := kmsg.NewCreatePartitionsRequestTopic()
+	t.Topic, t.Count = topic, partitions
+	r.Topics = append(r.Topics, t)
+	c.Request(c.RandomNode(), r)
+}
+
+// CheckConsumerGroup starts two final members and verifies that the assignment becomes balanced and
+// every acknowledged record is consumed.
+func (w *Load) CheckConsumerGroup() {
+	topic := w.Image().Topics[feedTopic]
+	if !w.TopicsCreated || topic == nil {
+		return
+	}
+	members := []*subscriber{newSubscriber(w.NewClient("last-a"), 0, false), newSubscriber(w.NewClient("last-b"), 0, false)}
+	reason := w.describeGroupLag(members, len(topic.Partitions))
+	for _, s := range members {
+		w.After(time.Millisecond, func() {
+			w.Spawn(s.name, func(*Client) {
+				for reason != "" {
+					s.round()
+					s.SleepUpTo(time.Second)
+				}
+				s.leave()
+			})
+		})
+	}
+	for deadline := w.Now.Plus(ConvergenceTimeout); reason != "" && !w.Stopped && w.Now < deadline; reason = w.describeGroupLag(members, len(topic.Partitions)) {
+		w.Run(w.Now.Plus(time.Second))
+	}
+	if reason != "" {
+		w.ReportViolation(world.Converges, "%s after faults were healed: %s", ConvergenceTimeout, reason)
+	}
+	w.Run(w.Now.Plus(RequestTimeout))
+}
+
+// describeGroupLag describes unconsumed records or an unbalanced assignment, or returns "".
+func (w *Load) describeGroupLag(members []*subscriber, partitions int) string {
+	for n := range int32(partitions) {
+		if f := w.feedState(n); f.read < f.acked {
+			return fmt.Sprintf("%s-%d was read up to offset %d, and records up to %d were acknowledged", feedTopic, n, f.read, f.acked)
+		}
+	}
+	for _, s := range members {
+		if n := len(s.at); n < partitions/len(members) || n > (partitions+1)/len(members) {
+			return fmt.Sprintf("%s reads %d of the %d partitions of %s", s.id, n, partitions, feedTopic)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,221 @@
+package clients
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/sharepartition"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// Parameters of the share group workload, which uses delayed delivery and a dead-letter topic.
+const (
+	shareGroup         = "sharers"
+	jobsTopic          = "jobs"
+	deadLetterTopic    = "dlq.jobs"
+	jobsPartitions     = 2
+	maxDeliveryDelay   = 20 * time.Second // measured from the produce time
+	recordLockDuration = 4 * time.Second
+)
+
+// JobsPlans lists the share group's topics.
+var JobsPlans = []TopicPlan{
+	{Name: jobsTopic, Partitions: jobsPartitions, Apart: true},
+	{Name: deadLetterTopic, Partitions: 1, Apart: true, Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}},
+}
+
+// JobsSettings sets a record lock duration comparable to the client think time.
+var JobsSettings = map[string]string{
+	"group.share.record.lock.duration.ms":     strconv.Itoa(int(recordLockDuration.Milliseconds())),
+	"group.share.min.record.lock.duration.ms": "1000",
+}
+
+// shareGroupConfigs is the group-level configuration.
+var shareGroupConfigs = map[string]string{
+	"share.auto.offset.reset":                   "earliest",
+	"troupe.share.delivery.time.enable":         "true",
+	"errors.deadletterqueue.topic.name":         deadLetterTopic,
+	"errors.deadletterqueue.copy.record.enable": "true",
+}
+
+// delivery is a record acquired by a share group member.
+type delivery struct {
+	memberID           string
+	partition          Partition
+	offset             int64
+	sentAt, receivedAt world.Instant
+	count              int16 // delivery count reported by the broker
+}
+
+// shareRecordState is the observed history of one record.
+type shareRecordState struct {
+	deliveries   []delivery
+	terminalAcks map[string]bool // members that sent Accept or Reject
+	completedAt  world.Instant   // time of the confirmed terminal acknowledgement, or 0
+	accepted     bool            // the terminal acknowledgement was Accept
+	// durableCount is the highest delivery count persisted by a release.
+	durableCount int
+	releasedAt   world.Instant
+}
+
+// recordKey identifies a record by partition and offset.
+type recordKey struct {
+	Partition
+	offset int64
+}
+
+// shareGroupModel is the expected state of the share group.
+type shareGroupModel struct {
+	configured bool // shareGroupConfigs has been applied
+	due        map[string]time.Time
+	all        map[recordKey]*shareRecordState
+	unresolved unresolvedFetches
+}
+
+func (j *shareGroupModel) recordState(p Partition, offset int64) *shareRecordState {
+	if j.all[recordKey{p, offset}] == nil {
+		j.all[recordKey{p, offset}] = &shareRecordState{terminalAcks: make(map[string]bool)}
+	}
+	return j.all[recordKey{p, offset}]
+}
+
+// checkDelivery records a delivery and verifies that the record is due and not yet completed.
+func (j *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
+	state := j.recordState(t.partition, t.offset)
+	if due := j.due[value]; due.After(w.Now.Time().Add(w.maxClockSkew)) {
+		w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d %s before its delivery time; maximum clock skew is %s", t.memberID, t.partition.Topic, t.partition.Number, t.offset,
+			due.Sub(w.Now.Time()), w.maxClockSkew)
+	}
+	if state.completedAt > 0 && t.sentAt > state.completedAt {
+		w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", t.memberID, t.partition.Topic, t.partition.Number, t.offset, state.completedAt.Time(), state.accepted)
+	}
+	state.deliveries = append(state.deliveries, t)
+}
+
+// recordAckSent records that a member is about to acknowledge a record.
+func (j *shareGroupModel) recordAckSent(t delivery, v sharedelivery.Verdict) {
+	if v != sharedelivery.Release {
+		j.recordState(t.partition, t.offset).terminalAcks[t.memberID] = true
+	}
+}
+
+// recordAckSucceeded records a successful acknowledgement and checks for overlapping acquisitions.
+// After lock expiry, success may only mean that another member completed the record.
+func (j *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.Verdict, sentAt world.Instant) {
+	state := j.recordState(t.partition, t.offset)
+	if v == sharedelivery.Release {
+		j.recordRelease(w, t)
+	}
+	if v == sharedelivery.Release || len(state.terminalAcks) > 1 || w.Now >= t.sentAt.Plus(recordLockDuration) {
+		return
+	}
+	for _, o := range state.deliveries {
+		if o.memberID != t.memberID && o.sentAt > t.receivedAt && o.receivedAt < sentAt {
+			w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d concurrently with %s", t.memberID, t.partition.Topic, t.partition.Number, t.offset, o.memberID)
+		}
+	}
+	state.completedAt, state.accepted = w.Now, v == sharedelivery.Accept
+}
+
+// RunJobProducer configures the share group and produces records, some with a delivery time.
+func RunJobProducer(c *Client) {
+	w := c.World
+	for !w.Stopping && !c.configureShareGroup() {
+		c.SleepUpTo(w.ThinkTime())
+	}
+	for w.jobs.configured = true; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
+		p := &pendingBatch{partition: Partition{jobsTopic, int32(w.RandIntN(jobsPartitions))}}
+		var records []batch.Record
+		for range 1 + w.RandIntN(4) {
+			w.values++
+			r := batch.Record{Timestamp: w.Now.Time().UnixMilli(), Value: []byte(c.name + "-" + strconv.Itoa(w.values))}
+			if w.OneIn(3) {
+				due := w.Now.Time().Add(w.RandDuration(maxDeliveryDelay)).Truncate(time.Millisecond)
+				w.jobs.due[string(r.Value)] = due
+				r.Headers = []batch.Header{{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
+			}
+			records = append(records, r)
+		}
+		if p.batch = w.maybeCompress(batch.Build(records)); c.SendBatch(p) {
+			c.AwaitProduce(p)
+		}
+	}
+}
+
+// configureShareGroup applies shareGroupConfigs and reports whether it succeeded.
+func (c *Client) configureShareGroup() bool {
+	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	r.Version = 1
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, shareGroup
+	for _, name := range SortedKeys(shareGroupConfigs) {
+		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		s.Name, s.Value = name, kmsg.StringPtr(shareGroupConfigs[name])
+		resource.Configs = append(resource.Configs, s)
+	}
+	r.Resources = append(r.Resources, resource)
+	resp, err := c.Request(c.RandomNode(), r)
+	if err != nil {
+		return false
+	}
+	code := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+	if code == kerr.UnsupportedVersion.Code {
+		c.upgradeFeatureLevel()
+	}
+	return code == 0
+}
+
+// CheckShareGroup consumes the remaining records and verifies that every record was accepted or
+// written to the dead-letter topic.
+func (w *Load) CheckShareGroup() {
+	if w.jobs == nil || !w.jobs.configured {
+		return
+	}
+	reason := "final check did not complete"
+	w.After(time.Millisecond, func() {
+		w.Spawn("last", func(c *Client) {
+			s := &shareConsumer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), acceptAll: true}
+			for reason = s.describeUnprocessed(); reason != ""; reason = s.describeUnprocessed() {
+				if s.heartbeat() {
+					s.poll()
+				}
+				c.SleepUpTo(time.Second)
+			}
+			s.leave(true)
+		})
+	})
+	timeout := ConvergenceTimeout + w.maxClockSkew // delivery times use node clocks, which may lag
+	for deadline := w.Now.Plus(timeout); reason != "" && !w.Stopped && w.Now < deadline; {
+		w.Run(w.Now.Plus(time.Second))
+	}
+	if reason != "" {
+		w.ReportViolation(world.ExclusiveOwnership, "%s after faults were healed: %s", timeout, reason)
+	}
+}
+
+// describeUnprocessed describes a record that was neither accepted nor dead-lettered, or returns
+// "". A record that was both is a violation.
+func (s *shareConsumer) describeUnprocessed() (reason string) {
+	w, deadLetters := s.World, make(map[string]bool)
+	for _, l := range s.readAllCommitted(Partition{deadLetterTopic, 0}) {
+		deadLetters[l.Value] = true
+	}
+	for n := range int32(jobsPartitions) {
+		p := Partition{jobsTopic, n}
+		for _, r := range s.readAllCommitted(p) {
+			switch state := w.jobs.recordState(p, r.Offset); {
+			case deadLetters[r.Value] && state.accepted:
+				w.ReportViolation(world.ExclusiveOwnership, "%s-%d offset %d was both accepted and dead-lettered", p.Topic, n, r.Offset)
+			case !deadLetters[r.Value] && !state.accepted && (state.completedAt > 0 || len(state.terminalAcks) == 0):
+				reason = "unprocessed record " + r.Value + " in " + p.Topic + "-" + strconv.Itoa(int(n)) + " at offset " + strconv.FormatInt(r.Offset, 10)
+			}
+		}
+	}
+	return reason
+}

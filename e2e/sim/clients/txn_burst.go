@@ -1,0 +1,51 @@
+package clients
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+)
+
+// RunBurstTransactions is like RunTransactions, but all such clients start transactions
+// simultaneously and write to all partitions in one request.
+func RunBurstTransactions(c *Client) { transact(c, true) }
+
+// waitForNextTxn sleeps until the next transaction should start.
+func (t *transactor) waitForNextTxn() {
+	think := t.World.ThinkTime()
+	if t.rushes {
+		t.Wait(think - time.Duration(t.World.Now)%think)
+		return
+	}
+	t.SleepUpTo(think)
+}
+
+// writeAllPartitions writes a record to each partition if t is a burst client using transaction
+// version 2. It sends one request to a random node, which may not be the leader, then resends each
+// record individually.
+func (t *transactor) writeAllPartitions(records map[history.Partition][]string) bool {
+	if !t.rushes || !t.implicit {
+		return true
+	}
+	value := func(p Partition) string { return fmt.Sprintf("%s-%d-all-%d", t.name, t.count, p.Number) }
+	var r *kmsg.ProduceRequest
+	for n := range int32(copiesPartitions) {
+		p := Partition{copiesTopic, n}
+		records[p.History()] = append(records[p.History()], value(p))
+		if req := t.production(p, t.following(p, value(p))); r == nil {
+			r = req
+		} else {
+			r.Topics[0].Partitions = append(r.Topics[0].Partitions, req.Topics[0].Partitions...)
+		}
+	}
+	_, _ = t.ask(t.RandomNode(), r) // accepted records are deduplicated by sequence number
+	for n := range int32(copiesPartitions) {
+		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {
+			return false
+		}
+	}
+	return true
+}

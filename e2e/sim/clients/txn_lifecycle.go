@@ -1,0 +1,90 @@
+package clients
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+)
+
+// One in exhaustEpochsOneIn transactional clients starts near the maximum producer epoch.
+const exhaustEpochsOneIn = 12
+
+// exhaustEpochs repeats InitProducerId until the epoch is near its maximum, so that later
+// transactions roll over to a new producer ID.
+func (t *transactor) exhaustEpochs() {
+	w := t.World
+	last := int16(math.MaxInt16 - 1 - w.RandIntN(12))
+	for tries := 0; tries < 200 && t.epoch < last && !w.Stopping; tries++ {
+		if !t.begin() {
+			t.SleepUpTo(w.ThinkTime())
+			continue
+		}
+		var q *call
+		for range min(400, last-t.epoch) {
+			q = t.Send(t.coordinator, t.newInitProducerIDRequest())
+		}
+		if q != nil {
+			t.Await(q, RequestTimeout)
+		}
+	}
+	w.Tracef(w.Clients, "%s reached epoch %d of producer ID %d", t.name, t.epoch, t.id)
+}
+
+// newInitProducerIDRequest builds the request that fences earlier producers with this transactional
+// ID.
+func (t *transactor) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
+	r := kmsg.NewPtrInitProducerIDRequest()
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
+	return r
+}
+
+// One in abandonIDOneIn client restarts abandons its transactional ID, so only the brokers can end
+// its open transaction.
+const abandonIDOneIn = 4
+
+// newSuccessor returns a client with a new transactional ID and group.
+func (t *transactor) newSuccessor(baseName string) *transactor {
+	w := t.World
+	w.successors++
+	return &transactor{Client: w.NewClient(fmt.Sprintf("%s.%d", baseName, w.successors)), position: t.position}
+}
+
+// group returns the client's current consumer group. The name changes after an offset expires, so
+// each group's offsets form a single chain.
+func (t *transactor) group() string {
+	if t.lapses == 0 {
+		return t.name
+	}
+	return fmt.Sprintf("%s/%d", t.name, t.lapses)
+}
+
+// fetchGroupOffset loads the group's stable offset. It retries while a previous session's
+// transaction is open.
+func (t *transactor) fetchGroupOffset() bool {
+	for range 40 {
+		if at, ok := t.stableOffset(t.group()); ok {
+			if t.at = at; t.count > 0 && t.World.mayOffsetHaveExpired(t.group(), at) {
+				t.lapses++
+			}
+			return true
+		}
+		t.SleepUpTo(time.Second)
+	}
+	return false
+}
+
+// mayOffsetHaveExpired reports whether expiry could explain the fetched offset. Expiry before the
+// retention time is a violation.
+func (w *Load) mayOffsetHaveExpired(group string, offset int64) bool {
+	if !w.OffsetsExpire || offset > 0 {
+		return false
+	}
+	if began, ok := w.lastCommitBegan[group]; ok && w.Now < began.Plus(offsetRetention-2*w.maxClockSkew-time.Second) {
+		w.ReportViolation(world.AtomicTransactions, "group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
+	}
+	return true
+}
