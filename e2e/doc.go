@@ -1,40 +1,70 @@
-// Package e2e holds the acceptance tests: real processes of the built binary, real clients, real
-// faults.
+// Package e2e contains acceptance tests that run the troupe binary with real clients and faults.
 //
-// Every test starts its own cluster on ports of its own, asserts at every step, polls and never
-// sleeps, and ends with the check that every replica of every partition holds identical bytes (see
-// cluster.Cluster.Verify).
+// Each test starts a separate cluster on free ports and polls for conditions instead of sleeping.
+// Unless a test opts out, its cleanup verifies that all replicas of each partition contain
+// identical bytes (see cluster.Cluster.Verify).
 //
-// Files are named after what they promise:
+// # Acceptance phases
 //
-//	durability      clusters form in any order; what is acknowledged stays, whoever stops or dies
-//	independence    one partition's trouble is no other's; one address is enough
-//	placement       topics are known everywhere, partitions even, one node may go
-//	kills           nodes killed under load, one after the other
-//	members, leave, operate, recover, upgrade
-//	                nodes come and go, by an operator's hand, and builds change
-//	rejoin, rot, flips, full, cleaning, deleted
-//	                disks: older, empty, damaged, full; retention and compaction
-//	observation, metrics, trace, observe
-//	                what is seen from outside is what happened
-//	racks, readers  consumers read near by
-//	input, memory   nothing that one client sends harms another
-//	local           one server alone; the cluster that the command runs on one machine
+// The tables map each acceptance step to its files, without the _test.go suffix.
 //
-// Directories:
+// Phase 1, one partition with three replicas:
 //
-//	clients         unchanged clients of many languages
-//	chaos, hosts    faults of processes, networks and disks, drawn by a seed
-//	disks           a store on disks that refuse, and that forget what was not synced
-//	hostile         every field of every request at its extremes
-//	sim             whole clusters in one goroutine
-//	storm           thousands of members of groups who come and go at once
-//	operations      what an operator does to a cluster, for chaos and sim
-//	commands        the command line as a client of a cluster
-//	troupetest      a cluster inside a test of somebody else
-//	cluster, load, history, issuer, otlp, program, relay
-//	                what tests are made of
-//	bench, soak     programs that measure
+//	1.1-1.5  durability             bootstrap, replication, leader shutdown, crash and rejoin
+//
+// Phase 2, multiple partitions:
+//
+//	2.1-2.4  partitions             leader distribution, routing, isolation, client bootstrap
+//
+// Phase 3, cluster lifecycle:
+//
+//	3.1-3.3  placement_failover     metadata propagation, balance, loss of one node
+//	3.4      rejoin, disk_rollback  restart with an intact, empty, corrupt or older disk
+//	         snapshot               catch-up after the log was trimmed
+//	3.5      maintenance            rolling restart, maintenance mode, cluster status
+//	3.6      membership             adding, removing and replacing nodes
+//	         decommission           dead nodes and cancellation
+//	3.7      unsafe_recovery        permanent loss of a majority
+//
+// Phase 4, production operation:
+//
+//	4.1      metrics_*              metric values for a known workload
+//	4.2      metrics_readiness      /healthz and /readyz
+//	4.3      tracing                OTLP traces and metrics
+//	         monitoring_stack       shipped dashboards and alerts
+//	4.4      metrics_readiness      shutdown within 10 s, snapshots
+//	         startup_shutdown       signal handling
+//
+// Phase 5, faults:
+//
+//	5.1      durability             no acknowledgement without a quorum
+//	5.2      package chaos          network partitions
+//	5.3      random_kills           history check under crashes (package chaos mixes faults)
+//	         disk_full              exhausted disk space
+//	         bit_flip, corruption   corruption detection and repair
+//	5.4      package sim            deterministic replay from a seed
+//
+// The remaining files cover retention and compaction, topic deletion, follower fetching, read
+// replicas, malformed input, memory limits, secrets, upgrades and the development cluster (dev_*).
+//
+// # Subdirectories
+//
+//	access, security              authorization, authentication and TLS
+//	apifuzz                       extreme values in every request field
+//	archtest                      import rules and repository conventions
+//	bench, cmd                    benchmarks and test programs
+//	chaos                         seeded process, network and disk faults
+//	cli, console, quickstart      client commands, web console and first-run instructions
+//	clients                       unmodified clients in several languages
+//	disks                         I/O errors and power loss
+//	fetch                         integrity of reused fetch buffers
+//	groups, topics, transactions  Kafka API behavior
+//	internal                      cluster harness, workloads and history checker
+//	rebalance                     rebalancing with thousands of group members
+//	sim                           deterministic cluster simulation
+//	troupetest                    public API for in-process test clusters
+//
+// # Build tags
 //
 // Tests without a build tag need only Go and run as an ordinary user. Tests that assert latency run
 // sequentially. These tags enable more tests:
@@ -42,18 +72,16 @@
 //	long            slow or resource-intensive tests (see e2e/internal/longtest)
 //	root            tests that create network namespaces or mount file systems (Linux)
 //	clients, kafka  tests that need other languages or Apache Kafka
+//	observe         tests that need Prometheus and the OpenTelemetry Collector
 //
-// Environment:
+// # Environment variables
 //
-//	E2E_SEED=n          repeat the schedule of a run of faults
-//	E2E_LONG=1          the full lengths and sizes of tests (minutes) instead of the short ones
-//	E2E_RACE=1          build the server with the race detector
-//	E2E_BIN=path        test this binary instead of building one
-//	E2E_BEFORE=path     the binary of an earlier build, which this one is to replace node by node,
-//	                    instead of the one of .ci/before
-//	E2E_KEEP=1          keep data directories and logs of passed tests too
-//	E2E_SERVED=1        compare what replicas serve to consumers instead of what they hold, for
-//	                    binaries without /debug
-//	E2E_KAFKA=dir       run against Apache Kafka, whose jars are in dir; proves the tests,
-//	                    not the broker
+//	E2E_SEED=n       repeat a random fault schedule
+//	E2E_LONG=1       use the full test durations and sizes (several minutes)
+//	E2E_RACE=1       build the server with the race detector
+//	E2E_BIN=path     test this binary instead of building one
+//	E2E_BEFORE=path  upgrade from this binary instead of the build named in .ci/before
+//	E2E_KEEP=1       retain the data directories and logs of passing tests
+//	E2E_SERVED=1     compare replicas through Fetch, for binaries without /debug
+//	E2E_KAFKA=dir    validate the tests against Apache Kafka, using the JARs in dir
 package e2e
