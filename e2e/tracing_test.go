@@ -82,7 +82,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 	checkParents(t, got)
 	if share := got.CoveredFraction(root); share < 0.95 {
-		t.Errorf("%.1f %% of the request lie within named spans, want 95", 100*share)
+		t.Errorf("%.1f %% of the request is covered by child spans, want at least 95", 100*share)
 	}
 	// Use the start of the response span: the client may receive the response before the write
 	// returns.

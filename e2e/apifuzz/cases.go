@@ -36,12 +36,12 @@ func (c Case) String() string {
 // buildRequest mutates a valid request. Mutations apply in reverse order, so an array element is
 // set before it is repeated.
 func (c Case) buildRequest(h *validreq.Client) (kmsg.Request, error) {
-	r, err := h.Request(c.shape.key, c.shape.version, c.shape.variant)
+	r, err := h.BuildRequest(c.shape.key, c.shape.version, c.shape.variant)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range slices.Backward(c.mutations) {
-		s.value.to(s.field.resolve(h, r), h)
+		s.value.apply(s.field.resolve(h, r), h)
 	}
 	return r, nil
 }
@@ -66,10 +66,10 @@ func SingleFieldCases(prefix string) (all []Case) {
 // copies the string per element expands a small request to hundreds of megabytes. Random sampling
 // would rarely select these pairs.
 func AmplificationCases(singles []Case) (all []Case) {
-	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.mutations[0].value.name != manyOthers })
+	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.mutations[0].value.name != manyDistinct })
 	for _, long := range singles {
 		text := long.mutations[0]
-		if text.value.name != longName && text.value.name != longestString {
+		if text.value.name != longName && text.value.name != maxLengthString {
 			continue
 		}
 		for _, c := range many {

@@ -42,10 +42,10 @@ func (r *fuzzRun) exhaustConnections(ctx context.Context, idleClient *validreq.C
 	for range 2 * MaxOpenFiles {
 		s.connect()
 	}
-	write := idleClient.Writing()
+	write := idleClient.ProduceRequest()
 	write.Topics[0].Partitions[0].Records = batch.Build([]batch.Record{{Value: make([]byte, 1_000_000), Timestamp: 1}})
 	for n := 0; n < exhaustionBatches && ctx.Err() == nil; n++ {
-		if _, err := idleClient.Ask(write); err != nil {
+		if _, err := idleClient.Do(write); err != nil {
 			return fmt.Errorf("previously idle client failed (%w) after %d MB; cases in flight: %s", err, n, r.inFlightCases())
 		}
 	}

@@ -27,7 +27,7 @@ const (
 type requestShape struct {
 	key     kmsg.Key
 	version int16
-	variant validreq.Way
+	variant validreq.Variant
 	fields  []field
 }
 
@@ -42,7 +42,7 @@ func requestShapes() (all []requestShape) {
 		for version := known.Min; version <= known.Max; version++ {
 			s := requestShape{key: key, version: version}
 			s.collectFields(reflect.TypeOf(kmsg.RequestForKey(int16(key))).Elem(), field{})
-			for _, s.variant = range validreq.WaysOf(key, version) {
+			for _, s.variant = range validreq.Variants(key, version) {
 				all = append(all, s)
 			}
 		}

@@ -58,5 +58,5 @@ func popCase(remaining *[]Case) Case {
 
 // isExpensive reports whether any mutation creates a very large request.
 func (c Case) isExpensive() bool {
-	return slices.ContainsFunc(c.mutations, func(s mutation) bool { return s.value.heavy() })
+	return slices.ContainsFunc(c.mutations, func(s mutation) bool { return s.value.isExpensive() })
 }

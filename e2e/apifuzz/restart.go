@@ -36,5 +36,5 @@ func describeState(ctx context.Context, address string) (string, error) {
 	h := validreq.New(ctx, address, "witness")
 	h.Anonymous = true
 	defer h.Close()
-	return h.Survey()
+	return h.DescribeState()
 }

@@ -65,7 +65,7 @@ var errRunComplete = errors.New("fuzzing run complete")
 // Run fuzzes the target while monitoring it. If a limit is exceeded, the error lists the cases in
 // flight.
 func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
-	w, err := newWitness(ctx, t.PlaintextAddress)
+	w, err := newLatencyProbe(ctx, t.PlaintextAddress)
 	if err != nil {
 		return Report{}, err
 	}
@@ -89,8 +89,8 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	idleClient.Close()
 	stop(errRunComplete)
 	watching.Wait()
-	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), MaxLatency: time.Duration(r.probe.longest.Load())}
-	report.MaxLatencyCases, _ = r.probe.during.Load().(string)
+	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), MaxLatency: time.Duration(r.probe.maxLatency.Load())}
+	report.MaxLatencyCases, _ = r.probe.maxLatencyCases.Load().(string)
 	report.ValidRequestSummary = r.validStats.String()
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, errRunComplete) {
 		return report, err
@@ -102,7 +102,7 @@ type fuzzRun struct {
 	target       Target
 	limits       Limits
 	plan         Plan
-	probe        *witness
+	probe        *latencyProbe
 	sent         atomic.Int64
 	memory       atomic.Int64
 	currentCases []atomic.Value // description of each client's current case
@@ -151,7 +151,7 @@ func (r *fuzzRun) runClient(ctx context.Context, i int, next func() (Case, bool)
 		}
 		if n := r.sent.Add(1); n%1000 == 0 {
 			r.plan.Logf("%d requests, peak memory %d MiB, maximum probe latency %s", n, r.memory.Load()>>20,
-				time.Duration(r.probe.longest.Load()).Round(time.Millisecond))
+				time.Duration(r.probe.maxLatency.Load()).Round(time.Millisecond))
 		}
 	}
 	return nil
@@ -166,9 +166,9 @@ func (r *fuzzRun) sendCase(ctx context.Context, h *validreq.Client, c Case) erro
 		r.validStats.record(c.shape, err)
 		return nil
 	case len(c.mutations) == 0:
-		_, requestErr := h.Ask(request, c.shape.variant.Refused)
+		_, requestErr := h.Do(request, c.shape.variant.WantErr)
 		r.validStats.record(c.shape, requestErr)
-	case size(reflect.ValueOf(request).Elem()) > 2*mostBytes:
+	case estimateSize(reflect.ValueOf(request).Elem()) > 2*maxArrayBytes:
 		return nil // Too large for the node's request limit and the fuzzer's memory.
 	default:
 		err = h.Send(ctx, request)

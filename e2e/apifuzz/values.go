@@ -14,16 +14,16 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// extreme is a value at the edge of a type: what it is called, and how a field is set to it.
+// extreme is a named boundary value and a function that assigns it.
 type extreme struct {
 	name string
 	set  func(v reflect.Value)
-	// id is set instead, if there is one: what only whoever asks knows
+	// id, if non-nil, is used instead of set and returns a client-specific topic ID.
 	id func(*validreq.Client) [16]byte
 }
 
-// to sets a field of a request.
-func (e extreme) to(v reflect.Value, h *validreq.Client) {
+// apply assigns the extreme value to the request field v.
+func (e extreme) apply(v reflect.Value, h *validreq.Client) {
 	if e.id != nil {
 		v.Set(reflect.ValueOf(e.id(h)))
 		return
@@ -31,13 +31,13 @@ func (e extreme) to(v reflect.Value, h *validreq.Client) {
 	e.set(v)
 }
 
-// heavy reports whether it makes a request of megabytes. Most of these are refused unread, and one
-// takes as long as a hundred others.
-func (e extreme) heavy() bool {
+// isExpensive reports whether e produces a request of several megabytes. Such requests are usually
+// rejected unread and take about 100 times longer to send. The result is derived from the name.
+func (e extreme) isExpensive() bool {
 	return strings.Contains(e.name, "million") || strings.Contains(e.name, "MB") || strings.Contains(e.name, "10000")
 }
 
-// extremes are those of the field's type, and of what it means.
+// extremes returns the extremes of the field's type and the boundaries of its valid range.
 func (f field) extremes() []extreme {
 	return append(extremesOf(f.typ), boundaryValues(f.path[strings.LastIndexByte(f.path, '.')+1:], f.typ)...)
 }
@@ -45,30 +45,30 @@ func (f field) extremes() []extreme {
 func extremesOf(t reflect.Type) []extreme {
 	switch {
 	case t == reflect.TypeFor[kmsg.Tags]():
-		return tagged
+		return tagExtremes
 	case t == reflect.TypeFor[[16]byte]():
-		return ids
+		return uuidExtremes
 	case t.Kind() == reflect.Bool:
-		return booleans
+		return boolExtremes
 	case t.Kind() == reflect.String:
-		return texts
+		return stringExtremes
 	case t.Kind() == reflect.Float64:
-		return floats
+		return floatExtremes
 	case t.Kind() == reflect.Pointer:
-		return nullable(t)
+		return nullableExtremes(t)
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-		return blobs
+		return bytesExtremes
 	case t.Kind() == reflect.Slice:
-		return arrays
+		return arrayExtremes
 	case t.Kind() >= reflect.Int && t.Kind() <= reflect.Int64:
-		return integers(t.Bits())
+		return integerExtremes(t.Bits())
 	case t.Kind() >= reflect.Uint && t.Kind() <= reflect.Uint64:
 		return []extreme{{name: "max", set: func(v reflect.Value) { v.SetUint(math.MaxUint64 >> (64 - t.Bits())) }}}
 	}
 	return nil
 }
 
-func integers(bits int) (all []extreme) {
+func integerExtremes(bits int) (all []extreme) {
 	top := int64(math.MaxInt64) >> (64 - bits)
 	for _, n := range []int64{0, -1, -2, 1, 1000, top, top - 1, -top - 1} {
 		if n <= top {
@@ -80,27 +80,28 @@ func integers(bits int) (all []extreme) {
 		extreme{name: "one less", set: func(v reflect.Value) { v.SetInt(v.Int() - 1) }})
 }
 
-var booleans = []extreme{
+var boolExtremes = []extreme{
 	{name: "true", set: func(v reflect.Value) { v.SetBool(true) }},
 	{name: "false", set: func(v reflect.Value) { v.SetBool(false) }},
 }
 
-var floats = []extreme{
+var floatExtremes = []extreme{
 	{name: "NaN", set: func(v reflect.Value) { v.SetFloat(math.NaN()) }},
 	{name: "-1", set: func(v reflect.Value) { v.SetFloat(-1) }},
 	{name: "+Inf", set: func(v reflect.Value) { v.SetFloat(math.Inf(1)) }},
 }
 
-var ids = []extreme{
-	{name: "no id", set: func(v reflect.Value) { v.SetZero() }},
-	{name: "nobody's id", set: func(v reflect.Value) { v.Set(reflect.ValueOf([16]byte{1, 2, 3})) }},
-	{name: "an internal topic's id", id: (*validreq.Client).Internal},
-	{name: "a deleted topic's id", id: (*validreq.Client).Gone},
+var uuidExtremes = []extreme{
+	{name: "zero ID", set: func(v reflect.Value) { v.SetZero() }},
+	{name: "unknown ID", set: func(v reflect.Value) { v.Set(reflect.ValueOf([16]byte{1, 2, 3})) }},
+	{name: "an internal topic's id", id: (*validreq.Client).InternalTopicID},
+	{name: "a deleted topic's id", id: (*validreq.Client).DeletedTopicID},
 	{name: "all ones", set: func(v reflect.Value) { v.Set(reflect.ValueOf([16]byte(bytes.Repeat([]byte{255}, 16)))) }},
 }
 
-// nullable are null and, of what is no structure, the extremes of what may stand there.
-func nullable(t reflect.Type) []extreme {
+// nullableExtremes returns null and, for pointers to non-struct types, the extremes of the element
+// type.
+func nullableExtremes(t reflect.Type) []extreme {
 	all := []extreme{{name: "null", set: func(v reflect.Value) { v.SetZero() }}}
 	if t.Elem().Kind() == reflect.Struct {
 		return all
@@ -114,26 +115,26 @@ func nullable(t reflect.Type) []extreme {
 	return all
 }
 
-// Extremes that Products are made of.
+// Names of the extremes that AmplificationCases combines.
 const (
-	longName      = "250 letters"
-	longestString = "32767 bytes"
-	manyOthers    = "10000 others"
+	longName        = "250 letters"
+	maxLengthString = "32767 bytes"
+	manyDistinct    = "10000 distinct elements"
 )
 
-var texts = func() (all []extreme) {
+var stringExtremes = func() (all []extreme) {
 	for name, s := range map[string]string{
-		"": "", ".": ".", longName: strings.Repeat("x", 250), longestString: strings.Repeat("x", 32767),
+		"": "", ".": ".", longName: strings.Repeat("x", 250), maxLengthString: strings.Repeat("x", 32767),
 		"no UTF-8": "\xff\xfe\xfd", "zeros": "\x00\x00", "__consumer_offsets": "__consumer_offsets", "__meta": "__meta",
 		"a path": "../../etc/passwd", "1 MB": strings.Repeat("x", 1<<20), "100 KB": strings.Repeat("x", 100_000), "a pattern": "(a+)+$", "a script": "<script>alert(1)</script>\r\n\x1b[31m",
 		"a number": "-9223372036854775808",
 	} {
 		all = append(all, extreme{name: name, set: func(v reflect.Value) { v.SetString(s) }})
 	}
-	return inOrder(all)
+	return sortByName(all)
 }()
 
-var blobs = func() []extreme {
+var bytesExtremes = func() []extreme {
 	blob := func(name string, b []byte) extreme {
 		return extreme{name: name, set: func(v reflect.Value) { v.SetBytes(b) }}
 	}
@@ -143,52 +144,51 @@ var blobs = func() []extreme {
 		{name: "ten times", set: func(v reflect.Value) { v.SetBytes(bytes.Repeat(v.Bytes(), 10)) }},
 		{name: "half of it", set: func(v reflect.Value) { v.SetBytes(v.Bytes()[:v.Len()/2]) }},
 	}
-	for at := 0; at < len(validreq.Batch); at += 3 {
-		all = append(all, damaged(at, false), damaged(at, true))
+	for offset := 0; offset < len(validreq.Batch); offset += 3 {
+		all = append(all, corruptAt(offset, false), corruptAt(offset, true))
 	}
 	return all
 }()
 
-// damaged has some bytes at their most. What is a batch has a right checksum then, if sound, so
-// that it is not refused for that.
-func damaged(at int, sound bool) extreme {
-	name := fmt.Sprintf("7fffffff at %d", at)
-	if sound {
-		name += ", with a right checksum"
+// corruptAt overwrites four bytes at offset with 0x7fffffff. If validCRC is set, it recomputes the
+// batch checksum so that parsing continues past the CRC check.
+func corruptAt(offset int, validCRC bool) extreme {
+	name := fmt.Sprintf("7fffffff at %d", offset)
+	if validCRC {
+		name += ", with a valid checksum"
 	}
 	return extreme{name: name, set: func(v reflect.Value) {
 		b := bytes.Clone(v.Bytes())
-		copy(b[min(at, len(b)):], "\x7f\xff\xff\xff")
-		if sound && len(b) >= batch.HeaderBytes {
+		copy(b[min(offset, len(b)):], "\x7f\xff\xff\xff")
+		if validCRC && len(b) >= batch.HeaderBytes {
 			batch.Batch(b).SetCRC()
 		}
 		v.SetBytes(b)
 	}}
 }
 
-// mostBytes is about the most that one array makes of a request: more than socket.request.max.bytes
-// is refused unread.
-const mostBytes = 48 << 20
+// maxArrayBytes limits the estimated size of one array, because requests above
+// socket.request.max.bytes are rejected unread.
+const maxArrayBytes = 48 << 20
 
-// arrays are lengths of an array: all elements are the first one again, so that they are duplicates
-// too.
-var arrays = []extreme{
+// arrayExtremes vary the array length, with either duplicate or distinct elements.
+var arrayExtremes = []extreme{
 	{name: "null", set: func(v reflect.Value) { v.SetZero() }},
 	{name: "empty", set: func(v reflect.Value) { v.Set(reflect.MakeSlice(v.Type(), 0, 0)) }},
-	{name: "twice", set: func(v reflect.Value) { repeat(v, 2) }},
-	{name: "1000 times", set: func(v reflect.Value) { repeat(v, 1000) }},
-	{name: "1000 others", set: func(v reflect.Value) { repeat(v, 1000); number(v) }},
-	{name: "10000 times", set: func(v reflect.Value) { repeat(v, 10_000) }},
-	{name: "a million times", set: func(v reflect.Value) { repeat(v, 1_000_000) }},
-	{name: manyOthers, set: func(v reflect.Value) { repeat(v, 10_000); number(v) }},
+	{name: "twice", set: func(v reflect.Value) { repeatFirstElement(v, 2) }},
+	{name: "1000 times", set: func(v reflect.Value) { repeatFirstElement(v, 1000) }},
+	{name: "1000 distinct elements", set: func(v reflect.Value) { repeatFirstElement(v, 1000); makeDistinct(v) }},
+	{name: "10000 times", set: func(v reflect.Value) { repeatFirstElement(v, 10_000) }},
+	{name: "a million times", set: func(v reflect.Value) { repeatFirstElement(v, 1_000_000) }},
+	{name: manyDistinct, set: func(v reflect.Value) { repeatFirstElement(v, 10_000); makeDistinct(v) }},
 }
 
-// repeat makes an array of n times its first element, or of as many as a request can hold.
-func repeat(v reflect.Value, n int) {
+// repeatFirstElement replaces v with up to n copies of its first element, limited by maxArrayBytes.
+func repeatFirstElement(v reflect.Value, n int) {
 	if v.Len() == 0 {
 		return
 	}
-	n = min(n, mostBytes/max(size(v.Index(0)), 2))
+	n = min(n, maxArrayBytes/max(estimateSize(v.Index(0)), 2))
 	all := reflect.MakeSlice(v.Type(), n, n)
 	for i := range n {
 		all.Index(i).Set(v.Index(0))
@@ -196,14 +196,15 @@ func repeat(v reflect.Value, n int) {
 	v.Set(all)
 }
 
-// number makes elements differ: by their first string, or number, which is often their name.
-func number(v reflect.Value) {
+// makeDistinct adds each element's index to its first string or integer field, which usually
+// identifies it.
+func makeDistinct(v reflect.Value) {
 	for i := range v.Len() {
-		numberOne(v.Index(i), i)
+		setDistinctValue(v.Index(i), i)
 	}
 }
 
-func numberOne(v reflect.Value, i int) bool {
+func setDistinctValue(v reflect.Value, i int) bool {
 	switch {
 	case v.Kind() == reflect.String:
 		v.SetString(fmt.Sprintf("%s%d", v.String(), i))
@@ -213,7 +214,7 @@ func numberOne(v reflect.Value, i int) bool {
 		return true
 	case v.Kind() == reflect.Struct:
 		for f := range v.NumField() {
-			if v.Type().Field(f).IsExported() && numberOne(v.Field(f), i) {
+			if v.Type().Field(f).IsExported() && setDistinctValue(v.Field(f), i) {
 				return true
 			}
 		}
@@ -221,10 +222,11 @@ func numberOne(v reflect.Value, i int) bool {
 	return false
 }
 
-// size is about what a value takes in a request. An array's first element is the one that is set to
-// extremes; the others are like its last, see repeat.
-func size(v reflect.Value) (n int) {
-	if t, is := v.Interface().(kmsg.Tags); is {
+// estimateSize returns the approximate encoded size of v in bytes. It measures only an array's
+// first element, which mutations change, and its last, which represents the rest (see
+// repeatFirstElement).
+func estimateSize(v reflect.Value) (n int) {
+	if t, ok := v.Interface().(kmsg.Tags); ok {
 		t.Each(func(_ uint32, value []byte) { n += len(value) + 8 })
 		return n + 1
 	}
@@ -232,7 +234,7 @@ func size(v reflect.Value) (n int) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				n += size(v.Field(i))
+				n += estimateSize(v.Field(i))
 			}
 		}
 		return n
@@ -241,29 +243,29 @@ func size(v reflect.Value) (n int) {
 			return v.Len() + 4
 		}
 		if v.Len() > 0 {
-			n = size(v.Index(0))
+			n = estimateSize(v.Index(0))
 		}
 		if v.Len() > 1 {
-			n += (v.Len() - 1) * size(v.Index(v.Len()-1))
+			n += (v.Len() - 1) * estimateSize(v.Index(v.Len()-1))
 		}
 		return n + 4
 	case reflect.Pointer:
 		if v.IsNil() {
 			return 1
 		}
-		return 1 + size(v.Elem())
+		return 1 + estimateSize(v.Elem())
 	case reflect.String:
 		return v.Len() + 2
 	}
 	return int(v.Type().Size())
 }
 
-var tagged = []extreme{
-	{name: "10000 tags", set: func(v reflect.Value) { tag(v, 10_000, nil) }},
-	{name: "a tag of 1 MB", set: func(v reflect.Value) { tag(v, 1, make([]byte, 1<<20)) }},
+var tagExtremes = []extreme{
+	{name: "10000 tags", set: func(v reflect.Value) { setTags(v, 10_000, nil) }},
+	{name: "a tag of 1 MB", set: func(v reflect.Value) { setTags(v, 1, make([]byte, 1<<20)) }},
 }
 
-func tag(v reflect.Value, n int, value []byte) {
+func setTags(v reflect.Value, n int, value []byte) {
 	var t kmsg.Tags
 	for i := range n {
 		t.Set(uint32(1000+i), value)
@@ -271,7 +273,7 @@ func tag(v reflect.Value, n int, value []byte) {
 	v.Set(reflect.ValueOf(t))
 }
 
-func inOrder(all []extreme) []extreme {
+func sortByName(all []extreme) []extreme {
 	slices.SortFunc(all, func(a, b extreme) int { return strings.Compare(a.name, b.name) })
 	return all
 }

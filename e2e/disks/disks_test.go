@@ -23,34 +23,34 @@ import (
 	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-// What tells the test binary that it is a process that writes to a store: where, and entries of
-// which size.
+// Environment variables that run the test binary as a writer subprocess, with a store directory and
+// an entry size in bytes.
 const (
-	writerDir  = "TROUPE_DISKS_WRITER"
-	writerSize = "TROUPE_DISKS_SIZE"
+	writerDirEnv  = "TROUPE_DISKS_WRITER"
+	writerSizeEnv = "TROUPE_DISKS_SIZE"
 )
 
 var filesystems = []string{"ext4", "xfs"}
 
-// TestWriter is no test: it is the process that writes until it cannot. It prints what the store
-// counts as held when it is opened, and then after each write up to where all is acknowledged.
+// TestWriter is the subprocess entry point and writes until it fails. It prints the recovered last
+// index, then the last index of each acknowledged write.
 func TestWriter(t *testing.T) {
-	dir := os.Getenv(writerDir)
+	dir := os.Getenv(writerDirEnv)
 	if dir == "" {
-		t.Skip("it is run by other tests")
+		t.Skip("runs only as a subprocess of other tests")
 	}
-	size, _ := strconv.Atoi(os.Getenv(writerSize))
-	s, err := wal.Open(options(dir, func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(1) }))
+	size, _ := strconv.Atoi(os.Getenv(writerSizeEnv))
+	s, err := wal.Open(storeOptions(dir, func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(1) }))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "open:", err)
 		os.Exit(1)
 	}
 	state := storage.State{RaftGroup: 7, Replica: 1, Start: storage.Position{Index: 10, Term: 5}, Last: storage.Position{Index: 10, Term: 5}}
-	if held, _ := s.Replicas(); len(held) == 1 {
-		state = held[0]
+	if states, _ := s.Replicas(); len(states) == 1 {
+		state = states[0]
 	}
 	for fmt.Println(state.Last.Index); ; {
-		if err := s.Write([]storage.Append{next(&state, size)}); err != nil {
+		if err := s.Write([]storage.Append{nextAppend(&state, size)}); err != nil {
 			fmt.Fprintln(os.Stderr, "write:", err)
 			os.Exit(1)
 		}
@@ -58,29 +58,29 @@ func TestWriter(t *testing.T) {
 	}
 }
 
-func options(dir string, fatal func(error)) badger.Options {
+func storeOptions(dir string, fatal func(error)) badger.Options {
 	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: fatal, ValueLogBytes: 64 << 20}
 }
 
-// next is a write of a few entries; all that a log holds before is forgotten when it is long.
-func next(state *storage.State, size int) storage.Append {
+// nextAppend returns a write of four entries and advances state.
+func nextAppend(state *storage.State, size int) storage.Append {
 	a := storage.Append{}
 	for range 4 {
 		state.Last.Index++
-		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(state.Last.Index), Term: new(uint64(5)), Data: content(state.Last.Index, size)})
+		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(state.Last.Index), Term: new(uint64(5)), Data: entryData(state.Last.Index, size)})
 	}
 	a.State = *state
 	return a
 }
 
-// mixed stands for a size: most writes are small, and every eleventh is large. The sizes are
-// chosen so that some large writes are appended to the WAL and the largest bypass it (ADR 51).
-const mixed = 0
+// mixedSizes selects mostly small writes, with every eleventh write large. Some large writes are
+// appended to the WAL, and the largest bypass it (ADR 51).
+const mixedSizes = 0
 
 // sizeAt is the size of an entry.
 func sizeAt(index uint64, size int) int {
-	switch write := (index + 1) / 4; { // the first has the entries from 11 to 14
-	case size != mixed:
+	switch write := (index + 1) / 4; { // The first write contains entries 11 to 14.
+	case size != mixedSizes:
 		return size
 	case write%33 == 0:
 		return 256 << 10
@@ -90,7 +90,7 @@ func sizeAt(index uint64, size int) int {
 	return 300
 }
 
-func content(index uint64, size int) []byte {
+func entryData(index uint64, size int) []byte {
 	size = sizeAt(index, size)
 	b := make([]byte, size)
 	for i := 0; i+8 <= size; i += 8 {
@@ -99,19 +99,19 @@ func content(index uint64, size int) []byte {
 	return b
 }
 
-// writer is such a process.
-type writer struct {
-	cmd   *exec.Cmd
-	acks  *bufio.Scanner
-	acked uint64
-	said  strings.Builder
+// writerProcess is a subprocess that runs TestWriter.
+type writerProcess struct {
+	cmd    *exec.Cmd
+	acks   *bufio.Scanner
+	acked  uint64
+	stderr strings.Builder
 }
 
-func start(t *testing.T, dir string, size int) *writer {
+func startWriter(t *testing.T, dir string, size int) *writerProcess {
 	t.Helper()
-	w := &writer{cmd: exec.Command(os.Args[0], "-test.run=^TestWriter$")}
-	w.cmd.Env = append(os.Environ(), writerDir+"="+dir, writerSize+"="+strconv.Itoa(size))
-	w.cmd.Stderr = &w.said
+	w := &writerProcess{cmd: exec.Command(os.Args[0], "-test.run=^TestWriter$")}
+	w.cmd.Env = append(os.Environ(), writerDirEnv+"="+dir, writerSizeEnv+"="+strconv.Itoa(size))
+	w.cmd.Stderr = &w.stderr
 	out, err := w.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -124,8 +124,9 @@ func start(t *testing.T, dir string, size int) *writer {
 	return w
 }
 
-// write goes on until so many writes are acknowledged; false if the process ended before.
-func (w *writer) write(writes int) bool {
+// awaitAcks reads the given number of acknowledgements. It returns false if the process exits
+// first.
+func (w *writerProcess) awaitAcks(writes int) bool {
 	for ; writes > 0; writes-- {
 		if !w.acks.Scan() {
 			return false
@@ -137,17 +138,17 @@ func (w *writer) write(writes int) bool {
 	return true
 }
 
-func (w *writer) kill() {
+func (w *writerProcess) kill() {
 	_ = w.cmd.Process.Kill()
-	for w.write(1) { // what it said before
+	for w.awaitAcks(1) { // Drain the remaining output.
 	}
 	_ = w.cmd.Wait()
 }
 
-// holds opens a store, checks that it is whole, and returns where its log ends.
-func holds(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
+// openAndVerify opens a store, verifies every entry and returns the store and replica state.
+func openAndVerify(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
 	t.Helper()
-	s, err := wal.Open(options(dir, func(err error) { t.Errorf("fatal: %v", err) }))
+	s, err := wal.Open(storeOptions(dir, func(err error) { t.Errorf("fatal: %v", err) }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,8 +162,8 @@ func holds(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			if string(e.Data) != string(content(e.GetIndex(), size)) {
-				t.Fatalf("entry %d is another one", e.GetIndex())
+			if string(e.Data) != string(entryData(e.GetIndex(), size)) {
+				t.Fatalf("entry %d has incorrect data", e.GetIndex())
 			}
 		}
 		at += uint64(len(entries))
@@ -170,56 +171,57 @@ func holds(t *testing.T, dir string, size int) (*wal.Store, storage.State) {
 	return s, states[0]
 }
 
-// TestASyncThatFails has the disk refuse what is written for a moment, until a sync fails and the
-// process ends. The kernel goes on to show what was never written. What the store that is opened
-// next counts as held, and others are told, a power loss at that moment must not take away.
-func TestASyncThatFails(t *testing.T) {
+// A transient write error fails an fsync and terminates the process, but the page cache still
+// serves the unwritten data. Every entry that the reopened store reports must survive an immediate
+// power loss.
+func TestRecoveredEntriesDurableAfterFailedSync(t *testing.T) {
 	for _, fs := range filesystems {
-		// in the tree, whose tables are written and compacted when the disk refuses, and in the value log
-		for size, writes := range map[int]int{300: 4000, 5000: 1500, mixed: 300} {
-			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) { testASyncThatFails(t, fs, size, writes) })
+		// The sizes cover the value log and the LSM tree, which flushes and compacts during the
+		// failure.
+		for size, writes := range map[int]int{300: 4000, 5000: 1500, mixedSizes: 300} {
+			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) { testFailedSync(t, fs, size, writes) })
 		}
 	}
 }
 
-func testASyncThatFails(t *testing.T, fs string, size, writes int) {
+func testFailedSync(t *testing.T, fs string, size, writes int) {
 	d := hosts.NewFailingDisk(t, fs, 320<<20)
 	dir := filepath.Join(d.Dir, "store")
 	for range 2 {
-		w := start(t, dir, size)
-		if !w.write(writes) { // flushing that much takes longer than it takes to lose power
-			t.Fatalf("it ended: %s", &w.said)
+		w := startWriter(t, dir, size)
+		if !w.awaitAcks(writes) { // Write more data than can be flushed before the power loss.
+			t.Fatalf("writer exited: %s", &w.stderr)
 		}
 		if err := errors.Join(d.Trim(), d.FailWrites()); err != nil {
 			t.Fatal(err)
 		}
-		w.write(writes) // unless it writes to where it deleted tables, which the disk takes
+		w.awaitAcks(writes) // Writes may still succeed in blocks reused from deleted SSTables.
 		w.kill()
 		if err := d.AllowWrites(); err != nil {
 			t.Fatal(err)
 		}
-		again := start(t, dir, size)
-		if !again.write(1) {
-			t.Fatalf("it ended: %s", &again.said)
+		restarted := startWriter(t, dir, size)
+		if !restarted.awaitAcks(1) {
+			t.Fatalf("writer exited: %s", &restarted.stderr)
 		}
-		t.Logf("acknowledged up to %d, counted as held up to %d: %s", w.acked, again.acked, strings.TrimSpace(w.said.String()))
-		if again.acked < w.acked {
-			t.Fatal("what was acknowledged is not there")
+		t.Logf("acknowledged index %d, recovered index %d: %s", w.acked, restarted.acked, strings.TrimSpace(w.stderr.String()))
+		if restarted.acked < w.acked {
+			t.Fatal("acknowledged entries are missing")
 		}
-		counted := again.acked
-		powerLoss(t, d, again)
-		lasts(t, dir, size, counted)
+		durableIndex := restarted.acked
+		powerCycle(t, d, restarted)
+		checkDurable(t, dir, size, durableIndex)
 	}
 }
 
-// disk is one that loses power.
+// disk supports simulated power loss.
 type disk interface {
 	CutPower() error
 	Restore() error
 }
 
-// powerLoss takes the power from a process and its disk, and brings it back.
-func powerLoss(t *testing.T, d disk, w *writer) {
+// powerCycle cuts power to the disk, kills the writer and restores the disk.
+func powerCycle(t *testing.T, d disk, w *writerProcess) {
 	t.Helper()
 	if err := d.CutPower(); err != nil {
 		t.Fatal(err)
@@ -230,24 +232,23 @@ func powerLoss(t *testing.T, d disk, w *writer) {
 	}
 }
 
-// lasts checks that a store is whole and holds all up to an entry.
-func lasts(t *testing.T, dir string, size int, counted uint64) {
+// checkDurable checks that a store is intact and contains all entries through durableIndex.
+func checkDurable(t *testing.T, dir string, size int, durableIndex uint64) {
 	t.Helper()
-	s, state := holds(t, dir, size)
-	if state.Last.Index < counted {
-		t.Errorf("the log ends at %d after a power loss; it was counted as held up to %d", state.Last.Index, counted)
+	s, state := openAndVerify(t, dir, size)
+	if state.Last.Index < durableIndex {
+		t.Errorf("got last index %d after power loss, want at least %d", state.Last.Index, durableIndex)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestAPowerLoss takes the power from a store that is written to, again and again. All that was
-// acknowledged is there.
-func TestAPowerLoss(t *testing.T) {
+// Acknowledged entries survive repeated power losses during writes.
+func TestAcknowledgedEntriesSurvivePowerLoss(t *testing.T) {
 	hosts.Require(t)
 	for _, fs := range filesystems {
-		for _, size := range []int{300, 5000, mixed} {
+		for _, size := range []int{300, 5000, mixedSizes} {
 			t.Run(fmt.Sprintf("%s/%d", fs, size), func(t *testing.T) {
 				if _, err := exec.LookPath("mkfs." + fs); err != nil {
 					t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
@@ -255,13 +256,13 @@ func TestAPowerLoss(t *testing.T) {
 				d := hosts.NewStandaloneDisk(t, fs, 1<<30)
 				dir := filepath.Join(d.Dir, "store")
 				for round := range 4 {
-					w := start(t, dir, size)
-					if !w.write(30 + 100*round) {
-						t.Fatalf("it ended: %s", &w.said)
+					w := startWriter(t, dir, size)
+					if !w.awaitAcks(30 + 100*round) {
+						t.Fatalf("writer exited: %s", &w.stderr)
 					}
-					acked := w.acked // what is acknowledged while the power goes may be a lie of the file system
-					powerLoss(t, d, w)
-					lasts(t, dir, size, acked)
+					acked := w.acked // The file system may report false successes while power is being cut.
+					powerCycle(t, d, w)
+					checkDurable(t, dir, size, acked)
 				}
 			})
 		}

@@ -7,103 +7,104 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Client is the honest half of a hostile client. It has things of its own that requests need: a
-// topic, members of groups, a session, an open transaction. What hostile requests have broken it
-// makes again, so that a request is refused for its one extreme and nothing else.
+// Client owns the resources that valid requests need: a topic, group members, a session and a
+// transaction. It recreates resources that fuzzing invalidates, so that only a mutation can cause a
+// rejection. It is not safe for concurrent use.
 type Client struct {
-	*link
-	ctx context.Context
-	id  string // of the client, in the names of all that it has
-	now int    // counts names: what is broken beyond repair is left, and a new name taken
+	*connection
+	ctx     context.Context
+	id      string // included in all resource names
+	nameSeq int    // suffix counter for the names of replacement resources
 
-	node       int32 // the node's id
-	found      int8  // so many kinds of coordinators
-	topic      string
-	topicID    [16]byte
-	doomed     [16]byte // the topic that was made last to be changed
-	internal   [16]byte // __consumer_offsets
-	classic    classicMember
-	consumer   groupMember
-	share      groupMember
-	shareEpoch int32 // of the share session
-	streams    groupMember
-	producer   producer
-	offsets    string // a group without members
+	node              int32 // the node's id
+	coordinatorsFound int8  // number of coordinator types located so far
+	topic             string
+	topicID           [16]byte
+	scratchTopicID    [16]byte // most recent topic from createScratchTopic
+	internalTopicID   [16]byte // __consumer_offsets
+	classic           classicMember
+	consumer          groupMember
+	share             groupMember
+	shareEpoch        int32 // of the share session
+	streams           groupMember
+	producer          producer
+	offsetsGroup      string // a group without members
 }
 
-// New returns a client of a node, with an id that no other has.
+// New returns a client for the node at address. id must be unique among clients.
 func New(ctx context.Context, address, id string) *Client {
-	h := &Client{link: &link{address: address, Limit: within}, ctx: ctx, id: id, node: 1}
-	h.topic = h.name("topic")
+	h := &Client{connection: &connection{address: address, Timeout: requestTimeout}, ctx: ctx, id: id, node: 1}
+	h.topic = h.resourceName("topic")
 	return h
 }
 
-// name is the client's own name for a thing.
-func (h *Client) name(of string) string { return prefix + h.id + "-" + of }
+// resourceName returns this client's name for a kind of resource.
+func (h *Client) resourceName(kind string) string { return namePrefix + h.id + "-" + kind }
 
-// another is a name that was not there before.
-func (h *Client) another(of string) string {
-	h.now++
-	return fmt.Sprintf("%s-%d", h.name(of), h.now)
+// uniqueName returns a previously unused resource name.
+func (h *Client) uniqueName(kind string) string {
+	h.nameSeq++
+	return fmt.Sprintf("%s-%d", h.resourceName(kind), h.nameSeq)
 }
 
-// prefix begins the names of all that honest clients have.
-const prefix = "hostile-"
+// namePrefix starts the name of every resource that a Client owns.
+const namePrefix = "hostile-"
 
-// Request is one of an API in a version that the node carries out, when all that it needs is there.
-func (h *Client) Request(key kmsg.Key, version int16, by Way) (kmsg.Request, error) {
+// BuildRequest creates the required broker state and returns a valid request for the given API
+// version and variant.
+func (h *Client) BuildRequest(key kmsg.Key, version int16, variant Variant) (kmsg.Request, error) {
 	if err := h.Prepare(); err != nil {
 		return nil, err
 	}
-	r := h.plausible(key)
+	r := h.defaultRequest(key)
 	r.SetVersion(version)
-	if by.make == nil {
+	if variant.prepare == nil {
 		return r, nil
 	}
-	return r, by.make(h, r)
+	return r, variant.prepare(h, r)
 }
 
-// Prepare sees to what all requests need.
+// Prepare ensures that the coordinators and the client's topic exist.
 func (h *Client) Prepare() error {
-	for ; h.found < coordinators; h.found++ {
-		if err := h.find(h.found); err != nil {
-			return fmt.Errorf("a coordinator: %w", err)
+	for ; h.coordinatorsFound < coordinatorTypes; h.coordinatorsFound++ {
+		if err := h.findCoordinator(h.coordinatorsFound); err != nil {
+			return fmt.Errorf("find coordinator: %w", err)
 		}
 	}
-	if err := h.keepTopic(); err != nil {
-		return fmt.Errorf("a topic: %w", err)
+	if err := h.ensureTopic(); err != nil {
+		return fmt.Errorf("prepare topic: %w", err)
 	}
-	if h.internal == ([16]byte{}) {
-		return h.lookInside()
+	if h.internalTopicID == ([16]byte{}) {
+		return h.loadInternalTopicID()
 	}
 	return nil
 }
 
-// Internal is the id of a topic that no client may change.
-func (h *Client) Internal() [16]byte { return h.internal }
+// InternalTopicID returns the ID of __consumer_offsets, which clients must not modify.
+func (h *Client) InternalTopicID() [16]byte { return h.internalTopicID }
 
-// Gone is the id of a topic of its own that is deleted, or about to be.
-func (h *Client) Gone() [16]byte { return h.doomed }
+// DeletedTopicID returns the ID of the latest scratch topic, which is deleted or about to be.
+func (h *Client) DeletedTopicID() [16]byte { return h.scratchTopicID }
 
-func (h *Client) lookInside() error {
+func (h *Client) loadInternalTopicID() error {
 	r, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	r.Version, t.Topic = 12, kmsg.StringPtr("__consumer_offsets")
 	r.Topics = append(r.Topics, t)
-	answer, err := h.Ask(r)
+	resp, err := h.Do(r)
 	if err != nil {
-		return fmt.Errorf("the id of an internal topic: %w", err)
+		return fmt.Errorf("look up internal topic ID: %w", err)
 	}
-	h.internal = answer.(*kmsg.MetadataResponse).Topics[0].TopicID
+	h.internalTopicID = resp.(*kmsg.MetadataResponse).Topics[0].TopicID
 	return nil
 }
 
-// coordinators are so many kinds, of groups and of transactions: the first who asks for one has its
-// topic made.
-const coordinators = 2
+// coordinatorTypes counts the group and transaction coordinator types. The first lookup of each
+// creates its internal topic.
+const coordinatorTypes = 2
 
-func (h *Client) find(kind int8) error {
+func (h *Client) findCoordinator(kind int8) error {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, h.name("coordinated")
-	_, err := h.Ask(r)
+	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, h.resourceName("coordinated")
+	_, err := h.Do(r)
 	return err
 }

@@ -1,7 +1,6 @@
-// Package validreq is the honest half of a hostile client: it makes requests that a node carries out,
-// of every API in every version, and keeps alive what they need.
+// Package validreq builds valid requests for every Kafka API version and maintains the broker state
+// that they require. The API fuzzer mutates these requests.
 //
-// A request is plausible first, by the names of its fields (plausible.go); the tables waysOf say
-// what is to be changed of that, and what has to be there, in each of the ways that an API is
-// asked.
+// A request is first populated with defaults based on its field names (defaults.go). A Variant then
+// creates any required state and adjusts the fields for one use of the API.
 package validreq

@@ -6,93 +6,92 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// User is who the hostile clients are: only who has proved it may have delegation tokens.
+// Credentials of the fuzzing clients. The delegation token APIs require authentication.
 const (
 	User     = "mallory"
 	Password = "m"
 )
 
-// proof is what PLAIN sends.
-var proof = []byte("\x00" + User + "\x00" + Password)
+// plainCredentials is the SASL/PLAIN message for User.
+var plainCredentials = []byte("\x00" + User + "\x00" + Password)
 
-// greet opens a connection and names the mechanism, and no more: who is at the door has yet to be
-// proved.
-func (l *link) greet(ctx context.Context) error {
+// handshake connects and selects SASL/PLAIN without authenticating.
+func (l *connection) handshake(ctx context.Context) error {
 	if err := l.connect(ctx); err != nil {
 		return err
 	}
 	r := kmsg.NewPtrSASLHandshakeRequest()
 	r.Version, r.Mechanism = 1, "PLAIN"
-	return l.accepted(r)
+	return l.exchangeAndCheck(r)
 }
 
-// login proves who the client is.
-func (l *link) login() error {
+// login sends the credentials.
+func (l *connection) login() error {
 	r := kmsg.NewPtrSASLAuthenticateRequest()
-	r.Version, r.SASLAuthBytes = 2, proof
-	return l.accepted(r)
+	r.Version, r.SASLAuthBytes = 2, plainCredentials
+	return l.exchangeAndCheck(r)
 }
 
-func (l *link) accepted(r kmsg.Request) error {
-	answer, err := l.exchange(r)
+func (l *connection) exchangeAndCheck(r kmsg.Request) error {
+	resp, err := l.exchange(r)
 	if err == nil {
-		err = refusal(answer)
+		err = responseError(resp)
 	}
 	return err
 }
 
-// waysOfLogins are those of who comes in, and of who has tokens for others to come in.
-var waysOfLogins = map[kmsg.Key][]Way{
+// authVariants covers the SASL and delegation token APIs.
+var authVariants = map[kmsg.Key][]Variant{
 	kmsg.SASLHandshake: {
-		by("", func(h *Client, r *kmsg.SASLHandshakeRequest) error {
+		newVariant("", func(h *Client, r *kmsg.SASLHandshakeRequest) error {
 			h.Close()
 			r.Mechanism = "PLAIN"
 			return h.connect(h.ctx)
 		}),
 	},
 	kmsg.SASLAuthenticate: {
-		by("", func(h *Client, r *kmsg.SASLAuthenticateRequest) error {
+		newVariant("", func(h *Client, r *kmsg.SASLAuthenticateRequest) error {
 			h.Close()
-			r.SASLAuthBytes = proof
-			return h.greet(h.ctx)
+			r.SASLAuthBytes = plainCredentials
+			return h.handshake(h.ctx)
 		}),
 	},
 	kmsg.CreateDelegationToken: {
-		by("", func(_ *Client, r *kmsg.CreateDelegationTokenRequest) error {
+		newVariant("", func(_ *Client, r *kmsg.CreateDelegationTokenRequest) error {
 			r.Renewers[0].PrincipalType, r.MaxLifetimeMillis = "User", -1
 			return nil
 		}),
 	},
 	kmsg.RenewDelegationToken: {
-		by("", func(h *Client, r *kmsg.RenewDelegationTokenRequest) (err error) {
+		newVariant("", func(h *Client, r *kmsg.RenewDelegationTokenRequest) (err error) {
 			r.RenewTimeMillis = -1
-			r.HMAC, err = h.token()
+			r.HMAC, err = h.createToken()
 			return err
 		}),
 	},
 	kmsg.ExpireDelegationToken: {
-		by("", func(h *Client, r *kmsg.ExpireDelegationTokenRequest) (err error) {
+		newVariant("", func(h *Client, r *kmsg.ExpireDelegationTokenRequest) (err error) {
 			r.ExpiryPeriodMillis = -1
-			r.HMAC, err = h.token()
+			r.HMAC, err = h.createToken()
 			return err
 		}),
 	},
 	kmsg.DescribeDelegationToken: {
-		by("", func(h *Client, r *kmsg.DescribeDelegationTokenRequest) error {
+		newVariant("", func(h *Client, r *kmsg.DescribeDelegationTokenRequest) error {
 			r.Owners[0].PrincipalType, r.Owners[0].PrincipalName = "User", User
-			_, err := h.token()
+			_, err := h.createToken()
 			return err
 		}),
 	},
 }
 
-// token makes a delegation token that ends in a minute, and returns what renews it.
-func (h *Client) token() ([]byte, error) {
+// createToken creates a delegation token with a one-minute lifetime and returns its HMAC.
+func (h *Client) createToken() ([]byte, error) {
 	r := kmsg.NewPtrCreateDelegationTokenRequest()
 	r.Version, r.MaxLifetimeMillis = 3, 60_000
-	answer, err := h.Ask(r)
+	resp, err := h.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	return answer.(*kmsg.CreateDelegationTokenResponse).HMAC, nil
+	return resp.(*kmsg.CreateDelegationTokenResponse).HMAC, nil
 }

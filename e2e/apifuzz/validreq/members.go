@@ -6,73 +6,74 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// classicMember is the only member of a group of the classic protocol.
+// classicMember is the sole member of a classic group.
 type classicMember struct {
 	group, id  string
 	generation int32
 }
 
-// assignment is what a leader of a classic group may give: none of the protocol's business.
+// assignment is an empty consumer assignment, which is opaque to the coordinator.
 var assignment = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 
-// joining is the request by which the member joins, and joins again.
-func (m *classicMember) joining() *kmsg.JoinGroupRequest {
+// joinRequest returns the member's request to join or rejoin.
+func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType = 3, m.group, m.id, "consumer"
-	// whoever was given an id and does not join is waited for so long: less than an answer may take
+	// The coordinator waits for pending members until the rebalance timeout, which must be less
+	// than requestTimeout.
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 30_000, 5_000
 	r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}}
 	return r
 }
 
-// subscription is that of a consumer to no topic, as the clients' protocol has it.
+// subscription is an empty subscription in the consumer protocol encoding.
 var subscription = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 
-// member sees to it that the client's member is one, in a group that is at rest.
-func (h *Client) member() error {
-	if h.classic.id != "" && h.sync() == nil {
+// ensureClassicMember ensures that the client is a member of a stable classic group.
+func (h *Client) ensureClassicMember() error {
+	if h.classic.id != "" && h.syncGroup() == nil {
 		return nil
 	}
-	h.classic = classicMember{group: h.another("classic")}
-	if err := h.join(); err != nil {
+	h.classic = classicMember{group: h.uniqueName("classic")}
+	if err := h.joinGroup(); err != nil {
 		return err
 	}
-	return h.sync()
+	return h.syncGroup()
 }
 
-func (h *Client) join() error {
-	answer, err := h.Ask(h.classic.joining())
+func (h *Client) joinGroup() error {
+	resp, err := h.Do(h.classic.joinRequest())
 	if err != nil {
 		return fmt.Errorf("joining: %w", err)
 	}
-	r := answer.(*kmsg.JoinGroupResponse)
+	r := resp.(*kmsg.JoinGroupResponse)
 	h.classic.id, h.classic.generation = r.MemberID, r.Generation
 	return nil
 }
 
-func (h *Client) sync() error {
+func (h *Client) syncGroup() error {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 3, h.classic.group, h.classic.id, h.classic.generation
 	r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: r.MemberID, MemberAssignment: assignment}}
-	_, err := h.Ask(r)
+	_, err := h.Do(r)
 	return err
 }
 
-// committed sees to it that a group without members has committed an offset.
-func (h *Client) committed() (group string, err error) {
-	if h.offsets == "" || h.commit() != nil {
-		h.offsets = h.another("offsets")
-		err = h.commit()
+// ensureCommittedOffset returns an empty group with a committed offset.
+func (h *Client) ensureCommittedOffset() (group string, err error) {
+	if h.offsetsGroup == "" || h.commitOffset() != nil {
+		h.offsetsGroup = h.uniqueName("offsets")
+		err = h.commitOffset()
 	}
-	return h.offsets, err
+	return h.offsetsGroup, err
 }
 
-func (h *Client) commit() error {
+func (h *Client) commitOffset() error {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = 8, h.offsets, -1
+	r.Version, r.Group, r.Generation = 8, h.offsetsGroup, -1
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic, t.Partitions = h.topic, []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
 	r.Topics = append(r.Topics, t)
-	_, err := h.Ask(r)
+	_, err := h.Do(r)
 	return err
 }

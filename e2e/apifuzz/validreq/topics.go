@@ -7,71 +7,71 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// partitions are how many the topic of an honest client has.
-const partitions = 2
+// topicPartitions is the partition count of each client's topic.
+const topicPartitions = 2
 
-// keepTopic makes the client's topic again if it is gone, with a few records.
-func (h *Client) keepTopic() error {
-	id, err := h.identify(h.topic)
+// ensureTopic creates and populates the client's topic if it is missing.
+func (h *Client) ensureTopic() error {
+	id, err := h.lookupTopicID(h.topic)
 	if err != nil || id == h.topicID && id != [16]byte{} {
 		return err
 	}
 	if id == ([16]byte{}) {
-		if id, err = h.create(h.topic, partitions); err != nil {
+		if id, err = h.createTopic(h.topic, topicPartitions); err != nil {
 			return err
 		}
 	}
 	h.topicID = id
-	// groups hear of a new topic in time: others are made that know it from the start
+	// Existing groups discover a new topic asynchronously, so use new groups.
 	h.consumer, h.share, h.streams = groupMember{}, groupMember{}, groupMember{}
-	return h.write()
+	return h.produceBatch()
 }
 
-// identify returns the id of a topic, none if there is no such topic.
-func (h *Client) identify(topic string) (id [16]byte, err error) {
+// lookupTopicID returns a topic's ID, or zero if the topic does not exist.
+func (h *Client) lookupTopicID(topic string) (id [16]byte, err error) {
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	answer, err := h.Ask(r, kerr.UnknownTopicOrPartition)
+	resp, err := h.Do(r, kerr.UnknownTopicOrPartition)
 	if err != nil {
 		return id, err
 	}
-	return answer.(*kmsg.MetadataResponse).Topics[0].TopicID, nil
+	return resp.(*kmsg.MetadataResponse).Topics[0].TopicID, nil
 }
 
-func (h *Client) create(topic string, partitions int32) (id [16]byte, err error) {
+func (h *Client) createTopic(topic string, partitions int32) (id [16]byte, err error) {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis = 7, 10_000
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, partitions, 1
 	r.Topics = append(r.Topics, t)
-	answer, err := h.Ask(r, kerr.TopicAlreadyExists)
+	resp, err := h.Do(r, kerr.TopicAlreadyExists)
 	if err != nil {
 		return id, err
 	}
-	if id = answer.(*kmsg.CreateTopicsResponse).Topics[0].TopicID; id == [16]byte{} {
-		return h.identify(topic)
+	if id = resp.(*kmsg.CreateTopicsResponse).Topics[0].TopicID; id == [16]byte{} {
+		return h.lookupTopicID(topic)
 	}
 	return id, nil
 }
 
-func (h *Client) remove(topics ...string) error {
+func (h *Client) deleteTopics(topics ...string) error {
 	if len(topics) == 0 {
 		return nil
 	}
 	r := kmsg.NewPtrDeleteTopicsRequest()
 	r.Version, r.TimeoutMillis, r.TopicNames = 5, 10_000, topics
-	_, err := h.Ask(r, kerr.UnknownTopicOrPartition)
+	_, err := h.Do(r, kerr.UnknownTopicOrPartition)
 	return err
 }
 
-// write appends a batch to the client's topic.
-func (h *Client) write() error {
-	_, err := h.Ask(h.Writing())
+// produceBatch appends a batch to the client's topic.
+func (h *Client) produceBatch() error {
+	_, err := h.Do(h.ProduceRequest())
 	return err
 }
 
-// Writing is a request that appends a batch to the client's topic.
-func (h *Client) Writing() *kmsg.ProduceRequest {
+// ProduceRequest returns a request that appends a batch to the client's topic.
+func (h *Client) ProduceRequest() *kmsg.ProduceRequest {
 	r := kmsg.NewPtrProduceRequest()
 	r.Version, r.Acks, r.TimeoutMillis = 9, -1, 10_000
 	t := kmsg.NewProduceRequestTopic()
@@ -81,29 +81,30 @@ func (h *Client) Writing() *kmsg.ProduceRequest {
 	return r
 }
 
-// victim makes a topic that is to be changed or deleted, and returns its name.
-func (h *Client) victim() (name string, err error) {
-	name = h.name("doomed")
-	if err := h.remove(name); err != nil {
+// createScratchTopic recreates a topic that requests may alter or delete, and returns its name.
+func (h *Client) createScratchTopic() (name string, err error) {
+	name = h.resourceName("doomed")
+	if err := h.deleteTopics(name); err != nil {
 		return name, err
 	}
-	h.doomed, err = h.create(name, 1)
+	h.scratchTopicID, err = h.createTopic(name, 1)
 	return name, err
 }
 
-// tidy deletes topics that hostile requests made, or there would soon be room for no more.
-func (h *Client) tidy() error {
+// deleteFuzzedTopics deletes topics created by fuzzing, which would otherwise exhaust the node's
+// capacity.
+func (h *Client) deleteFuzzedTopics() error {
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version = 12
-	answer, err := h.Ask(r)
+	resp, err := h.Do(r)
 	if err != nil {
 		return err
 	}
-	var strange []string
-	for _, t := range answer.(*kmsg.MetadataResponse).Topics {
-		if t.Topic != nil && !t.IsInternal && (!strings.HasPrefix(*t.Topic, prefix) || strings.HasPrefix(*t.Topic, h.name("made"))) {
-			strange = append(strange, *t.Topic)
+	var fuzzed []string
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		if t.Topic != nil && !t.IsInternal && (!strings.HasPrefix(*t.Topic, namePrefix) || strings.HasPrefix(*t.Topic, h.resourceName("made"))) {
+			fuzzed = append(fuzzed, *t.Topic)
 		}
 	}
-	return h.remove(strange...)
+	return h.deleteTopics(fuzzed...)
 }

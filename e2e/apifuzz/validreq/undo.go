@@ -2,33 +2,32 @@ package validreq
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// undone are the APIs whose requests would count for all that follow, and how that is undone.
-var undone = map[kmsg.Key]func(h *Client) error{
-	kmsg.CreateTopics:            (*Client).tidy,
-	kmsg.CreatePartitions:        (*Client).tidy,
-	kmsg.StreamsGroupHeartbeat:   (*Client).tidy,
-	kmsg.AlterConfigs:            (*Client).unset,
-	kmsg.IncrementalAlterConfigs: (*Client).unset,
-	kmsg.AlterClientQuotas:       (*Client).unthrottle,
-	kmsg.WriteTxnMarkers:         (*Client).disown,
-	// the connection is in the middle of a login, or in that of somebody else
-	kmsg.SASLHandshake:    (*Client).hangUp,
-	kmsg.SASLAuthenticate: (*Client).hangUp,
+// undoFuncs maps APIs that affect later requests to their cleanup functions.
+var undoFuncs = map[kmsg.Key]func(h *Client) error{
+	kmsg.CreateTopics:            (*Client).deleteFuzzedTopics,
+	kmsg.CreatePartitions:        (*Client).deleteFuzzedTopics,
+	kmsg.StreamsGroupHeartbeat:   (*Client).deleteFuzzedTopics,
+	kmsg.AlterConfigs:            (*Client).resetConfigs,
+	kmsg.IncrementalAlterConfigs: (*Client).resetConfigs,
+	kmsg.AlterClientQuotas:       (*Client).deleteQuotas,
+	kmsg.WriteTxnMarkers:         (*Client).resetProducerAndTopic,
+	// The connection is partly authenticated or belongs to another principal.
+	kmsg.SASLHandshake:    (*Client).disconnect,
+	kmsg.SASLAuthenticate: (*Client).disconnect,
 }
 
-func (h *Client) hangUp() error { h.Close(); return nil }
+func (h *Client) disconnect() error { h.Close(); return nil }
 
-// disown has the client begin anew with another producer and another topic. Whoever may write
-// markers can name a later epoch of the producer than it has, which shuts it out there, as in
-// Kafka.
-func (h *Client) disown() error {
+// resetProducerAndTopic discards the client's producer and topic. As in Kafka, a marker with a
+// higher epoch fences the producer from the partition.
+func (h *Client) resetProducerAndTopic() error {
 	h.producer = producer{}
-	return h.remove(h.topic)
+	return h.deleteTopics(h.topic)
 }
 
-// Undo takes back what a request of an API may have done to others.
+// Undo reverts the side effects that a request with the given key may have on later requests.
 func (h *Client) Undo(key kmsg.Key) error {
-	if f := undone[key]; f != nil {
+	if f := undoFuncs[key]; f != nil {
 		return f(h)
 	}
 	return nil

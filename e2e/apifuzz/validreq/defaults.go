@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// plausible is a request that names what is there: one element in each array, the
-// client's own topic, short waits.
-func (h *Client) plausible(key kmsg.Key) kmsg.Request {
+// defaultRequest returns a request for the client's topic with one element per array and short
+// waits.
+func (h *Client) defaultRequest(key kmsg.Key) kmsg.Request {
 	r := kmsg.RequestForKey(int16(key))
 	if d, ok := r.(interface{ Default() }); ok {
 		d.Default()
@@ -19,7 +19,7 @@ func (h *Client) plausible(key kmsg.Key) kmsg.Request {
 	return r
 }
 
-// Fill sets a value that has a name in its request to what is plausible for it.
+// Fill recursively populates v with defaults based on its field name.
 func (h *Client) Fill(v reflect.Value, name string) {
 	switch {
 	case v.Type() == reflect.TypeFor[kmsg.Tags]():
@@ -37,19 +37,19 @@ func (h *Client) Fill(v reflect.Value, name string) {
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		h.Fill(v.Index(0), strings.TrimSuffix(name, "s"))
 	case v.Kind() == reflect.Pointer:
-		if !slices.Contains(absent, name) {
+		if !slices.Contains(nullFields, name) {
 			v.Set(reflect.New(v.Type().Elem()))
 			h.Fill(v.Elem(), name)
 		}
 	case v.Kind() == reflect.String:
-		v.SetString(h.text(name))
+		v.SetString(h.defaultString(name))
 	case v.CanInt():
-		v.SetInt(numberOf(name, v.Int()))
+		v.SetInt(defaultInt(name, v.Int()))
 	}
 }
 
-// absent are the names of what most honest clients leave out.
-var absent = []string{"TransactionID", "InstanceID", "ClusterID", "MemberID", "OwnerPrincipalType", "OwnerPrincipalName", "TransactionalIDPattern"}
+// nullFields lists the nullable fields that typical clients omit.
+var nullFields = []string{"TransactionID", "InstanceID", "ClusterID", "MemberID", "OwnerPrincipalType", "OwnerPrincipalName", "TransactionalIDPattern"}
 
 func (h *Client) fillFields(v reflect.Value) {
 	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
@@ -62,8 +62,8 @@ func (h *Client) fillFields(v reflect.Value) {
 	}
 }
 
-// numberOf is what a number of that name says, as it is unless that would do nothing.
-func numberOf(name string, is int64) int64 {
+// defaultInt returns a working value for the named field, or current if that is already usable.
+func defaultInt(name string, current int64) int64 {
 	switch {
 	case name == "TimeoutMillis":
 		return 10_000
@@ -78,16 +78,16 @@ func numberOf(name string, is int64) int64 {
 	case name == "Count", name == "NumPartitions":
 		return 2
 	}
-	return is
+	return current
 }
 
-// text is what a string of that name says.
-func (h *Client) text(name string) string {
+// defaultString returns a valid value for the named field.
+func (h *Client) defaultString(name string) string {
 	switch {
 	case strings.Contains(name, "Topic"), name == "ResourceName":
 		return h.topic
 	case strings.Contains(name, "Group"), name == "CoordinatorKey":
-		return h.name("group")
+		return h.resourceName("group")
 	case strings.Contains(name, "Member"):
 		return ""
 	case name == "ClientSoftwareName", name == "ClientSoftwareVersion", name == "Value":

@@ -27,28 +27,28 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
-// refusal is what a node meets: of its calls of a kind, the one with a number fails.
-type refusal struct {
-	kind   string // the call, and the file in the node's directory
+// syscallFault specifies the occurrence of a system call that fails, and its error.
+type syscallFault struct {
+	kind   string // call name and path relative to the data directory
 	number int
 	errno  unix.Errno
 }
 
-func (r refusal) String() string {
+func (r syscallFault) String() string {
 	return strings.NewReplacer(" ", "_", "/", "").Replace(fmt.Sprintf("%s %d %s", r.kind, r.number, unix.ErrnoName(r.errno)))
 }
 
 var numbers = regexp.MustCompile(`[0-9]+`)
 
-// met counts a node's calls, and has one fail.
-type met struct {
-	refusal
+// faultInjector counts a node's system calls and fails the selected call.
+type faultInjector struct {
+	syscallFault
 	dir    string
 	mu     sync.Mutex // guards counts
 	counts map[string]int
 }
 
-func (m *met) start(cmd *exec.Cmd) error {
+func (m *faultInjector) start(cmd *exec.Cmd) error {
 	return syscallfault.Start(cmd, func(c syscallfault.Call) unix.Errno {
 		file, ours := strings.CutPrefix(c.Path, m.dir)
 		if !ours {
@@ -64,22 +64,22 @@ func (m *met) start(cmd *exec.Cmd) error {
 	})
 }
 
-// survives has a node alone meet a refusal while it starts, takes records, stops, and starts again.
-// It returns the calls that it made.
-func (r refusal) survives(t *testing.T) map[string]int {
+// checkDurability injects the fault while a single node starts, accepts records and stops twice. It
+// then verifies the acknowledged records and returns the call counts.
+func (r syscallFault) checkDurability(t *testing.T) map[string]int {
 	t.Helper()
 	c := cluster.New(t, 1, cluster.NoVerify())
 	n := c.Nodes[0]
-	m := &met{refusal: r, dir: n.Data(), counts: map[string]int{}}
+	m := &faultInjector{syscallFault: r, dir: n.Data(), counts: map[string]int{}}
 	n.SetStartFunc(m.start)
 	var acked []string
 	for range 2 {
 		n.Start()
 		n.ExpectCrash()
-		if !ready(n) {
+		if !waitReady(n) {
 			break
 		}
-		acked = append(acked, produced(t, c, n, len(acked))...)
+		acked = append(acked, produceRecords(t, c, n, len(acked))...)
 		if n.Running() {
 			_ = syscall.Kill(n.Pid(), syscall.SIGTERM)
 		}
@@ -90,15 +90,15 @@ func (r refusal) survives(t *testing.T) map[string]int {
 	n.Start()
 	n.WaitReady()
 	t.Logf("%d records were acknowledged", len(acked))
-	there := map[string]bool{}
+	found := map[string]bool{}
 	if len(acked) > 0 {
 		for _, seen := range load.ReadAll(t, c, "refused") {
-			there[seen.Value] = true
+			found[seen.Value] = true
 		}
 	}
 	for _, value := range acked {
-		if !there[value] {
-			t.Fatalf("record %s of %d that were acknowledged is gone", value, len(acked))
+		if !found[value] {
+			t.Fatalf("record %s is missing (%d acknowledged)", value, len(acked))
 		}
 	}
 	m.mu.Lock()
@@ -106,11 +106,11 @@ func (r refusal) survives(t *testing.T) map[string]int {
 	return maps.Clone(m.counts)
 }
 
-// ready waits until a node is ready; false if it ends.
-func ready(n *cluster.Node) bool {
-	look := time.NewTicker(5 * time.Millisecond)
-	defer look.Stop()
-	for begin := time.Now(); n.Running() && time.Since(begin) < time.Minute; <-look.C {
+// waitReady waits until n is ready. It returns false on exit or timeout.
+func waitReady(n *cluster.Node) bool {
+	ticker := time.NewTicker(5 * time.Millisecond)
+	defer ticker.Stop()
+	for begin := time.Now(); n.Running() && time.Since(begin) < time.Minute; <-ticker.C {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, err := n.Get(ctx, "/readyz")
 		cancel()
@@ -121,10 +121,10 @@ func ready(n *cluster.Node) bool {
 	return false
 }
 
-// produced sends records one by one, and returns those that were acknowledged.
-func produced(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int) (acked []string) {
+// produceRecords produces sequentially and returns the acknowledged values.
+func produceRecords(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int) (acked []string) {
 	t.Helper()
-	// who waits for a node that has ended waits for ever otherwise
+	// Without cancellation, the producer would wait indefinitely for a crashed node.
 	cl := c.Client(kgo.DefaultProduceTopic("refused"), kgo.RecordDeliveryTimeout(5*time.Second), kgo.AllowIdempotentProduceCancellation())
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -145,26 +145,25 @@ func produced(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int) (acke
 	return acked
 }
 
-// TestANodeWhoseCallFails has one system call on its data directory fail, of a node. It ends or
-// goes on, and what it acknowledged is there when it is started again. With TROUPE_FAILING=all it
-// tries a few of every kind.
-func TestANodeWhoseCallFails(t *testing.T) {
+// One system call on the data directory fails. The node may exit or continue, but must retain all
+// acknowledged records. TROUPE_FAILING=all samples every kind of call.
+func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 	longtest.Require(t)
-	all := []refusal{
+	all := []syscallFault{
 		{"open /store/N.vlog", 3, unix.EMFILE},
 		{"fsync /store/MANIFEST", 1, unix.EIO},
 		{"pwrite /store/commit-N.log", 30, unix.EIO},
 	}
 	if os.Getenv("TROUPE_FAILING") == "all" {
-		t.Run("none", func(t *testing.T) { all = refusals(refusal{}.survives(t)) })
+		t.Run("none", func(t *testing.T) { all = sampleFaults(syscallFault{}.checkDurability(t)) })
 	}
 	for _, r := range all {
-		t.Run(r.String(), func(t *testing.T) { r.survives(t) })
+		t.Run(r.String(), func(t *testing.T) { r.checkDurability(t) })
 	}
 }
 
-// refusals returns a few of every kind of call that a node makes.
-func refusals(counts map[string]int) (all []refusal) {
+// sampleFaults selects exponentially spaced occurrences of each kind of call.
+func sampleFaults(counts map[string]int) (all []syscallFault) {
 	only := regexp.MustCompile(os.Getenv("TROUPE_FAILING_ONLY"))
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		errno := unix.EIO
@@ -172,7 +171,7 @@ func refusals(counts map[string]int) (all []refusal) {
 			errno = unix.EMFILE
 		}
 		for number := 1; number <= counts[kind]; number += 1 + number/2 {
-			if r := (refusal{kind, number, errno}); only.MatchString(r.String()) {
+			if r := (syscallFault{kind, number, errno}); only.MatchString(r.String()) {
 				all = append(all, r)
 			}
 		}

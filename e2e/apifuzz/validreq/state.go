@@ -1,0 +1,52 @@
+package validreq
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeState queries all coordinators, which requires them to load their state, and returns the
+// sorted topic names and IDs.
+func (h *Client) DescribeState() (string, error) {
+	transactions, topics := kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrMetadataRequest()
+	topics.Version = 12
+	if _, err := h.Do(transactions); err != nil {
+		return "", fmt.Errorf("transactions: %w", err)
+	}
+	if err := h.loadGroups(); err != nil {
+		return "", fmt.Errorf("groups: %w", err)
+	}
+	resp, err := h.Do(topics)
+	if err != nil {
+		return "", err
+	}
+	var all []string
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		all = append(all, fmt.Sprintf("%s (%x)", *t.Topic, t.TopicID))
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", "), nil
+}
+
+// loadGroups lists all groups and describes the offsets of share groups.
+func (h *Client) loadGroups() error {
+	groups, offsetsReq := kmsg.NewPtrListGroupsRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	groups.Version = 5
+	resp, err := h.Do(groups)
+	if err != nil {
+		return err
+	}
+	for _, g := range resp.(*kmsg.ListGroupsResponse).Groups {
+		if strings.EqualFold(g.GroupType, "share") {
+			group := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
+			group.GroupID = g.Group
+			offsetsReq.Groups = append(offsetsReq.Groups, group)
+		}
+	}
+	_, err = h.Do(offsetsReq, kerr.GroupIDNotFound) // A group may be deleted concurrently.
+	return err
+}

@@ -1,0 +1,56 @@
+package validreq
+
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Variant is one valid use of an API. It creates the required broker state and adjusts the default
+// request.
+type Variant struct {
+	Name string // empty for the default variant
+	// WantErr is the error that a single-node cluster always returns, or nil if the request
+	// succeeds.
+	WantErr error
+
+	minVersion, maxVersion int16 // inclusive
+	prepare                func(h *Client, r kmsg.Request) error
+}
+
+func (w Variant) String() string {
+	if w.Name == "" {
+		return ""
+	}
+	return " (" + w.Name + ")"
+}
+
+// newVariant returns a variant that applies to all versions.
+func newVariant[R kmsg.Request](name string, f func(h *Client, r R) error) Variant {
+	return Variant{Name: name, maxVersion: math.MaxInt16, prepare: func(h *Client, r kmsg.Request) error { return f(h, r.(R)) }}
+}
+
+// sinceVersion returns w restricted to version and later.
+func (w Variant) sinceVersion(version int16) Variant { w.minVersion = version; return w }
+
+func (w Variant) expectError(err error) Variant { w.WantErr = err; return w }
+
+// variantTables lists the variants by API area.
+var variantTables = []map[kmsg.Key][]Variant{recordVariants, groupVariants, shareVariants, transactionVariants, topicVariants, adminVariants, authVariants}
+
+// Variants returns the variants for an API version. An API without table entries uses its default
+// request.
+func Variants(key kmsg.Key, version int16) (all []Variant) {
+	known := false
+	for _, table := range variantTables {
+		for _, w := range table[key] {
+			if known = true; w.minVersion <= version && version <= w.maxVersion {
+				all = append(all, w)
+			}
+		}
+	}
+	if !known {
+		return []Variant{{}}
+	}
+	return all
+}

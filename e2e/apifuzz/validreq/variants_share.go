@@ -1,0 +1,92 @@
+package validreq
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// shareVariants covers the share group APIs.
+var shareVariants = map[kmsg.Key][]Variant{
+	kmsg.ShareGroupHeartbeat: {
+		newVariant("joins", func(h *Client, r *kmsg.ShareGroupHeartbeatRequest) error {
+			m, version := h.newMember("share"), r.Version
+			*r = *h.shareHeartbeatRequest(&m)
+			r.Version = version
+			return nil
+		}),
+		newVariant("stays", func(h *Client, r *kmsg.ShareGroupHeartbeatRequest) error {
+			err := h.ensureShareMember()
+			version := r.Version
+			*r = *h.shareHeartbeatRequest(&h.share)
+			r.Version = version
+			return err
+		}),
+	},
+	kmsg.ShareGroupDescribe: {
+		newVariant("", func(h *Client, r *kmsg.ShareGroupDescribeRequest) error {
+			err := h.ensureShareMember()
+			r.GroupIDs[0] = h.share.group
+			return err
+		}),
+	},
+	kmsg.ShareFetch: {
+		newVariant("begins a session", func(h *Client, r *kmsg.ShareFetchRequest) error {
+			err := h.ensureShareMember()
+			h.closeShareSession()
+			h.fillShareFetch(r, 0)
+			r.Topics[0].Partitions[0].AcknowledgementBatches = nil
+			return err
+		}),
+		newVariant("in a session", func(h *Client, r *kmsg.ShareFetchRequest) error {
+			first, last, err := h.acquireRecords()
+			h.shareEpoch++
+			h.fillShareFetch(r, h.shareEpoch)
+			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
+			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
+			return err
+		}),
+	},
+	kmsg.ShareAcknowledge: {
+		newVariant("", func(h *Client, r *kmsg.ShareAcknowledgeRequest) error {
+			first, last, err := h.acquireRecords()
+			h.shareEpoch++
+			r.GroupID, r.MemberID, r.ShareSessionEpoch = &h.share.group, &h.share.id, h.shareEpoch
+			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
+			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
+			return err
+		}),
+	},
+	kmsg.DescribeShareGroupOffsets: {
+		newVariant("", func(h *Client, r *kmsg.DescribeShareGroupOffsetsRequest) error {
+			err := h.ensureShareMember()
+			r.Groups[0].GroupID = h.share.group
+			return err
+		}),
+	},
+	kmsg.AlterShareGroupOffsets: {
+		newVariant("", func(h *Client, r *kmsg.AlterShareGroupOffsetsRequest) (err error) {
+			r.GroupID, err = h.createEmptyShareGroup()
+			return err
+		}),
+	},
+	kmsg.DeleteShareGroupOffsets: {
+		newVariant("", func(h *Client, r *kmsg.DeleteShareGroupOffsetsRequest) (err error) {
+			r.GroupID, err = h.createEmptyShareGroup()
+			return err
+		}),
+	},
+}
+
+// fillShareFetch sets the member, session epoch and limits of r.
+func (h *Client) fillShareFetch(r *kmsg.ShareFetchRequest, epoch int32) {
+	template := h.shareFetchRequest(epoch)
+	r.GroupID, r.MemberID, r.ShareSessionEpoch, r.ForgottenTopicsData = template.GroupID, template.MemberID, epoch, nil
+	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize = template.MaxWaitMillis, template.MinBytes, template.MaxBytes, template.MaxRecords, template.BatchSize
+}
+
+// createEmptyShareGroup returns a share group that has state for the client's topic but no members.
+func (h *Client) createEmptyShareGroup() (group string, err error) {
+	if err := h.openShareSession(); err != nil {
+		return "", err
+	}
+	h.closeShareSession()
+	group = h.share.group
+	return group, h.leaveShare()
+}
