@@ -24,7 +24,7 @@ func (w *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
 // Disk is expensive: it flushes the WAL to the store and measures every file.
 func TestLogDirsUnauthorizedRequestSkipsDisk(t *testing.T) {
 	c := &diskCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
-	c.authorizer = forbidding{}
+	c.authorizer = denyAuthorizer{}
 	move := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 		{Dir: "d", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
 	}}

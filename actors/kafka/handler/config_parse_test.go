@@ -15,30 +15,30 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	metrics := configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "m"}
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	for _, step := range []struct {
-		edit
+		configEdit
 		want string // empty if the change must be rejected
 	}{
-		{edit{topic, replacing, "preallocate", "TRUE"}, "true"},
-		{edit{topic, set, "cleanup.policy", "compact, delete"}, "compact,delete"},
-		{edit{topic, subtract, "cleanup.policy", " delete "}, "compact"},
-		{edit{broker, set, "log.cleaner.backoff.ms", "20000 "}, "20000"},
-		{edit{group, set, "share.isolation.level", "read_committed "}, "read_committed"},
-		{edit{group, set, "consumer.session.timeout.ms", " 50000"}, "50000"},
-		{edit{metrics, set, "interval.ms", "1000\x00"}, "1000"},
-		{edit{topic, set, "leader.replication.throttled.replicas", "${env:X}"}, ""},
-		{edit{broker, set, "errors.deadletterqueue.topic.name.prefix", "${env:X}"}, ""},
-		{edit{broker, set, "plugin.password", "${file:/a:b}"}, ""},
-		{edit{group, set, "streams.rack.aware.assignment.tags", "${env:X}"}, ""},
-		{edit{metrics, set, "metrics", "${env:X}"}, ""},
+		{configEdit{topic, opReplace, "preallocate", "TRUE"}, "true"},
+		{configEdit{topic, set, "cleanup.policy", "compact, delete"}, "compact,delete"},
+		{configEdit{topic, subtract, "cleanup.policy", " delete "}, "compact"},
+		{configEdit{broker, set, "log.cleaner.backoff.ms", "20000 "}, "20000"},
+		{configEdit{group, set, "share.isolation.level", "read_committed "}, "read_committed"},
+		{configEdit{group, set, "consumer.session.timeout.ms", " 50000"}, "50000"},
+		{configEdit{metrics, set, "interval.ms", "1000\x00"}, "1000"},
+		{configEdit{topic, set, "leader.replication.throttled.replicas", "${env:X}"}, ""},
+		{configEdit{broker, set, "errors.deadletterqueue.topic.name.prefix", "${env:X}"}, ""},
+		{configEdit{broker, set, "plugin.password", "${file:/a:b}"}, ""},
+		{configEdit{group, set, "streams.rack.aware.assignment.tags", "${env:X}"}, ""},
+		{configEdit{metrics, set, "metrics", "${env:X}"}, ""},
 	} {
-		err := step.at(t, c)
+		err := step.sendTo(t, c)
 		i := c.Image()
 		got := map[configResourceKey]map[string]string{
 			topic: i.Topics["t"].Configs, broker: i.NodeConfigs[metadata.DefaultNode],
 			group: i.GroupConfigs["g"], metrics: i.ClientMetrics["m"],
-		}[step.of][step.name]
+		}[step.resource][step.name]
 		if got != step.want || (err != nil) != (step.want == "") {
-			t.Errorf("%v: stored %q with error %v, want %q", step.edit, got, err, step.want)
+			t.Errorf("%v: stored %q with error %v, want %q", step.configEdit, got, err, step.want)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 		}
 		response := make(chan *kmsg.FetchResponse, 1)
 		go func() {
-			body, err := exchange(conn, r, epoch)
+			body, err := roundTrip(conn, r, epoch)
 			got := r.ResponseKind().(*kmsg.FetchResponse)
 			if err != nil || got.ReadFrom(body) != nil {
 				t.Errorf("the fetch at epoch %d: %v", epoch, err)

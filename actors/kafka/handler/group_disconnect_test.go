@@ -33,7 +33,7 @@ func TestDisconnectShortensMemberSession(t *testing.T) {
 	topics := func(string) ([16]byte, int) { return [16]byte{1}, 2 }
 	closed, coordinator := make(chan struct{}), notifyingGroups{singleCoordinator{coord: coord}, make(chan struct{})}
 	connection := &server.Connection{ID: 7, Closed: closed, Values: map[string]any{}}
-	c := &Call{Cluster: waitingRoom{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
+	c := &Call{Cluster: runtimeOnlyCluster{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
 	for _, id := range []string{"stays", "dies"} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -62,7 +62,7 @@ func TestDisconnectShortensMemberSession(t *testing.T) {
 func TestConnectionDoesNotRetainInvalidMemberIDs(t *testing.T) {
 	closed, elsewhere := make(chan struct{}), singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
 	defer close(closed)
-	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
+	c := &Call{Cluster: runtimeOnlyCluster{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
 	long := strings.Repeat("x", 1<<20)
 	for _, m := range []connectedMember{{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000}} {
 		if c.trackMemberConnection(m); len(c.Connection.Values) != 0 {

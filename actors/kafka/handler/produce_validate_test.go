@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// where fields lie in a batch
+// Byte offsets of batch header fields.
 const (
 	attributesAt = 21
 	lastDeltaAt  = 23
@@ -24,8 +24,9 @@ const (
 	countAt      = 57
 )
 
-// holding returns a batch that says gzip and how many records it holds, whatever these bytes are.
-func holding(n int, payload []byte) batch.Batch {
+// rawGzipBatch returns a batch with an arbitrary payload, whose header claims gzip compression and
+// n records.
+func rawGzipBatch(n int, payload []byte) batch.Batch {
 	b := append(append(batch.Batch{}, batch.Build(newRecords(1))[:batch.HeaderBytes]...), payload...)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 	b[attributesAt+1] = 1
@@ -35,7 +36,7 @@ func holding(n int, payload []byte) batch.Batch {
 	return b
 }
 
-func zipped(plain []byte) []byte {
+func gzipBytes(plain []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	w.Write(plain)
@@ -43,8 +44,9 @@ func zipped(plain []byte) []byte {
 	return out.Bytes()
 }
 
-// What no consumer could read is not acknowledged, though its checksum is right, and moves nothing.
-func TestProduceOpensCompressedBatches(t *testing.T) {
+// A batch that consumers could not decode is rejected despite a valid checksum, and consumes no
+// offsets.
+func TestProduceValidatesCompressedBatches(t *testing.T) {
 	c := newCluster(t, nil)
 	three := batch.Build(newRecords(3)).Payload()
 	bomb := batch.Build([]batch.Record{{Value: make([]byte, 41<<20)}}).Payload()
@@ -52,14 +54,14 @@ func TestProduceOpensCompressedBatches(t *testing.T) {
 		sent batch.Batch
 		want *kerr.Error
 	}{
-		"no gzip":                     {holding(1, []byte("no gzip")), kerr.InvalidRecord},
-		"three records that say 1":    {holding(1, zipped(three)), kerr.InvalidRecord},
-		"three that say 2³¹-1":        {holding(1<<31-1, zipped(three)), kerr.InvalidRecord},
-		"40 MiB in some KiB":          {holding(1, zipped(bomb)), kerr.MessageTooLarge},
-		"zeros":                       {holding(1, zipped(make([]byte, 100))), kerr.InvalidRecord},
-		"a control batch":             {changed(func(b batch.Batch) { b[attributesAt+1] = 0x20 }), kerr.InvalidRecord},
-		"a transaction without an id": {changed(func(b batch.Batch) { b[attributesAt+1] = 0x10; b.SetProducer(7, 0, 0) }), kerr.TransactionalIDAuthorizationFailed},
-		"a time that is the broker's": {changed(func(b batch.Batch) { b.SetAppendTime(5) }), kerr.InvalidTimestamp},
+		"invalid gzip":                  {rawGzipBatch(1, []byte("no gzip")), kerr.InvalidRecord},
+		"record count too low":          {rawGzipBatch(1, gzipBytes(three)), kerr.InvalidRecord},
+		"record count too high":         {rawGzipBatch(1<<31-1, gzipBytes(three)), kerr.InvalidRecord},
+		"decompression bomb":            {rawGzipBatch(1, gzipBytes(bomb)), kerr.MessageTooLarge},
+		"zeros":                         {rawGzipBatch(1, gzipBytes(make([]byte, 100))), kerr.InvalidRecord},
+		"a control batch":               {mutatedBatch(func(b batch.Batch) { b[attributesAt+1] = 0x20 }), kerr.InvalidRecord},
+		"a transaction without an id":   {mutatedBatch(func(b batch.Batch) { b[attributesAt+1] = 0x10; b.SetProducer(7, 0, 0) }), kerr.TransactionalIDAuthorizationFailed},
+		"LogAppendTime set by producer": {mutatedBatch(func(b batch.Batch) { b.SetAppendTime(5) }), kerr.InvalidTimestamp},
 	} {
 		if got := c.produce(9, -1, test.sent); kerr.TypedErrorForCode(got.ErrorCode) != test.want || got.ErrorMessage == nil || len(got.ErrorRecords) > 0 {
 			t.Errorf("%s: %v %+v, want %v", name, kerr.ErrorForCode(got.ErrorCode), got, test.want)
@@ -83,15 +85,15 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func changed(f func(batch.Batch)) batch.Batch {
+func mutatedBatch(f func(batch.Batch)) batch.Batch {
 	b := batch.Build(newRecords(1))
 	f(b)
 	b.SetCRC()
 	return b
 }
 
-// Only the records that are bad are named, so that a client sends the others again (KIP-467).
-func TestProduceNamesBadRecords(t *testing.T) {
+// The response lists only the invalid records, so that the client can resend the rest (KIP-467).
+func TestProduceReportsRecordErrors(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact", "message.timestamp.before.max.ms": "60000"})
 	now := time.Now().UnixMilli()
 	key := []byte("k")
@@ -101,11 +103,11 @@ func TestProduceNamesBadRecords(t *testing.T) {
 		want    *kerr.Error
 		bad     []int32
 	}{
-		"two without a key":            {[]batch.Record{timely, {Timestamp: now}, timely, {Timestamp: now}}, kerr.InvalidRecord, []int32{1, 3}},
-		"one of the day before":        {[]batch.Record{timely, timely, {Timestamp: now - 86_400_000, Key: key}}, kerr.InvalidTimestamp, []int32{2}},
-		"one of ten years ahead":       {[]batch.Record{{Timestamp: now + 315_576_000_000, Key: key}, timely}, kerr.InvalidTimestamp, []int32{0}},
-		"one without a time is good":   {[]batch.Record{{Timestamp: -1, Key: key}}, nil, nil},
-		"one that has both is counted": {[]batch.Record{timely, {Timestamp: now - 86_400_000}}, kerr.InvalidRecord, []int32{1}},
+		"two null keys":              {[]batch.Record{timely, {Timestamp: now}, timely, {Timestamp: now}}, kerr.InvalidRecord, []int32{1, 3}},
+		"timestamp one day old":      {[]batch.Record{timely, timely, {Timestamp: now - 86_400_000, Key: key}}, kerr.InvalidTimestamp, []int32{2}},
+		"timestamp ten years ahead":  {[]batch.Record{{Timestamp: now + 315_576_000_000, Key: key}, timely}, kerr.InvalidTimestamp, []int32{0}},
+		"missing timestamp is valid": {[]batch.Record{{Timestamp: -1, Key: key}}, nil, nil},
+		"two faults in one record":   {[]batch.Record{timely, {Timestamp: now - 86_400_000}}, kerr.InvalidRecord, []int32{1}},
 	} {
 		for codec := range int8(5) {
 			got := c.produce(9, -1, must(batch.Build(test.records).Recompress(codec)))
@@ -125,20 +127,20 @@ func TestProduceNamesBadRecords(t *testing.T) {
 	}
 }
 
-// The largest timestamp is what the records say, whatever the header said: it is what is looked for
-// by time, and what retention goes by.
-func TestProduceComputesTheLargestTimestamp(t *testing.T) {
+// The maximum timestamp is recomputed from the records, because timestamp lookups and retention
+// depend on it.
+func TestProduceRecomputesMaxTimestamp(t *testing.T) {
 	c := newCluster(t, nil)
 	now := time.Now().UnixMilli()
-	for i, said := range []int64{-1, now + 315_576_000_000, 0} {
+	for i, claimed := range []int64{-1, now + 315_576_000_000, 0} {
 		b := batch.Build([]batch.Record{{Timestamp: now}, {Timestamp: now + 2}, {Timestamp: now + 1}})
-		b.SetMaxTimestamp(said)
+		b.SetMaxTimestamp(claimed)
 		if got := c.produce(9, -1, b); got.ErrorCode != 0 {
 			t.Fatalf("%+v", got)
 		}
 		stored, _, ok := batch.Next(c.fetch(12, int64(3*i), 1<<20).RecordBatches)
 		if _, err := batch.Check(stored); !ok || err != nil || stored.MaxTimestamp() != now+2 {
-			t.Fatalf("a header that said %d: %v, now %d of %d", said, err, stored.MaxTimestamp(), now+2)
+			t.Fatalf("header timestamp %d: got error %v and stored timestamp %d, want %d", claimed, err, stored.MaxTimestamp(), now+2)
 		}
 	}
 	r, topic, partition := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
@@ -151,15 +153,15 @@ func TestProduceComputesTheLargestTimestamp(t *testing.T) {
 	}
 }
 
-// A record of many headers is looked at by time without being taken apart.
-func TestListOffsetsOfABombTakesNoMemory(t *testing.T) {
+// A timestamp lookup does not allocate memory for a record's headers.
+func TestListOffsetsDoesNotDecodeHeaders(t *testing.T) {
 	c := newCluster(t, map[string]string{"max.message.bytes": "10000000"})
-	c.PauseFetchTopics(c.topic) // or the client's own consumer takes it apart in this process
+	c.PauseFetchTopics(c.topic) // The client's consumer would decode the record in this process.
 	const headers = 2_000_000
 	now := time.Now().UnixMilli()
 	body := binary.AppendVarint([]byte{0, 0, 0, 1, 1}, headers)
 	body = append(body, bytes.Repeat([]byte{0, 1}, headers)...)
-	b := holding(1, zipped(append(binary.AppendVarint(nil, int64(len(body))), body...)))
+	b := rawGzipBatch(1, gzipBytes(append(binary.AppendVarint(nil, int64(len(body))), body...)))
 	binary.BigEndian.PutUint64(b[baseTimeAt:], uint64(now))
 	b.SetCRC()
 	if got := c.produce(9, -1, b); got.ErrorCode != 0 {
@@ -176,18 +178,18 @@ func TestListOffsetsOfABombTakesNoMemory(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	runtime.ReadMemStats(&after)
-	if taken := after.TotalAlloc - before.TotalAlloc; taken > 8<<20 {
-		t.Fatalf("%d MiB for one question", taken>>20)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8<<20 {
+		t.Fatalf("ListOffsets allocated %d MiB, want at most 8", allocated>>20)
 	}
 }
 
-// A request of some KiB that brings a million bad records is refused, and not answered with a
-// million lines: what one answer names is bounded over all of its batches.
-func TestOneAnswerNamesSoManyBadRecords(t *testing.T) {
+// A small compressed request can contain a huge number of invalid records, so the limit on record
+// errors applies across all its batches.
+func TestProduceLimitsRecordErrors(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact"})
 	bad := must(batch.Build(make([]batch.Record, 6000)).Recompress(1))
 	if got := c.produce(9, -1, bad); len(got.ErrorRecords) != 6000 {
-		t.Fatalf("%d of 6000 bad records are named", len(got.ErrorRecords))
+		t.Fatalf("got %d record errors, want 6000", len(got.ErrorRecords))
 	}
 	r, topic := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic()
 	r.Version, r.Acks, r.TimeoutMillis, topic.Topic = 9, -1, 10_000, c.topic
@@ -195,13 +197,13 @@ func TestOneAnswerNamesSoManyBadRecords(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: bad})
 	}
 	r.Topics = append(r.Topics, topic)
-	named := 0
+	reported := 0
 	for _, p := range sendRequest[*kmsg.ProduceResponse](c, r).Topics[0].Partitions {
-		if named += len(p.ErrorRecords); p.ErrorCode != kerr.InvalidRecord.Code || p.ErrorMessage == nil {
+		if reported += len(p.ErrorRecords); p.ErrorCode != kerr.InvalidRecord.Code || p.ErrorMessage == nil {
 			t.Fatalf("%v, %v", kerr.ErrorForCode(p.ErrorCode), p.ErrorMessage)
 		}
 	}
-	if named > 10_000 {
-		t.Errorf("a request of %d bytes is answered with %d records", 100*len(bad), named)
+	if reported > 10_000 {
+		t.Errorf("a %d-byte request returned %d record errors, want at most 10000", 100*len(bad), reported)
 	}
 }

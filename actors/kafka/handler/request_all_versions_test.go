@@ -17,12 +17,11 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
 )
 
-// Every API answers in every version that is advertised, to a request without and to one with an
-// element in each array, in the order of the requests and in the very bytes of that version. What
-// it answers is for other tests.
-func TestEveryVersionOfEveryAPIIsAnswered(t *testing.T) {
+// Every supported API version returns a correctly encoded response with the right correlation ID,
+// both for an empty request and with one element in each array. Other tests check the contents.
+func TestAllAPIVersionsRespond(t *testing.T) {
 	c := newCluster(t, nil)
-	// or every commit in a transaction would wait for a coordinator
+	// Start the transaction coordinator, or each transactional commit would wait for it.
 	producer, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.TransactionalID(c.topic))
 	if err != nil {
 		t.Fatal(err)
@@ -37,27 +36,27 @@ func TestEveryVersionOfEveryAPIIsAnswered(t *testing.T) {
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(time.Minute))
-	correlation := int32(0) // so many requests were sent
+	correlation := int32(0) // number of requests sent
 	for _, known := range handler.APIs() {
 		key := known.Key
 		for version := known.Min; version <= known.Max; version++ {
 			for _, filled := range []bool{false, true} {
 				r := kmsg.RequestForKey(int16(key))
 				if filled {
-					fill(reflect.ValueOf(r).Elem(), c.topic)
+					populateFields(reflect.ValueOf(r).Elem(), c.topic)
 				}
-				if p, is := r.(*kmsg.ProduceRequest); is {
+				if p, ok := r.(*kmsg.ProduceRequest); ok {
 					p.Acks, p.TransactionID = -1, nil
 				}
 				r.SetVersion(version)
 				correlation++
-				body, err := exchange(conn, r, correlation)
+				body, err := roundTrip(conn, r, correlation)
 				if err != nil {
 					t.Fatalf("%s v%d, filled %t: %v", key.Name(), version, filled, err)
 				}
-				answer := r.ResponseKind()
-				if err := answer.ReadFrom(body); err != nil || !bytes.Equal(answer.AppendTo(nil), body) {
-					t.Errorf("%s v%d, filled %t: the answer % x is none of that version: %v", key.Name(), version, filled, body, err)
+				response := r.ResponseKind()
+				if err := response.ReadFrom(body); err != nil || !bytes.Equal(response.AppendTo(nil), body) {
+					t.Errorf("%s v%d, filled %t: response % x is not a valid encoding of that version: %v", key.Name(), version, filled, body, err)
 				}
 			}
 		}
@@ -65,27 +64,28 @@ func TestEveryVersionOfEveryAPIIsAnswered(t *testing.T) {
 	t.Logf("%d requests", correlation)
 }
 
-// fill gives every array of a request an element and every string a text.
-func fill(v reflect.Value, text string) {
+// populateFields recursively sets every string to text and gives every slice, except byte slices,
+// one element.
+func populateFields(v reflect.Value, text string) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(text)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() && v.Type().Field(i).Name != "UnknownTags" {
-				fill(v.Field(i), text)
+				populateFields(v.Field(i), text)
 			}
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-			fill(v.Index(0), text)
+			populateFields(v.Index(0), text)
 		}
 	}
 }
 
-// exchange sends a request and returns the body of the answer.
-func exchange(conn net.Conn, r kmsg.Request, correlation int32) ([]byte, error) {
+// roundTrip sends a request, verifies the response header and returns the response body.
+func roundTrip(conn net.Conn, r kmsg.Request, correlation int32) ([]byte, error) {
 	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("every")).AppendRequest(nil, r, correlation)); err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func exchange(conn net.Conn, r kmsg.Request, correlation int32) ([]byte, error) 
 		return nil, err
 	}
 	if !bytes.Equal(head[4:], want) {
-		return nil, &net.ParseError{Type: "header of an answer", Text: string(head[4:])}
+		return nil, &net.ParseError{Type: "response header", Text: string(head[4:])}
 	}
 	body := make([]byte, int(binary.BigEndian.Uint32(head))+4-len(head))
 	_, err := io.ReadFull(conn, body)

@@ -11,45 +11,44 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 )
 
-// waitingRoom is a node in which one can wait.
-type waitingRoom struct{ Cluster }
+// runtimeOnlyCluster is a Cluster that implements only Runtime.
+type runtimeOnlyCluster struct{ Cluster }
 
-func (waitingRoom) Runtime() actors.Runtime { return actors.Goroutines{} }
+func (runtimeOnlyCluster) Runtime() actors.Runtime { return actors.Goroutines{} }
 
-// TestNewsPutOffNoEnd: a fetch at the end of an open transaction hears of every batch that is
-// written behind it. Were there always another one, it would never be answered.
-func TestNewsPutOffNoEnd(t *testing.T) {
-	c := &Call{Cluster: waitingRoom{}, Request: &server.Request{Connection: &server.Connection{}}, pending: server.NewPending()}
-	news := make(chan struct{})
-	close(news) // there always are some
-	if why := c.awaitRecords(0, news, nil, nil); why != wakeTimeout {
-		t.Errorf("no time is left, and the wait ends with %d", why)
+// A fetch blocked by an open transaction is woken by every later append. Continuous appends must
+// not prevent it from timing out.
+func TestAwaitRecordsTimesOutDespiteSignals(t *testing.T) {
+	c := &Call{Cluster: runtimeOnlyCluster{}, Request: &server.Request{Connection: &server.Connection{}}, pending: server.NewPending()}
+	changed := make(chan struct{})
+	close(changed) // always ready
+	if reason := c.awaitRecords(0, changed, nil, nil); reason != wakeTimeout {
+		t.Errorf("zero timeout: got reason %d, want wakeTimeout", reason)
 	}
-	if why := c.awaitRecords(actors.Forever, news, nil, nil); why != wakeReady {
-		t.Errorf("there is time, and the wait for what is there ends with %d", why)
+	if reason := c.awaitRecords(actors.Forever, changed, nil, nil); reason != wakeReady {
+		t.Errorf("no timeout: got reason %d, want wakeReady", reason)
 	}
 }
 
-// polls answers every request when its wait ends, and tells why.
-type polls struct {
+// longPollHandler calls awaitRecords for each request and sends the result to ended.
+type longPollHandler struct {
 	server.Handler
 	ended chan wakeReason
 }
 
-func (*polls) Supports(int16, int16) bool { return true }
-func (*polls) IsLongPoll(int16) bool      { return true }
+func (*longPollHandler) Supports(int16, int16) bool { return true }
+func (*longPollHandler) IsLongPoll(int16) bool      { return true }
 
-func (s *polls) Handle(r *server.Request, p *server.Pending) {
+func (s *longPollHandler) Handle(r *server.Request, p *server.Pending) {
 	go func() {
-		s.ended <- (&Call{Request: r, Cluster: waitingRoom{}, pending: p}).awaitRecords(actors.Forever, nil, nil, nil)
+		s.ended <- (&Call{Request: r, Cluster: runtimeOnlyCluster{}, pending: p}).awaitRecords(actors.Forever, nil, nil, nil)
 		p.Resolve(r.Body.ResponseKind())
 	}()
 }
 
-// TestAnAnswerIsMadeWhenItIsDue: the client has given it all the time there is, and too much waits
-// behind it.
-func TestAnAnswerIsMadeWhenItIsDue(t *testing.T) {
-	h := &polls{ended: make(chan wakeReason, 1)}
+// A wait without a timeout ends early when the connection's pending request queue stays full.
+func TestAwaitRecordsEndsUnderBackpressure(t *testing.T) {
+	h := &longPollHandler{ended: make(chan wakeReason, 1)}
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: h, MaxPending: 1, StallTimeout: 100 * time.Millisecond,
 	})
@@ -69,11 +68,11 @@ func TestAnAnswerIsMadeWhenItIsDue(t *testing.T) {
 		t.Fatal(err)
 	}
 	select {
-	case why := <-h.ended:
-		if why != wakeTimeout {
-			t.Errorf("the wait ends with %d", why)
+	case reason := <-h.ended:
+		if reason != wakeTimeout {
+			t.Errorf("got reason %d, want wakeTimeout", reason)
 		}
 	case <-time.After(20 * time.Second):
-		t.Error("the wait does not end")
+		t.Error("awaitRecords did not return within 20 s")
 	}
 }

@@ -18,26 +18,26 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// busy is a cluster that counts how often a replica, or the state of a share partition, is asked.
-type busy struct {
+// lookupCountingCluster counts replica lookups and share state commands.
+type lookupCountingCluster struct {
 	*guarded
 	unshared
 	replicas, states int
 }
 
-func (b *busy) Replica(storage.RaftGroupID) *replica.Ref {
+func (b *lookupCountingCluster) Replica(storage.RaftGroupID) *replica.Ref {
 	b.replicas++
 	return nil
 }
 
-func (b *busy) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
+func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
 	b.states++
 	b.unshared.ExecuteStateCommand(c, done)
 }
 
-// A partition costs its leader, and other nodes, much more than the four bytes by which a client
-// names it: named a thousand times it is asked once, and one that is not there never.
-func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
+// Querying a partition costs far more than the four bytes that request it. Duplicates are queried
+// once, and nonexistent partitions never.
+func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 	partitions := append(slices.Repeat([]int32{0}, 1000), 1, 2, 3)
 	producers, offsets, alter := kmsg.NewPtrDescribeProducersRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest(), kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	list := kmsg.NewPtrListOffsetsRequest()
@@ -53,7 +53,7 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 		})
 	}
 	for _, r := range []kmsg.Request{producers, list, offsets, alter} {
-		c, groups := &busy{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+		c, groups := &lookupCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
 		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
 			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
 		}})
@@ -66,20 +66,20 @@ func TestWhatIsNamedAgainIsAskedOnce(t *testing.T) {
 		select {
 		case <-p.Ready():
 		case <-time.After(time.Minute):
-			t.Fatalf("%T is not answered within a minute", r)
+			t.Fatalf("%T: no response within a minute", r)
 		}
 		if max(c.replicas, c.states) != 1 {
-			t.Errorf("%T: %d replicas and %d states were asked", r, c.replicas, c.states)
+			t.Errorf("%T: got %d replica lookups and %d state commands, want a maximum of exactly 1", r, c.replicas, c.states)
 		}
-		if begun, _ := groups.core.Share.InitializedTopics("g"); r == alter && len(begun) != 1 {
-			t.Errorf("the group has begun with %d topics", len(begun))
+		if initialized, _ := groups.core.Share.InitializedTopics("g"); r == alter && len(initialized) != 1 {
+			t.Errorf("group has %d initialized topics, want 1", len(initialized))
 		}
 	}
 }
 
-// Nobody looks for offsets that nobody waits for any more.
-func TestOffsetsAreListedForWhoIsThere(t *testing.T) {
-	r, c := kmsg.NewPtrListOffsetsRequest(), &busy{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
+// ListOffsets performs no lookups after the connection closes.
+func TestListOffsetsStopsOnDisconnect(t *testing.T) {
+	r, c := kmsg.NewPtrListOffsetsRequest(), &lookupCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
 	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}
 	p, closed := server.NewPending(), make(chan struct{})
 	close(closed)
@@ -87,9 +87,9 @@ func TestOffsetsAreListedForWhoIsThere(t *testing.T) {
 	select {
 	case <-p.Ready():
 	case <-time.After(time.Minute):
-		t.Fatal("it does not end within a minute")
+		t.Fatal("no response within a minute")
 	}
 	if c.replicas != 0 {
-		t.Error("a replica was asked")
+		t.Error("replica was queried after the connection closed")
 	}
 }

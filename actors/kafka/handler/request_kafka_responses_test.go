@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// requested sends a request and takes the answer apart.
-func requested[R any](c *cluster, r kmsg.Request) R {
+// mustRequest sends r at the negotiated version and returns the response.
+func mustRequest[R any](c *cluster, r kmsg.Request) R {
 	c.Helper()
 	got, err := c.Request(c.ctx, r)
 	if err != nil {
@@ -25,71 +25,71 @@ func requested[R any](c *cluster, r kmsg.Request) R {
 	return got.(any).(R)
 }
 
-// Clients that ask what they may do are told all of it, as by a Kafka broker without an authorizer;
-// the bits were compared with Kafka 4.4.
+// Without an authorizer, all operations are reported as authorized. The expected values come from
+// Kafka 4.4.
 func TestAuthorizedOperations(t *testing.T) {
 	c := newCluster(t, nil)
 	m := kmsg.NewPtrMetadataRequest()
 	m.IncludeTopicAuthorizedOperations = true
-	if got := requested[*kmsg.MetadataResponse](c, m); got.Topics[0].AuthorizedOperations != 3576 {
-		t.Errorf("of a topic: %d", got.Topics[0].AuthorizedOperations)
+	if got := mustRequest[*kmsg.MetadataResponse](c, m); got.Topics[0].AuthorizedOperations != 3576 {
+		t.Errorf("topic operations = %d, want 3576", got.Topics[0].AuthorizedOperations)
 	}
 	d := kmsg.NewPtrDescribeClusterRequest()
 	d.IncludeClusterAuthorizedOperations = true
-	if got := requested[*kmsg.DescribeClusterResponse](c, d); got.ClusterAuthorizedOperations != 8096 {
-		t.Errorf("of the cluster: %d", got.ClusterAuthorizedOperations)
+	if got := mustRequest[*kmsg.DescribeClusterResponse](c, d); got.ClusterAuthorizedOperations != 8096 {
+		t.Errorf("cluster operations = %d, want 8096", got.ClusterAuthorizedOperations)
 	}
-	if got := requested[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()); got.ClusterAuthorizedOperations != -2147483648 {
-		t.Errorf("who did not ask is told %d", got.ClusterAuthorizedOperations)
+	if got := mustRequest[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()); got.ClusterAuthorizedOperations != -2147483648 {
+		t.Errorf("unrequested operations = %d, want math.MinInt32", got.ClusterAuthorizedOperations)
 	}
 }
 
-// What needs security, transactions or quotas is answered as Kafka does where they are off.
-func TestAnswersOfABrokerWithoutSecurity(t *testing.T) {
+// Security, transaction and quota APIs respond as Kafka does when those features are unused.
+func TestResponsesWithSecurityDisabled(t *testing.T) {
 	c := newCluster(t, nil)
-	if got := requested[*kmsg.DescribeACLsResponse](c, kmsg.NewPtrDescribeACLsRequest()); got.ErrorCode != kerr.SecurityDisabled.Code {
+	if got := mustRequest[*kmsg.DescribeACLsResponse](c, kmsg.NewPtrDescribeACLsRequest()); got.ErrorCode != kerr.SecurityDisabled.Code {
 		t.Errorf("ACLs: %+v", got)
 	}
 	create := kmsg.NewPtrCreateACLsRequest()
 	create.Creations = make([]kmsg.CreateACLsRequestCreation, 2)
-	if got := requested[*kmsg.CreateACLsResponse](c, create); len(got.Results) != 2 || got.Results[1].ErrorCode != kerr.SecurityDisabled.Code {
+	if got := mustRequest[*kmsg.CreateACLsResponse](c, create); len(got.Results) != 2 || got.Results[1].ErrorCode != kerr.SecurityDisabled.Code {
 		t.Errorf("new ACLs: %+v", got)
 	}
-	if got := requested[*kmsg.DescribeDelegationTokenResponse](c, kmsg.NewPtrDescribeDelegationTokenRequest()); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
+	if got := mustRequest[*kmsg.DescribeDelegationTokenResponse](c, kmsg.NewPtrDescribeDelegationTokenRequest()); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
 		t.Errorf("tokens: %+v", got)
 	}
-	if got := requested[*kmsg.DescribeClientQuotasResponse](c, kmsg.NewPtrDescribeClientQuotasRequest()); got.ErrorCode != 0 || len(got.Entries) != 0 {
+	if got := mustRequest[*kmsg.DescribeClientQuotasResponse](c, kmsg.NewPtrDescribeClientQuotasRequest()); got.ErrorCode != 0 || len(got.Entries) != 0 {
 		t.Errorf("quotas: %+v", got)
 	}
 	users := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range []string{"a", "b", "a"} {
 		users.Users = append(users.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
 	}
-	if got := requested[*kmsg.DescribeUserSCRAMCredentialsResponse](c, users); len(got.Results) != 2 ||
+	if got := mustRequest[*kmsg.DescribeUserSCRAMCredentialsResponse](c, users); len(got.Results) != 2 ||
 		got.Results[0].ErrorCode != kerr.DuplicateResource.Code || got.Results[1].ErrorCode != kerr.ResourceNotFound.Code {
 		t.Errorf("users: %+v", got)
 	}
 	list := kmsg.NewPtrListTransactionsRequest()
 	list.StateFilters = []string{"Ongoing", "nonsense"}
-	if got := requested[*kmsg.ListTransactionsResponse](c, list); got.ErrorCode != 0 || len(got.TransactionStates) != 0 ||
+	if got := mustRequest[*kmsg.ListTransactionsResponse](c, list); got.ErrorCode != 0 || len(got.TransactionStates) != 0 ||
 		len(got.UnknownStateFilters) != 1 || got.UnknownStateFilters[0] != "nonsense" {
 		t.Errorf("transactions: %+v", got)
 	}
-	gone := kmsg.NewPtrUnregisterBrokerRequest()
-	gone.BrokerID = 77
-	if got := requested[*kmsg.UnregisterBrokerResponse](c, gone); got.ErrorCode != kerr.BrokerIDNotRegistered.Code {
-		t.Errorf("a broker that is not there: %+v", got)
+	unregister := kmsg.NewPtrUnregisterBrokerRequest()
+	unregister.BrokerID = 77
+	if got := mustRequest[*kmsg.UnregisterBrokerResponse](c, unregister); got.ErrorCode != kerr.BrokerIDNotRegistered.Code {
+		t.Errorf("unknown broker: got %+v, want BROKER_ID_NOT_REGISTERED", got)
 	}
 }
 
-// Partitions are told a page at a time, and the cursor leads through all of them once.
+// Following the cursor returns every partition exactly once.
 func TestPartitionsAreDescribedInPages(t *testing.T) {
 	c := newCluster(t, nil)
 	more := kmsg.NewPtrCreatePartitionsRequest()
 	wanted := kmsg.NewCreatePartitionsRequestTopic()
 	wanted.Topic, wanted.Count = c.topic, 5
 	more.Topics, more.TimeoutMillis = append(more.Topics, wanted), 10_000
-	if got := requested[*kmsg.CreatePartitionsResponse](c, more); got.Topics[0].ErrorCode != 0 {
+	if got := mustRequest[*kmsg.CreatePartitionsResponse](c, more); got.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%+v", got)
 	}
 	r := kmsg.NewPtrDescribeTopicPartitionsRequest()
@@ -97,7 +97,7 @@ func TestPartitionsAreDescribedInPages(t *testing.T) {
 	r.ResponsePartitionLimit = 2
 	seen := make(map[int32]int)
 	for page := 0; ; page++ {
-		got := requested[*kmsg.DescribeTopicPartitionsResponse](c, r)
+		got := mustRequest[*kmsg.DescribeTopicPartitionsResponse](c, r)
 		count := 0
 		for _, topic := range got.Topics {
 			if *topic.Topic == "missing" {
@@ -124,10 +124,10 @@ func TestPartitionsAreDescribedInPages(t *testing.T) {
 	}
 }
 
-// Topics and brokers are listed by type; a type that nothing is of is refused.
+// Topics and brokers are listed with their resource types, and unsupported types are rejected.
 func TestConfigResourcesAreListed(t *testing.T) {
 	c := newCluster(t, nil)
-	got := requested[*kmsg.ListConfigResourcesResponse](c, kmsg.NewPtrListConfigResourcesRequest())
+	got := mustRequest[*kmsg.ListConfigResourcesResponse](c, kmsg.NewPtrListConfigResourcesRequest())
 	types := make(map[int8]string)
 	for _, r := range got.ConfigResources {
 		types[r.Type] += r.Name
@@ -137,29 +137,28 @@ func TestConfigResourcesAreListed(t *testing.T) {
 	}
 	r := kmsg.NewPtrListConfigResourcesRequest()
 	r.ResourceTypes = []int8{3}
-	if got := requested[*kmsg.ListConfigResourcesResponse](c, r); got.ErrorCode != kerr.UnsupportedVersion.Code {
-		t.Errorf("a type that is none: %+v", got)
+	if got := mustRequest[*kmsg.ListConfigResourcesResponse](c, r); got.ErrorCode != kerr.UnsupportedVersion.Code {
+		t.Errorf("unknown resource type: got %+v, want UNSUPPORTED_VERSION", got)
 	}
 }
 
-// A client that a reused address or a load balancer brought to another node than it means is told
-// to bootstrap anew.
-func TestAMisroutedClientIsTold(t *testing.T) {
+// A client that reaches the wrong node or cluster receives REBOOTSTRAP_REQUIRED.
+func TestApiVersionsDetectsMisroutedClient(t *testing.T) {
 	c := newCluster(t, nil)
-	cluster := requested[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()).ClusterID
+	cluster := mustRequest[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()).ClusterID
 	other := "another"
 	for name, test := range map[string]struct {
 		cluster *string
 		node    int32
 		want    int16
 	}{
-		"it says nothing":     {nil, -1, 0},
-		"it is right":         {&cluster, 1, 0},
-		"the cluster only":    {&cluster, -1, kerr.InvalidRequest.Code},
-		"the node only":       {nil, 1, kerr.InvalidRequest.Code},
-		"another node":        {&cluster, 2, kerr.RebootstrapRequired.Code},
-		"another cluster":     {&other, 1, kerr.RebootstrapRequired.Code},
-		"another one of both": {&other, 9, kerr.RebootstrapRequired.Code},
+		"no IDs":                 {nil, -1, 0},
+		"matching IDs":           {&cluster, 1, 0},
+		"the cluster only":       {&cluster, -1, kerr.InvalidRequest.Code},
+		"the node only":          {nil, 1, kerr.InvalidRequest.Code},
+		"another node":           {&cluster, 2, kerr.RebootstrapRequired.Code},
+		"another cluster":        {&other, 1, kerr.RebootstrapRequired.Code},
+		"wrong cluster and node": {&other, 9, kerr.RebootstrapRequired.Code},
 	} {
 		r := kmsg.NewPtrApiVersionsRequest()
 		r.ClientSoftwareName, r.ClientSoftwareVersion, r.ClusterID, r.NodeID = "test", "1", test.cluster, test.node
@@ -173,10 +172,10 @@ func TestAMisroutedClientIsTold(t *testing.T) {
 	}
 }
 
-// Kafka's own features are told, and cannot be set to what the build has not.
-func TestKafkasFeatures(t *testing.T) {
+// Kafka's features are advertised and cannot be set to unsupported levels.
+func TestKafkaFeatureLevels(t *testing.T) {
 	c := newCluster(t, nil)
-	got := requested[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest())
+	got := mustRequest[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest())
 	supported, finalized := make(map[string]int16), make(map[string]int16)
 	for _, f := range got.SupportedFeatures {
 		supported[f.Name] = f.MaxVersion
@@ -188,56 +187,56 @@ func TestKafkasFeatures(t *testing.T) {
 		t.Errorf("supported %v, finalized %v", supported, finalized)
 	}
 	if _, ok := supported["group.version"]; !ok {
-		t.Errorf("group.version is not told of: %v", supported)
+		t.Errorf("group.version is missing from the supported features %v", supported)
 	}
 	for name, test := range map[string]struct {
 		feature string
 		level   int16
 		want    int16
 	}{
-		"what it is":  {"metadata.version", 33, 0},
-		"another":     {"group.version", 2, kerr.InvalidUpdateVersion.Code},
-		"no such one": {"nonsense", 1, kerr.InvalidUpdateVersion.Code},
+		"current level":   {"metadata.version", 33, 0},
+		"another":         {"group.version", 2, kerr.InvalidUpdateVersion.Code},
+		"unknown feature": {"nonsense", 1, kerr.InvalidUpdateVersion.Code},
 	} {
 		r := kmsg.NewPtrUpdateFeaturesRequest()
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType = test.feature, test.level, 1
 		r.FeatureUpdates = append(r.FeatureUpdates, u)
-		if got := requested[*kmsg.UpdateFeaturesResponse](c, r); got.ErrorCode != test.want {
+		if got := mustRequest[*kmsg.UpdateFeaturesResponse](c, r); got.ErrorCode != test.want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-// described asks for settings of a resource.
-func (c *cluster) described(kind kmsg.ConfigResourceType, name string, settings ...string) kmsg.DescribeConfigsResponseResource {
+// describeConfigs returns the named settings of a resource, with synonyms and documentation.
+func (c *cluster) describeConfigs(kind kmsg.ConfigResourceType, name string, settings ...string) kmsg.DescribeConfigsResponseResource {
 	c.Helper()
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	want := kmsg.NewDescribeConfigsRequestResource()
 	want.ResourceType, want.ResourceName, want.ConfigNames = kind, name, settings
 	r.Resources, r.IncludeSynonyms, r.IncludeDocumentation = append(r.Resources, want), true, true
-	return requested[*kmsg.DescribeConfigsResponse](c, r).Resources[0]
+	return mustRequest[*kmsg.DescribeConfigsResponse](c, r).Resources[0]
 }
 
-// alters sets one setting and returns the error code.
-func (c *cluster) alters(kind kmsg.ConfigResourceType, resource, name string, op kmsg.IncrementalAlterConfigOp, value string) int16 {
+// alterConfig applies one operation to a setting and returns the error code.
+func (c *cluster) alterConfig(kind kmsg.ConfigResourceType, resource, name string, op kmsg.IncrementalAlterConfigOp, value string) int16 {
 	c.Helper()
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	want, config := kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	config.Name, config.Op, config.Value = name, op, &value
 	want.ResourceType, want.ResourceName, want.Configs = kind, resource, append(want.Configs, config)
 	r.Resources = append(r.Resources, want)
-	return requested[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode
+	return mustRequest[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode
 }
 
-// What Kafka's tools look for among a broker's settings is there: what the node was started with,
-// what can be set while it runs, and, marked so, what has no effect. Settings that nothing here
-// knows are kept and not shown.
-func TestABrokersSettings(t *testing.T) {
+// The broker configuration includes static settings, dynamic settings and compatibility settings
+// that are documented as having no effect. Unknown settings are stored, but their values are
+// hidden.
+func TestBrokerConfigDescribeAndAlter(t *testing.T) {
 	c := newCluster(t, nil)
 	const broker, set = kmsg.ConfigResourceTypeBroker, kmsg.IncrementalAlterConfigOpSet
 	all := make(map[string]kmsg.DescribeConfigsResponseResourceConfig)
-	for _, config := range c.described(broker, "1").Configs {
+	for _, config := range c.describeConfigs(broker, "1").Configs {
 		all[config.Name] = config
 	}
 	for name, want := range map[string]string{"node.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "process.roles": "broker,controller"} {
@@ -246,7 +245,7 @@ func TestABrokersSettings(t *testing.T) {
 		}
 	}
 	if got := all["num.replica.fetchers"]; got.Documentation == nil || *got.Documentation != "Accepted for compatibility with Kafka tools; has no effect." {
-		t.Errorf("what has no effect is not marked: %+v", got)
+		t.Errorf("compatibility setting is not documented as having no effect: %+v", got)
 	}
 	for name, test := range map[string]struct {
 		setting, value string
@@ -262,29 +261,29 @@ func TestABrokersSettings(t *testing.T) {
 		"no effect":  {"num.network.threads", "4", 0},
 		"wrong type": {"log.cleaner.backoff.ms", "often", kerr.InvalidRequest.Code},
 	} {
-		if got := c.alters(broker, "1", test.setting, set, test.value); got != test.want {
+		if got := c.alterConfig(broker, "1", test.setting, set, test.value); got != test.want {
 			t.Errorf("%s (%s): %d, want %d", name, test.setting, got, test.want)
 		}
 	}
-	kept := c.described(broker, "1", "foo.bar").Configs
-	if len(kept) != 1 || kept[0].Value != nil || !kept[0].IsSensitive {
-		t.Errorf("an unknown setting: %+v", kept)
+	stored := c.describeConfigs(broker, "1", "foo.bar").Configs
+	if len(stored) != 1 || stored[0].Value != nil || !stored[0].IsSensitive {
+		t.Errorf("unknown setting: got %+v, want one sensitive entry without a value", stored)
 	}
 	for i := range 110 {
-		if code := c.alters(broker, "1", "foo."+strconv.Itoa(i), set, "1"); code != 0 {
+		if code := c.alterConfig(broker, "1", "foo."+strconv.Itoa(i), set, "1"); code != 0 {
 			if i < 99 || code != kerr.InvalidConfig.Code {
 				t.Errorf("unknown setting %d: %d", i, code)
 			}
 			return
 		}
 	}
-	t.Error("unknown settings without end are kept")
+	t.Error("the limit on unknown settings was not enforced")
 }
 
-// The synonyms of a topic's setting are those of the broker by the broker's name.
-func TestSynonymsNameTheBrokersSetting(t *testing.T) {
+// Values that a topic inherits from the broker are listed under the broker setting's name.
+func TestTopicSynonymsUseBrokerNames(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact"})
-	got := c.described(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "max.message.bytes").Configs
+	got := c.describeConfigs(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", "max.message.bytes").Configs
 	names := make(map[string]bool)
 	for _, config := range got {
 		for _, s := range config.ConfigSynonyms {
@@ -296,19 +295,19 @@ func TestSynonymsNameTheBrokersSetting(t *testing.T) {
 	}
 }
 
-// The level of what is logged is a configuration of BROKER_LOGGER, and really changes.
-func TestLogLevelsAreConfigurations(t *testing.T) {
+// Altering the BROKER_LOGGER resource changes the node's log level.
+func TestBrokerLoggerChangesLogLevel(t *testing.T) {
 	c := newCluster(t, nil)
 	const logger, set = kmsg.ConfigResourceTypeBrokerLogger, kmsg.IncrementalAlterConfigOpSet
 	level := func() string {
-		configs := c.described(logger, "1").Configs
+		configs := c.describeConfigs(logger, "1").Configs
 		if len(configs) != 1 || configs[0].Name != "root" {
 			t.Fatalf("%+v", configs)
 		}
 		return *configs[0].Value
 	}
 	if level() != "ERROR" {
-		t.Errorf("it begins at %s", level())
+		t.Errorf("initial level = %s, want ERROR", level())
 	}
 	for _, test := range []struct {
 		resource, name, value string
@@ -322,17 +321,17 @@ func TestLogLevelsAreConfigurations(t *testing.T) {
 		{"1", "root", "INFO", kmsg.IncrementalAlterConfigOpAppend, kerr.InvalidRequest.Code},
 		{"", "root", "INFO", set, kerr.InvalidRequest.Code},
 	} {
-		if got := c.alters(logger, test.resource, test.name, test.op, test.value); got != test.want {
+		if got := c.alterConfig(logger, test.resource, test.name, test.op, test.value); got != test.want {
 			t.Errorf("%+v: %d", test, got)
 		}
 	}
 	if level() != "DEBUG" {
-		t.Errorf("it is %s", level())
+		t.Errorf("level = %s, want DEBUG", level())
 	}
 }
 
-// The producers that a partition remembers are told with their epoch and last sequence, here and
-// nowhere else.
+// DescribeProducers returns each producer's epoch and last sequence, and an error for unknown
+// partitions.
 func TestProducersAreDescribed(t *testing.T) {
 	c := newCluster(t, nil)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.DefaultProduceTopic(c.topic))
@@ -345,7 +344,7 @@ func TestProducersAreDescribed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	own, epoch, err := producer.ProducerID(c.ctx)
+	producerID, epoch, err := producer.ProducerID(c.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -356,14 +355,14 @@ func TestProducersAreDescribed(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := raw.(*kmsg.DescribeProducersResponse)
-	there := got.Topics[0].Partitions[0]
-	if there.ErrorCode != 0 || len(there.ActiveProducers) != 1 {
-		t.Fatalf("%+v", there)
+	existing := got.Topics[0].Partitions[0]
+	if existing.ErrorCode != 0 || len(existing.ActiveProducers) != 1 {
+		t.Fatalf("%+v", existing)
 	}
-	if p := there.ActiveProducers[0]; p.ProducerID != own || p.ProducerEpoch != int32(epoch) || p.LastSequence != 2 || p.CurrentTxnStartOffset != -1 {
-		t.Errorf("%+v, want producer %d in epoch %d", p, own, epoch)
+	if p := existing.ActiveProducers[0]; p.ProducerID != producerID || p.ProducerEpoch != int32(epoch) || p.LastSequence != 2 || p.CurrentTxnStartOffset != -1 {
+		t.Errorf("%+v, want producer %d in epoch %d", p, producerID, epoch)
 	}
 	if got.Topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code || got.Topics[1].Partitions[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
-		t.Errorf("what is not there: %+v", got)
+		t.Errorf("got %+v, want UNKNOWN_TOPIC_OR_PARTITION for the missing topic and partition", got)
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// keepers ask for something with a name to be kept in the metadata, and return the code of that.
-var keepers = map[string]func(*testing.T, Cluster, string) int16{
+// nameStoringRequests each send a request that stores a name in the metadata, and return its error
+// code.
+var nameStoringRequests = map[string]func(*testing.T, Cluster, string) int16{
 	"token": func(t *testing.T, c Cluster, name string) int16 {
 		r := kmsg.NewPtrCreateDelegationTokenRequest()
 		r.Renewers = []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: name}}
-		return answer[*kmsg.CreateDelegationTokenResponse](t, issuing{c}, loggedIn(t, createDelegationToken), r).ErrorCode
+		return answer[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{c}, withAuthenticatedSession(t, createDelegationToken), r).ErrorCode
 	},
 	"quota": func(t *testing.T, c Cluster, name string) int16 {
 		r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 1)}}
@@ -26,26 +27,26 @@ var keepers = map[string]func(*testing.T, Cluster, string) int16{
 	},
 }
 
-// The metadata is JSON, in which a byte can take six, and its snapshot must fit one message. What
-// is refused is in nobody's log either.
-func TestNamesAreBoundedAsTheyAreWritten(t *testing.T) {
-	for what, keep := range keepers {
+// JSON can expand one byte to six, and the metadata snapshot must fit in one message. Rejected
+// names must not reach the metadata log either.
+func TestNameLimitsUseEncodedSize(t *testing.T) {
+	for kind, send := range nameStoringRequests {
 		for _, name := range []string{strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20)} {
 			c := newGuarding(t, metadata.LatestLevels())
 			before := c.Image()
-			if code := keep(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
+			if code := send(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
 				t.Errorf("%s with %d of %q: code %d, %d entries, a snapshot of %d bytes",
-					what, len(name), name[0], code, c.Image().Index-before.Index, len(c.machine.Snapshot()))
+					kind, len(name), name[0], code, c.Image().Index-before.Index, len(c.machine.Snapshot()))
 			}
 		}
-		if code := keep(t, newGuarding(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
-			t.Errorf("%s with a long name: %v", what, kerr.ErrorForCode(code))
+		if code := send(t, newGuarding(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
+			t.Errorf("%s with a long name: %v", kind, kerr.ErrorForCode(code))
 		}
 	}
 }
 
-// Older builds took such names.
-func TestAQuotaOfTooLongANameIsRemoved(t *testing.T) {
+// Older versions accepted oversized names.
+func TestQuotaWithOversizedNameCanBeRemoved(t *testing.T) {
 	c, name, rate := &bounded{newFakeCluster(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
 	c.give(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
 		{Entity: metadata.QuotaEntity{User: name}, Set: map[string]*float64{"producer_byte_rate": &rate}},
@@ -53,6 +54,6 @@ func TestAQuotaOfTooLongANameIsRemoved(t *testing.T) {
 	r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)}}
 	r.Entries[0].Ops[0].Remove = true
 	if code := answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
-		t.Errorf("%v; the quota is left: %v", kerr.ErrorForCode(code), c.Image().Quotas != nil)
+		t.Errorf("got error %v, quota remaining %v; want nil, false", kerr.ErrorForCode(code), c.Image().Quotas != nil)
 	}
 }

@@ -12,80 +12,79 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// losing is a cluster whose topic is deleted once its image was looked at so many times.
-type losing struct {
+// topicDeletingCluster returns an empty image after a given number of Image calls.
+type topicDeletingCluster struct {
 	*guarded
-	left int
+	remaining int
 }
 
-func (l *losing) Image() *metadata.Image {
-	if l.left--; l.left < 0 {
+func (l *topicDeletingCluster) Image() *metadata.Image {
+	if l.remaining--; l.remaining < 0 {
 		return metadata.NewMachine().Image()
 	}
 	return l.guarded.Image()
 }
 
-// Who asks for all topics is told those of one moment: one that is deleted meanwhile is there or is
-// not, and is no topic that nobody knows.
-func TestAllTopicsAreToldOfOneImage(t *testing.T) {
+// A listing of all topics is a consistent snapshot. A concurrently deleted topic is either listed
+// or omitted, but never reported as unknown.
+func TestTopicListingUsesSingleImage(t *testing.T) {
 	for _, request := range []kmsg.Request{
 		&kmsg.MetadataRequest{Version: 12},
 		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10},
 	} {
-		for looks := range 6 {
-			c := &losing{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}, looks}
+		for imageCalls := range 6 {
+			c := &topicDeletingCluster{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}, imageCalls}
 			p := server.NewPending()
 			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{}}, p)
 			<-p.Ready()
 			for _, code := range codes(reflect.ValueOf(p.Response())) {
-				if code != 0 && code != 5 { // LEADER_NOT_AVAILABLE is of a partition
-					t.Errorf("%T, deleted after %d looks: a topic has error %d", request, looks, code)
+				if code != 0 && code != 5 { // 5 is LEADER_NOT_AVAILABLE, a partition error.
+					t.Errorf("%T, deleted after %d Image calls: unexpected error code %d", request, imageCalls, code)
 				}
 			}
 		}
 	}
 }
 
-// A request that brings or wants records of several topics finds all of them, or none, when they
-// are deleted at once.
-func TestRecordsAreOfOneImage(t *testing.T) {
+// If several topics are deleted atomically, a Produce or Fetch request finds all of them or none.
+func TestProduceAndFetchUseSingleImage(t *testing.T) {
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version, fetch.MaxBytes, fetch.SessionEpoch = 12, 1<<20, -1
 	produce := kmsg.NewPtrProduceRequest()
 	produce.Version, produce.Acks, produce.TimeoutMillis = 9, -1, 1000
 	for _, name := range []string{"t", "u"} {
-		wants, brings := kmsg.NewFetchRequestTopic(), kmsg.NewProduceRequestTopic()
-		wants.Topic, brings.Topic = name, name
+		fetchTopic, produceTopic := kmsg.NewFetchRequestTopic(), kmsg.NewProduceRequestTopic()
+		fetchTopic.Topic, produceTopic.Topic = name, name
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.PartitionMaxBytes = 1 << 20
-		wants.Partitions = append(wants.Partitions, part)
-		brings.Partitions = append(brings.Partitions, kmsg.NewProduceRequestTopicPartition())
-		fetch.Topics, produce.Topics = append(fetch.Topics, wants), append(produce.Topics, brings)
+		fetchTopic.Partitions = append(fetchTopic.Partitions, part)
+		produceTopic.Partitions = append(produceTopic.Partitions, kmsg.NewProduceRequestTopicPartition())
+		fetch.Topics, produce.Topics = append(fetch.Topics, fetchTopic), append(produce.Topics, produceTopic)
 	}
 	for _, request := range []kmsg.Request{fetch, produce} {
-		met := map[int16]bool{}
-		for looks := range 12 {
+		seen := map[int16]bool{}
+		for imageCalls := range 12 {
 			o := newFakeCluster(t, 4)
 			if _, err := o.Submit(t.Context(), metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}}}}); err != nil {
 				t.Fatal(err)
 			}
-			c := &losing{&guarded{bounded: &bounded{o, 1000}}, looks}
+			c := &topicDeletingCluster{&guarded{bounded: &bounded{o, 1000}}, imageCalls}
 			p := server.NewPending()
 			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{Values: map[string]any{}}}, p)
 			<-p.Ready()
 			first := int16(0)
 			for _, code := range codes(reflect.ValueOf(p.Response())) {
-				met[code] = true
+				seen[code] = true
 				if first == 0 {
 					first = code
 				}
 				if code != 0 && code != first {
-					t.Errorf("%T, deleted after %d looks: errors %d and %d", request, looks, first, code)
+					t.Errorf("%T, deleted after %d Image calls: inconsistent error codes %d and %d", request, imageCalls, first, code)
 				}
 			}
 		}
-		if !met[kerr.UnknownTopicOrPartition.Code] || len(met) < 2 {
-			t.Errorf("%T: the topics were never there, or always: %v", request, met)
+		if !seen[kerr.UnknownTopicOrPartition.Code] || len(seen) < 2 {
+			t.Errorf("%T: got codes %v, want results for both existing and deleted topics", request, seen)
 		}
 	}
 }

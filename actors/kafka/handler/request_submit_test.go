@@ -15,20 +15,20 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// together is a cluster that commits changes only when mostAtOnce of them are there, as if the disk
-// were slow: who brings them one by one brings none. Who only catches up does not wait.
-type together struct {
+// batchingCluster commits only when maxRequestConcurrency commands are pending, so sequential
+// submissions time out. Barriers commit immediately.
+type batchingCluster struct {
 	*bounded
 	mu        sync.Mutex
 	submitted int
 	full      chan struct{}
 }
 
-func (o *together) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (o *batchingCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return o.placeAndSubmit(ctx, o, r)
 }
 
-func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
+func (o *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if c.AllocateProducerIDs != nil {
 		return o.bounded.Submit(ctx, c)
 	}
@@ -48,12 +48,12 @@ func (o *together) Submit(ctx context.Context, c metadata.Command) (metadata.Res
 	return o.bounded.Submit(ctx, c)
 }
 
-// Thousands of partitions are moved in the time of a request. Whoever asks once more, as the time
-// was up, goes on where the first request ended.
-func TestManyChangesAreMadeTogetherAndOnce(t *testing.T) {
+// Reassignments are submitted concurrently so that large requests finish in time. A retried request
+// skips those already committed.
+func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 	const parts = 5
-	c := &together{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
-	c.bounded.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: placements(parts*maxRequestConcurrency, 1)}})
+	c := &batchingCluster{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
+	c.bounded.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: singleNodePlacement(parts*maxRequestConcurrency, 1)}})
 	r, topic := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic()
 	r.TimeoutMillis, topic.Topic = 20_000, "many"
 	for i := range int32(parts * maxRequestConcurrency) {
@@ -62,7 +62,7 @@ func TestManyChangesAreMadeTogetherAndOnce(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	r.Topics = append(r.Topics, topic)
-	for again, want := range []int{parts * maxRequestConcurrency, 0} {
+	for attempt, want := range []int{parts * maxRequestConcurrency, 0} {
 		c.submitted = 0
 		for _, p := range answer[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
@@ -70,13 +70,13 @@ func TestManyChangesAreMadeTogetherAndOnce(t *testing.T) {
 			}
 		}
 		if c.submitted != want {
-			t.Errorf("%d changes are submitted when it is asked for the %d. time, want %d", c.submitted, again+1, want)
+			t.Errorf("submitted %d commands in attempt %d, want %d", c.submitted, attempt+1, want)
 		}
 	}
 }
 
-// placements puts so many partitions on one node.
-func placements(n int, node metadata.NodeID) [][]metadata.NodeID {
+// singleNodePlacement assigns n partitions to one node.
+func singleNodePlacement(n int, node metadata.NodeID) [][]metadata.NodeID {
 	all := make([][]metadata.NodeID, n)
 	for i := range all {
 		all[i] = []metadata.NodeID{node}
@@ -84,29 +84,29 @@ func placements(n int, node metadata.NodeID) [][]metadata.NodeID {
 	return all
 }
 
-// stuck is a cluster that commits nothing. It notes until when its callers would wait.
-type stuck struct {
+// stalledCluster never commits a command. It records each caller's deadline.
+type stalledCluster struct {
 	*bounded
-	mu    sync.Mutex
-	until map[time.Time]bool
+	mu        sync.Mutex
+	deadlines map[time.Time]bool
 }
 
-func (s *stuck) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (s *stalledCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return s.placeAndSubmit(ctx, s, r)
 }
 
-func (s *stuck) Submit(ctx context.Context, _ metadata.Command) (metadata.Result, error) {
-	until, _ := ctx.Deadline()
+func (s *stalledCluster) Submit(ctx context.Context, _ metadata.Command) (metadata.Result, error) {
+	deadline, _ := ctx.Deadline()
 	s.mu.Lock()
-	s.until[until] = true
+	s.deadlines[deadline] = true
 	s.mu.Unlock()
 	<-ctx.Done()
 	return metadata.Result{}, protocol.Errorf(kerr.RequestTimedOut, "stuck")
 }
 
-// The time of a request is for all that it asks for, not for each 64 topics anew.
-func TestARequestForManyTopicsHasOneTime(t *testing.T) {
-	c := &stuck{bounded: &bounded{newFakeCluster(t, 3), 1000}, until: make(map[time.Time]bool)}
+// The timeout applies to the entire request, not to each batch of topics.
+func TestCreateTopicsUsesSingleDeadline(t *testing.T) {
+	c := &stalledCluster{bounded: &bounded{newFakeCluster(t, 3), 1000}, deadlines: make(map[time.Time]bool)}
 	names := make([]string, maxRequestConcurrency+1)
 	for i := range names {
 		names[i] = fmt.Sprint("n", i)
@@ -118,41 +118,41 @@ func TestARequestForManyTopicsHasOneTime(t *testing.T) {
 			t.Fatalf("%s: %v", topic.Topic, kerr.ErrorForCode(topic.ErrorCode))
 		}
 	}
-	if len(c.until) != 1 {
-		t.Errorf("it waits until %d moments", len(c.until))
+	if len(c.deadlines) != 1 {
+		t.Errorf("got %d distinct deadlines, want 1", len(c.deadlines))
 	}
 }
 
-// Some clients ask again for a topic without a leader, and give up over any other error.
-func TestATopicThatCannotBeMadeNowIsAskedForAgain(t *testing.T) {
-	for _, why := range []*kerr.Error{kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded} {
-		c := &refusing{&bounded{newFakeCluster(t, 3), 1000}, why}
+// Some clients retry LEADER_NOT_AVAILABLE but treat all other topic errors as fatal.
+func TestAutoCreateFailureIsRetriable(t *testing.T) {
+	for _, cause := range []*kerr.Error{kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded} {
+		c := &rejectingCluster{&bounded{newFakeCluster(t, 3), 1000}, cause}
 		r, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		r.Version, r.AllowAutoTopicCreation, topic.Topic = 9, true, kmsg.StringPtr("new")
 		r.Topics = append(r.Topics, topic)
 		if got := answer[*kmsg.MetadataResponse](t, c, clusterMetadata, r).Topics[0].ErrorCode; got != kerr.LeaderNotAvailable.Code {
-			t.Errorf("%s: %v", why.Message, kerr.ErrorForCode(got))
+			t.Errorf("%s: %v", cause.Message, kerr.ErrorForCode(got))
 		}
 	}
 }
 
-// refusing is a cluster that takes no changes.
-type refusing struct {
+// rejectingCluster fails every command with err.
+type rejectingCluster struct {
 	*bounded
-	why *kerr.Error
+	err *kerr.Error
 }
 
-func (r *refusing) Place(ctx context.Context, request supervisor.Request) (metadata.Result, error) {
+func (r *rejectingCluster) Place(ctx context.Context, request supervisor.Request) (metadata.Result, error) {
 	return r.placeAndSubmit(ctx, r, request)
 }
 
-func (r *refusing) Submit(context.Context, metadata.Command) (metadata.Result, error) {
-	return metadata.Result{}, &protocol.Error{Kafka: r.why}
+func (r *rejectingCluster) Submit(context.Context, metadata.Command) (metadata.Result, error) {
+	return metadata.Result{}, &protocol.Error{Kafka: r.err}
 }
 
-// Changes of one request are made side by side: of two to the same thing nobody could say which one
-// counts. Kafka refuses both.
-func TestWhatARequestChangesTwiceIsRefused(t *testing.T) {
+// A request's changes run concurrently, so two changes to one resource would race. Like Kafka, the
+// broker rejects both.
+func TestDuplicateResourcesRejected(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 1000}
 	deletes, more := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewPtrCreatePartitionsRequest()
 	set, change := kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -164,26 +164,26 @@ func TestWhatARequestChangesTwiceIsRefused(t *testing.T) {
 		change.Resources = append(change.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"})
 	}
 	before := c.Image()
-	for what, code := range map[string]int16{
-		"deletion":      answer[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, deletes).Topics[1].ErrorCode,
-		"partitions":    answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, more).Topics[1].ErrorCode,
-		"settings":      answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
-		"some settings": answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, change).Resources[1].ErrorCode,
+	for name, code := range map[string]int16{
+		"deletion":             answer[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, deletes).Topics[1].ErrorCode,
+		"partitions":           answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, more).Topics[1].ErrorCode,
+		"settings":             answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
+		"incremental settings": answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, change).Resources[1].ErrorCode,
 	} {
 		if code != kerr.InvalidRequest.Code {
-			t.Errorf("%s: %v", what, kerr.ErrorForCode(code))
+			t.Errorf("%s: %v", name, kerr.ErrorForCode(code))
 		}
 	}
 	if c.Image() != before {
-		t.Error("something was changed")
+		t.Error("rejected requests changed the metadata")
 	}
 }
 
-// Partitions are added to many topics side by side: what the cluster has room for is looked at
-// before any of them are there.
-func TestOneRequestAddsSoManyPartitions(t *testing.T) {
+// The partition limit applies to the sum over all topics of a request, although they are validated
+// concurrently.
+func TestCreatePartitionsLimitSpansTopics(t *testing.T) {
 	c := &bounded{newFakeCluster(t, 3), 100_000}
-	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: placements(1, 1)}})
+	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 5002}, {Topic: "u", Count: 5002}}
@@ -194,6 +194,6 @@ func TestOneRequestAddsSoManyPartitions(t *testing.T) {
 		}
 	}
 	if rejected != 1 {
-		t.Errorf("%d of two topics are refused", rejected)
+		t.Errorf("%d of 2 topics were rejected, want 1", rejected)
 	}
 }
