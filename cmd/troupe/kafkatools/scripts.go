@@ -31,8 +31,8 @@ func Commands(version string) []*cobra.Command {
 	var all []*cobra.Command
 	for _, newCommand := range []func(*script) *cobra.Command{
 		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand, newConsoleProducerCommand, newConsoleConsumerCommand,
-		adaptCommand(streams.Reset), adaptCommand(perftest.Producer), adaptCommand(perftest.Consumer), adaptCommand(perftest.ShareConsumer), adaptCommand(perftest.Latency),
-		adaptCommand(verifiable.Producer), adaptCommand(verifiable.Consumer),
+		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand), adaptCommand(perftest.NewConsumerCommand), adaptCommand(perftest.NewShareConsumerCommand), adaptCommand(perftest.NewLatencyCommand),
+		adaptCommand(verifiable.Producer), adaptCommand(verifiable.NewConsumerCommand),
 	} {
 		s := &script{Client: javacompat.Client{Version: version}}
 		c := newCommand(s)

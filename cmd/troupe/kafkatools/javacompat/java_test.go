@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A file for Java's clients says how a cluster is reached, as far as it can be understood.
+// Supported Java connection properties are translated, and unsupported security settings are
+// rejected.
 func TestCommandConfig(t *testing.T) {
 	got, err := translateConnectionSettings(map[string]string{
 		"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "request.timeout.ms": "1000", "ssl.truststore.type": "PEM", "ssl.truststore.location": "ca.pem",
@@ -28,9 +29,9 @@ func TestCommandConfig(t *testing.T) {
 		t.Errorf("with comments: %q %v, want %q", got, err, want)
 	}
 	for name, set := range map[string]map[string]string{
-		"no user":     {"sasl.jaas.config": "org.example.Kerberos required;"},
-		"a JKS store": {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
-		"any broker":  {"ssl.endpoint.identification.algorithm": ""},
+		"no user":                         {"sasl.jaas.config": "org.example.Kerberos required;"},
+		"a JKS store":                     {"ssl.truststore.type": "JKS", "ssl.truststore.location": "x.jks"},
+		"host name verification disabled": {"ssl.endpoint.identification.algorithm": ""},
 	} {
 		if got, err := translateConnectionSettings(set); err == nil {
 			t.Errorf("%s: %q", name, got)
@@ -38,7 +39,7 @@ func TestCommandConfig(t *testing.T) {
 	}
 }
 
-func TestDurationsOfJava(t *testing.T) {
+func TestConvertISODuration(t *testing.T) {
 	for iso, want := range map[string]string{"PT1H": "1h0m0s", "P2DT3M4S": "48h3m4s", "pt5s": "5s"} {
 		if got, err := ConvertISODuration(iso); got != want || err != nil {
 			t.Errorf("%s: %s %v, want %s", iso, got, err, want)
@@ -46,12 +47,12 @@ func TestDurationsOfJava(t *testing.T) {
 	}
 	for _, wrong := range []string{"", "P", "1h", "PT", "PT1.5H", "P99999999999999999999D", "PT99999999999999999999H", "P768614336404564651D", "P20001D"} {
 		if got, err := ConvertISODuration(wrong); err == nil {
-			t.Errorf("%q is %s", wrong, got)
+			t.Errorf("convert %q: got %s, want an error", wrong, got)
 		}
 	}
 }
 
-func TestNumbersOfJava(t *testing.T) {
+func TestFormatDouble(t *testing.T) {
 	for n, want := range map[float64]string{0: "0.0", 50: "50.0", 0.5: "0.5", 1048576: "1048576.0", 1e7: "1.0E7", 10485760: "1.048576E7", 0.0001: "1.0E-4"} {
 		if got := FormatDouble(n); got != want {
 			t.Errorf("%v is %s, want %s", n, got, want)
@@ -59,7 +60,7 @@ func TestNumbersOfJava(t *testing.T) {
 	}
 }
 
-func TestDatesOfJava(t *testing.T) {
+func TestDateFormatter(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 67e6, time.UTC)
 	for pattern, want := range map[string]string{"yyyy-MM-dd HH:mm:ss:SSS": "2026-01-02 15:04:05:067", "d.M.yy'T'H''": "2.1.26T15'", "MMM": "", "hh a": "", "'open": ""} {
 		got := ""
@@ -72,10 +73,10 @@ func TestDatesOfJava(t *testing.T) {
 	}
 }
 
-// A measurement is of the settings that it was asked for, or says which of them do not count.
-func TestSettingsOfAProducer(t *testing.T) {
+// Each producer property is applied or reported as ignored.
+func TestProducerOpts(t *testing.T) {
 	o, _ := (&Client{LegacyProperties: []string{"acks=1", "linger.ms=7", "send.buffer.bytes=1", "sasl.mechanism=PLAIN"}}).Options()
-	k, err := kgo.NewClient(o.Producer(100)...)
+	k, err := kgo.NewClient(o.ProducerOpts(100)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,19 +85,19 @@ func TestSettingsOfAProducer(t *testing.T) {
 		t.Error(acks, linger)
 	}
 	var notes strings.Builder
-	if err := o.Check(&notes); err != nil || notes.String() != "without effect here: send.buffer.bytes\n" {
+	if err := o.Check(&notes); err != nil || notes.String() != "ignored properties: send.buffer.bytes\n" {
 		t.Errorf("%v %q", err, &notes)
 	}
 	for _, wrong := range []string{"acks=2", "linger.ms=-1", "batch.size=x", "acks=1 enable.idempotence=true", "acks=0 transactional.id=t"} {
 		o, _ := (&Client{LegacyProperties: strings.Fields(wrong)}).Options()
-		if o.Producer(100); o.Check(&notes) == nil {
-			t.Errorf("%s is taken", wrong)
+		if o.ProducerOpts(100); o.Check(&notes) == nil {
+			t.Errorf("invalid properties %s were accepted", wrong)
 		}
 	}
 }
 
-// The settings say which cluster is meant, unless the flag does.
-func TestServersOfTheSettings(t *testing.T) {
+// --bootstrap-server takes precedence over bootstrap.servers.
+func TestBootstrapServersPrecedence(t *testing.T) {
 	for flag, want := range map[string][]string{"": {"bootstrap.servers=a:1,b:2"}, "c:3": nil} {
 		got, err := (&Client{Servers: flag, LegacyProperties: []string{"bootstrap.servers=a:1, b:2"}}).ConnectionSettings()
 		if err != nil || !slices.Equal(got, want) {

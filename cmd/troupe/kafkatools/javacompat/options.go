@@ -17,16 +17,17 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Options makes options of ours of a Java client's settings, and with Java's defaults: what is
-// measured is to be what was asked for. It remembers which settings were read, and what was wrong.
+// Options converts Java client properties to franz-go options, applying Java's defaults so that
+// measurements use the expected configuration. It records used properties and validation errors for
+// Check.
 type Options struct {
 	Settings
-	read      map[string]bool
-	overruled []string // settings, each with what counts in its place
-	wrong     error
+	read       map[string]bool
+	overridden []string // descriptions of user values replaced by Override
+	err        error
 }
 
-// Options are those of the file and the flags.
+// Options returns the options from the properties file and flags.
 func (s *Client) Options() (*Options, error) {
 	set, err := s.Settings()
 	if err != nil {
@@ -34,157 +35,163 @@ func (s *Client) Options() (*Options, error) {
 	}
 	o := &Options{Settings: set, read: map[string]bool{serversName: true}}
 	if s.Servers != "" {
-		o.Overrule(serversName, s.Servers, "--bootstrap-server")
+		o.Override(serversName, s.Servers, "--bootstrap-server")
 	}
 	return o, nil
 }
 
-// Overrule sets what Kafka's script sets whatever the user has: by is a flag, or the script itself.
-// Check tells of a value that was another.
-func (o *Options) Overrule(name, value, by string) {
-	if was := o.Text(name); was != "" && was != value {
-		o.overruled = append(o.overruled, fmt.Sprintf("%s (%s sets it to %s)", name, by, value))
+// Override forces a property value, as Kafka's script does. by names the responsible flag or the
+// script. Check reports any replaced user value.
+func (o *Options) Override(name, value, by string) {
+	if was := o.Get(name); was != "" && was != value {
+		o.overridden = append(o.overridden, fmt.Sprintf("%s (%s sets it to %s)", name, by, value))
 	}
 	o.Settings[name] = value
 }
 
-// Default sets what is not set.
-func (o *Options) Default(name, value string) { o.Settings[name] = cmp.Or(o.Settings[name], value) }
+// SetDefault sets a property if it is empty.
+func (o *Options) SetDefault(name, value string) { o.Settings[name] = cmp.Or(o.Settings[name], value) }
 
-// Text is a setting; "" if it is not set.
-func (o *Options) Text(name string) string {
+// Get returns a property's trimmed value, or "" if unset, and marks it as used.
+func (o *Options) Get(name string) string {
 	o.read[name] = true
 	return strings.TrimSpace(o.Settings[name])
 }
 
-func (o *Options) number(name string, usual, least, most int) int {
-	text := o.Text(name)
+func (o *Options) intSetting(name string, defaultValue, minValue, maxValue int) int {
+	text := o.Get(name)
 	if text == "" {
-		return usual
+		return defaultValue
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < least || n > most {
-		o.wrong = errors.Join(o.wrong, fmt.Errorf("%s is %d to %d, not %q", name, least, most, text))
-		return usual
+	if err != nil || n < minValue || n > maxValue {
+		o.err = errors.Join(o.err, fmt.Errorf("%s must be between %d and %d, got %q", name, minValue, maxValue, text))
+		return defaultValue
 	}
 	return n
 }
 
-func (o *Options) millis(name string, usual, least, most int) time.Duration {
-	return time.Duration(o.number(name, usual, least, most)) * time.Millisecond
+func (o *Options) durationSetting(name string, defaultValue, minValue, maxValue int) time.Duration {
+	return time.Duration(o.intSetting(name, defaultValue, minValue, maxValue)) * time.Millisecond
 }
 
-// choice is what a setting means that is one of some words.
-func choice[T any](o *Options, name, usual string, all map[string]T) T {
-	text := cmp.Or(o.Text(name), usual)
+// enumSetting looks up a property's value in all, ignoring case. It records an error for an unknown
+// value.
+func enumSetting[T any](o *Options, name, defaultValue string, all map[string]T) T {
+	text := cmp.Or(o.Get(name), defaultValue)
 	for word, meant := range all {
 		if strings.EqualFold(word, text) {
 			return meant
 		}
 	}
-	o.wrong = errors.Join(o.wrong, fmt.Errorf("%s is one of %s, not %q", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "), text))
-	return all[usual]
+	o.err = errors.Join(o.err, fmt.Errorf("%s must be one of %s, got %q", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "), text))
+	return all[defaultValue]
 }
 
-// Check tells what is wrong with the settings that were read, and names those without effect.
+// Check returns any validation errors. Otherwise it lists unused and overridden properties in
+// notes.
 func (o *Options) Check(notes io.Writer) error {
-	if o.wrong != nil {
-		return cli.UsageError(o.wrong)
+	if o.err != nil {
+		return cli.UsageError(o.err)
 	}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
 		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 	})
-	if unread = append(unread, o.overruled...); len(unread) > 0 {
-		fmt.Fprintf(notes, "without effect here: %s\n", cli.Sanitize(strings.Join(unread, ", ")))
+	if unread = append(unread, o.overridden...); len(unread) > 0 {
+		fmt.Fprintf(notes, "ignored properties: %s\n", cli.Sanitize(strings.Join(unread, ", ")))
 	}
 	return nil
 }
 
-// MostBytes bounds what is written or read at once.
-const MostBytes = 64 << 20
+// MaxBytes is the maximum record, batch and fetch size.
+const MaxBytes = 64 << 20
 
-// Delivery is how long a record may take to be acknowledged.
-func (o *Options) Delivery() time.Duration {
-	return o.millis("delivery.timeout.ms", 120_000, 1000, math.MaxInt32)
+// DeliveryTimeout returns delivery.timeout.ms, the time limit for acknowledging a record.
+func (o *Options) DeliveryTimeout() time.Duration {
+	return o.durationSetting("delivery.timeout.ms", 120_000, 1000, math.MaxInt32)
 }
 
-// Blocking is how long a producer waits for its topic.
-func (o *Options) Blocking() time.Duration { return o.millis("max.block.ms", 60_000, 0, math.MaxInt32) }
+// MaxBlockTime returns max.block.ms, the time limit for obtaining topic metadata.
+func (o *Options) MaxBlockTime() time.Duration {
+	return o.durationSetting("max.block.ms", 60_000, 0, math.MaxInt32)
+}
 
-// Producer are the options of a producer whose records have up to so many bytes.
-func (o *Options) Producer(largest int) []kgo.Opt {
-	// Java's client gives a record that is larger than batch.size a batch of its own. Ours refuses it.
-	const heads = 128 // of a batch and a record
-	batch := max(o.number("batch.size", 16<<10, 0, MostBytes), largest+heads, 512)
-	batch = min(batch, o.number("max.request.size", 1<<20, 512, MostBytes))
-	return append(o.acknowledged(),
-		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60), // ten a second, while it is made
+// ProducerOpts returns producer options for records of up to maxRecordBytes.
+func (o *Options) ProducerOpts(maxRecordBytes int) []kgo.Opt {
+	// Java sends a record larger than batch.size in its own batch. franz-go rejects it, so raise
+	// the limit.
+	const overheadBytes = 128 // batch and record headers
+	batch := max(o.intSetting("batch.size", 16<<10, 0, MaxBytes), maxRecordBytes+overheadBytes, 512)
+	batch = min(batch, o.intSetting("max.request.size", 1<<20, 512, MaxBytes))
+	return append(o.ackOpts(),
+		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60), // ten per second during topic creation
 		kgo.ProducerBatchMaxBytes(int32(batch)),
-		kgo.ProducerLinger(o.millis("linger.ms", 5, 0, 60_000)),
-		kgo.MaxBufferedBytes(o.number("buffer.memory", 32<<20, 1, math.MaxInt32)), kgo.MaxBufferedRecords(1<<20),
-		kgo.RecordDeliveryTimeout(o.Delivery()),
-		kgo.ProduceRequestTimeout(o.millis("request.timeout.ms", 30_000, 100, math.MaxInt32)),
-		kgo.ProducerBatchCompression(choice(o, "compression.type", "none", codecs)))
+		kgo.ProducerLinger(o.durationSetting("linger.ms", 5, 0, 60_000)),
+		kgo.MaxBufferedBytes(o.intSetting("buffer.memory", 32<<20, 1, math.MaxInt32)), kgo.MaxBufferedRecords(1<<20),
+		kgo.RecordDeliveryTimeout(o.DeliveryTimeout()),
+		kgo.ProduceRequestTimeout(o.durationSetting("request.timeout.ms", 30_000, 100, math.MaxInt32)),
+		kgo.ProducerBatchCompression(enumSetting(o, "compression.type", "none", codecs)))
 }
 
-// codecs have levels at which they shrink letters that do not repeat, as those of Java
-// do. At their usual ones the records of a measurement would go uncompressed.
+// codecs uses levels that compress random ASCII text, as Java's codecs do. The default levels would
+// leave benchmark payloads uncompressed.
 var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(),
 	"gzip": kgo.GzipCompression().WithLevel(7), "zstd": kgo.ZstdCompression().WithLevel(3),
 }
 
-// acknowledged says when a record counts as written, and whether it is so only once.
-func (o *Options) acknowledged() []kgo.Opt {
-	acks := choice(o, "acks", "all", map[string]kgo.Acks{"all": kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck()})
-	retries := o.number("retries", math.MaxInt32, 0, math.MaxInt32)
-	may := acks == kgo.AllISRAcks() && retries > 0
-	once := choice(o, "enable.idempotence", strconv.FormatBool(may), map[string]bool{"true": true, "false": false})
-	id := o.Text("transactional.id")
+// ackOpts returns the acknowledgement, retry, idempotence and transaction options.
+func (o *Options) ackOpts() []kgo.Opt {
+	acks := enumSetting(o, "acks", "all", map[string]kgo.Acks{"all": kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck()})
+	retries := o.intSetting("retries", math.MaxInt32, 0, math.MaxInt32)
+	canBeIdempotent := acks == kgo.AllISRAcks() && retries > 0
+	idempotent := enumSetting(o, "enable.idempotence", strconv.FormatBool(canBeIdempotent), map[string]bool{"true": true, "false": false})
+	id := o.Get("transactional.id")
 	all := []kgo.Opt{kgo.RequiredAcks(acks), kgo.RecordRetries(retries)}
 	switch {
-	case once && !may, id != "" && !once:
-		o.wrong = errors.Join(o.wrong, errors.New("transactions need enable.idempotence, and that needs acks=all and retries"))
+	case idempotent && !canBeIdempotent, id != "" && !idempotent:
+		o.err = errors.Join(o.err, errors.New("transactions require enable.idempotence, which requires acks=all and retries > 0"))
 	case id != "":
-		all = append(all, kgo.TransactionalID(id), kgo.TransactionTimeout(o.millis("transaction.timeout.ms", 60_000, 1, math.MaxInt32)))
-	case once:
-		all = append(all, kgo.AllowIdempotentProduceCancellation()) // else it waits for ever
+		all = append(all, kgo.TransactionalID(id), kgo.TransactionTimeout(o.durationSetting("transaction.timeout.ms", 60_000, 1, math.MaxInt32)))
+	case idempotent:
+		// otherwise the client can block indefinitely
+		all = append(all, kgo.AllowIdempotentProduceCancellation())
 	default:
-		all = append(all, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.number("max.in.flight.requests.per.connection", 5, 1, 1000)))
+		all = append(all, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.intSetting("max.in.flight.requests.per.connection", 5, 1, 1000)))
 	}
 	return all
 }
 
-// Consumer are the options of who fetches. Our client waits 10 ms for records at least.
-func (o *Options) Consumer() []kgo.Opt {
+// ConsumerOpts returns the fetch options. franz-go requires a maximum wait of at least 10 ms.
+func (o *Options) ConsumerOpts() []kgo.Opt {
 	return []kgo.Opt{
-		kgo.FetchMinBytes(int32(o.number("fetch.min.bytes", 1, 0, MostBytes))),
-		kgo.FetchMaxBytes(int32(o.number("fetch.max.bytes", 50<<20, 1, MostBytes))),
-		kgo.FetchMaxPartitionBytes(int32(o.number("max.partition.fetch.bytes", 1<<20, 1, MostBytes))),
-		kgo.FetchMaxWait(max(o.millis("fetch.max.wait.ms", 500, 0, math.MaxInt32), 10*time.Millisecond)),
-		kgo.FetchIsolationLevel(choice(o, "isolation.level", "read_uncommitted", map[string]kgo.IsolationLevel{"read_uncommitted": kgo.ReadUncommitted(), "read_committed": kgo.ReadCommitted()})),
-		kgo.Rack(o.Text("client.rack")),
+		kgo.FetchMinBytes(int32(o.intSetting("fetch.min.bytes", 1, 0, MaxBytes))),
+		kgo.FetchMaxBytes(int32(o.intSetting("fetch.max.bytes", 50<<20, 1, MaxBytes))),
+		kgo.FetchMaxPartitionBytes(int32(o.intSetting("max.partition.fetch.bytes", 1<<20, 1, MaxBytes))),
+		kgo.FetchMaxWait(max(o.durationSetting("fetch.max.wait.ms", 500, 0, math.MaxInt32), 10*time.Millisecond)),
+		kgo.FetchIsolationLevel(enumSetting(o, "isolation.level", "read_uncommitted", map[string]kgo.IsolationLevel{"read_uncommitted": kgo.ReadUncommitted(), "read_committed": kgo.ReadCommitted()})),
+		kgo.Rack(o.Get("client.rack")),
 	}
 }
 
-// Member are the options of a consumer in a group.
-func (o *Options) Member(group string) []kgo.Opt {
-	all := append(o.Consumer(), kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(choice(o, "auto.offset.reset", "latest", map[string]kgo.Offset{
+// GroupOpts returns the options for a consumer group member.
+func (o *Options) GroupOpts(group string) []kgo.Opt {
+	all := append(o.ConsumerOpts(), kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(enumSetting(o, "auto.offset.reset", "latest", map[string]kgo.Offset{
 		"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(), "none": kgo.NewOffset().AtCommitted(),
 	})))
-	if id := o.Text("group.instance.id"); id != "" {
+	if id := o.Get("group.instance.id"); id != "" {
 		all = append(all, kgo.InstanceID(id))
 	}
-	if choice(o, "group.protocol", "classic", map[string]bool{"classic": false, "consumer": true}) {
-		return append(all, kgo.ServerSideBalancer(), kgo.Balancers(choice(o, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{
+	if enumSetting(o, "group.protocol", "classic", map[string]bool{"classic": false, "consumer": true}) {
+		return append(all, kgo.ServerSideBalancer(), kgo.Balancers(enumSetting(o, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{
 			"uniform": kgo.StickyBalancer(), "range": kgo.RangeBalancer(),
 		})))
 	}
-	const of = "org.apache.kafka.clients.consumer."
-	session := o.millis("session.timeout.ms", 45_000, 100, math.MaxInt32)
-	return append(all, kgo.SessionTimeout(session), kgo.HeartbeatInterval(min(o.millis("heartbeat.interval.ms", 3000, 1, math.MaxInt32), session)),
-		kgo.Balancers(choice(o, "partition.assignment.strategy", of+"RangeAssignor", map[string]kgo.GroupBalancer{
-			of + "RangeAssignor": kgo.RangeBalancer(), of + "RoundRobinAssignor": kgo.RoundRobinBalancer(),
-			of + "StickyAssignor": kgo.StickyBalancer(), of + "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
+	const classPrefix = "org.apache.kafka.clients.consumer."
+	session := o.durationSetting("session.timeout.ms", 45_000, 100, math.MaxInt32)
+	return append(all, kgo.SessionTimeout(session), kgo.HeartbeatInterval(min(o.durationSetting("heartbeat.interval.ms", 3000, 1, math.MaxInt32), session)),
+		kgo.Balancers(enumSetting(o, "partition.assignment.strategy", classPrefix+"RangeAssignor", map[string]kgo.GroupBalancer{
+			classPrefix + "RangeAssignor": kgo.RangeBalancer(), classPrefix + "RoundRobinAssignor": kgo.RoundRobinBalancer(),
+			classPrefix + "StickyAssignor": kgo.StickyBalancer(), classPrefix + "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
 		})))
 }

@@ -7,25 +7,25 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// Throttle is what --throughput says: records a second, or without a bound if it is negative.
+// Throttle is the --throughput limit in records per second. A negative value is unlimited.
 type Throttle float64
 
-// Check refuses what would wait for ever.
+// Check rejects rates at or near zero, which would block indefinitely.
 func (t Throttle) Check() error {
 	if t < 0 || t >= 0.001 {
 		return nil
 	}
-	return cli.Usagef("--throughput is 0.001 records a second or more, or -1 for as many as the cluster takes, not %v", float64(t))
+	return cli.Usagef("--throughput must be at least 0.001 records per second, or -1 for unlimited; got %v", float64(t))
 }
 
-// Wait waits until it is time for a record that has so many before it, and reports whether ctx
-// still lasts.
-func (t Throttle) Wait(ctx context.Context, start time.Time, before int64) bool {
+// Wait blocks until the record with the given zero-based index is due. It returns false if ctx is
+// done.
+func (t Throttle) Wait(ctx context.Context, start time.Time, index int64) bool {
 	if t < 0 {
 		return ctx.Err() == nil
 	}
-	due := start.Add(time.Duration(float64(before) / float64(t) * float64(time.Second)))
-	if early := time.Until(due); early > time.Millisecond { // for less a timer is too coarse
+	due := start.Add(time.Duration(float64(index) / float64(t) * float64(time.Second)))
+	if early := time.Until(due); early > time.Millisecond { // timers are too coarse for shorter delays
 		select {
 		case <-ctx.Done():
 		case <-time.After(early):

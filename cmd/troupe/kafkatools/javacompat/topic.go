@@ -12,23 +12,24 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
-// topicLook is how often a topic that is being made is asked for.
-const topicLook = 100 * time.Millisecond
+// topicPollInterval is the delay between Metadata requests during topic creation.
+const topicPollInterval = 100 * time.Millisecond
 
-// AwaitTopic waits for a topic, which the cluster may make, as Java's producer does before its
-// first record. Ours would count that against retries. If it does not come, the records tell why.
-func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, within time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// AwaitTopic waits for topic metadata, allowing auto-creation, as the Java producer does before its
+// first record. franz-go would count this wait against its retries. Errors are ignored because the
+// subsequent produce reports them.
+func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
 	for {
-		answer, err := request.RequestWith(ctx, k)
-		if err != nil || len(answer.Topics) != 1 {
+		resp, err := request.RequestWith(ctx, k)
+		if err != nil || len(resp.Topics) != 1 {
 			return
 		}
-		if err = kerr.ErrorForCode(answer.Topics[0].ErrorCode); err == nil {
-			// Any broker may be asked next.
+		if err = kerr.ErrorForCode(resp.Topics[0].ErrorCode); err == nil {
+			// The next request may go to any broker.
 			(&cli.Session{Client: k, Admin: adminclient.New(k)}).AwaitTopicLeaders(ctx, []string{topic})
 		}
 		if !kerr.IsRetriable(err) {
@@ -37,7 +38,7 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, within time.Du
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(topicLook):
+		case <-time.After(topicPollInterval):
 		}
 	}
 }

@@ -1,6 +1,6 @@
-// Package perftest is Kafka's scripts that measure a cluster: how fast it takes records, how fast it
-// hands them out, and how long one is on its way.
+// Package perftest implements Kafka's producer throughput, consumer throughput and end-to-end
+// latency tools.
 //
-// Flags, settings and lines are those of Kafka 4.4. The client is another one: numbers are to be
-// compared with others of these commands, and not with those of Java's.
+// Flags, properties and output match Kafka 4.4. The tools use franz-go, so results are not
+// comparable with those of the Java tools.
 package perftest

@@ -20,44 +20,46 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
-// latency is one run of kafka-e2e-latency.
-type latency struct {
+// latencyTest holds the state of kafka-e2e-latency.
+type latencyTest struct {
 	*javacompat.Client
 	topic, acks                     string
 	records, size, key              int64
 	headers, headerKey, headerValue int64
 }
 
-// arrival is how long a record is waited for.
-const arrival = time.Minute
+// receiveTimeout is the maximum time to wait for a produced record.
+const receiveTimeout = time.Minute
 
-// Latency is kafka-e2e-latency.
-func Latency(j *javacompat.Client) *cobra.Command {
-	l := &latency{Client: j}
+// NewLatencyCommand returns the kafka-e2e-latency command.
+func NewLatencyCommand(j *javacompat.Client) *cobra.Command {
+	l := &latencyTest{Client: j}
 	c := &cobra.Command{
-		Use: "kafka-e2e-latency", Short: "Kafka's script that measures how long a record takes from a producer to a consumer",
-		Long: `Writes a record, reads it, and writes the next, in a topic that nobody else writes to. One that is not there is made with one replica,
-as by Kafka's script: make it before to measure replication. Before Kafka 4.2 it was: SERVERS TOPIC RECORDS ACKS SIZE [FILE]; that works, too.`,
+		Use: "kafka-e2e-latency", Short: "Measure end-to-end latency (compatible with kafka-e2e-latency.sh)",
+		Long: `Produce and consume one record at a time. Use a topic with no other producers.
+
+As in Kafka, a missing topic is created with one replica. Create it first to measure replication.
+The pre-4.2 syntax is also supported: SERVERS TOPIC RECORDS ACKS SIZE [FILE].`,
 		Example: "  troupe kafka-e2e-latency --topic probe --num-records 10000 --producer-acks all --record-size 100",
-		Args:    inOrder, RunE: func(c *cobra.Command, _ []string) error { return l.run(c) },
+		Args:    parseLegacyArgs, RunE: func(c *cobra.Command, _ []string) error { return l.run(c) },
 	}
 	f := c.Flags()
-	f.StringVar(&l.topic, "topic", "", "where to write")
-	f.Int64Var(&l.records, "num-records", 0, "how many")
-	f.StringVar(&l.acks, "producer-acks", "", "1 or all")
-	f.Int64Var(&l.size, "record-size", 0, "bytes of a value")
-	f.Int64Var(&l.key, "record-key-size", 0, "bytes of a key")
-	f.Int64Var(&l.headers, "num-headers", 0, "how many headers a record has")
-	f.Int64Var(&l.headerKey, "record-header-key-size", 0, "bytes of a header's key")
-	f.Int64Var(&l.headerValue, "record-header-size", 0, "bytes of a header's value; -1: it has none")
+	f.StringVar(&l.topic, "topic", "", "topic to produce to and consume from")
+	f.Int64Var(&l.records, "num-records", 0, "number of records to send")
+	f.StringVar(&l.acks, "producer-acks", "", "required acknowledgements: 1 or all")
+	f.Int64Var(&l.size, "record-size", 0, "value size in bytes")
+	f.Int64Var(&l.key, "record-key-size", 0, "key size in bytes")
+	f.Int64Var(&l.headers, "num-headers", 0, "number of headers per record")
+	f.Int64Var(&l.headerKey, "record-header-key-size", 0, "header key size in bytes")
+	f.Int64Var(&l.headerValue, "record-header-size", 0, "header value size in bytes, or -1 for null")
 	return c
 }
 
-// inOrder takes arguments for the flags that they have become.
-func inOrder(c *cobra.Command, words []string) error {
+// parseLegacyArgs maps the pre-4.2 positional arguments to flags.
+func parseLegacyArgs(c *cobra.Command, words []string) error {
 	flags := []string{"bootstrap-server", "topic", "num-records", "producer-acks", "record-size", "command-config"}
 	if n := len(words); n != 0 && n != len(flags)-1 && n != len(flags) {
-		return cli.Usagef("%q belongs to no flag", words[0])
+		return cli.Usagef("unexpected argument %q", words[0])
 	}
 	for i, word := range words {
 		if err := c.Flags().Set(flags[i], word); err != nil {
@@ -67,23 +69,23 @@ func inOrder(c *cobra.Command, words []string) error {
 	return nil
 }
 
-func (l *latency) options(c *cobra.Command) (writer, reader []kgo.Opt, err error) {
+func (l *latencyTest) options(c *cobra.Command) (writer, reader []kgo.Opt, err error) {
 	if l.topic == "" || l.acks != "1" && l.acks != "all" {
-		return nil, nil, cli.Usagef("--topic is needed, and --producer-acks 1 or all")
+		return nil, nil, cli.Usagef("--topic is required, and --producer-acks must be 1 or all")
 	}
 	o, err := l.Options()
-	if err := cmp.Or(err, bounded("num-records", l.records, 1, mostRecords), bounded("record-size", l.size, 0, javacompat.MostBytes), bounded("record-key-size", l.key, 0, javacompat.MostBytes),
-		bounded("num-headers", l.headers, 0, 1000), bounded("record-header-key-size", l.headerKey, 0, 1<<20), bounded("record-header-size", l.headerValue, -1, 1<<20)); err != nil {
+	if err := cmp.Or(err, checkFlagRange("num-records", l.records, 1, maxRecords), checkFlagRange("record-size", l.size, 0, javacompat.MaxBytes), checkFlagRange("record-key-size", l.key, 0, javacompat.MaxBytes),
+		checkFlagRange("num-headers", l.headers, 0, 1000), checkFlagRange("record-header-key-size", l.headerKey, 0, 1<<20), checkFlagRange("record-header-size", l.headerValue, -1, 1<<20)); err != nil {
 		return nil, nil, err
 	}
-	o.Overrule("acks", l.acks, "--producer-acks")
-	o.Overrule("linger.ms", "0", "the script")
-	o.Overrule("fetch.max.wait.ms", "0", "the script")
-	writer, reader = o.Producer(javacompat.MostBytes), o.Consumer() // a batch has one record
+	o.Override("acks", l.acks, "--producer-acks")
+	o.Override("linger.ms", "0", "the script")
+	o.Override("fetch.max.wait.ms", "0", "the script")
+	writer, reader = o.ProducerOpts(javacompat.MaxBytes), o.ConsumerOpts() // a batch has one record
 	return writer, reader, o.Check(c.ErrOrStderr())
 }
 
-func (l *latency) run(c *cobra.Command) error {
+func (l *latencyTest) run(c *cobra.Command) error {
 	writing, reading, err := l.options(c)
 	if err != nil {
 		return err
@@ -99,26 +101,26 @@ func (l *latency) run(c *cobra.Command) error {
 		return err
 	}
 	defer reader.Close()
-	if err := l.follow(ctx, c.OutOrStdout(), &cli.Session{Client: reader, Admin: adminclient.New(reader)}); err != nil {
+	if err := l.consumeFromEnd(ctx, c.OutOrStdout(), &cli.Session{Client: reader, Admin: adminclient.New(reader)}); err != nil {
 		return cli.CommandError(err)
 	}
-	all := newLatencies(time.Now())
+	all := newLatencyHistogram(time.Now())
 	for n := range l.records {
-		took, err := trip(ctx, writer, reader, l.record(byte('A'+n%26)))
+		elapsed, err := measureRoundTrip(ctx, writer, reader, l.newRecord(byte('A'+n%26)))
 		if err != nil {
 			return cli.Failf("%s: after %d records: %s", cli.Sanitize(l.topic), n, err)
 		}
-		if all.add(0, took); n%1000 == 0 {
-			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.FormatDouble(float64(took)/float64(time.Millisecond)))
+		if all.add(0, elapsed); n%1000 == 0 {
+			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.FormatDouble(float64(elapsed)/float64(time.Millisecond)))
 		}
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Avg latency: %.4f ms\nPercentiles: 50th = %d, 99th = %d, 99.9th = %d\n", all.mean(), all.percentile(500), all.percentile(990), all.percentile(999))
 	return nil
 }
 
-// follow has a client read what is written from now on, in a topic that is made if need be.
-func (l *latency) follow(ctx context.Context, out io.Writer, s *cli.Session) error {
-	ctx, cancel := context.WithTimeout(ctx, arrival)
+// consumeFromEnd creates the topic if necessary and assigns its partitions at their end offsets.
+func (l *latencyTest) consumeFromEnd(ctx context.Context, out io.Writer, s *cli.Session) error {
+	ctx, cancel := context.WithTimeout(ctx, receiveTimeout)
 	defer cancel()
 	topics, err := s.DescribeTopics(ctx, l.topic)
 	if err = cmp.Or(err, topics[l.topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -137,9 +139,9 @@ func (l *latency) follow(ctx context.Context, out io.Writer, s *cli.Session) err
 	return err
 }
 
-func (l *latency) record(letter byte) *kgo.Record {
-	r := &kgo.Record{Topic: l.topic, Key: filled(letter, l.key), Value: bytes.Repeat([]byte{letter}, int(l.size))}
-	header := kgo.RecordHeader{Key: string(filled(letter, l.headerKey))}
+func (l *latencyTest) newRecord(letter byte) *kgo.Record {
+	r := &kgo.Record{Topic: l.topic, Key: repeatByte(letter, l.key), Value: bytes.Repeat([]byte{letter}, int(l.size))}
+	header := kgo.RecordHeader{Key: string(repeatByte(letter, l.headerKey))}
 	if l.headerValue >= 0 {
 		header.Value = bytes.Repeat([]byte{letter}, int(l.headerValue))
 	}
@@ -147,32 +149,32 @@ func (l *latency) record(letter byte) *kgo.Record {
 	return r
 }
 
-// trip is how long it takes until a record is acknowledged and read.
-func trip(ctx context.Context, writer, reader *kgo.Client, sent *kgo.Record) (time.Duration, error) {
+// measureRoundTrip produces a record and returns the time until it is acknowledged and consumed.
+func measureRoundTrip(ctx context.Context, writer, reader *kgo.Client, sent *kgo.Record) (time.Duration, error) {
 	start := time.Now()
 	if err := writer.ProduceSync(ctx, sent).FirstErr(); err != nil {
-		return 0, errors.New(inWords(err))
+		return 0, errors.New(describeProduceError(err))
 	}
-	ctx, cancel := context.WithTimeout(ctx, arrival)
+	ctx, cancel := context.WithTimeout(ctx, receiveTimeout)
 	defer cancel()
 	var read []*kgo.Record
 	for len(read) == 0 {
 		fetched := reader.PollFetches(ctx)
 		if err := fetched.Err(); errors.Is(err, context.DeadlineExceeded) {
-			return 0, fmt.Errorf("the record was acknowledged, and did not come for %v (`troupe explain stuck` looks at a partition)", arrival)
+			return 0, fmt.Errorf("acknowledged record was not received within %v; diagnose the partition with `troupe explain stuck`", receiveTimeout)
 		} else if err != nil {
 			return 0, errors.New(cli.DescribeError(err, ""))
 		}
 		read = fetched.Records()
 	}
-	took := time.Since(start)
-	if len(read) > 1 || !same(sent, read[0]) {
-		return 0, errors.New("what was read is not what was written: take a topic that nobody else writes to")
+	elapsed := time.Since(start)
+	if len(read) > 1 || !recordsEqual(sent, read[0]) {
+		return 0, errors.New("consumed record differs from the produced record: use a topic with no other producers")
 	}
-	return took, nil
+	return elapsed, nil
 }
 
-func same(a, b *kgo.Record) bool {
+func recordsEqual(a, b *kgo.Record) bool {
 	return a.Partition == b.Partition && a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) &&
 		slices.EqualFunc(a.Headers, b.Headers, func(a, b kgo.RecordHeader) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
 }

@@ -18,106 +18,107 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-// payloads are what is written.
-type payloads struct {
+// payloadGenerator generates record keys and values.
+type payloadGenerator struct {
 	size, keys, seed int64
 	file, delimiter  string
 	monotonic        bool
 	distribution     string
 
-	random  *rand.Rand
-	letters []byte   // from which values of a size are cut
-	lines   [][]byte // of the file
-	largest int      // of the values, or more
+	random        *rand.Rand
+	randomText    []byte   // source of fixed-size values
+	lines         [][]byte // values from --payload-file
+	maxValueBytes int      // upper bound on the value size
 }
 
-// lettersBytes is after how many bytes values come again: later than a codec remembers.
-const lettersBytes = 8 << 20
+// randomTextBytes is the period after which values repeat. It exceeds the codecs' window sizes.
+const randomTextBytes = 8 << 20
 
-func (p *payloads) flags(c *cobra.Command) {
+func (p *payloadGenerator) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.Int64Var(&p.size, "record-size", 0, "values are so many letters, by chance")
-	f.StringVar(&p.file, "payload-file", "", "values are lines of this file, by chance")
-	f.BoolVar(&p.monotonic, "payload-monotonic", false, "values are 0, 1, 2 and so on")
+	f.Int64Var(&p.size, "record-size", 0, "generate random values of this size in bytes")
+	f.StringVar(&p.file, "payload-file", "", "choose values randomly from the lines of this file")
+	f.BoolVar(&p.monotonic, "payload-monotonic", false, "use increasing integers as values")
 	c.MarkFlagsOneRequired("record-size", "payload-file", "payload-monotonic")
 	c.MarkFlagsMutuallyExclusive("record-size", "payload-file", "payload-monotonic")
-	f.StringVar(&p.delimiter, "payload-delimiter", `\n`, "a regular expression, what is between the lines of that file")
-	f.StringVar(&p.distribution, "key-distribution", "none", "keys are numbers: range (in turn) or random")
-	f.Int64Var(&p.keys, "record-key-range", 0, "how many keys there are")
-	f.Int64Var(&p.seed, "random-seed", 0, "another one makes other choices")
+	f.StringVar(&p.delimiter, "payload-delimiter", `\n`, "regular expression that separates values in --payload-file")
+	f.StringVar(&p.distribution, "key-distribution", "none", "distribution of numeric keys: none, range (round-robin) or random")
+	f.Int64Var(&p.keys, "record-key-range", 0, "number of distinct keys")
+	f.Int64Var(&p.seed, "random-seed", 0, "seed for random keys and values")
 }
 
-// prepare does what is not to be measured.
-func (p *payloads) prepare(out io.Writer) error {
-	p.random, p.largest = rand.New(rand.NewPCG(uint64(p.seed), 0)), len(strconv.Itoa(math.MaxInt))
+// prepare validates the flags and generates or loads payloads before timing starts.
+func (p *payloadGenerator) prepare(out io.Writer) error {
+	p.random, p.maxValueBytes = rand.New(rand.NewPCG(uint64(p.seed), 0)), len(strconv.Itoa(math.MaxInt))
 	switch {
 	case p.distribution == "range" || p.distribution == "random":
-		if err := bounded("record-key-range", p.keys, 1, math.MaxInt32); err != nil {
+		if err := checkFlagRange("record-key-range", p.keys, 1, math.MaxInt32); err != nil {
 			return err
 		}
 	case p.distribution != "none" || p.keys != 0:
-		return cli.Usagef("--key-distribution is none, or with --record-key-range range or random")
+		return cli.Usagef("--key-distribution must be range or random with --record-key-range, or none without it")
 	}
 	if p.file != "" {
-		return p.read(out)
+		return p.loadPayloadFile(out)
 	}
 	if p.monotonic {
 		return nil
 	}
-	if err := bounded("record-size", p.size, 1, javacompat.MostBytes); err != nil {
+	if err := checkFlagRange("record-size", p.size, 1, javacompat.MaxBytes); err != nil {
 		return err
 	}
-	p.letters, p.largest = make([]byte, max(lettersBytes/p.size, 1)*p.size), int(p.size)
-	for i := range p.letters {
-		p.letters[i] = byte('A' + p.random.IntN(26))
+	p.randomText, p.maxValueBytes = make([]byte, max(randomTextBytes/p.size, 1)*p.size), int(p.size)
+	for i := range p.randomText {
+		p.randomText[i] = byte('A' + p.random.IntN(26))
 	}
 	return nil
 }
 
-func (p *payloads) read(out io.Writer) error {
-	between, wrong := regexp.Compile(p.delimiter)
+func (p *payloadGenerator) loadPayloadFile(out io.Writer) error {
+	delimiter, patternErr := regexp.Compile(p.delimiter)
 	text, err := os.ReadFile(p.file)
-	name, _ := filepath.Abs(p.file) // it is only said
-	if err = errors.Join(wrong, err); err != nil {
+	name, _ := filepath.Abs(p.file) // for display only
+	if err = errors.Join(patternErr, err); err != nil {
 		return cli.Usagef("--payload-file: %w", err)
 	}
-	for _, line := range between.Split(string(text), -1) {
-		p.lines, p.largest = append(p.lines, []byte(line)), max(p.largest, len(line))
+	for _, line := range delimiter.Split(string(text), -1) {
+		p.lines, p.maxValueBytes = append(p.lines, []byte(line)), max(p.maxValueBytes, len(line))
 	}
-	for len(p.lines) > 0 && len(p.lines[len(p.lines)-1]) == 0 { // as Java's split
+	// drop trailing empty values, like Java's split
+	for len(p.lines) > 0 && len(p.lines[len(p.lines)-1]) == 0 {
 		p.lines = p.lines[:len(p.lines)-1]
 	}
 	if len(p.lines) == 0 {
-		return cli.Usagef("--payload-file: there is nothing in %s", p.file)
+		return cli.Usagef("--payload-file: %s is empty", p.file)
 	}
 	fmt.Fprintf(out, "Reading payloads from: %s\nNumber of records read: %d\n", name, len(p.lines))
 	return nil
 }
 
-// value is that of the record that has so many before it.
-func (p *payloads) value(before int64) []byte {
+// value returns the value for the record with the given zero-based index.
+func (p *payloadGenerator) value(index int64) []byte {
 	switch {
 	case p.lines != nil:
 		return p.lines[p.random.IntN(len(p.lines))]
 	case p.monotonic:
-		return strconv.AppendInt(nil, before, 10)
+		return strconv.AppendInt(nil, index, 10)
 	}
-	at := before % (int64(len(p.letters)) / p.size) * p.size
-	return p.letters[at : at+p.size]
+	at := index % (int64(len(p.randomText)) / p.size) * p.size
+	return p.randomText[at : at+p.size]
 }
 
-func (p *payloads) key(before int64) []byte {
+func (p *payloadGenerator) key(index int64) []byte {
 	switch p.distribution {
 	case "range":
-		return strconv.AppendInt(nil, before%p.keys, 10)
+		return strconv.AppendInt(nil, index%p.keys, 10)
 	case "random":
 		return strconv.AppendInt(nil, p.random.Int64N(p.keys), 10)
 	}
 	return nil
 }
 
-// filled is one letter so many times; nil for none.
-func filled(letter byte, n int64) []byte {
+// repeatByte returns n copies of a byte, or nil if n is not positive.
+func repeatByte(letter byte, n int64) []byte {
 	if n <= 0 {
 		return nil
 	}

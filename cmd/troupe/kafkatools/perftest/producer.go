@@ -15,33 +15,34 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-// producer is one run of kafka-producer-perf-test.
+// producer holds the state of kafka-producer-perf-test.
 type producer struct {
 	*javacompat.Client
-	payloads
+	payloadGenerator
 	topic, transactional       string
 	records, warmup            int64
 	transactionMS, reportingMS int64
 	throttle                   javacompat.Throttle
 
-	delivery time.Duration // how long a record may take
-	blocking time.Duration // and the topic
-	progress *progress
+	deliveryTimeout time.Duration // delivery.timeout.ms
+	maxBlockTime    time.Duration // max.block.ms
+	progress        *progressReporter
 }
 
-// Producer is kafka-producer-perf-test.
-func Producer(j *javacompat.Client) *cobra.Command {
+// NewProducerCommand returns the kafka-producer-perf-test command.
+func NewProducerCommand(j *javacompat.Client) *cobra.Command {
 	p := &producer{Client: j}
 	c := &cobra.Command{
-		Use: "kafka-producer-perf-test", Short: "Kafka's script that measures how fast records are written",
-		Long: `Settings of a producer count with Java's defaults: acks, batch.size, linger.ms, compression.type, buffer.memory, enable.idempotence and
-others. It names those that have no effect here. The first record that fails ends it, with exit code 1.`,
+		Use: "kafka-producer-perf-test", Short: "Measure producer throughput (compatible with kafka-producer-perf-test.sh)",
+		Long: `Measure producer throughput and latency. Properties such as acks, batch.size, linger.ms, compression.type,
+buffer.memory and enable.idempotence use Java's defaults. Ignored properties are reported.
+The command exits with code 1 at the first failed record.`,
 		Example: "  troupe kafka-producer-perf-test --topic load --num-records 1000000 --record-size 1000 --throughput -1 --command-property batch.size=262144",
 		RunE:    func(c *cobra.Command, _ []string) error { return p.run(c) },
 		Args: func(c *cobra.Command, words []string) error { // these two flags take many values
 			for _, word := range words {
 				if !strings.Contains(word, "=") || !c.Flags().Changed("producer-props") && !c.Flags().Changed("command-property") {
-					return cli.Usagef("%q belongs to no flag", word)
+					return cli.Usagef("unexpected argument %q", word)
 				}
 			}
 			j.LegacyProperties = append(j.LegacyProperties, words...)
@@ -49,16 +50,16 @@ others. It names those that have no effect here. The first record that fails end
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&p.topic, "topic", "", "where to write")
-	f.Int64Var(&p.records, "num-records", 0, "how many")
-	f.Float64Var((*float64)(&p.throttle), "throughput", 0, "how many a second; -1: as many as the cluster takes")
-	p.flags(c)
-	f.Int64Var(&p.warmup, "warmup-records", 0, "a last line leaves out so many of the first")
-	f.Int64Var(&p.reportingMS, "reporting-interval", 5000, "after how many milliseconds a line says how it goes")
-	f.StringVar(&p.transactional, "transactional-id", "", "write in transactions")
-	f.Int64Var(&p.transactionMS, "transaction-duration-ms", 3000, "write in transactions, each so long")
-	f.StringArrayVar(&j.LegacyProperties, "producer-props", nil, "as --command-property; both take several, with blanks between")
-	f.StringVar(&j.File, "producer.config", "", "as --command-config")
+	f.StringVar(&p.topic, "topic", "", "topic to produce to")
+	f.Int64Var(&p.records, "num-records", 0, "number of records to produce")
+	f.Float64Var((*float64)(&p.throttle), "throughput", 0, "maximum records per second, or -1 for unlimited")
+	p.addFlags(c)
+	f.Int64Var(&p.warmup, "warmup-records", 0, "number of initial records to exclude from the steady-state summary")
+	f.Int64Var(&p.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
+	f.StringVar(&p.transactional, "transactional-id", "", "produce in transactions with this transactional ID")
+	f.Int64Var(&p.transactionMS, "transaction-duration-ms", 3000, "produce in transactions of this duration, in milliseconds")
+	f.StringArrayVar(&j.LegacyProperties, "producer-props", nil, "alias for --command-property; both accept space-separated name=value pairs")
+	f.StringVar(&j.File, "producer.config", "", "alias for --command-config")
 	return c
 }
 
@@ -67,20 +68,20 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 		return nil, cli.Usagef("--topic is needed")
 	}
 	o, err := p.Options()
-	if err := cmp.Or(err, bounded("num-records", p.records, 1, mostRecords), bounded("warmup-records", p.warmup, 0, p.records-1), p.throttle.Check(),
-		bounded("reporting-interval", p.reportingMS, 1, mostMillis), bounded("transaction-duration-ms", p.transactionMS, 1, mostMillis)); err != nil {
+	if err := cmp.Or(err, checkFlagRange("num-records", p.records, 1, maxRecords), checkFlagRange("warmup-records", p.warmup, 0, p.records-1), p.throttle.Check(),
+		checkFlagRange("reporting-interval", p.reportingMS, 1, maxMillis), checkFlagRange("transaction-duration-ms", p.transactionMS, 1, maxMillis)); err != nil {
 		return nil, err
 	}
 	if err := p.prepare(c.OutOrStdout()); err != nil {
 		return nil, err
 	}
-	p.transactional = cmp.Or(p.transactional, o.Text("transactional.id"))
+	p.transactional = cmp.Or(p.transactional, o.Get("transactional.id"))
 	if p.transactional == "" && c.Flags().Changed("transaction-duration-ms") {
 		p.transactional = "performance-producer-" + uuid.NewString()
 	}
-	o.Overrule("transactional.id", p.transactional, "--transactional-id")
-	p.delivery, p.blocking = o.Delivery(), o.Blocking()
-	all := append(o.Producer(p.largest), kgo.DefaultProduceTopic(p.topic), kgo.ClientID(cmp.Or(o.Text("client.id"), "perf-producer-client")))
+	o.Override("transactional.id", p.transactional, "--transactional-id")
+	p.deliveryTimeout, p.maxBlockTime = o.DeliveryTimeout(), o.MaxBlockTime()
+	all := append(o.ProducerOpts(p.maxValueBytes), kgo.DefaultProduceTopic(p.topic), kgo.ClientID(cmp.Or(o.Get("client.id"), "perf-producer-client")))
 	return all, o.Check(c.ErrOrStderr())
 }
 
@@ -96,66 +97,68 @@ func (p *producer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
-	javacompat.AwaitTopic(ctx, k, p.topic, p.blocking)
+	javacompat.AwaitTopic(ctx, k, p.topic, p.maxBlockTime)
 	p.progress = newProgress(c.OutOrStdout(), millis(p.reportingMS), p.warmup, fail)
 	if p.transactional == "" {
-		err = p.write(ctx, k)
+		err = p.produceAll(ctx, k)
 	} else {
-		err = p.transact(ctx, k)
+		err = p.produceTransactionally(ctx, k)
 	}
-	if written := p.progress.end(); err != nil || written < p.records {
-		return cli.Failf("%s: after %d records: %s", cli.Sanitize(p.topic), written, inWords(cmp.Or(context.Cause(ctx), err)))
+	if written := p.progress.printSummary(); err != nil || written < p.records {
+		return cli.Failf("%s: after %d records: %s", cli.Sanitize(p.topic), written, describeProduceError(cmp.Or(context.Cause(ctx), err)))
 	}
 	return nil
 }
 
-// inWords is why a record was not written, with what to do that is of these scripts.
-func inWords(err error) string {
+// describeProduceError formats a produce error with advice specific to these tools.
+func describeProduceError(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kgo.ErrRecordTimeout) {
-		return "the cluster did not acknowledge in time (delivery.timeout.ms gives it more)"
+		return "timed out waiting for acknowledgement; consider increasing delivery.timeout.ms"
 	}
 	return cli.DescribeError(err, "")
 }
 
-func (p *producer) write(ctx context.Context, k *kgo.Client) error {
-	for n := int64(0); n < p.records && p.throttle.Wait(ctx, p.progress.began, n); n++ {
+func (p *producer) produceAll(ctx context.Context, k *kgo.Client) error {
+	for n := int64(0); n < p.records && p.throttle.Wait(ctx, p.progress.start, n); n++ {
 		p.send(ctx, k, n)
 	}
 	return k.Flush(ctx)
 }
 
-func (p *producer) send(ctx context.Context, k *kgo.Client, before int64) {
-	k.Produce(ctx, &kgo.Record{Key: p.key(before), Value: p.value(before)}, p.progress.sent(before))
+func (p *producer) send(ctx context.Context, k *kgo.Client, index int64) {
+	k.Produce(ctx, &kgo.Record{Key: p.key(index), Value: p.value(index)}, p.progress.newAckCallback(index))
 }
 
-// transact writes in transactions. One that fails is aborted: it would hold back those who read.
-func (p *producer) transact(ctx context.Context, k *kgo.Client) (err error) {
+// produceTransactionally produces all records in transactions. It aborts a failed transaction so
+// that it does not block read_committed consumers.
+func (p *producer) produceTransactionally(ctx context.Context, k *kgo.Client) (err error) {
 	for n := int64(0); n < p.records && err == nil; {
-		n, err = p.transaction(ctx, k, n)
+		n, err = p.runTransaction(ctx, k, n)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ConnectTimeout)
 		defer cancel()
 		if k.AbortBufferedRecords(ctx) == nil {
-			_ = k.EndTransaction(ctx, kgo.TryAbort) // else its coordinator does, when its time is up
+			_ = k.EndTransaction(ctx, kgo.TryAbort) // on failure, the coordinator aborts it at its timeout
 		}
 	}
 	return err
 }
 
-// transaction writes from the n-th record on until its time is up, and tells which one is next.
-func (p *producer) transaction(ctx context.Context, k *kgo.Client, n int64) (next int64, err error) {
-	if !p.throttle.Wait(ctx, p.progress.began, n) {
+// runTransaction produces records from index n for the transaction duration, commits, and returns
+// the next index.
+func (p *producer) runTransaction(ctx context.Context, k *kgo.Client, n int64) (next int64, err error) {
+	if !p.throttle.Wait(ctx, p.progress.start, n) {
 		return n, ctx.Err()
 	}
 	open, cancel := context.WithTimeout(ctx, millis(p.transactionMS))
 	defer cancel()
-	ctx, end := context.WithTimeout(ctx, millis(p.transactionMS)+p.delivery)
+	ctx, end := context.WithTimeout(ctx, millis(p.transactionMS)+p.deliveryTimeout)
 	defer end()
 	if err := k.BeginTransaction(); err != nil {
 		return n, err
 	}
-	for more := true; more; more = n < p.records && p.throttle.Wait(open, p.progress.began, n) {
+	for more := true; more; more = n < p.records && p.throttle.Wait(open, p.progress.start, n) {
 		p.send(ctx, k, n)
 		n++
 	}

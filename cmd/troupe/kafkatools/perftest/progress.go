@@ -9,41 +9,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// progress prints what was acknowledged: now and then, and at the end. Safe for any goroutine.
-type progress struct {
-	out    io.Writer
-	began  time.Time
-	every  time.Duration
-	warmup int64
-	fail   func(error)
+// progressReporter prints periodic and final statistics for acknowledged records. It is safe for
+// concurrent use.
+type progressReporter struct {
+	out      io.Writer
+	start    time.Time
+	interval time.Duration
+	warmup   int64
+	fail     func(error)
 
-	mu          sync.Mutex
-	all, window *latencies
-	steady      *latencies // of records behind the warm-up; nil until the first of them is there
-	said, ended bool       // that it is steady; all
+	mu                     sync.Mutex
+	all, window            *latencyHistogram
+	steady                 *latencyHistogram // records after warm-up; nil until the first is acknowledged
+	steadyAnnounced, ended bool              // whether the steady-state notice and the summary were printed
 }
 
-func newProgress(out io.Writer, every time.Duration, warmup int64, fail func(error)) *progress {
+func newProgress(out io.Writer, interval time.Duration, warmup int64, fail func(error)) *progressReporter {
 	if warmup > 0 {
 		fmt.Fprintf(out, "Warmup first %d records. Steady state results will print after the complete test summary.\n", warmup)
 	}
 	now := time.Now()
-	return &progress{out: out, began: now, every: every, warmup: warmup, fail: fail, all: newLatencies(now), window: newLatencies(now)}
+	return &progressReporter{out: out, start: now, interval: interval, warmup: warmup, fail: fail, all: newLatencyHistogram(now), window: newLatencyHistogram(now)}
 }
 
-// sent returns what is told the outcome of a record that is sent now, behind so many others.
-func (p *progress) sent(before int64) func(*kgo.Record, error) {
+// newAckCallback starts timing the record with the given index and returns its produce callback.
+func (p *progressReporter) newAckCallback(index int64) func(*kgo.Record, error) {
 	at := time.Now()
 	return func(r *kgo.Record, err error) {
 		if err != nil {
 			p.fail(err)
 			return
 		}
-		p.acknowledged(len(r.Value), at, time.Now(), p.warmup > 0 && before >= p.warmup)
+		p.recordAck(len(r.Value), at, time.Now(), p.warmup > 0 && index >= p.warmup)
 	}
 }
 
-func (p *progress) acknowledged(bytes int, sent, now time.Time, steady bool) {
+func (p *progressReporter) recordAck(bytes int, sent, now time.Time, steady bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ended {
@@ -53,35 +54,35 @@ func (p *progress) acknowledged(bytes int, sent, now time.Time, steady bool) {
 	p.window.add(bytes, now.Sub(sent))
 	if steady {
 		if p.steady == nil {
-			p.steady = newLatencies(sent)
+			p.steady = newLatencyHistogram(sent)
 		}
 		p.steady.add(bytes, now.Sub(sent))
 	}
-	if w := p.window; now.Sub(w.start) >= p.every {
-		if steady && !p.said {
+	if w := p.window; now.Sub(w.start) >= p.interval {
+		if steady && !p.steadyAnnounced {
 			fmt.Fprintln(p.out, "In steady state.")
-			p.said = true
+			p.steadyAnnounced = true
 		}
 		mb, records := w.rates(now.Sub(w.start))
-		fmt.Fprintf(p.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", w.records, records, mb, w.mean(), float64(w.longest))
-		p.window = newLatencies(now)
+		fmt.Fprintf(p.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", w.records, records, mb, w.mean(), float64(w.maxMS))
+		p.window = newLatencyHistogram(now)
 	}
 }
 
-// end prints the totals, and tells how many records were acknowledged.
-func (p *progress) end() int64 {
+// printSummary prints the totals and returns the number of acknowledged records.
+func (p *progressReporter) printSummary() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ended = true
-	p.total(p.all, "")
+	p.printTotals(p.all, "")
 	if p.steady != nil {
-		p.total(p.steady, " steady state")
+		p.printTotals(p.steady, " steady state")
 	}
 	return p.all.records
 }
 
-func (p *progress) total(l *latencies, which string) {
+func (p *progressReporter) printTotals(l *latencyHistogram, which string) {
 	mb, records := l.rates(time.Since(l.start))
 	fmt.Fprintf(p.out, "%d%s records sent, %f records/sec (%.2f MB/sec), %.2f ms avg latency, %.2f ms max latency, %d ms 50th, %d ms 95th, %d ms 99th, %d ms 99.9th.\n",
-		l.records, which, records, mb, l.mean(), float64(l.longest), l.percentile(500), l.percentile(950), l.percentile(990), l.percentile(999))
+		l.records, which, records, mb, l.mean(), float64(l.maxMS), l.percentile(500), l.percentile(950), l.percentile(990), l.percentile(999))
 }

@@ -16,94 +16,94 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-// sharing is one run of kafka-share-consumer-perf-test.
-type sharing struct {
-	reading
-	threads int64
-	each    bool
-	printer sync.Mutex
+// shareConsumer holds the state of kafka-share-consumer-perf-test.
+type shareConsumer struct {
+	consumerBase
+	threads        int64
+	perMemberStats bool
+	printMu        sync.Mutex
 }
 
-// sharer is a member of the share group.
-type sharer struct {
+// shareMember is one share group member and its results.
+type shareMember struct {
 	*kgo.Client
 	id   string
-	read tally
+	read throughputCounter
 	err  error
 }
 
-// ShareConsumer is kafka-share-consumer-perf-test.
-func ShareConsumer(j *javacompat.Client) *cobra.Command {
-	o := &sharing{reading: reading{Client: j}}
+// NewShareConsumerCommand returns the kafka-share-consumer-perf-test command.
+func NewShareConsumerCommand(j *javacompat.Client) *cobra.Command {
+	o := &shareConsumer{consumerBase: consumerBase{Client: j}}
 	c := &cobra.Command{
-		Use: "kafka-share-consumer-perf-test", Short: "Kafka's script that measures how fast a share group reads",
+		Use: "kafka-share-consumer-perf-test", Short: "Measure share group throughput (compatible with kafka-share-consumer-perf-test.sh)",
 		Example: "  troupe config alter group perf-share-consumer --set share.auto.offset.reset=earliest\n  troupe kafka-share-consumer-perf-test --topic load --num-records 1000000 --threads 4",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
-	o.flags(c)
-	c.Flags().StringVar(&o.group, "group", "perf-share-consumer", "the share group")
-	c.Flags().Int64Var(&o.threads, "threads", 1, "how many members read")
-	c.Flags().BoolVar(&o.each, "show-consumer-stats", false, "a line for each member")
+	o.addFlags(c)
+	c.Flags().StringVar(&o.group, "group", "perf-share-consumer", "share group ID")
+	c.Flags().Int64Var(&o.threads, "threads", 1, "number of concurrent group members")
+	c.Flags().BoolVar(&o.perMemberStats, "show-consumer-stats", false, "print statistics for each member")
 	return c
 }
 
-func (o *sharing) run(c *cobra.Command) error {
+func (o *shareConsumer) run(c *cobra.Command) error {
 	if o.topic == "" {
 		return cli.Usagef("--topic is needed")
 	}
 	set, err := o.options(c)
-	if err := cmp.Or(err, bounded("threads", o.threads, 1, 1000)); err != nil {
+	if err := cmp.Or(err, checkFlagRange("threads", o.threads, 1, 1000)); err != nil {
 		return err
 	}
-	set.Overrule("fetch.max.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
-	options := append(set.Consumer(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic), kgo.DisableFetchCRCValidation())
+	set.Override("fetch.max.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
+	options := append(set.ConsumerOpts(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic), kgo.DisableFetchCRCValidation())
 	if err := set.Check(c.ErrOrStderr()); err != nil {
 		return err
 	}
 	ctx, start := cli.SignalContext(c), time.Now()
-	members := make([]sharer, o.threads)
+	members := make([]shareMember, o.threads)
 	for i := range members {
 		m := &members[i]
-		m.id = cmp.Or(set.Text("client.id"), "perf-share-consumer-client") + cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
+		m.id = cmp.Or(set.Get("client.id"), "perf-share-consumer-client") + cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
 		if m.Client, err = o.Connect(ctx, append(options, kgo.ClientID(m.id))...); err != nil {
 			return err
 		}
 		defer m.Close()
 	}
-	o.head("start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
-	o.together(ctx, members, start)
-	return o.end(ctx, members, start)
+	o.printHeader("start.time, end.time, data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms")
+	o.runMembers(ctx, members, start)
+	return o.finishRun(ctx, members, start)
 }
 
-// together has all members read until there is enough.
-func (o *sharing) together(ctx context.Context, members []sharer, start time.Time) {
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
+// runMembers consumes concurrently until the record target is reached or a member fails.
+func (o *shareConsumer) runMembers(ctx context.Context, members []shareMember, start time.Time) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var all sync.WaitGroup
 	for i := range members {
 		m := &members[i]
 		all.Go(func() {
-			m.read, m.err = o.consume(ctx, m.Client, start, func(all, window tally, now time.Time) {
-				o.printer.Lock()
-				defer o.printer.Unlock()
-				fmt.Fprintf(o.out, "%s for share consumer %d\n", o.line(all, window, now), i+1)
+			m.read, m.err = o.consume(ctx, m.Client, start, func(all, window throughputCounter, now time.Time) {
+				o.printMu.Lock()
+				defer o.printMu.Unlock()
+				fmt.Fprintf(o.out, "%s for share consumer %d\n", o.formatStats(all, window, now), i+1)
 			})
 			if m.err != nil || o.read.Load() >= o.records {
-				enough()
+				cancel()
 			}
 		})
 	}
 	all.Wait()
 }
 
-// end prints what was read, and acknowledges the last of it.
-func (o *sharing) end(ctx context.Context, members []sharer, start time.Time) (err error) {
-	all, now := tally{start: start}, time.Now()
-	last, cancel := ending(ctx)
+// finishRun flushes the remaining acknowledgements and prints the totals.
+func (o *shareConsumer) finishRun(ctx context.Context, members []shareMember, start time.Time) (err error) {
+	all, now := throughputCounter{start: start}, time.Now()
+	last, cancel := shutdownContext(ctx)
 	defer cancel()
 	for i, m := range members {
-		if o.each {
-			fmt.Fprintf(o.out, "Share consumer %d having client id %s consumption metrics- %s\n", i+1, m.id, o.line(m.read, m.read, now))
+		if o.perMemberStats {
+			fmt.Fprintf(o.out, "Share consumer %d having client id %s consumption metrics- %s\n", i+1, m.id, o.formatStats(m.read, m.read, now))
 		}
 		all.records, all.bytes = all.records+m.read.records, all.bytes+m.read.bytes
 		m.MarkAcks(kgo.AckAccept)
@@ -112,13 +112,13 @@ func (o *sharing) end(ctx context.Context, members []sharer, start time.Time) (e
 	if err != nil {
 		return cli.CommandError(err)
 	}
-	short := o.short(ctx)
-	_, err = fmt.Fprintln(o.out, o.line(all, all, now))
+	short := o.checkRecordCount(ctx)
+	_, err = fmt.Fprintln(o.out, o.formatStats(all, all, now))
 	return errors.Join(short, cli.CommandError(err))
 }
 
-// line is all that was read, and how fast in an interval.
-func (o *sharing) line(all, window tally, now time.Time) string {
+// formatStats formats the cumulative totals and the rates for window.
+func (o *shareConsumer) formatStats(all, window throughputCounter, now time.Time) string {
 	mb, records := window.rates(now.Sub(window.start))
 	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", o.date(window.start), o.date(now), all.mb(), mb, records, all.records, now.Sub(window.start).Milliseconds())
 }

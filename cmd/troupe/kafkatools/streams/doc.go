@@ -1,6 +1,6 @@
-// Package streams is kafka-streams-application-reset: an application of Kafka Streams reads its
-// input again, and loses the topics in which it keeps its state.
+// Package streams implements kafka-streams-application-reset, which resets a Kafka Streams
+// application's input offsets and deletes its internal topics.
 //
-// All is planned before anything changes. Which topics are an application's is in owner.go: the
-// cluster does not record it, and names are not enough.
+// The command plans all changes before applying any. The cluster does not record topic ownership
+// and names are ambiguous, so owner.go infers it.
 package streams

@@ -17,37 +17,37 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools/javacompat"
 )
 
-// scenario is from where the input is to be read.
-type scenario struct {
+// resetScenario specifies the new input offsets.
+type resetScenario struct {
 	latest                   bool
 	offset, shift            int64
 	datetime, duration, file string
 
-	numbered, shifted bool // --to-offset and --shift-by were given: 0 is a value of both
-	position          records.Position
-	written           kadm.Offsets // in the file
+	hasOffset, hasShift bool // distinguish a zero --to-offset or --shift-by from an unset flag
+	position            records.Position
+	fileOffsets         kadm.Offsets // contents of --from-file
 }
 
-func (s *scenario) flags(c *cobra.Command) {
+func (s *resetScenario) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.Bool("to-earliest", false, "to the oldest record (default)")
-	f.BoolVar(&s.latest, "to-latest", false, "to the end")
-	f.Int64Var(&s.offset, "to-offset", 0, "to an offset")
-	f.StringVar(&s.datetime, "to-datetime", "", "to a time, YYYY-MM-DDTHH:mm:SS.sss, UTC unless it says otherwise")
-	f.StringVar(&s.duration, "by-duration", "", "to so long ago, as PT1H30M")
-	f.Int64Var(&s.shift, "shift-by", 0, "by so many offsets")
-	f.StringVar(&s.file, "from-file", "", "to what a file says, in lines of topic,partition,offset")
+	f.Bool("to-earliest", false, "reset to the earliest offset (default)")
+	f.BoolVar(&s.latest, "to-latest", false, "reset to the latest offset")
+	f.Int64Var(&s.offset, "to-offset", 0, "reset to this offset")
+	f.StringVar(&s.datetime, "to-datetime", "", "reset to a timestamp, YYYY-MM-DDTHH:mm:SS.sss (UTC by default)")
+	f.StringVar(&s.duration, "by-duration", "", "reset to an ISO 8601 duration before now, such as PT1H30M")
+	f.Int64Var(&s.shift, "shift-by", 0, "shift committed offsets by this positive or negative amount")
+	f.StringVar(&s.file, "from-file", "", "reset to the offsets in a file of topic,partition,offset lines")
 	c.MarkFlagsMutuallyExclusive("to-earliest", "to-latest", "to-offset", "to-datetime", "by-duration", "shift-by", "from-file")
 }
 
-// read finds out what the flags mean.
-func (s *scenario) read(c *cobra.Command) (err error) {
+// parseFlags validates the scenario flags and loads --from-file.
+func (s *resetScenario) parseFlags(c *cobra.Command) (err error) {
 	given := c.Flags().Changed
-	s.numbered, s.shifted = given("to-offset"), given("shift-by")
+	s.hasOffset, s.hasShift = given("to-offset"), given("shift-by")
 	where := cli.IfElse(s.latest, "end", "start")
 	switch {
 	case given("from-file"):
-		if s.written, err = groups.ReadOffsets(s.file, c.InOrStdin()); err != nil {
+		if s.fileOffsets, err = groups.ReadOffsets(s.file, c.InOrStdin()); err != nil {
 			return fmt.Errorf("--from-file: %w", err)
 		}
 	case given("to-datetime"):
@@ -56,15 +56,15 @@ func (s *scenario) read(c *cobra.Command) (err error) {
 		where, err = javacompat.ConvertISODuration(s.duration)
 		where = "@" + where
 	}
-	var wrong error
-	s.position, wrong = records.ParsePosition(where, time.Now())
-	return cmp.Or(err, wrong)
+	var parseErr error
+	s.position, parseErr = records.ParsePosition(where, time.Now())
+	return cmp.Or(err, parseErr)
 }
 
-// targets are where the application is to read on, in topics that are there. It says them as
-// Kafka's script does.
-func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []string, committed kadm.OffsetResponses) (kadm.Offsets, error) {
-	b, err := records.ListBounds(ctx, r.Session, false, slices.Concat(inputs, through)...)
+// planOffsets computes the new offsets for existing input and intermediate topics and prints them
+// in Kafka's format.
+func (r *resetter) planOffsets(ctx context.Context, out io.Writer, inputs, intermediate []string, committed kadm.OffsetResponses) (kadm.Offsets, error) {
+	b, err := records.ListBounds(ctx, r.Session, false, slices.Concat(inputs, intermediate)...)
 	if err != nil {
 		return nil, err
 	}
@@ -74,11 +74,11 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 	}
 	to := kadm.Offsets{}
 	if len(inputs) > 0 {
-		fmt.Fprintf(said, "Following input topics offsets will be reset to (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
+		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range places.Sorted() {
 		if slices.Contains(inputs, o.Topic) {
-			at, err := r.target(said, o, b, committed)
+			at, err := r.targetOffset(out, o, b, committed)
 			if err != nil {
 				return nil, err
 			}
@@ -86,54 +86,56 @@ func (r *reset) targets(ctx context.Context, said io.Writer, inputs, through []s
 		}
 	}
 	for _, o := range to.Sorted() {
-		fmt.Fprintf(said, "Topic: %s Partition: %d Offset: %d\n", cli.EscapeNonPrintable(o.Topic), o.Partition, o.At)
+		fmt.Fprintf(out, "Topic: %s Partition: %d Offset: %d\n", cli.EscapeNonPrintable(o.Topic), o.Partition, o.At)
 	}
-	if len(through) > 0 {
-		fmt.Fprintf(said, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
+	if len(intermediate) > 0 {
+		fmt.Fprintf(out, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range b.Ends.Offsets().Sorted() {
-		if slices.Contains(through, o.Topic) {
-			fmt.Fprintf(said, "Topic: %s\n", cli.EscapeNonPrintable(o.Topic))
+		if slices.Contains(intermediate, o.Topic) {
+			fmt.Fprintf(out, "Topic: %s\n", cli.EscapeNonPrintable(o.Topic))
 			to.AddOffset(o.Topic, o.Partition, o.At, -1)
 		}
 	}
 	return to, nil
 }
 
-// target is where a partition is to be read on, within its log. o is what the position is there.
-func (s *scenario) target(said io.Writer, o kadm.Offset, b records.Bounds, committed kadm.OffsetResponses) (int64, error) {
+// targetOffset returns a partition's new offset, clamped to its log bounds. o is the offset
+// resolved from s.position.
+func (s *resetScenario) targetOffset(out io.Writer, o kadm.Offset, b records.Bounds, committed kadm.OffsetResponses) (int64, error) {
 	start, end := b.Starts[o.Topic][o.Partition].Offset, b.Ends[o.Topic][o.Partition].Offset
-	at, err := s.number(o, committed)
+	at, err := s.explicitOffset(o, committed)
 	switch {
 	case err != nil:
 		return 0, err
 	case at == nil:
 		if s.position.From == 't' && o.At >= end {
-			fmt.Fprintf(said, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, cli.EscapeNonPrintable(o.Topic))
+			fmt.Fprintf(out, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, cli.EscapeNonPrintable(o.Topic))
 		}
 		return o.At, nil
 	case *at >= end:
-		fmt.Fprintf(said, "New offset (%d) is higher than latest offset. Value will be set to %d\n", *at, end)
+		fmt.Fprintf(out, "New offset (%d) is higher than latest offset. Value will be set to %d\n", *at, end)
 	case *at <= start:
-		fmt.Fprintf(said, "New offset (%d) is lower than earliest offset. Value will be set to %d\n", *at, start)
+		fmt.Fprintf(out, "New offset (%d) is lower than earliest offset. Value will be set to %d\n", *at, start)
 	}
 	return min(max(*at, start), end), nil
 }
 
-// number is the offset that the flags name for a partition; nil if they name a position.
-func (s *scenario) number(o kadm.Offset, committed kadm.OffsetResponses) (*int64, error) {
+// explicitOffset returns the offset from --to-offset, --shift-by or --from-file, or nil for other
+// scenarios.
+func (s *resetScenario) explicitOffset(o kadm.Offset, committed kadm.OffsetResponses) (*int64, error) {
 	name := cli.PartitionName(o.Topic, o.Partition)
 	switch {
-	case s.numbered:
+	case s.hasOffset:
 		return &s.offset, nil
-	case s.shifted:
+	case s.hasShift:
 		was, known := committed.Lookup(o.Topic, o.Partition)
-		if !known || was.At < 0 { // a guess might skip records that nobody has read
-			return nil, cli.Failf("nothing was changed: cannot shift %s: the application has committed nothing there", name)
+		if !known || was.At < 0 { // assuming a base offset could skip unconsumed records
+			return nil, cli.Failf("nothing was changed: cannot shift %s: the application has no committed offset", name)
 		}
 		return new(records.ShiftOffset(was.At, s.shift)), nil
 	case s.file != "":
-		written, known := s.written.Lookup(o.Topic, o.Partition)
+		written, known := s.fileOffsets.Lookup(o.Topic, o.Partition)
 		if !known {
 			return nil, cli.Failf("nothing was changed: --from-file has no line for %s", name)
 		}

@@ -8,19 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Kafka Streams calls a topic ID-NAME-changelog, and both ID and NAME may have dashes: the topic
-// shop-eu-totals-changelog is of shop, or of shop-eu. Kafka's script deletes it for either.
+// Kafka Streams names topics ID-NAME-changelog, and both parts may contain dashes. The topic
+// shop-eu-totals-changelog could belong to shop or shop-eu. Kafka's script deletes it for either.
 
-// evidence is what a cluster knows of an application's topics.
-type evidence struct {
-	id       string
-	others   []string // all other groups
-	inputs   []string // by the command line, or by its topology
-	internal []string // by its topology, which only a streams group has
-	read     []string // it has committed offsets for them
+// ownershipEvidence holds the facts used to infer an application's internal topics.
+type ownershipEvidence struct {
+	id              string
+	otherGroups     []string // all other groups
+	inputs          []string // from the flags or the topology
+	internal        []string // from the topology (streams groups only)
+	committedTopics []string // topics with committed offsets
 }
 
-func (e *evidence) learn(t *kmsg.StreamsGroupDescribeResponseGroupTopology) {
+func (e *ownershipEvidence) addTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopology) {
 	if t == nil {
 		return
 	}
@@ -32,53 +32,53 @@ func (e *evidence) learn(t *kmsg.StreamsGroupDescribeResponseGroupTopology) {
 	}
 }
 
-// verdict is what a topic is to an application.
-type verdict int
+// ownership classifies a topic relative to an application.
+type ownership int
 
 const (
-	unrelated verdict = iota // Kafka's script would not delete it either
-	own
-	foreign  // it is named as the application's are, and something says that it is not
-	doubtful // nothing says whose it is
+	unrelated ownership = iota // Kafka's script would not delete it either
+	owned
+	foreign   // the name matches, but evidence indicates another owner
+	ambiguous // the owner cannot be determined
 )
 
 var (
-	// internalName is what follows the id and its dash: a name, and a kind.
+	// internalName matches the name and type that follow "ID-" in an internal topic name.
 	internalName = regexp.MustCompile(`^(?:(.+)-(changelog|repartition|subscription-(?:registration|response)-topic)|((?:.+-)?KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d+)-topic)$`)
-	// generated is a name that Kafka Streams gives to what the application has not named.
-	generated = regexp.MustCompile(`^(?:KSTREAM|KTABLE|COGROUPKSTREAM)-[A-Z-]+\d{10}`)
+	// generatedName matches the names that Kafka Streams assigns to unnamed operators and stores.
+	generatedName = regexp.MustCompile(`^(?:KSTREAM|KTABLE|COGROUPKSTREAM)-[A-Z-]+\d{10}`)
 )
 
-// judge tells what a topic is to the application, and of a foreign one why.
-func (e *evidence) judge(topic string) (v verdict, why string) {
+// classifyTopic returns a topic's ownership and, for a foreign topic, the reason.
+func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason string) {
 	rest, begins := strings.CutPrefix(topic, e.id+"-")
 	parts := internalName.FindStringSubmatch(rest)
 	if !begins || parts == nil || slices.Contains(e.inputs, topic) {
 		return unrelated, ""
 	}
 	name, kind := parts[1]+parts[3], parts[2]
-	rival, read := e.rival(topic), slices.Contains(e.read, topic)
-	used := read || slices.Contains(e.read, e.id+"-"+name+"-repartition")
+	rival, read := e.competingGroup(topic), slices.Contains(e.committedTopics, topic)
+	used := read || slices.Contains(e.committedTopics, e.id+"-"+name+"-repartition")
 	switch {
 	case slices.Contains(e.internal, topic):
-		return own, ""
+		return owned, ""
 	case read && kind == "changelog": // state is restored without commits
 		return foreign, "the application reads it as input"
-	case len(rival) > len(e.id) && used: // the name says one thing, and the commits another
-		return doubtful, ""
+	case len(rival) > len(e.id) && used: // the name and committed offsets conflict
+		return ambiguous, ""
 	case len(rival) > len(e.id):
-		return foreign, "it is named as those of " + rival + " are"
-	case used, generated.MatchString(name):
-		return own, ""
-	case rival != "", strings.Contains(name, "-"): // a group is forgotten long before its topics
-		return doubtful, ""
+		return foreign, "its name matches the internal topics of " + rival
+	case used, generatedName.MatchString(name):
+		return owned, ""
+	case rival != "", strings.Contains(name, "-"): // the owner's group may have expired
+		return ambiguous, ""
 	}
-	return own, ""
+	return owned, ""
 }
 
-// rival is the other group with the longest name that a topic may be named after; "" if none.
-func (e *evidence) rival(topic string) (longest string) {
-	for _, id := range e.others {
+// competingGroup returns the longest other group ID that could own topic by name, or "".
+func (e *ownershipEvidence) competingGroup(topic string) (longest string) {
+	for _, id := range e.otherGroups {
 		if rest, begins := strings.CutPrefix(topic, id+"-"); begins && internalName.MatchString(rest) && len(id) > len(longest) {
 			longest = id
 		}

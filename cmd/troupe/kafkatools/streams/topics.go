@@ -9,56 +9,59 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// doomed are the topics that are to be deleted, of all that there are.
-func (r *reset) doomed(e *evidence, all []string) ([]string, error) {
+// topicsToDelete selects the application's internal topics from all.
+func (r *resetter) topicsToDelete(e *ownershipEvidence, all []string) ([]string, error) {
 	if len(r.internal) > 0 {
-		return r.internal, r.mayGo(e, all)
+		return r.internal, r.checkDeletable(e, all)
 	}
 	var sure, unsure []string
 	for _, topic := range all {
-		switch v, why := e.judge(topic); v {
-		case own:
+		switch v, reason := e.classifyTopic(topic); v {
+		case owned:
 			sure = append(sure, topic)
-		case doubtful:
+		case ambiguous:
 			unsure = append(unsure, topic)
 		case foreign:
-			r.Notef("%s is not deleted: %s", cli.Sanitize(topic), cli.Sanitize(why))
+			r.Notef("%s is not deleted: %s", cli.Sanitize(topic), cli.Sanitize(reason))
 		}
 	}
 	if len(unsure) > 0 {
-		// To leave them would be as bad: an application that finds its old state counts twice.
-		return nil, cli.Failf("nothing was changed: it cannot be told whether these are topics of %s, or of an application with a longer or shorter id: %s\n"+
-			"name those that are to be deleted; all would be --internal-topics %s", cli.Sanitize(r.id),
+		// Skipping them is also unsafe: the application would reprocess input on top of its old
+		// state.
+		return nil, cli.Failf("nothing was changed: these topics may belong to %s or to an application with a "+
+			"longer or shorter id: %s\n"+
+			"specify the topics to delete; to delete all, use --internal-topics %s", cli.Sanitize(r.id),
 			cli.EscapeNonPrintable(strings.Join(unsure, ", ")), cli.EscapeNonPrintable(strings.Join(append(sure, unsure...), ",")))
 	}
 	return sure, nil
 }
 
-// mayGo tells why not all that --internal-topics names may be deleted. A doubtful topic may.
-func (r *reset) mayGo(e *evidence, all []string) error {
+// checkDeletable validates --internal-topics. It accepts owned and ambiguous topics.
+func (r *resetter) checkDeletable(e *ownershipEvidence, all []string) error {
 	for _, topic := range r.internal {
-		switch v, why := e.judge(topic); {
+		switch v, reason := e.classifyTopic(topic); {
 		case v == unrelated || !slices.Contains(all, topic):
-			return cli.Failf("nothing was changed: %s is no internal topic of %s (--dry-run without --internal-topics lists those)", cli.Sanitize(topic), cli.Sanitize(r.id))
+			return cli.Failf("nothing was changed: %s is not an internal topic of %s; to list them, use --dry-run "+
+				"without --internal-topics", cli.Sanitize(topic), cli.Sanitize(r.id))
 		case v == foreign:
-			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", cli.Sanitize(topic), cli.Sanitize(why))
+			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", cli.Sanitize(topic), cli.Sanitize(reason))
 		}
 	}
 	return nil
 }
 
-// delete deletes topics, unless the application has been started in the meantime.
-func (r *reset) delete(ctx context.Context, topics []string) error {
-	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n", cli.IfElse(len(r.internal) > 0, "specified", "inferred"), list(topics))
-	if r.dry || len(topics) == 0 {
+// deleteTopics deletes topics after checking again that the group has no members.
+func (r *resetter) deleteTopics(ctx context.Context, topics []string) error {
+	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n", cli.IfElse(len(r.internal) > 0, "specified", "inferred"), formatJavaList(topics))
+	if r.dryRun || len(topics) == 0 {
 		return nil
 	}
-	g, err := r.group(ctx, false)
+	g, err := r.describeGroup(ctx, false)
 	if err != nil {
 		return err
 	}
 	if g.MemberCount > 0 {
-		return r.active(g)
+		return r.activeGroupError(g)
 	}
 	deleted, err := r.Admin.DeleteTopics(ctx, topics...)
 	if err != nil {
@@ -71,7 +74,7 @@ func (r *reset) delete(ctx context.Context, topics []string) error {
 	return cli.JoinFailures(all)
 }
 
-// list is some names as Java prints them.
-func list(names []string) string {
+// formatJavaList formats names like Java's List.toString.
+func formatJavaList(names []string) string {
 	return "[" + cli.EscapeNonPrintable(strings.Join(names, ", ")) + "]"
 }

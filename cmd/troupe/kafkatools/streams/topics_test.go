@@ -9,17 +9,17 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// A broker may call a topic anything.
-func TestATerminalObeysNoNameOfATopic(t *testing.T) {
+// Topic names returned by a broker are untrusted.
+func TestTopicNamesAreEscaped(t *testing.T) {
 	var notes strings.Builder
 	c := &cobra.Command{}
 	c.SetErr(&notes)
-	r := &reset{id: "shop", Session: &cli.Session{Printer: cli.NewPrinter(c, "text")}}
-	_, err := r.doomed(&evidence{id: "shop", others: []string{"shop-eu"}}, []string{"shop-eu-\x1bc-changelog", "shop-us-\x1bc-changelog", "shop-\x1bc-changelog"})
+	r := &resetter{id: "shop", Session: &cli.Session{Printer: cli.NewPrinter(c, "text")}}
+	_, err := r.topicsToDelete(&ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu"}}, []string{"shop-eu-\x1bc-changelog", "shop-us-\x1bc-changelog", "shop-\x1bc-changelog"})
 	if err == nil {
-		t.Fatal("no topic is doubtful")
+		t.Fatal("got nil, want an ambiguous ownership error")
 	}
-	if said := notes.String() + err.Error(); strings.Contains(said, "\x1b") || strings.Count(said, `\x1b`) != 4 {
-		t.Errorf("%q", said)
+	if out := notes.String() + err.Error(); strings.Contains(out, "\x1b") || strings.Count(out, `\x1b`) != 4 {
+		t.Errorf("%q", out)
 	}
 }

@@ -1,3 +1,3 @@
-// Package verifiable is Kafka's scripts that say all they do, an event a line, so that a test can
-// hold what was acknowledged against what was read.
+// Package verifiable implements Kafka's verifiable producer and consumer. They print one JSON event
+// per line so that tests can compare acknowledged and consumed records.
 package verifiable

@@ -12,44 +12,45 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
-// fields are what an event has beside its time and its name.
+// fields holds an event's attributes other than its timestamp and name.
 type fields map[string]any
 
-// events prints them as JSON. Safe for any goroutine.
-type events struct {
+// eventWriter prints events as JSON lines. It is safe for concurrent use.
+type eventWriter struct {
 	mu   sync.Mutex
 	out  io.Writer
-	fail func(error) // what nobody is told is of no use: this ends the run
+	fail func(error) // aborts the run if an event cannot be written
 }
 
-func (e *events) say(name string, more fields) {
+func (e *eventWriter) emitEvent(name string, more fields) {
 	rest := []byte("}")
 	if more != nil {
-		rest, _ = json.Marshal(more) // of texts and finite numbers
+		rest, _ = json.Marshal(more) // strings and finite numbers always encode
 		rest[0] = ','
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, cli.SanitizeJSON(rest)); err != nil {
-		e.fail(unwritten{err})
+		e.fail(outputError{err})
 	}
 }
 
-// text is a key or a value in an event.
-func text(b []byte) any {
+// stringOrNil converts a key or value to a JSON string or null.
+func stringOrNil(b []byte) any {
 	if b == nil {
 		return nil
 	}
 	return string(b)
 }
 
-// unheard is why events could not be printed, if that has ended a run. Ctrl-C is no failure.
-func unheard(ctx context.Context) error {
-	if lost, is := errors.AsType[unwritten](context.Cause(ctx)); is {
+// outputFailure returns the write error that canceled ctx, or nil for any other cause, such as
+// Ctrl-C.
+func outputFailure(ctx context.Context) error {
+	if lost, is := errors.AsType[outputError](context.Cause(ctx)); is {
 		return cli.CommandError(lost.error)
 	}
 	return nil
 }
 
-// unwritten is an error of the output.
-type unwritten struct{ error }
+// outputError wraps a failure to write an event.
+type outputError struct{ error }

@@ -21,7 +21,7 @@ import (
 // producer is one run of kafka-verifiable-producer.
 type producer struct {
 	*javacompat.Client
-	events
+	eventWriter
 	topic, acks, prefix       string
 	most, throughput, created int64
 	keys                      uint32
@@ -59,10 +59,10 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if err := cmp.Or(err, javacompat.Throttle(p.throughput).Check()); err != nil {
 		return nil, err
 	}
-	o.Default("acks", p.acks)
-	o.Default("retries", "0") // each failure is to be seen
-	p.blocking, p.unanswered = o.Blocking(), o.Text("acks") == "0"
-	all := o.Producer(len(p.prefix) + 32)
+	o.SetDefault("acks", p.acks)
+	o.SetDefault("retries", "0") // each failure is to be seen
+	p.blocking, p.unanswered = o.MaxBlockTime(), o.Get("acks") == "0"
+	all := o.ProducerOpts(len(p.prefix) + 32)
 	return all, o.Check(c.ErrOrStderr())
 }
 
@@ -79,7 +79,7 @@ func (p *producer) run(c *cobra.Command) error {
 	}
 	defer k.Close()
 	p.out, p.fail = c.OutOrStdout(), fail
-	p.say("startup_complete", nil)
+	p.emitEvent("startup_complete", nil)
 	javacompat.AwaitTopic(ctx, k, p.topic, p.blocking)
 	var open sync.WaitGroup
 	start, sent := time.Now(), int64(0)
@@ -93,12 +93,12 @@ func (p *producer) run(c *cobra.Command) error {
 	}
 	open.Wait()
 	acknowledged := p.acknowledged.Load()
-	p.say("shutdown_complete", nil)
-	p.say("tool_data", fields{"sent": sent, "acked": acknowledged, "target_throughput": p.throughput, "avg_throughput": float64(acknowledged) / max(time.Since(start), time.Millisecond).Seconds()})
+	p.emitEvent("shutdown_complete", nil)
+	p.emitEvent("tool_data", fields{"sent": sent, "acked": acknowledged, "target_throughput": p.throughput, "avg_throughput": float64(acknowledged) / max(time.Since(start), time.Millisecond).Seconds()})
 	if acknowledged < sent {
 		return cli.Failf("%d of %d records were not acknowledged", sent-acknowledged, sent)
 	}
-	return unheard(ctx)
+	return outputFailure(ctx)
 }
 
 // record is the one that has so many before it.
@@ -114,19 +114,19 @@ func (p *producer) record(before int64, start time.Time) *kgo.Record {
 }
 
 func (p *producer) outcome(r *kgo.Record, err error) {
-	said := fields{"key": text(r.Key), "value": text(r.Value), "topic": r.Topic}
+	said := fields{"key": stringOrNil(r.Key), "value": stringOrNil(r.Value), "topic": r.Topic}
 	if err == nil {
 		p.acknowledged.Add(1)
 		said["partition"], said["offset"] = r.Partition, r.Offset
 		if p.unanswered { // the client has made one up
 			said["offset"] = -1
 		}
-		p.say("producer_send_success", said)
+		p.emitEvent("producer_send_success", said)
 		return
 	}
 	said["exception"], said["message"] = "CLIENT", err.Error() // where Kafka's names a class of Java
 	if coded, is := errors.AsType[*kerr.Error](err); is {
 		said["exception"] = coded.Message
 	}
-	p.say("producer_send_error", said)
+	p.emitEvent("producer_send_error", said)
 }
