@@ -170,7 +170,7 @@ func (w *world) ask(r kmsg.Request, reply coordination.Reply) {
 	case *kmsg.ShareGroupHeartbeatRequest:
 		w.core.Share.Heartbeat(w.now, who, r, around(), reply)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		w.core.Streams.Heartbeat(w.now, who, r, streams.Surroundings{RequestContext: around()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
+		w.core.Streams.Heartbeat(w.now, who, r, streams.HeartbeatContext{RequestContext: around()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
 	}
 }
 

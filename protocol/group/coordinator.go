@@ -26,7 +26,7 @@ type Coordinator struct {
 	Classic  *classic.Service
 	Consumer *consumer.Service
 	Share    *share.Service
-	Streams  *streams.Groups
+	Streams  *streams.Service
 }
 
 // New returns an empty coordinator. newID generates the random part of member IDs.

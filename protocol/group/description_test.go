@@ -22,7 +22,7 @@ type descriptionHarness struct {
 // sendHeartbeat sends r and reports whether the response requests a topology description.
 func (d descriptionHarness) sendHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) (requested bool) {
 	d.t.Helper()
-	ctx := streams.Surroundings{RequestContext: d.surroundings()}
+	ctx := streams.HeartbeatContext{RequestContext: d.surroundings()}
 	d.core.Streams.Heartbeat(d.now, member.Client{}, r, ctx, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
 		if requested = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
 			d.t.Errorf("heartbeat failed: %v", kerr.ErrorForCode(r.ErrorCode))

@@ -41,7 +41,7 @@ var growing = map[string]func(s *script, times int){
 			word := strings.Repeat("w", 255)
 			r.ClientTags = append(r.ClientTags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: word, Value: word})
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
 			func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	},
 }

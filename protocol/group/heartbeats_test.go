@@ -27,7 +27,7 @@ var beats = map[string]func(s *script, id string, instance *string) int16{
 	"streams": func(s *script, id string, instance *string) (code int16) {
 		r := joinsStreams(id)
 		r.InstanceID = instance
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.Surroundings{RequestContext: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
@@ -125,7 +125,7 @@ func TestWhatMembersOfStreamsRememberIsBounded(t *testing.T) {
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = states, states, states
 	r := joinsStreams("a")
 	beat := func() (code int16) {
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
 	}
@@ -166,7 +166,7 @@ var again = map[string]func(s *script, instance string, epoch int32, says bool) 
 		if says {
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
@@ -344,7 +344,7 @@ func TestTheNextCoordinatorAsksWhoHasTheTopology(t *testing.T) {
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology = nil
 		}
-		around := streams.Surroundings{RequestContext: s.surroundings()}
+		around := streams.HeartbeatContext{RequestContext: s.surroundings()}
 		s.core.Streams.Heartbeat(s.now, member.Client{}, r, around, func(out *kmsg.StreamsGroupHeartbeatResponse, toMake []kmsg.TopicInfo) {
 			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toMake) > 0) != missing {
 				t.Errorf("in epoch %d it is told %v, and to make %v", epoch, err, toMake)

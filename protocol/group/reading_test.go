@@ -110,7 +110,7 @@ func TestWhatMembersAreGivenHasToFit(t *testing.T) {
 			r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID = id, "m", 1, &process
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 			r.Topology = &topology.Topology{Subtopologies: []topology.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-			core.Streams.Heartbeat(1, member.Client{}, r, streams.Surroundings{RequestContext: around}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
+			core.Streams.Heartbeat(1, member.Client{}, r, streams.HeartbeatContext{RequestContext: around}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
 		},
 	} {
 		left := &purse{left: 4 << 20}

@@ -30,7 +30,7 @@ import (
 func TestStreamsGroupsKeepTheirPromises(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &streamsWorld{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
-		w.warmups = streams.Warmups{Most: rapid.IntRange(0, 2).Draw(t, "warm-ups"), Lag: 10}
+		w.warmups = streams.WarmupConfig{MaxTasks: rapid.IntRange(0, 2).Draw(t, "warm-ups"), AcceptableLag: 10}
 		tells := rapid.IntRange(0, 4).Draw(t, "tell")
 		w.config.Streams.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
@@ -199,7 +199,7 @@ type streamsWorld struct {
 	}
 	runners  []*runner
 	standbys int
-	warmups  streams.Warmups
+	warmups  streams.WarmupConfig
 	had      int // warm-up tasks there may be still, of earlier settings
 }
 
@@ -209,8 +209,8 @@ func (w *streamsWorld) flush() {
 	w.settle()
 }
 
-func (w *streamsWorld) around() streams.Surroundings {
-	return streams.Surroundings{RequestContext: w.surroundings(), Standbys: w.standbys, Warmups: w.warmups}
+func (w *streamsWorld) around() streams.HeartbeatContext {
+	return streams.HeartbeatContext{RequestContext: w.surroundings(), Standbys: w.standbys, Warmups: w.warmups}
 }
 
 // beat sends a heartbeat as clients do. If its answer is lost, the next one says everything again.
@@ -283,7 +283,7 @@ func (w *streamsWorld) told(r *runner, o *kmsg.StreamsGroupHeartbeatResponse) {
 		if other == r || !w.member(other) {
 			continue
 		}
-		if warm += other.owns.count("warm-up"); warm > max(w.warmups.Most, w.had) {
+		if warm += other.owns.count("warm-up"); warm > max(w.warmups.MaxTasks, w.had) {
 			w.t.Fatalf("there are %d warm-up tasks and more", warm)
 		}
 		for t := range r.owns {
@@ -399,7 +399,7 @@ func TestTasksFindTheirState(t *testing.T) {
 			q.TaskOffsets = append(q.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 7}, kmsg.TaskOffset{SubtopologyID: "2", Partition: p})
 		}
 		var out *kmsg.StreamsGroupHeartbeatResponse
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.Surroundings{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
+		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.HeartbeatContext{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
 		s.settle()
 		return out
 	}
@@ -430,7 +430,7 @@ func TestTasksFindTheirState(t *testing.T) {
 // tasks one after the other, and each of them when it has that. All of them go on meanwhile,
 // whoever is the coordinator.
 func TestTasksWaitForTheirState(t *testing.T) {
-	w := &streamsWorld{t: t, script: newScript(), warmups: streams.Warmups{Most: 1, Lag: 10}}
+	w := &streamsWorld{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 1, AcceptableLag: 10}}
 	w.sizes["in"], w.sizes["between"], w.sizes["state"] = 4, 4, 4
 	one := &runner{name: "one", process: "one", tells: true, has: make(map[int32]int64)}
 	two := &runner{name: "two", process: "two", tells: true, has: make(map[int32]int64)}
@@ -471,7 +471,7 @@ func TestTasksWaitForTheirState(t *testing.T) {
 // TestWithoutWarmUpTasksNobodyWaits: who turns them off has tasks move at once, also those that
 // wait for their states already.
 func TestWithoutWarmUpTasksNobodyWaits(t *testing.T) {
-	w := &streamsWorld{t: t, script: newScript(), warmups: streams.Warmups{Most: 2, Lag: 10}}
+	w := &streamsWorld{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 2, AcceptableLag: 10}}
 	w.sizes["in"], w.sizes["between"], w.sizes["state"] = 4, 4, 4
 	for _, name := range []string{"one", "two"} {
 		w.runners = append(w.runners, &runner{name: name, process: name, tells: true, has: make(map[int32]int64)})
@@ -487,7 +487,7 @@ func TestWithoutWarmUpTasksNobodyWaits(t *testing.T) {
 	if two.owns.count("active") != 0 || two.owns.count("warm-up") != 2 {
 		t.Fatalf("the second instance begins with %#v", two)
 	}
-	w.warmups.Most, w.had = 0, 2
+	w.warmups.MaxTasks, w.had = 0, 2
 	for range 5 {
 		w.beat(two, false)
 		w.beat(w.runners[0], false)

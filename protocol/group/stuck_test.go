@@ -27,7 +27,7 @@ var staying = map[string]func(s *script, epoch int32, reply func(code int16)){
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = nil, nil, nil, nil
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.Surroundings{RequestContext: s.surroundings()},
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r.ErrorCode) })
 	},
 }

@@ -51,7 +51,7 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 				return
 			}
 			c.Go(func() {
-				streams.HideEndpoints(request, r, env.Hidden)
+				streams.FilterEndpoints(request, r, env.IsUnauthorized)
 				if detail := c.createStreamsInternalTopics(missing); detail != "" {
 					r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(topology.MissingInternalTopics), StatusDetail: detail})
 				}
@@ -75,27 +75,27 @@ func (c *Call) checkTopologyTopics(topics []string) *protocol.Error {
 	return nil
 }
 
-func newStreamsGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) streams.Surroundings {
+func newStreamsGroupEnv(c *Call, tracker *coordinator.TopicTracker, id string) streams.HeartbeatContext {
 	image := c.Cluster.Image()
 	warmups := int(GroupSetting(c.Cluster, id, "streams.num.warmup.replicas"))
 	if !image.AtLevel4() {
 		// An older node could become coordinator and would never complete the warm-up tasks.
 		warmups = 0
 	}
-	return streams.Surroundings{
+	return streams.HeartbeatContext{
 		RequestContext: member.RequestContext{
 			Version: tracker.Version(image), Topics: uncheckedTopicLookup(image),
 			SessionTimeoutMS:    GroupSetting(c.Cluster, id, "streams.session.timeout.ms"),
 			HeartbeatIntervalMS: GroupSetting(c.Cluster, id, "streams.heartbeat.interval.ms"),
 		},
-		Principal:     c.Principal().String(),
-		Hidden:        func(topic string) bool { return !c.isAllowed(authz.Describe, authz.Topic, topic) },
-		Standbys:      int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
-		Tags:          groupValue(c.Cluster, id, configdef.RackTags).List(),
-		TaskOffsetsMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),
-		Warmups: streams.Warmups{
-			Most: warmups,
-			Lag:  GroupSetting(c.Cluster, id, "streams.acceptable.recovery.lag"),
+		Principal:            c.Principal().String(),
+		IsUnauthorized:       func(topic string) bool { return !c.isAllowed(authz.Describe, authz.Topic, topic) },
+		Standbys:             int(GroupSetting(c.Cluster, id, "streams.num.standby.replicas")),
+		Tags:                 groupValue(c.Cluster, id, configdef.RackTags).List(),
+		TaskOffsetIntervalMS: int32(GroupSetting(c.Cluster, id, "streams.task.offset.interval.ms")),
+		Warmups: streams.WarmupConfig{
+			MaxTasks:      warmups,
+			AcceptableLag: GroupSetting(c.Cluster, id, "streams.acceptable.recovery.lag"),
 		},
 	}
 }

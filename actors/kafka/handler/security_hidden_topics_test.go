@@ -99,7 +99,7 @@ func TestStandbysNameNoHiddenTopic(t *testing.T) {
 		StandbyPartitions: []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{{Topic: "secret"}, {Topic: "t"}},
 	}}
 	out := &kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
-	streams.HideEndpoints(new(kmsg.StreamsGroupHeartbeatRequest), out, func(topic string) bool { return topic == "secret" })
+	streams.FilterEndpoints(new(kmsg.StreamsGroupHeartbeatRequest), out, func(topic string) bool { return topic == "secret" })
 	if tellsSecret(out) || len(out.PartitionsByUserEndpoint[0].StandbyPartitions) != 1 || all[0].StandbyPartitions[0].Topic != "secret" {
 		t.Errorf("of %+v is told %+v", all, out.PartitionsByUserEndpoint)
 	}

@@ -5,51 +5,51 @@ import (
 	"slices"
 )
 
-// Partition is one partition of the topic at a position.
+// Partition identifies a partition by topic index and partition index.
 type Partition struct {
 	Topic int
 	Index int32
 }
 
-// Member is who reads topics.
+// Member is the assignor input for one group member.
 type Member struct {
-	// Topics are those it reads, in order, each once. Members that share the slice are gone through as
-	// one.
+	// Topics holds the sorted, unique indexes of the subscribed topics. Members that share this
+	// slice are processed as one class.
 	Topics []int
-	// Had is what it was assigned before. Uniform lets it keep what it can, the first of it rather
-	// than the last.
-	Had []Partition
+	// Previous is the previous assignment. Uniform retains as much as possible, preferring earlier
+	// entries.
+	Previous []Partition
 }
 
-func (m *Member) reads(topic int) bool {
+func (m *Member) subscribesTo(topic int) bool {
 	_, ok := slices.BinarySearch(m.Topics, topic)
 	return ok
 }
 
-// Group is who is to share what.
+// Group is the input to an Assignor.
 type Group struct {
-	Topics  []int32 // how many partitions each has
+	Topics  []int32 // partition count by topic index
 	Members []Member
 }
 
-// Assignor returns what each member of a group is to read, in order of topic and partition. Where a
-// choice is open, whoever comes first in Members is given more, or by Uniform has more to change.
+// Assignor returns each member's partitions, sorted by topic and partition. On ties, earlier
+// members receive more partitions or, with Uniform, absorb more of the changes.
 type Assignor func(Group) [][]Partition
 
-// ByName are the assignors by Kafka's names; the first one of Names is the default.
+// ByName maps Kafka assignor names to implementations. Names[0] is the default.
 var ByName = map[string]Assignor{"uniform": Uniform, "range": Range}
 
 // Names are the keys of ByName in Kafka's order.
 var Names = []string{"uniform", "range"}
 
-// Range gives every member that reads a topic as many neighbouring partitions of it.
+// Range divides each topic evenly into contiguous ranges among its subscribers.
 func Range(g Group) [][]Partition {
 	all := make([][]Partition, len(g.Members))
 	classes := g.classes()
-	for topic, of := range g.readers(classes) {
+	for topic, classIndexes := range g.readers(classes) {
 		next, n := int32(0), int(g.Topics[topic])
-		readers, count := firstOf(classes, of, n) // nothing is left for others
-		for i, m := range readers {
+		subscribers, count := firstOf(classes, classIndexes, n) // only the first n subscribers receive a partition
+		for i, m := range subscribers {
 			for range quota(n, count, i) {
 				all[m] = append(all[m], Partition{topic, next})
 				next++
@@ -59,93 +59,94 @@ func Range(g Group) [][]Partition {
 	return all
 }
 
-// quota is what the i-th of so many gets of n things.
-func quota(n, among, i int) int {
-	if i < n%among {
-		return n/among + 1
+// quota returns the share of member i when n items are divided evenly.
+func quota(n, members, i int) int {
+	if i < n%members {
+		return n/members + 1
 	}
-	return n / among
+	return n / members
 }
 
-// Uniform balances how many partitions members have and leaves with each what it had, as far as
-// that allows.
+// Uniform balances partition counts while preserving as much of the previous assignment as
+// possible.
 func Uniform(g Group) [][]Partition {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	kept, free := g.keep()
+	assigned, unassigned := g.retainPrevious()
 	if g.alike() {
-		kept = g.share(kept, free)
+		assigned = g.balanceHomogeneous(assigned, unassigned)
 	} else {
-		kept = g.balance(kept, free)
+		assigned = g.balanceHeterogeneous(assigned, unassigned)
 	}
-	for _, partitions := range kept {
-		slices.SortFunc(partitions, inOrder)
+	for _, partitions := range assigned {
+		slices.SortFunc(partitions, comparePartitions)
 	}
-	return kept
+	return assigned
 }
 
-func inOrder(a, b Partition) int {
+func comparePartitions(a, b Partition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
 }
 
-// keep divides partitions into those that members had and may have still, and those that are free.
-func (g Group) keep() (kept [][]Partition, free []Partition) {
+// retainPrevious returns the previous assignments that are still valid, and the remaining
+// subscribed partitions.
+func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition) {
 	taken := make([][]bool, len(g.Topics))
-	for t, of := range g.readers(g.classes()) {
-		if len(of) > 0 {
+	for t, classIndexes := range g.readers(g.classes()) {
+		if len(classIndexes) > 0 {
 			taken[t] = make([]bool, g.Topics[t])
 		}
 	}
-	kept = make([][]Partition, len(g.Members))
+	assigned = make([][]Partition, len(g.Members))
 	for i := range g.Members {
 		m := &g.Members[i]
-		for _, p := range m.Had {
-			if m.reads(p.Topic) && p.Index < g.Topics[p.Topic] && !taken[p.Topic][p.Index] {
+		for _, p := range m.Previous {
+			if m.subscribesTo(p.Topic) && p.Index < g.Topics[p.Topic] && !taken[p.Topic][p.Index] {
 				taken[p.Topic][p.Index] = true
-				kept[i] = append(kept[i], p)
+				assigned[i] = append(assigned[i], p)
 			}
 		}
 	}
 	for topic, partitions := range taken {
-		for i, is := range partitions {
-			if !is {
-				free = append(free, Partition{topic, int32(i)})
+		for i, owned := range partitions {
+			if !owned {
+				unassigned = append(unassigned, Partition{topic, int32(i)})
 			}
 		}
 	}
-	return kept, free
+	return assigned, unassigned
 }
 
-// share has members of equal interests give up what is more than their part, and hands that out
-// with what is free. The larger parts are of those who had most; of equals the first take more, and
-// the first give something up, too.
-func (g Group) share(kept [][]Partition, free []Partition) [][]Partition {
-	total := len(free)
-	order := make([]int, len(kept))
-	for i, partitions := range kept {
+// balanceHomogeneous balances members with identical subscriptions by redistributing excess and
+// unassigned partitions. The larger quotas go to the members with the most partitions. On ties,
+// earlier members gain or lose partitions first.
+func (g Group) balanceHomogeneous(assigned [][]Partition, unassigned []Partition) [][]Partition {
+	total := len(unassigned)
+	order := make([]int, len(assigned))
+	for i, partitions := range assigned {
 		order[i] = i
 		total += len(partitions)
 	}
-	least := total / len(kept)
+	minQuota := total / len(assigned)
 	slices.SortFunc(order, func(a, b int) int {
-		if len(kept[a]) == len(kept[b]) && len(kept[a]) > least {
+		if len(assigned[a]) == len(assigned[b]) && len(assigned[a]) > minQuota {
 			return b - a
 		}
-		return cmp.Or(len(kept[b])-len(kept[a]), a-b)
+		return cmp.Or(len(assigned[b])-len(assigned[a]), a-b)
 	})
-	parts := make([]int, len(kept))
+	quotas := make([]int, len(assigned))
 	for i, m := range order {
-		parts[m] = quota(total, len(kept), i)
-		if over := len(kept[m]) - parts[m]; over > 0 {
-			free = append(free, kept[m][parts[m]:]...)
-			kept[m] = kept[m][:parts[m]]
+		quotas[m] = quota(total, len(assigned), i)
+		if excess := len(assigned[m]) - quotas[m]; excess > 0 {
+			unassigned = append(unassigned, assigned[m][quotas[m]:]...)
+			assigned[m] = assigned[m][:quotas[m]]
 		}
 	}
-	slices.SortFunc(free, inOrder)
-	for m, part := range parts {
-		n := part - len(kept[m])
-		kept[m], free = append(kept[m], free[:n]...), free[n:]
+	slices.SortFunc(unassigned, comparePartitions)
+	for m, part := range quotas {
+		n := part - len(assigned[m])
+		assigned[m], unassigned = append(assigned[m], unassigned[:n]...), unassigned[n:]
 	}
-	return kept
+	return assigned
 }

@@ -43,15 +43,15 @@ func TestWhoGetsWhat(t *testing.T) {
 			[][]Partition{partitions(0, 0, 1, 2), partitions(1, 0, 1, 2)},
 		},
 		"uniform takes from who has too much, and no more": {
-			Uniform, Group{[]int32{5}, []Member{{Topics: []int{0}}, {Topics: []int{0}, Had: partitions(0, 0, 1, 2, 3, 4)}}},
+			Uniform, Group{[]int32{5}, []Member{{Topics: []int{0}}, {Topics: []int{0}, Previous: partitions(0, 0, 1, 2, 3, 4)}}},
 			[][]Partition{partitions(0, 3, 4), partitions(0, 0, 1, 2)},
 		},
 		"uniform has the first take what is free": {
-			Uniform, Group{[]int32{3}, []Member{{Topics: []int{0}, Had: partitions(0, 2)}, {Topics: []int{0}, Had: partitions(0, 0)}}},
+			Uniform, Group{[]int32{3}, []Member{{Topics: []int{0}, Previous: partitions(0, 2)}, {Topics: []int{0}, Previous: partitions(0, 0)}}},
 			[][]Partition{partitions(0, 1, 2), partitions(0, 0)},
 		},
 		"uniform has the first give up what others want": {
-			Uniform, Group{[]int32{4}, []Member{{Topics: []int{0}, Had: partitions(0, 0, 1)}, {Topics: []int{0}, Had: partitions(0, 2, 3)}, {Topics: []int{0}}}},
+			Uniform, Group{[]int32{4}, []Member{{Topics: []int{0}, Previous: partitions(0, 0, 1)}, {Topics: []int{0}, Previous: partitions(0, 2, 3)}, {Topics: []int{0}}}},
 			[][]Partition{partitions(0, 0), partitions(0, 2, 3), partitions(0, 1)},
 		},
 		"uniform balances different interests": {
@@ -93,7 +93,7 @@ func anyGroup(t *rapid.T, assign Assignor) Group {
 		if rapid.Bool().Draw(t, "new") {
 			continue
 		}
-		g.Members[i].Had = before[i]
+		g.Members[i].Previous = before[i]
 		if !alike && rapid.Bool().Draw(t, "changed its mind") {
 			g.Members[i].Topics = subscribe()
 		}
@@ -114,14 +114,14 @@ func TestEverybodyHasAShare(t *testing.T) {
 				got := assign(g)
 				owner := map[Partition]int{}
 				for m, partitions := range got {
-					if !slices.IsSortedFunc(partitions, inOrder) {
+					if !slices.IsSortedFunc(partitions, comparePartitions) {
 						t.Fatalf("member %d: %v is in no order", m, partitions)
 					}
 					for _, p := range partitions {
 						if other, taken := owner[p]; taken {
 							t.Fatalf("%v is given to %d and %d", p, other, m)
 						}
-						if owner[p] = m; !g.Members[m].reads(p.Topic) || p.Index >= g.Topics[p.Topic] {
+						if owner[p] = m; !g.Members[m].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] {
 							t.Fatalf("%v is given to %d, who reads %v of %v", p, m, g.Members[m].Topics, g.Topics)
 						}
 					}
@@ -155,7 +155,7 @@ func TestUniformMovesNothingWithoutNeed(t *testing.T) {
 		g := anyGroup(t, Uniform)
 		before := Uniform(g)
 		for i := range g.Members {
-			g.Members[i].Had = before[i]
+			g.Members[i].Previous = before[i]
 		}
 		if after := Uniform(g); fmt.Sprint(after) != fmt.Sprint(before) {
 			t.Fatalf("%v became %v of %+v", before, after, g)
@@ -186,7 +186,7 @@ func TestLargeGroupsAreAssignedQuickly(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 	for m := range g.Members {
-		g.Members[m].Had = got[m]
+		g.Members[m].Previous = got[m]
 	}
 	g.Members = g.Members[1:]
 	Uniform(g)

@@ -6,139 +6,142 @@ import (
 	"slices"
 )
 
-// rounds bounds how often all topics are balanced in turn. Members whose interests overlap without
-// being equal may need several; each about halves what is uneven.
-const rounds = 16
+// maxBalanceRounds limits the passes over all topics. Overlapping subscriptions may need several
+// passes, each of which roughly halves the imbalance.
+const maxBalanceRounds = 16
 
-// balance hands out what is free and moves partitions between members of different interests until
-// nobody has two more than somebody else who could read one of them.
-func (g Group) balance(kept [][]Partition, free []Partition) [][]Partition {
-	b := newBalancer(g, kept)
-	order := b.order(g)
-	slices.SortStableFunc(free, func(x, y Partition) int {
+// balanceHeterogeneous balances members with different subscriptions. It assigns unowned
+// partitions, then moves partitions whose owner has at least two more than another subscriber.
+func (g Group) balanceHeterogeneous(assigned [][]Partition, unassigned []Partition) [][]Partition {
+	b := newBalancer(g, assigned)
+	order := b.topicRanks(g)
+	slices.SortStableFunc(unassigned, func(x, y Partition) int {
 		return cmp.Or(cmp.Compare(order[x.Topic], order[y.Topic]), cmp.Compare(x.Index, y.Index))
 	})
-	for len(free) > 0 {
-		topic, n := free[0].Topic, 0
-		least := b.least(topic)
-		for ; n < len(free) && free[n].Topic == topic; n++ {
-			b.give(b.first(least), free[n])
-			heap.Fix(least, 0)
+	for len(unassigned) > 0 {
+		topic, n := unassigned[0].Topic, 0
+		leastLoaded := b.classesByLoad(topic)
+		for ; n < len(unassigned) && unassigned[n].Topic == topic; n++ {
+			b.assignPartition(b.leastLoadedMember(leastLoaded), unassigned[n])
+			heap.Fix(leastLoaded, 0)
 		}
-		free = free[n:]
+		unassigned = unassigned[n:]
 	}
-	b.even(order)
+	b.rebalanceAll(order)
 	return b.result()
 }
 
-// balancer is an assignment that is being balanced. Of the members of a class the one that has
-// least stands for all: it is the first of the class's queue.
+// balancer holds an assignment in progress. Each subscription class is represented by its least
+// loaded member, the root of its heap.
 type balancer struct {
-	owned   []map[int][]int32 // by topic and member
-	loads   []int             // how many partitions each member has
-	classes []class
-	of      []int    // the class of each member
-	queues  []*queue // of each class: who has least first
-	readers [][]int  // classes, by topic
-	// where members and classes are in the queues of one topic, which is balanced at a time
-	places, owners []int
+	owned          []map[int][]int32 // by topic and member
+	loads          []int             // partition count by member
+	classes        []class
+	classOf        []int          // the class of each member
+	queues         []*indexedHeap // members of each class, least loaded first
+	classesByTopic [][]int        // subscribing classes
+	// Scratch position indexes for the heaps of the topic being balanced.
+	classPositions, ownerPositions []int
 }
 
-func newBalancer(g Group, kept [][]Partition) *balancer {
-	b := &balancer{owned: make([]map[int][]int32, len(g.Topics)), loads: make([]int, len(kept)), classes: g.classes(), of: make([]int, len(kept)), owners: make([]int, len(kept))}
-	b.readers, b.places = g.readers(b.classes), make([]int, len(b.classes))
-	for m, partitions := range kept {
+func newBalancer(g Group, assigned [][]Partition) *balancer {
+	b := &balancer{owned: make([]map[int][]int32, len(g.Topics)), loads: make([]int, len(assigned)), classes: g.classes(), classOf: make([]int, len(assigned)), ownerPositions: make([]int, len(assigned))}
+	b.classesByTopic, b.classPositions = g.readers(b.classes), make([]int, len(b.classes))
+	for m, partitions := range assigned {
 		b.loads[m] = len(partitions)
 		for _, p := range partitions {
-			b.own(m, p)
+			b.recordOwner(m, p)
 		}
 	}
-	at := make([]int, len(kept))
+	positions := make([]int, len(assigned))
 	for i, c := range b.classes {
 		for _, m := range c.members {
-			b.of[m] = i
+			b.classOf[m] = i
 		}
-		b.queues = append(b.queues, newQueue(slices.Clone(c.members), at, b.hasLess))
+		b.queues = append(b.queues, newIndexedHeap(slices.Clone(c.members), positions, b.isLessLoaded))
 	}
 	return b
 }
 
-// hasLess reports whether a member has less than another one, or comes first of two with as much.
-func (b *balancer) hasLess(x, y int) bool {
+// isLessLoaded orders members by partition count, then by index.
+func (b *balancer) isLessLoaded(x, y int) bool {
 	return cmp.Or(cmp.Compare(b.loads[x], b.loads[y]), cmp.Compare(x, y)) < 0
 }
 
-func (b *balancer) own(m int, p Partition) {
+func (b *balancer) recordOwner(m int, p Partition) {
 	if b.owned[p.Topic] == nil {
 		b.owned[p.Topic] = make(map[int][]int32)
 	}
 	b.owned[p.Topic][m] = append(b.owned[p.Topic][m], p.Index)
 }
 
-// give gives a partition to a member.
-func (b *balancer) give(m int, p Partition) {
-	b.own(m, p)
-	b.load(m, 1)
+// assignPartition assigns p to member m and updates its load.
+func (b *balancer) assignPartition(m int, p Partition) {
+	b.recordOwner(m, p)
+	b.adjustLoad(m, 1)
 }
 
-// take takes the last partition of a topic from a member.
-func (b *balancer) take(m, topic int) Partition {
-	has := b.owned[topic][m]
-	last := len(has) - 1
-	if b.owned[topic][m] = has[:last]; last == 0 {
+// revokePartition removes and returns member m's last partition of topic.
+func (b *balancer) revokePartition(m, topic int) Partition {
+	owned := b.owned[topic][m]
+	last := len(owned) - 1
+	if b.owned[topic][m] = owned[:last]; last == 0 {
 		delete(b.owned[topic], m)
 	}
-	b.load(m, -1)
-	return Partition{topic, has[last]}
+	b.adjustLoad(m, -1)
+	return Partition{topic, owned[last]}
 }
 
-func (b *balancer) load(m, more int) {
-	b.loads[m] += more
-	b.queues[b.of[m]].fix(m)
+func (b *balancer) adjustLoad(m, delta int) {
+	b.loads[m] += delta
+	b.queues[b.classOf[m]].fix(m)
 }
 
-// least queues the classes that read a topic by who has least of each.
-func (b *balancer) least(topic int) *queue {
-	return newQueue(slices.Clone(b.readers[topic]), b.places, func(x, y int) bool {
-		return b.hasLess(b.queues[x].of[0], b.queues[y].of[0])
+// classesByLoad returns a heap of the topic's subscribing classes, ordered by their least loaded
+// members.
+func (b *balancer) classesByLoad(topic int) *indexedHeap {
+	return newIndexedHeap(slices.Clone(b.classesByTopic[topic]), b.classPositions, func(x, y int) bool {
+		return b.isLessLoaded(b.queues[x].items[0], b.queues[y].items[0])
 	})
 }
 
-// first is the member that has least of all in a queue of classes.
-func (b *balancer) first(classes *queue) int { return b.queues[classes.of[0]].of[0] }
+// leastLoadedMember returns the least loaded member in a heap of classes.
+func (b *balancer) leastLoadedMember(classes *indexedHeap) int {
+	return b.queues[classes.items[0]].items[0]
+}
 
-// order returns the place of each topic in which they are handed out: first those with most
-// partitions for each reader, as these leave the least choice.
-func (b *balancer) order(g Group) []int {
-	topics, readers := make([]int, len(g.Topics)), make([]int, len(g.Topics))
+// topicRanks returns each topic's position in assignment order. Topics with the most partitions per
+// subscriber come first because they are the most constrained.
+func (b *balancer) topicRanks(g Group) []int {
+	topics, subscribers := make([]int, len(g.Topics)), make([]int, len(g.Topics))
 	for t := range topics {
 		topics[t] = t
-		for _, c := range b.readers[t] {
-			readers[t] += len(b.classes[c].members)
+		for _, c := range b.classesByTopic[t] {
+			subscribers[t] += len(b.classes[c].members)
 		}
 	}
 	slices.SortStableFunc(topics, func(x, y int) int {
-		// partitions a reader, without dividing
-		more := int64(g.Topics[y])*int64(readers[x]) - int64(g.Topics[x])*int64(readers[y])
-		return cmp.Or(cmp.Compare(more, 0), readers[x]-readers[y])
+		// Cross-multiply to compare partitions per subscriber.
+		delta := int64(g.Topics[y])*int64(subscribers[x]) - int64(g.Topics[x])*int64(subscribers[y])
+		return cmp.Or(cmp.Compare(delta, 0), subscribers[x]-subscribers[y])
 	})
-	places := make([]int, len(topics))
-	for place, t := range topics {
-		places[t] = place
+	ranks := make([]int, len(topics))
+	for rank, t := range topics {
+		ranks[t] = rank
 	}
-	return places
+	return ranks
 }
 
-// even moves partitions, topic by topic, until a whole round moves none.
-func (b *balancer) even(order []int) {
+// rebalanceAll rebalances each topic until a pass makes no change or maxBalanceRounds is reached.
+func (b *balancer) rebalanceAll(order []int) {
 	topics := make([]int, len(order))
-	for t, place := range order {
-		topics[place] = t
+	for t, rank := range order {
+		topics[rank] = t
 	}
-	for range rounds {
+	for range maxBalanceRounds {
 		moved := false
 		for _, t := range topics {
-			moved = b.evenTopic(t) || moved
+			moved = b.rebalanceTopic(t) || moved
 		}
 		if !moved {
 			return
@@ -146,43 +149,43 @@ func (b *balancer) even(order []int) {
 	}
 }
 
-// uneven reports whether somebody has partitions of a topic to give up, and two more than another
-// reader of it.
-func (b *balancer) uneven(topic int) bool {
-	most := 0
+// isUnbalanced reports whether an owner of topic has at least two more partitions in total than
+// another subscriber.
+func (b *balancer) isUnbalanced(topic int) bool {
+	maxLoad := 0
 	for m := range b.owned[topic] {
-		most = max(most, b.loads[m])
+		maxLoad = max(maxLoad, b.loads[m])
 	}
-	return slices.ContainsFunc(b.readers[topic], func(c int) bool { return most-b.loads[b.queues[c].of[0]] > 1 })
+	return slices.ContainsFunc(b.classesByTopic[topic], func(c int) bool { return maxLoad-b.loads[b.queues[c].items[0]] > 1 })
 }
 
-// evenTopic moves partitions of one topic from those who have most to those who have least. Who
-// gets some does not give them up again: nobody has two less than he then has.
-func (b *balancer) evenTopic(topic int) (moved bool) {
-	if !b.uneven(topic) {
+// rebalanceTopic moves partitions of topic from the most loaded owners to the least loaded
+// subscribers. A recipient never becomes a donor, because its load stays within one of the minimum.
+func (b *balancer) rebalanceTopic(topic int) (moved bool) {
+	if !b.isUnbalanced(topic) {
 		return false
 	}
 	var owners []int
 	for m := range b.owned[topic] {
 		owners = append(owners, m)
 	}
-	least := b.least(topic)
-	most := newQueue(owners, b.owners, func(x, y int) bool {
+	leastLoaded := b.classesByLoad(topic)
+	mostLoaded := newIndexedHeap(owners, b.ownerPositions, func(x, y int) bool {
 		return cmp.Or(cmp.Compare(b.loads[y], b.loads[x]), cmp.Compare(x, y)) < 0
 	})
-	for most.Len() > 0 {
-		from, to := most.of[0], b.first(least)
+	for mostLoaded.Len() > 0 {
+		from, to := mostLoaded.items[0], b.leastLoadedMember(leastLoaded)
 		if b.loads[from]-b.loads[to] <= 1 {
 			break
 		}
-		p := b.take(from, topic)
-		least.fix(b.of[from])
-		if heap.Fix(most, 0); len(b.owned[topic][from]) == 0 {
-			heap.Remove(most, b.owners[from])
+		p := b.revokePartition(from, topic)
+		leastLoaded.fix(b.classOf[from])
+		if heap.Fix(mostLoaded, 0); len(b.owned[topic][from]) == 0 {
+			heap.Remove(mostLoaded, b.ownerPositions[from])
 		}
-		b.give(to, p)
-		least.fix(b.of[to])
-		most.fix(to)
+		b.assignPartition(to, p)
+		leastLoaded.fix(b.classOf[to])
+		mostLoaded.fix(to)
 		moved = true
 	}
 	return moved
@@ -200,38 +203,38 @@ func (b *balancer) result() [][]Partition {
 	return all
 }
 
-// queue is a heap of members or classes.
-type queue struct {
-	of     []int
-	at     []int // where in of each is; queues that have none in common may share it
-	before func(x, y int) bool
+// indexedHeap is a heap of member or class indexes that tracks each item's position.
+type indexedHeap struct {
+	items     []int
+	positions []int // position of each item; disjoint heaps may share this slice
+	less      func(x, y int) bool
 }
 
-func newQueue(of, at []int, before func(x, y int) bool) *queue {
-	q := &queue{of, at, before}
-	for i, x := range of {
-		at[x] = i
+func newIndexedHeap(items, positions []int, less func(x, y int) bool) *indexedHeap {
+	q := &indexedHeap{items, positions, less}
+	for i, x := range items {
+		positions[x] = i
 	}
 	heap.Init(q)
 	return q
 }
 
-// fix finds the new place of one that may be in the queue.
-func (q *queue) fix(x int) {
-	if i := q.at[x]; i < len(q.of) && q.of[i] == x {
+// fix restores heap order after the priority of x changes. It ignores absent items.
+func (q *indexedHeap) fix(x int) {
+	if i := q.positions[x]; i < len(q.items) && q.items[i] == x {
 		heap.Fix(q, i)
 	}
 }
 
-// Len, Less, Swap, Push and Pop implement heap.Interface; nothing comes.
-func (q *queue) Len() int           { return len(q.of) }
-func (q *queue) Less(i, j int) bool { return q.before(q.of[i], q.of[j]) }
-func (q *queue) Swap(i, j int) {
-	q.of[i], q.of[j] = q.of[j], q.of[i]
-	q.at[q.of[i]], q.at[q.of[j]] = i, j
+// Len, Less, Swap, Push and Pop implement heap.Interface. Push is never used.
+func (q *indexedHeap) Len() int           { return len(q.items) }
+func (q *indexedHeap) Less(i, j int) bool { return q.less(q.items[i], q.items[j]) }
+func (q *indexedHeap) Swap(i, j int) {
+	q.items[i], q.items[j] = q.items[j], q.items[i]
+	q.positions[q.items[i]], q.positions[q.items[j]] = i, j
 }
-func (q *queue) Push(any) {}
-func (q *queue) Pop() any {
-	q.of = q.of[:len(q.of)-1]
+func (q *indexedHeap) Push(any) {}
+func (q *indexedHeap) Pop() any {
+	q.items = q.items[:len(q.items)-1]
 	return nil
 }

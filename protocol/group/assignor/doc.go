@@ -1,9 +1,8 @@
-// Package assignor decides which member of a consumer group reads which partitions, for groups
-// whose coordinator assigns the work (KIP-848). It knows topics and members by their position in a
-// Group only; names, ids and epochs are its caller's.
+// Package assignor implements server-side partition and task assignment. Topics and members are
+// identified by index; the caller manages names, IDs and epochs.
 //
-// Both assignors give every partition that somebody reads to one member who reads its topic.
-// Uniform balances how many each has and moves as few as it can; Range gives each member
-// neighbouring partitions of every topic, so that what has one key in several topics meets at one
-// member. What they return depends on what they are given and on nothing else.
+// The consumer group assignors (KIP-848) give each subscribed partition to exactly one subscriber.
+// Uniform balances partition counts and minimizes movement. Range assigns contiguous ranges per
+// topic, so matching partitions of copartitioned topics go to one member. Simple serves share
+// groups and Sticky serves streams groups. All assignors are deterministic.
 package assignor

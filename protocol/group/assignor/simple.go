@@ -28,8 +28,8 @@ func Simple(g Group) [][]Partition {
 
 // kept is what a member had and may share with others, unless those are many already.
 func (g Group) kept(m Member, sharing map[Partition]int) (Partition, bool) {
-	for _, p := range m.Had {
-		if is := sharing[p]; is > 0 && m.reads(p.Topic) && is*len(sharing) < len(g.Members) {
+	for _, p := range m.Previous {
+		if is := sharing[p]; is > 0 && m.subscribesTo(p.Topic) && is*len(sharing) < len(g.Members) {
 			return p, true
 		}
 	}

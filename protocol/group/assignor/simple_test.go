@@ -23,7 +23,7 @@ func TestNobodyWhoSharesIsIdle(t *testing.T) {
 				t.Fatalf("member %d of %+v is given %v", i, g, some)
 			}
 			for k, p := range some {
-				if has[p] = true; !g.Members[i].reads(p.Topic) || p.Index >= g.Topics[p.Topic] || slices.Contains(some[:k], p) {
+				if has[p] = true; !g.Members[i].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] || slices.Contains(some[:k], p) {
 					t.Fatalf("member %d of %+v is given %v", i, g, some)
 				}
 			}
@@ -48,7 +48,7 @@ func TestSharersKeepWhatTheyHad(t *testing.T) {
 		g.Members = slices.Repeat([]Member{{Topics: []int{0}}}, rapid.IntRange(1, 50).Draw(t, "members"))
 		before := Simple(g)
 		for i := range g.Members {
-			g.Members[i].Had = before[i]
+			g.Members[i].Previous = before[i]
 		}
 		if again := Simple(g); fmt.Sprint(again) != fmt.Sprint(before) {
 			t.Fatalf("%v became %v, though nothing has changed", before, again)

@@ -48,8 +48,8 @@ func Sticky(a Application) []Tasks {
 	s.active()
 	s.standby()
 	for i := range s.has {
-		slices.SortFunc(s.has[i].Active, inOrder)
-		slices.SortFunc(s.has[i].Standby, inOrder)
+		slices.SortFunc(s.has[i].Active, comparePartitions)
+		slices.SortFunc(s.has[i].Standby, comparePartitions)
 	}
 	return s.has
 }
@@ -149,8 +149,8 @@ func (s *sharing) standby() {
 	if s.Standbys == 0 || len(all) == 0 {
 		return
 	}
-	if len(s.Workers[0].Tags) > 0 && len(all)*s.Standbys*len(s.Workers) <= mostCompared {
-		s.apart()
+	if len(s.Workers[0].Tags) > 0 && len(all)*s.Standbys*len(s.Workers) <= maxTagComparisons {
+		s.assignStandbysByTags()
 		return
 	}
 	total := len(all) * s.Standbys

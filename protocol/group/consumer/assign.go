@@ -142,7 +142,7 @@ type topicIndex struct {
 func (g *group) assignorMembers(members []*groupMember, topics topicIndex) (all []assignor.Member) {
 	byRegex := make(map[string][]int) // topic lists shared by regex-only subscribers
 	for _, m := range members {
-		spec := assignor.Member{Had: topics.previousAssignment(g.targets[m.id])}
+		spec := assignor.Member{Previous: topics.previousAssignment(g.targets[m.id])}
 		regexOnly := m.Regex != nil && len(m.Topics) == 0
 		if regexOnly {
 			spec.Topics = byRegex[*m.Regex]

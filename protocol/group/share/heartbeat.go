@@ -228,7 +228,7 @@ func (g *group) buildAssignorInput(members []string, topics offsets.TopicLookup)
 		if before := g.targets[id]; before != nil {
 			for _, p := range before.Partitions.All() {
 				if t, exists := ids[p.Topic]; exists {
-					spec.Members[i].Had = append(spec.Members[i].Had, assignor.Partition{Topic: t, Index: p.Index})
+					spec.Members[i].Previous = append(spec.Members[i].Previous, assignor.Partition{Topic: t, Index: p.Index})
 				}
 			}
 		}

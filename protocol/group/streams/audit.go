@@ -11,15 +11,15 @@ import (
 
 // Audit implements offsets.Membership.
 func (g *group) Audit(w io.Writer) error {
-	fmt.Fprintf(w, "epoch=%+v target=%+v owners=%v\n", g.groupEpoch, g.targeted, g.does)
+	fmt.Fprintf(w, "epoch=%+v target=%+v owners=%v\n", g.groupEpoch, g.targetEpoch, g.activeOwners)
 	sum := int64(0)
-	if g.shape != nil {
-		fmt.Fprintf(w, "%x\n", topology.AppendDescribed(nil, g.shape, g.description))
-		sum += topology.Size(g.shape) + topology.DescriptionSize(g.description)
+	if g.topology != nil {
+		fmt.Fprintf(w, "%x\n", topology.AppendDescribed(nil, g.topology, g.description))
+		sum += topology.Size(g.topology) + topology.DescriptionSize(g.description)
 	}
-	for _, m := range g.inOrder() {
-		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.streamer.AppendTo(nil), m.working)
-		sum += int64(2*len(m.id)) + m.streamer.size() + 4*m.assigned.size() + 4*m.revoking.size() + int64(len(m.states))*stateBytes
+	for _, m := range g.sortedMembers() {
+		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.memberMetadata.AppendTo(nil), m.currentAssignment)
+		sum += int64(2*len(m.id)) + m.memberMetadata.size() + 4*m.assigned.size() + 4*m.revoking.size() + int64(len(m.taskOffsets))*taskOffsetBytes
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
 		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id])
@@ -38,8 +38,8 @@ func (g *group) Audit(w io.Writer) error {
 // auditTasks verifies the task indexes and that no task is active on two members.
 func (g *group) auditTasks() error {
 	owners, holders := make(map[task]string), make(map[task][]string)
-	for _, m := range g.inOrder() {
-		for _, all := range []work{m.assigned, m.revoking} {
+	for _, m := range g.sortedMembers() {
+		for _, all := range []tasksByRole{m.assigned, m.revoking} {
 			for role, s := range all {
 				for _, t := range s {
 					if other := owners[t.task]; role == active && other != "" {
@@ -52,16 +52,16 @@ func (g *group) auditTasks() error {
 			}
 		}
 	}
-	if !maps.Equal(owners, g.does) {
-		return fmt.Errorf("actual active task owners %v differ from the index %v", owners, g.does)
+	if !maps.Equal(owners, g.activeOwners) {
+		return fmt.Errorf("actual active task owners %v differ from the index %v", owners, g.activeOwners)
 	}
-	for t, ids := range g.holds {
+	for t, ids := range g.taskHolders {
 		if indexed := slices.Sorted(slices.Values(ids)); !slices.Equal(indexed, holders[t]) {
 			return fmt.Errorf("task %v is held by %v, but the index lists %v", t, holders[t], indexed)
 		}
 	}
-	if len(holders) != len(g.holds) {
-		return fmt.Errorf("members hold %d tasks, but the index lists %d", len(holders), len(g.holds))
+	if len(holders) != len(g.taskHolders) {
+		return fmt.Errorf("members hold %d tasks, but the index lists %d", len(holders), len(g.taskHolders))
 	}
 	return nil
 }

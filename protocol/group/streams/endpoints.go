@@ -13,85 +13,86 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// endpoints tell members where the others can be asked for the state of their tasks (interactive
-// queries). epoch is another one when all is; clients say which one they know.
-type endpoints struct {
-	fresh bool
-	epoch int32
-	all   []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint
+// endpointCache maps application endpoints to their partitions for interactive queries. epoch is a
+// checksum of entries, which clients echo to avoid receiving unchanged data.
+type endpointCache struct {
+	valid   bool
+	epoch   int32
+	entries []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint
 }
 
-// endpoint is where the members of a process can be asked.
+// endpoint is the interactive query address of a process.
 type endpoint struct {
 	host string
 	port uint16
 }
 
-// byTopic are partitions of topics.
-type byTopic map[string][]int32
+// partitionsByTopic maps topic names to partition indexes.
+type partitionsByTopic map[string][]int32
 
-// locate finds out anew where tasks are, if that may have changed.
-func (g *group) locate(topics offsets.TopicLookup) {
-	if g.where.fresh {
+// refreshEndpoints rebuilds the endpoint cache if it is invalid.
+func (g *group) refreshEndpoints(topics offsets.TopicLookup) {
+	if g.endpoints.valid {
 		return
 	}
-	reads := make(map[string][]string)
-	for i := range g.shape.Subtopologies {
-		reads[g.shape.Subtopologies[i].SubtopologyID] = topology.Sources(&g.shape.Subtopologies[i])
+	sources := make(map[string][]string)
+	for i := range g.topology.Subtopologies {
+		sources[g.topology.Subtopologies[i].SubtopologyID] = topology.Sources(&g.topology.Subtopologies[i])
 	}
-	at := make(map[endpoint]*[2]byTopic)
+	byEndpoint := make(map[endpoint]*[2]partitionsByTopic)
 	for _, m := range g.members {
 		if m.endpoint == nil {
 			continue
 		}
 		e := endpoint{m.endpoint.Host, m.endpoint.Port}
-		if at[e] == nil {
-			at[e] = &[2]byTopic{{}, {}}
+		if byEndpoint[e] == nil {
+			byEndpoint[e] = &[2]partitionsByTopic{{}, {}}
 		}
 		for role, s := range m.assigned {
-			role = min(role, standby) // of a warm-up task there is a copy, too
+			role = min(role, standby) // report warm-up tasks as standbys
 			for _, t := range s {
-				for _, name := range reads[t.of] {
+				for _, name := range sources[t.subtopology] {
 					if _, n := topics(name); int(t.index) < n {
-						at[e][role][name] = append(at[e][role][name], t.index)
+						byEndpoint[e][role][name] = append(byEndpoint[e][role][name], t.index)
 					}
 				}
 			}
 		}
 	}
-	g.where = found(at)
+	g.endpoints = newEndpointCache(byEndpoint)
 }
 
-// found makes of endpoints what members are told.
-func found(at map[endpoint]*[2]byTopic) endpoints {
+// newEndpointCache converts each endpoint's active and standby partitions to sorted response
+// entries.
+func newEndpointCache(byEndpoint map[endpoint]*[2]partitionsByTopic) endpointCache {
 	all := []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{}
 	inOrder := func(a, b endpoint) int { return cmp.Or(cmp.Compare(a.host, b.host), cmp.Compare(a.port, b.port)) }
-	for _, e := range slices.SortedFunc(maps.Keys(at), inOrder) {
-		one := kmsg.NewStreamsGroupHeartbeatResponsePartitionsByUserEndpoint()
-		one.UserEndpoint = kmsg.Endpoint{Host: e.host, Port: e.port}
-		for _, name := range slices.Sorted(maps.Keys(at[e][active])) {
-			one.ActivePartitions = append(one.ActivePartitions,
-				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{Topic: name, Partitions: sortedNumbers(at[e][active][name])})
+	for _, e := range slices.SortedFunc(maps.Keys(byEndpoint), inOrder) {
+		entry := kmsg.NewStreamsGroupHeartbeatResponsePartitionsByUserEndpoint()
+		entry.UserEndpoint = kmsg.Endpoint{Host: e.host, Port: e.port}
+		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][active])) {
+			entry.ActivePartitions = append(entry.ActivePartitions,
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][active][name])})
 		}
-		for _, name := range slices.Sorted(maps.Keys(at[e][standby])) {
-			one.StandbyPartitions = append(one.StandbyPartitions,
-				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{Topic: name, Partitions: sortedNumbers(at[e][standby][name])})
+		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][standby])) {
+			entry.StandbyPartitions = append(entry.StandbyPartitions,
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][standby][name])})
 		}
-		all = append(all, one)
+		all = append(all, entry)
 	}
-	return endpoints{fresh: true, epoch: epochOf(all), all: all}
+	return endpointCache{valid: true, epoch: endpointEpoch(all), entries: all}
 }
 
-// epochOf stands for what members are told of endpoints.
-func epochOf(all []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint) int32 {
+// endpointEpoch returns a non-negative checksum of the entries, or 0 if the list is empty.
+func endpointEpoch(all []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint) int32 {
 	if len(all) == 0 {
 		return 0
 	}
-	told := kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
-	return int32(crc32.ChecksumIEEE(told.AppendTo(nil)) & math.MaxInt32)
+	resp := kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
+	return int32(crc32.ChecksumIEEE(resp.AppendTo(nil)) & math.MaxInt32)
 }
 
-func sortedNumbers(all []int32) []int32 {
+func sortedUniquePartitions(all []int32) []int32 {
 	slices.Sort(all)
 	return slices.Compact(all)
 }

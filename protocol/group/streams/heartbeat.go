@@ -14,201 +14,205 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// Surroundings are what a streams group has to know beside what it holds itself.
-type Surroundings struct {
+// HeartbeatContext extends member.RequestContext with streams settings and authorization state.
+type HeartbeatContext struct {
 	member.RequestContext
-	// Principal is who the client is.
+	// Principal is the authenticated client identity.
 	Principal string
-	// Hidden reports whether the client may not know of a topic; nil if it may know of all.
-	Hidden func(topic string) bool
-	// Standbys is how many copies of a task's state are kept beside it, by the group's own settings,
-	// or else the node's.
+	// IsUnauthorized reports whether the client may not describe topic. It is nil if all topics are
+	// authorized.
+	IsUnauthorized func(topic string) bool
+	// Standbys is the number of standby replicas per task, from the group override or the node
+	// default.
 	Standbys int
-	// Tags are the client tags in which members that have the state of one task are to differ.
+	// Tags lists the client tag keys across which a task's replicas should be spread.
 	Tags    []string
-	Warmups Warmups
-	// TaskOffsetsMS is how often members tell of their states if these change. That a state is good
-	// enough they tell at once; but that a task runs, and need not be given to somebody else to
-	// restore it, only then.
-	TaskOffsetsMS int32
+	Warmups WarmupConfig
+	// TaskOffsetIntervalMS is the interval at which members report changed task offsets. They
+	// report a caught-up state immediately, but report only at this interval that an active task
+	// has finished restoring.
+	TaskOffsetIntervalMS int32
 }
 
-// Reply answers a heartbeat, and tells which topics of the application are missing and to be
-// made with the rights of its client, which has named them itself: -1 replicas are for the cluster
-// to choose. The answer's endpoints are all of the group's: see HideEndpoints.
+// Reply receives a heartbeat response and the missing internal topics. The caller must create them
+// with the permissions of the client, whose own topology named them. A replication factor of -1
+// selects the cluster default. The response's endpoints are unfiltered; see FilterEndpoints.
 type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
-// Heartbeat takes a StreamsGroupHeartbeat request (KIP-1071): it is how members join, say
-// what the application does and which tasks they have, learn which they are to have, and leave.
-func (c *Groups) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx Surroundings, reply Reply) {
+// Heartbeat handles a StreamsGroupHeartbeat request (KIP-1071). Members use it to join, send their
+// topology, report owned tasks, receive assignments and leave.
+func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext, reply Reply) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
 	var missing []kmsg.TopicInfo
-	answer := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
-	c.all.HandleRequest(r.Group, answer, reject, func() (kmsg.Response, *protocol.Error) {
-		out, makes, err := c.beat(now, client, r, ctx)
-		if makes {
-			missing = c.group(r.Group).plan.Missing
+	respond := func(out kmsg.Response) { reply(out.(*kmsg.StreamsGroupHeartbeatResponse), missing) }
+	c.manager.HandleRequest(r.Group, respond, reject, func() (kmsg.Response, *protocol.Error) {
+		out, createTopics, err := c.handleHeartbeat(now, client, r, ctx)
+		if createTopics {
+			missing = c.lookupGroup(r.Group).plan.Missing
 		}
 		return out, err
 	})
 }
 
-// beat answers a heartbeat, and reports whether missing topics are to be made for it.
-func (c *Groups) beat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx Surroundings) (out *kmsg.StreamsGroupHeartbeatResponse, makes bool, err *protocol.Error) {
-	if err := refused(r); err != nil {
+// handleHeartbeat processes r and reports whether missing topics should be created on behalf of its
+// client.
+func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext) (out *kmsg.StreamsGroupHeartbeatResponse, createTopics bool, err *protocol.Error) {
+	if err := validateHeartbeat(r); err != nil {
 		return nil, false, err
 	}
-	g, err := c.groupFor(now, r)
+	g, err := c.getOrCreateGroup(now, r)
 	if err != nil {
 		return nil, false, err
 	}
 	if r.MemberEpoch < 0 {
-		out, err = g.left(now, r)
+		out, err = g.handleLeave(now, r)
 		return out, false, err
 	}
-	m, joined, err := g.welcome(r)
+	m, joinRecords, err := g.getOrCreateMember(r)
 	if err != nil {
 		return nil, false, err
 	}
-	says := workOf(r)
-	g.there(now, m, says, ctx.SessionTimeoutMS)
-	g.gather(now)
-	had := m.working
-	said := m.streamer.heard(client.WithTruncatedID(), r)
-	if err := g.updateMemberAndTopology(m, said, joined, r.Topology, ctx); err != nil {
+	reported := reportedTasks(r)
+	g.touchMember(now, m, reported, ctx.SessionTimeoutMS)
+	g.updateInitialDelay(now)
+	previous := m.currentAssignment
+	updated := m.memberMetadata.mergeHeartbeat(client.WithTruncatedID(), r)
+	if err := g.updateMemberAndTopology(m, updated, joinRecords, r.Topology, ctx); err != nil {
 		return nil, false, err
 	}
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
-	if makes, err = g.makes(m, r.Topology, ctx.Principal, client.Host); err != nil {
+	if createTopics, err = g.shouldCreateTopics(m, r.Topology, ctx.Principal, client.Host); err != nil {
 		return nil, false, err
 	}
-	g.listen(m, r)
-	if err := g.advance(now, m, says, ctx); err != nil {
+	g.updateTaskOffsets(m, r)
+	if err := g.reconcileMember(now, m, reported, ctx); err != nil {
 		return nil, false, &protocol.Error{Kafka: err}
 	}
 	m.RenewThroughCommit(now, g.Group, nil)
-	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeBy, m.ExpiresAt))
+	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeDeadline, m.ExpiresAt))
 	if r.ShutdownApplication {
-		g.ends = m.id
+		g.shutdownRequester = m.id
 	}
-	// who says that it has something else does not know what became of its last request
-	full := r.MemberEpoch != m.epoch || !m.assigned.equal(had.assigned) || says != nil && !says.equal(m.assigned)
-	out = g.answer(r, m, ctx, full)
-	out.TopologyDescriptionRequired = r.Version >= 1 && g.asks(now, m)
-	return out, makes, nil
+	// A mismatch with the reported tasks indicates a lost response.
+	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) || reported != nil && !reported.equal(m.assigned)
+	out = g.heartbeatResponse(r, m, ctx, full)
+	out.TopologyDescriptionRequired = r.Version >= 1 && g.maybeRequestDescription(now, m)
+	return out, createTopics, nil
 }
 
-// gather has a group that its first member comes to wait for more, until that time is over.
-func (g *group) gather(now int64) {
-	if delay := g.in.config.InitialDelay.ForGroup(g.ID); len(g.members) == 0 && delay > 0 {
-		g.waits = now + delay
+// updateInitialDelay starts the initial rebalance delay when the first member joins and clears it
+// once it has elapsed.
+func (g *group) updateInitialDelay(now int64) {
+	if delay := g.service.config.InitialDelay.ForGroup(g.ID); len(g.members) == 0 && delay > 0 {
+		g.initialDelayEnd = now + delay
 	}
-	if now >= g.waits {
-		g.waits = 0
+	if now >= g.initialDelayEnd {
+		g.initialDelayEnd = 0
 	}
 }
 
-// advance has targets decided if it is time, and a member take its next step towards its own.
-func (g *group) advance(now int64, m *worker, says *work, ctx Surroundings) *kerr.Error {
-	if g.epoch > g.targeted.Epoch && g.due(now) {
+// reconcileMember recomputes the target assignment if necessary, then moves m one step toward its
+// target.
+func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole, ctx HeartbeatContext) *kerr.Error {
+	if g.epoch > g.targetEpoch.Epoch && g.shouldAssignNow(now) {
 		if err := g.updateTargetAssignment(now, ctx); err != nil {
 			return err
 		}
 	}
-	g.onward(now, ctx)
-	next := g.next(m, says)
-	if next.epoch == m.epoch && next.previous == m.previous && next.stage == m.stage && next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
+	g.advanceWarmups(now, ctx)
+	next := g.nextAssignment(m, reported)
+	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.memberState == m.memberState && next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
 		return nil
 	}
 	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
-	m.watch(now)
+	m.resetRevokeDeadline(now)
 	return nil
 }
 
-// due reports whether tasks are given out now, or a little later, so that members that come
-// together make one assignment. While nobody does anything there is nothing to wait for, once there
-// is something to do.
-func (g *group) due(now int64) bool {
-	last := g.targeted
-	return last.Epoch == 0 || g.in.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.canAssignTasks() && g.hasNoActiveTargets()
+// shouldAssignNow reports whether to compute the target assignment now. Assignments are rate
+// limited to batch concurrent joins, unless tasks are available and no task is assigned.
+func (g *group) shouldAssignNow(now int64) bool {
+	last := g.targetEpoch
+	return last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.canAssignTasks() && g.hasNoActiveTargets()
 }
 
-// answer tells a member its epoch, how the group is and, if it is to know, which tasks it has. Who
-// waits for something asks again sooner.
-func (g *group) answer(r *kmsg.StreamsGroupHeartbeatRequest, m *worker, ctx Surroundings, full bool) *kmsg.StreamsGroupHeartbeatResponse {
+// heartbeatResponse builds a response with the member's epoch, the group status and, if full is
+// set, the member's tasks. The heartbeat interval is shortened while the member awaits an
+// assignment.
+func (g *group) heartbeatResponse(r *kmsg.StreamsGroupHeartbeatRequest, m *groupMember, ctx HeartbeatContext, full bool) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
-	if g.waits != 0 || len(g.plan.Missing) > 0 || m.stage == member.Unreleased || m.epoch < g.epoch && m.stage == member.Stable {
+	if g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased || m.epoch < g.epoch && m.memberState == member.Stable {
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
-	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = ctx.Warmups.Lag, int32(min(ctx.Warmups.Lag, math.MaxInt32))
-	out.TaskOffsetIntervalMillis = ctx.TaskOffsetsMS
-	out.Status = g.statuses(m, ctx)
+	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = ctx.Warmups.AcceptableLag, int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
+	out.TaskOffsetIntervalMillis = ctx.TaskOffsetIntervalMS
+	out.Status = g.buildStatuses(m, ctx)
 	if full {
-		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks = m.assigned[active].wire(), m.assigned[standby].wire(), m.assigned[warmup].wire()
+		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks = m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
 	}
-	g.locate(ctx.Topics)
-	if out.EndpointInformationEpoch = g.where.epoch; r.EndpointInformationEpoch != g.where.epoch {
-		out.PartitionsByUserEndpoint = g.where.all
+	g.refreshEndpoints(ctx.Topics)
+	if out.EndpointInformationEpoch = g.endpoints.epoch; r.EndpointInformationEpoch != g.endpoints.epoch {
+		out.PartitionsByUserEndpoint = g.endpoints.entries
 	}
 	return out
 }
 
-// statuses tell a member what is with its group beside errors.
-func (g *group) statuses(m *worker, ctx Surroundings) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
-	say := func(s topology.Status, detail string, args ...any) {
+// buildStatuses returns the non-error conditions to report to m.
+func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
+	addStatus := func(s topology.Status, detail string, args ...any) {
 		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...)})
 	}
-	if m.topologyEpoch < g.shape.Epoch {
-		say(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.shape.Epoch)
+	if m.topologyEpoch < g.topology.Epoch {
+		addStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.topology.Epoch)
 	}
 	if !g.plan.Ready() {
-		say(g.plan.Status, "%s", g.unready(ctx.Hidden))
+		addStatus(g.plan.Status, "%s", g.notReadyDetail(ctx.IsUnauthorized))
 	}
-	if g.ends != "" {
-		say(topology.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.ends)
+	if g.shutdownRequester != "" {
+		addStatus(topology.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownRequester)
 	}
-	if without := m.without(ctx.Tags); len(without) > 0 {
-		say(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+
-			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(without, ", "))
+	if missing := m.missingTags(ctx.Tags); len(missing) > 0 {
+		addStatus(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+
+			"Configure them via 'client.tag.<tagKey>' in your Streams config.", strings.Join(missing, ", "))
 	}
-	if g.waits != 0 {
-		say(topology.AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay.")
+	if g.initialDelayEnd != 0 {
+		addStatus(topology.AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay.")
 	}
 	return all
 }
 
-// heard is what a member says of itself after a heartbeat: what it leaves out is as before.
-func (v *streamer) heard(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *streamer {
-	said := *v
-	said.clientID, said.clientHost = client.ID, client.Host
+// mergeHeartbeat returns a copy of v updated with the fields present in r.
+func (v *memberMetadata) mergeHeartbeat(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *memberMetadata {
+	updated := *v
+	updated.clientID, updated.clientHost = client.ID, client.Host
 	if r.InstanceID != nil {
-		said.instance = r.InstanceID
+		updated.instance = r.InstanceID
 	}
 	if r.RackID != nil {
-		said.rack = r.RackID
+		updated.rack = r.RackID
 	}
 	if r.RebalanceTimeoutMillis != -1 {
-		said.rebalanceMS = r.RebalanceTimeoutMillis
+		updated.rebalanceMS = r.RebalanceTimeoutMillis
 	}
 	if r.Topology != nil {
-		said.topologyEpoch = r.Topology.Epoch
+		updated.topologyEpoch = r.Topology.Epoch
 	}
 	if r.ProcessID != nil {
-		said.process = *r.ProcessID
+		updated.process = *r.ProcessID
 	}
 	if r.UserEndpoint != nil {
-		said.endpoint = r.UserEndpoint
+		updated.endpoint = r.UserEndpoint
 	}
 	if r.ClientTags != nil {
-		said.tags = r.ClientTags
+		updated.tags = r.ClientTags
 	}
-	return &said
+	return &updated
 }

@@ -9,38 +9,38 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// What a member of a streams group may choose beside what those of all kinds may.
+// Limits for streams members, in addition to those in package member.
 const (
 	maxClientTags = 100
-	maxWordBytes  = 255 // of an endpoint's host, a process's id, and a tag's key or value
-	// of a group, on its members' disks: all are gone through when tasks are given
-	maxStored = 10 * topology.MaxTasks
+	maxFieldBytes = 255 // endpoint host, process ID, tag key or tag value
+	// maxTaskOffsets limits the reported offsets per group, which every assignment scans.
+	maxTaskOffsets = 10 * topology.MaxTasks
 )
 
-// refused tells why a heartbeat cannot be one, nil if it can.
-func refused(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
+// validateHeartbeat checks the fields of r independently of group state.
+func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
 	if err := sender.Validate(); err != nil {
 		return err
 	}
-	invalid := func(why string) *protocol.Error { return protocol.Errorf(kerr.InvalidRequest, "%s", why) }
+	invalid := func(reason string) *protocol.Error { return protocol.Errorf(kerr.InvalidRequest, "%s", reason) }
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
 		return invalid("RebalanceTimeoutMs can't be negative.")
-	case r.ProcessID != nil && len(*r.ProcessID) > maxWordBytes, r.UserEndpoint != nil && len(r.UserEndpoint.Host) > maxWordBytes:
+	case r.ProcessID != nil && len(*r.ProcessID) > maxFieldBytes, r.UserEndpoint != nil && len(r.UserEndpoint.Host) > maxFieldBytes:
 		return invalid("ProcessId and the host of UserEndpoint can't be longer than 255 bytes.")
 	case len(r.ClientTags) > maxClientTags:
 		return invalid("ClientTags can't be more than 100.")
-	case count(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks) > topology.MaxTasks, len(r.TaskOffsets) > topology.MaxTasks:
-		return invalid("There are no more than 100000 tasks.")
+	case countReportedTasks(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks) > topology.MaxTasks, len(r.TaskOffsets) > topology.MaxTasks:
+		return invalid("A heartbeat can report at most 100000 tasks.")
 	}
 	for _, t := range r.ClientTags {
-		if len(t.Key) > maxWordBytes || len(t.Value) > maxWordBytes {
+		if len(t.Key) > maxFieldBytes || len(t.Value) > maxFieldBytes {
 			return invalid("ClientTags can't be longer than 255 bytes.")
 		}
 	}
 	if r.MemberEpoch == member.JoinEpoch {
-		return refusedFirst(r)
+		return validateJoinHeartbeat(r)
 	}
 	if r.Topology != nil {
 		return invalid("Topology can only be provided when (re-)joining.")
@@ -48,8 +48,8 @@ func refused(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 	return nil
 }
 
-// count tells how many tasks a member names, before any is looked at.
-func count(roles ...[]kmsg.TaskIDs) (n int) {
+// countReportedTasks returns the number of tasks in a request, including duplicates.
+func countReportedTasks(roles ...[]kmsg.TaskIDs) (n int) {
 	for _, all := range roles {
 		for _, t := range all {
 			n += len(t.Partitions)
@@ -58,9 +58,9 @@ func count(roles ...[]kmsg.TaskIDs) (n int) {
 	return n
 }
 
-// refusedFirst tells what a member has to say when it joins.
-func refusedFirst(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
-	owned := workOf(r)
+// validateJoinHeartbeat checks the fields required in a member's first heartbeat.
+func validateJoinHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
+	owned := reportedTasks(r)
 	switch {
 	case r.RebalanceTimeoutMillis == -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")

@@ -8,35 +8,35 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// Types of the records of a streams group.
+// Streams group record types.
 var (
 	// the group's epoch
 	epochType = &member.RecordType{Number: 17, New: member.NewValue[groupEpoch]}
-	// what a member said
-	memberType = &member.RecordType{Number: 19, HasSubject: true, New: member.NewValue[streamer]}
-	// the epoch that targets are for
+	// member metadata
+	memberType = &member.RecordType{Number: 19, HasSubject: true, New: member.NewValue[memberMetadata]}
+	// target assignment epoch
 	targetEpochType = &member.RecordType{Number: 20, New: member.NewValue[member.TargetEpoch]}
-	// what a member is to have
-	targetType = &member.RecordType{Number: 21, HasSubject: true, New: member.NewValue[workTarget]}
-	// what a member has
-	currentType = &member.RecordType{Number: 22, HasSubject: true, New: member.NewValue[working]}
-	// what the application does
-	topologyType = &member.RecordType{Number: 23, New: member.NewValue[shape]}
+	// member target assignment
+	targetType = &member.RecordType{Number: 21, HasSubject: true, New: member.NewValue[targetAssignment]}
+	// member current assignment
+	currentType = &member.RecordType{Number: 22, HasSubject: true, New: member.NewValue[currentAssignment]}
+	// application topology
+	topologyType = &member.RecordType{Number: 23, New: member.NewValue[topologyValue]}
 
-	types = []*member.RecordType{epochType, memberType, targetEpochType, targetType, currentType, topologyType}
+	recordTypes = []*member.RecordType{epochType, memberType, targetEpochType, targetType, currentType, topologyType}
 )
 
 // groupEpoch is the epoch of a streams group (StreamsGroupMetadataValue).
 type groupEpoch struct {
 	epoch int32
-	hash  int64 // of the topics that the application works with
-	// validated is the epoch of the topology that these topics do for, -1 if they do not
-	validated int32
-	standbys  string // copies of a task's state, as a setting; "" if that is not known
-	tags      string // in which they are kept apart, separated by commas
+	hash  int64 // hash of the topology's topics
+	// validatedTopologyEpoch is the topology epoch if all of its topics are ready, or -1.
+	validatedTopologyEpoch int32
+	standbys               string // num.standby.replicas, or "" if unknown
+	tags                   string // comma-separated rack-aware assignment tags
 }
 
-// What the settings are called in records by which an assignment was made.
+// Names of the assignment settings stored in the group metadata record.
 const (
 	standbysSetting = "num.standby.replicas"
 	tagsSetting     = "rack.aware.assignment.tags"
@@ -45,8 +45,8 @@ const (
 // AppendTo implements member.Value.
 func (v *groupEpoch) AppendTo(b []byte) []byte {
 	var validated, settings []byte
-	if v.validated != -1 {
-		validated = kbin.AppendInt32(nil, v.validated)
+	if v.validatedTopologyEpoch != -1 {
+		validated = kbin.AppendInt32(nil, v.validatedTopologyEpoch)
 	}
 	n := 0
 	for _, s := range [][2]string{{standbysSetting, v.standbys}, {tagsSetting, v.tags}} {
@@ -63,8 +63,8 @@ func (v *groupEpoch) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
-	v.epoch, v.hash, v.validated = b.Int32(), b.Int64(), -1
-	member.ReadTags(b, func(in *kbin.Reader) { v.validated = in.Int32() }, func(in *kbin.Reader) {
+	v.epoch, v.hash, v.validatedTopologyEpoch = b.Int32(), b.Int64(), -1
+	member.ReadTags(b, func(in *kbin.Reader) { v.validatedTopologyEpoch = in.Int32() }, func(in *kbin.Reader) {
 		for n := in.CompactArrayLen(); n > 0 && in.Ok(); n-- {
 			switch name, value := in.CompactString(), in.CompactString(); name {
 			case standbysSetting:
@@ -77,8 +77,8 @@ func (v *groupEpoch) ReadFrom(b *kbin.Reader) {
 	})
 }
 
-// streamer is what a member said of itself (StreamsGroupMemberMetadataValue).
-type streamer struct {
+// memberMetadata holds a member's identity and configuration (StreamsGroupMemberMetadataValue).
+type memberMetadata struct {
 	instance, rack *string
 	clientID       string
 	clientHost     string
@@ -90,7 +90,7 @@ type streamer struct {
 }
 
 // AppendTo implements member.Value.
-func (v *streamer) AppendTo(b []byte) []byte {
+func (v *memberMetadata) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, v.instance), v.rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.clientID), v.clientHost)
 	b = kbin.AppendCompactString(kbin.AppendInt32(kbin.AppendInt32(b, v.rebalanceMS), v.topologyEpoch), v.process)
@@ -107,7 +107,7 @@ func (v *streamer) AppendTo(b []byte) []byte {
 }
 
 // ReadFrom implements member.Value.
-func (v *streamer) ReadFrom(b *kbin.Reader) {
+func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
 	v.instance, v.rack = b.CompactNullableString(), b.CompactNullableString()
 	v.clientID, v.clientHost = b.CompactString(), b.CompactString()
 	v.rebalanceMS, v.topologyEpoch, v.process = b.Int32(), b.Int32(), b.CompactString()
@@ -122,53 +122,56 @@ func (v *streamer) ReadFrom(b *kbin.Reader) {
 	member.ReadTags(b)
 }
 
-// size is about what it takes in memory.
-func (v *streamer) size() int64 { return member.MemberOverhead + int64(len(v.AppendTo(nil))) }
+// size returns the estimated memory usage in bytes.
+func (v *memberMetadata) size() int64 { return member.MemberOverhead + int64(len(v.AppendTo(nil))) }
 
-// workTarget is what a member is to have (StreamsGroupTargetAssignmentMemberValue).
-type workTarget struct{ work }
+// targetAssignment is a member's desired assignment (StreamsGroupTargetAssignmentMemberValue).
+type targetAssignment struct{ tasksByRole }
 
 // AppendTo implements member.Value.
-func (v *workTarget) AppendTo(b []byte) []byte { return member.AppendTags(v.work.AppendTo(b)) }
+func (v *targetAssignment) AppendTo(b []byte) []byte {
+	return member.AppendTags(v.tasksByRole.AppendTo(b))
+}
 
 // ReadFrom implements member.Value.
-func (v *workTarget) ReadFrom(b *kbin.Reader) {
-	v.work = readWork(b)
+func (v *targetAssignment) ReadFrom(b *kbin.Reader) {
+	v.tasksByRole = readTasksByRole(b)
 	member.ReadTags(b)
 }
 
-// working is what a member has (StreamsGroupCurrentMemberAssignmentValue); see member.Holding.
-type working struct {
-	epoch    int32
-	previous int32
-	stage    member.State
-	assigned work
-	revoking work
+// currentAssignment holds a member's epoch and tasks (StreamsGroupCurrentMemberAssignmentValue).
+// See member.CurrentAssignment.
+type currentAssignment struct {
+	epoch         int32
+	previousEpoch int32
+	memberState   member.State
+	assigned      tasksByRole
+	revoking      tasksByRole
 }
 
 // AppendTo implements member.Value.
-func (v *working) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.epoch), v.previous), int8(v.stage))
+func (v *currentAssignment) AppendTo(b []byte) []byte {
+	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, v.epoch), v.previousEpoch), int8(v.memberState))
 	return member.AppendTags(v.revoking.AppendTo(v.assigned.AppendTo(b)))
 }
 
 // ReadFrom implements member.Value.
-func (v *working) ReadFrom(b *kbin.Reader) {
-	v.epoch, v.previous, v.stage = b.Int32(), b.Int32(), member.State(b.Int8())
-	v.assigned, v.revoking = readWork(b), readWork(b)
+func (v *currentAssignment) ReadFrom(b *kbin.Reader) {
+	v.epoch, v.previousEpoch, v.memberState = b.Int32(), b.Int32(), member.State(b.Int8())
+	v.assigned, v.revoking = readTasksByRole(b), readTasksByRole(b)
 	member.ReadTags(b)
 }
 
-// shape is what an application does (StreamsGroupTopologyValue).
-type shape struct {
+// topologyValue is the topology record (StreamsGroupTopologyValue).
+type topologyValue struct {
 	*topology.Topology
-	description *topology.Description // nil until a member has sent one
+	description *topology.Description // nil until a member sends it
 }
 
 // AppendTo implements member.Value.
-func (v *shape) AppendTo(b []byte) []byte {
+func (v *topologyValue) AppendTo(b []byte) []byte {
 	return topology.AppendDescribed(b, v.Topology, v.description)
 }
 
 // ReadFrom implements member.Value.
-func (v *shape) ReadFrom(b *kbin.Reader) { v.Topology, v.description = topology.Read(b) }
+func (v *topologyValue) ReadFrom(b *kbin.Reader) { v.Topology, v.description = topology.Read(b) }

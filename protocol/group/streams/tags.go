@@ -2,8 +2,8 @@ package streams
 
 import "slices"
 
-// tagged are what a member has said for some client tags, in their order; "" where it has not.
-func (m *worker) tagged(keys []string) []string {
+// tagValues returns the member's client tag value for each key, or "" for unset tags.
+func (m *groupMember) tagValues(keys []string) []string {
 	values := make([]string, len(keys))
 	for _, t := range m.tags {
 		if at := slices.Index(keys, t.Key); at >= 0 {
@@ -13,9 +13,9 @@ func (m *worker) tagged(keys []string) []string {
 	return values
 }
 
-// without are the tags of which a member has said nothing.
-func (m *worker) without(keys []string) (missing []string) {
-	for i, value := range m.tagged(keys) {
+// missingTags returns the keys for which m has no client tag value.
+func (m *groupMember) missingTags(keys []string) (missing []string) {
+	for i, value := range m.tagValues(keys) {
 		if value == "" {
 			missing = append(missing, keys[i])
 		}

@@ -10,43 +10,42 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// task is a part of an application's work: what a subtopology does with one partition of the topics
-// that it reads.
+// task is the unit of assignment: one subtopology applied to one partition index of its source
+// topics.
 type task struct {
-	of    string // the subtopology's id
-	index int32
+	subtopology string // the subtopology's id
+	index       int32
 }
 
 func (t task) compare(u task) int {
-	return cmp.Or(cmp.Compare(t.of, u.of), cmp.Compare(t.index, u.index))
+	return cmp.Or(cmp.Compare(t.subtopology, u.subtopology), cmp.Compare(t.index, u.index))
 }
 
-// given is a task that a member has, and the epoch of the assignment that gave it to it; 0 where
-// that is not of interest.
-type given struct {
+// assignedTask is a task with the epoch in which it was assigned, or 0 if the epoch is not tracked.
+type assignedTask struct {
 	task
-	since int32
+	assignmentEpoch int32
 }
 
-// tasks is a set of them, in order. It is shared, and never changed.
-type tasks []given
+// taskSet is a sorted, immutable set of tasks.
+type taskSet []assignedTask
 
-func setOfTasks(all []given) tasks {
-	slices.SortFunc(all, func(a, b given) int { return a.compare(b.task) })
-	return slices.CompactFunc(all, func(a, b given) bool { return a.task == b.task })
+func newTaskSet(all []assignedTask) taskSet {
+	slices.SortFunc(all, func(a, b assignedTask) int { return a.compare(b.task) })
+	return slices.CompactFunc(all, func(a, b assignedTask) bool { return a.task == b.task })
 }
 
-// find returns a task as it is in the set.
-func (s tasks) find(t task) (given, bool) {
-	at, ok := slices.BinarySearchFunc(s, t, func(g given, t task) int { return g.compare(t) })
+// find returns the entry for t and whether it exists.
+func (s taskSet) find(t task) (assignedTask, bool) {
+	at, ok := slices.BinarySearchFunc(s, t, func(g assignedTask, t task) int { return g.compare(t) })
 	if !ok {
-		return given{}, false
+		return assignedTask{}, false
 	}
 	return s[at], true
 }
 
-// divide returns what is in another set, and what is not.
-func (s tasks) divide(other tasks) (in, out tasks) {
+// splitBy returns the intersection of s and other, and the remainder of s.
+func (s taskSet) splitBy(other taskSet) (in, out taskSet) {
 	for _, t := range s {
 		if _, ok := other.find(t.task); ok {
 			in = append(in, t)
@@ -57,35 +56,35 @@ func (s tasks) divide(other tasks) (in, out tasks) {
 	return in, out
 }
 
-// parts are the tasks of each subtopology.
-func (s tasks) parts() (all []tasks) {
+// groupBySubtopology splits s into one set per subtopology.
+func (s taskSet) groupBySubtopology() (all []taskSet) {
 	from := 0
 	for i := range s {
-		if i+1 == len(s) || s[i+1].of != s[i].of {
+		if i+1 == len(s) || s[i+1].subtopology != s[i].subtopology {
 			all, from = append(all, s[from:i+1]), i+1
 		}
 	}
 	return all
 }
 
-func (s tasks) indexes() (all []int32) {
+func (s taskSet) indexes() (all []int32) {
 	for _, t := range s {
 		all = append(all, t.index)
 	}
 	return all
 }
 
-// AppendTo appends the set as Kafka's records have it.
-func (s tasks) AppendTo(b []byte) []byte {
-	parts := s.parts()
+// AppendTo appends the Kafka record encoding of s to b.
+func (s taskSet) AppendTo(b []byte) []byte {
+	parts := s.groupBySubtopology()
 	b = kbin.AppendCompactArrayLen(b, len(parts))
 	for _, p := range parts {
-		b = member.AppendInt32s(kbin.AppendCompactString(b, p[0].of), p.indexes())
+		b = member.AppendInt32s(kbin.AppendCompactString(b, p[0].subtopology), p.indexes())
 		var epochs []byte
-		if p[0].since != 0 {
+		if p[0].assignmentEpoch != 0 {
 			epochs = kbin.AppendCompactArrayLen(nil, len(p))
 			for _, t := range p {
-				epochs = kbin.AppendInt32(epochs, t.since)
+				epochs = kbin.AppendInt32(epochs, t.assignmentEpoch)
 			}
 		}
 		b = member.AppendTags(b, epochs)
@@ -93,15 +92,15 @@ func (s tasks) AppendTo(b []byte) []byte {
 	return b
 }
 
-func readTasks(b *kbin.Reader) (s tasks) {
+func readTasks(b *kbin.Reader) (s taskSet) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		of, indexes := b.CompactString(), member.ReadInt32s(b)
+		subtopology, indexes := b.CompactString(), member.ReadInt32s(b)
 		var epochs []int32
 		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadInt32s(in) })
 		for i, index := range indexes {
-			t := given{task: task{of, index}}
+			t := assignedTask{task: task{subtopology, index}}
 			if i < len(epochs) {
-				t.since = epochs[i]
+				t.assignmentEpoch = epochs[i]
 			}
 			s = append(s, t)
 		}
@@ -109,157 +108,158 @@ func readTasks(b *kbin.Reader) (s tasks) {
 	return s
 }
 
-// wire is the set as responses have it.
-func (s tasks) wire() []kmsg.TaskIDs {
+// toTaskIDs converts s to its response representation.
+func (s taskSet) toTaskIDs() []kmsg.TaskIDs {
 	all := []kmsg.TaskIDs{}
-	for _, p := range s.parts() {
-		all = append(all, kmsg.TaskIDs{SubtopologyID: p[0].of, Partitions: p.indexes()})
+	for _, p := range s.groupBySubtopology() {
+		all = append(all, kmsg.TaskIDs{SubtopologyID: p[0].subtopology, Partitions: p.indexes()})
 	}
 	return all
 }
 
-// What a member does with its tasks: it does those that are active, and of standby and warm-up ones
-// it keeps a copy of the state, in case, or until it can take over.
+// Task roles. An active task processes records. A standby task replicates state for failover. A
+// warm-up task replicates state before a migration.
 const (
 	active = iota
 	standby
 	warmup
-	roles
+	numRoles
 )
 
-// work are a member's tasks, by what it does with them.
-type work [roles]tasks
+// tasksByRole holds a member's tasks, indexed by role.
+type tasksByRole [numRoles]taskSet
 
-func (w work) AppendTo(b []byte) []byte {
+func (w tasksByRole) AppendTo(b []byte) []byte {
 	for _, s := range w {
 		b = s.AppendTo(b)
 	}
 	return b
 }
 
-func readWork(b *kbin.Reader) (w work) {
+func readTasksByRole(b *kbin.Reader) (w tasksByRole) {
 	for role := range w {
 		w[role] = readTasks(b)
 	}
 	return w
 }
 
-// workOf is what a member says it has; nil if it does not say.
-func workOf(r *kmsg.StreamsGroupHeartbeatRequest) *work {
+// reportedTasks returns the owned tasks in r, or nil if any role is omitted.
+func reportedTasks(r *kmsg.StreamsGroupHeartbeatRequest) *tasksByRole {
 	if r.ActiveTasks == nil || r.StandbyTasks == nil || r.WarmupTasks == nil {
 		return nil
 	}
-	var w work
-	for role, said := range [roles][]kmsg.TaskIDs{r.ActiveTasks, r.StandbyTasks, r.WarmupTasks} {
-		var all []given
-		for _, t := range said {
+	var w tasksByRole
+	for role, reported := range [numRoles][]kmsg.TaskIDs{r.ActiveTasks, r.StandbyTasks, r.WarmupTasks} {
+		var all []assignedTask
+		for _, t := range reported {
 			for _, index := range t.Partitions {
-				all = append(all, given{task: task{t.SubtopologyID, index}})
+				all = append(all, assignedTask{task: task{t.SubtopologyID, index}})
 			}
 		}
-		w[role] = setOfTasks(all)
+		w[role] = newTaskSet(all)
 	}
 	return &w
 }
 
-// free reports whether a member says what it has, and none of that is in some work.
-func (w *work) free(of work) bool {
+// isDisjointFrom reports whether w is non-nil and shares no task with other in the same role.
+func (w *tasksByRole) isDisjointFrom(other tasksByRole) bool {
 	if w == nil {
 		return false
 	}
-	for role := range of {
-		if both, _ := of[role].divide(w[role]); len(both) > 0 {
+	for role := range other {
+		if both, _ := other[role].splitBy(w[role]); len(both) > 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// within reports whether a member says what it has, and all of that is in some work.
-func (w *work) within(of work) bool {
+// isSubsetOf reports whether w is non-nil and contained in other for each role.
+func (w *tasksByRole) isSubsetOf(other tasksByRole) bool {
 	if w == nil {
 		return false
 	}
-	for role := range of {
-		if _, more := w[role].divide(of[role]); len(more) > 0 {
+	for role := range other {
+		if _, extra := w[role].splitBy(other[role]); len(extra) > 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// divide returns what is in other work, and what is not.
-func (w work) divide(other work) (in, out work) {
+// splitBy returns, for each role, the intersection of w and other and the remainder of w.
+func (w tasksByRole) splitBy(other tasksByRole) (in, out tasksByRole) {
 	for role := range w {
-		in[role], out[role] = w[role].divide(other[role])
+		in[role], out[role] = w[role].splitBy(other[role])
 	}
 	return in, out
 }
 
-// turning divides copies of tasks that are in other work too, in another role, from what is not.
-func (w work) turning(other work) (turns, rest work) {
+// splitRoleChanges separates the standby and warm-up tasks that appear in other, in any role, from
+// the rest of w.
+func (w tasksByRole) splitRoleChanges(other tasksByRole) (roleChanges, rest tasksByRole) {
 	rest[active] = w[active]
-	for role := standby; role < roles; role++ {
+	for role := standby; role < numRoles; role++ {
 		for _, t := range w[role] {
-			if other.role(t.task) != roles {
-				turns[role] = append(turns[role], t)
+			if other.roleOf(t.task) != numRoles {
+				roleChanges[role] = append(roleChanges[role], t)
 			} else {
 				rest[role] = append(rest[role], t)
 			}
 		}
 	}
-	return turns, rest
+	return roleChanges, rest
 }
 
-// role is what is done with a task; roles if it is not there.
-func (w work) role(t task) int {
+// roleOf returns the role of t, or numRoles if w does not contain it.
+func (w tasksByRole) roleOf(t task) int {
 	for role, s := range w {
 		if _, in := s.find(t); in {
 			return role
 		}
 	}
-	return roles
+	return numRoles
 }
 
-// copies are the tasks of which a member has the state without doing them.
-func (w work) copies() work {
+// withoutActive returns only the standby and warm-up tasks.
+func (w tasksByRole) withoutActive() tasksByRole {
 	w[active] = nil
 	return w
 }
 
-// changed has more tasks, and less; nil is for none.
-func (w work) changed(more, less *work) work {
+// withChanges returns a copy of w with tasks added and removed. Either argument may be nil.
+func (w tasksByRole) withChanges(added, removed *tasksByRole) tasksByRole {
 	for role := range w {
-		if less != nil {
-			_, w[role] = w[role].divide(setOfTasks(less[role]))
+		if removed != nil {
+			_, w[role] = w[role].splitBy(newTaskSet(removed[role]))
 		}
-		if more != nil {
-			w[role] = setOfTasks(slices.Concat(w[role], more[role]))
+		if added != nil {
+			w[role] = newTaskSet(slices.Concat(w[role], added[role]))
 		}
 	}
 	return w
 }
 
-func (w work) len() (n int) {
+func (w tasksByRole) len() (n int) {
 	for _, s := range w {
 		n += len(s)
 	}
 	return n
 }
 
-// equal reports whether the tasks are the same, whenever they were given.
-func (w work) equal(o work) bool {
+// equal reports whether w and o have the same tasks, ignoring assignment epochs.
+func (w tasksByRole) equal(o tasksByRole) bool {
 	for role := range w {
-		if !slices.EqualFunc(w[role], o[role], func(a, b given) bool { return a.task == b.task }) {
+		if !slices.EqualFunc(w[role], o[role], func(a, b assignedTask) bool { return a.task == b.task }) {
 			return false
 		}
 	}
 	return true
 }
 
-// taskBytes is about what a task takes, as a target, as what a member has, and as what it is to
-// have next.
+// taskBytes is the estimated memory usage of a task across the target, current and interim
+// assignments.
 const taskBytes = 6 * 32
 
-// size is about what it takes in memory.
-func (w work) size() int64 { return 32 * int64(w.len()) }
+// size returns the estimated memory usage in bytes.
+func (w tasksByRole) size() int64 { return 32 * int64(w.len()) }

@@ -7,98 +7,100 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// warming is how members come to their targets without a task that stands still: who is to have one
-// gets its state first, as a warm-up task, and who did it goes on until then. Records tell of
-// targets and of what members have; what lies between is decided anew by the next coordinator.
-type warming struct {
-	// interim is what members are to have next, of those for whom that is not their target yet. It
-	// holds for an epoch: whatever members say, nobody takes a step that others do not know of.
-	interim map[string]work
-	known   bool // it was decided, by this coordinator
-	stale   bool // something has changed since
-	// inherits is set until it was seen whether members have what they were told by another
-	// coordinator, who may have known more of them.
-	inherits bool
-	// unheardUntil is until when members may not have told of their states after another coordinator
-	// took over, 0 if they have or do not.
-	unheardUntil int64
-	by           Warmups
+// warmupState tracks task migrations that avoid pausing processing. The target owner first restores
+// the state as a warm-up task while the previous owner continues. Only target and current
+// assignments are persisted, so a new coordinator recomputes this state.
+type warmupState struct {
+	// interim holds temporary targets by member ID. It is fixed for an epoch so that all members
+	// reconcile against the same plan.
+	interim         map[string]tasksByRole
+	interimComputed bool // this coordinator has computed interim
+	interimStale    bool // its inputs have changed since
+	// checkAfterFailover is set until the current assignments have been compared with the
+	// recomputed targets. The previous coordinator may have had more offset reports.
+	checkAfterFailover bool
+	// offsetReportDeadline ends the grace period for task offset reports after failover. It is 0
+	// afterward.
+	offsetReportDeadline int64
+	warmupConfig         WarmupConfig
 }
 
-// Warmups are a group's settings for warm-up tasks.
-type Warmups struct {
-	Most int   // of the group, at a time; without any, tasks move at once
-	Lag  int64 // how many offsets may be missing of a state that is as good as there
+// WarmupConfig holds a group's warm-up task settings.
+type WarmupConfig struct {
+	MaxTasks      int   // concurrent warm-ups per group; 0 moves tasks immediately
+	AcceptableLag int64 // maximum offset lag at which a task counts as caught up
 }
 
-// aim is what a member is to have next.
-func (g *group) aim(id string) work {
+// effectiveTarget returns the member's interim target if set, or its final target.
+func (g *group) effectiveTarget(id string) tasksByRole {
 	if w, ok := g.interim[id]; ok {
 		return w
 	}
 	return g.targets[id]
 }
 
-// detour has members go for something else than their targets until they may have those.
-func (g *group) detour(interim map[string]work) {
+// setInterimTargets replaces the interim targets and updates the memory usage.
+func (g *group) setInterimTargets(interim map[string]tasksByRole) {
 	for _, w := range g.interim {
 		g.AdjustMemory(-w.size())
 	}
 	for _, w := range interim {
 		g.AdjustMemory(w.size())
 	}
-	g.interim, g.known, g.stale = interim, true, true
+	g.interim, g.interimComputed, g.interimStale = interim, true, true
 }
 
-// onward begins another epoch with the same targets if members can come nearer to them, once they
-// have done what they were told before.
-func (g *group) onward(now int64, ctx Surroundings) {
-	w := &g.warming
-	if w.unheardUntil != 0 && now >= w.unheardUntil {
-		w.unheardUntil, w.stale = 0, true
+// advanceWarmups recomputes the interim targets once all members have reached the target epoch, and
+// starts a new epoch if they changed. Final targets are unaffected.
+func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
+	w := &g.warmupState
+	if w.offsetReportDeadline != 0 && now >= w.offsetReportDeadline {
+		w.offsetReportDeadline, w.interimStale = 0, true
 	}
-	if !w.known && g.canAssignTasks() {
-		w.by, w.inherits = ctx.Warmups, true
-		g.detour(g.detours(ctx.Warmups))
+	if !w.interimComputed && g.canAssignTasks() {
+		w.warmupConfig, w.checkAfterFailover = ctx.Warmups, true
+		g.setInterimTargets(g.computeInterimTargets(ctx.Warmups))
 	}
-	if w.by != ctx.Warmups {
-		w.by, w.stale = ctx.Warmups, true
+	if w.warmupConfig != ctx.Warmups {
+		w.warmupConfig, w.interimStale = ctx.Warmups, true
 	}
-	waits := w.stale && (w.inherits || len(w.interim) > 0)
-	if !waits || g.epoch != g.targeted.Epoch || !g.rests() || !g.Writable() {
+	needsUpdate := w.interimStale && (w.checkAfterFailover || len(w.interim) > 0)
+	if !needsUpdate || g.epoch != g.targetEpoch.Epoch || !g.allMembersAtTargetEpoch() || !g.Writable() {
 		return
 	}
-	strays := w.inherits && g.strays()
-	w.stale, w.inherits = false, false
-	if interim := g.detours(ctx.Warmups); strays || !maps.EqualFunc(interim, w.interim, work.equal) {
-		g.turnTo(now, interim)
+	diverged := w.checkAfterFailover && g.hasDivergentMember()
+	w.interimStale, w.checkAfterFailover = false, false
+	if interim := g.computeInterimTargets(ctx.Warmups); diverged || !maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
+		g.bumpEpochWithInterim(now, interim)
 	}
 }
 
-// turnTo begins an epoch in which members go for something else.
-func (g *group) turnTo(now int64, interim map[string]work) {
+// bumpEpochWithInterim starts a new epoch with the given interim targets.
+func (g *group) bumpEpochWithInterim(now int64, interim map[string]tasksByRole) {
 	after := g.groupEpoch
 	after.epoch++
 	epoch := []coordination.Record{g.Key(epochType, "").Record(&after)}
 	if g.WriteTargetAssignments(epoch, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})) == nil {
-		g.detour(interim)
+		g.setInterimTargets(interim)
 	}
 }
 
-// rests reports whether everybody has done what it was told, as far as others let it.
-func (g *group) rests() bool {
+// allMembersAtTargetEpoch reports whether every present member has reached the target epoch and has
+// no pending revocation.
+func (g *group) allMembersAtTargetEpoch() bool {
 	for _, m := range g.members {
-		if m.epoch != member.StaticLeaveEpoch && (m.epoch != g.targeted.Epoch || m.stage == member.Unrevoked) {
+		if m.epoch != member.StaticLeaveEpoch && (m.epoch != g.targetEpoch.Epoch || m.memberState == member.Unrevoked) {
 			return false
 		}
 	}
 	return true
 }
 
-// strays reports whether somebody who waits for nothing has something else than it is to have.
-func (g *group) strays() bool {
+// hasDivergentMember reports whether a stable member's assignment differs from its effective
+// target.
+func (g *group) hasDivergentMember() bool {
 	for _, m := range g.members {
-		if m.epoch == g.targeted.Epoch && m.stage == member.Stable && !m.assigned.equal(g.aim(m.id)) {
+		if m.epoch == g.targetEpoch.Epoch && m.memberState == member.Stable && !m.assigned.equal(g.effectiveTarget(m.id)) {
 			return true
 		}
 	}
