@@ -43,7 +43,7 @@ func newNode(w Env, c Config) (*Node, error) {
 		env:       w,
 		replicas:  &replicamgr.Replicas{},
 		producers: replica.NewProducerLimiter(maxProducers(c.Memory)),
-		quotas:    quota.NewKeeper(),
+		quotas:    quota.NewManager(),
 		ready:     make(chan struct{}),
 	}
 	n.config.Fatal = n.nodeCtx.ReportFatal

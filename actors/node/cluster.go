@@ -124,7 +124,7 @@ func (n *Node) Audit() *audit.Log { return n.config.Audit }
 func (n *Node) Security() *authn.Security { return n.security }
 
 // Quotas implements handler.ClientServices.
-func (n *Node) Quotas() *quota.Keeper { return n.quotas }
+func (n *Node) Quotas() *quota.Manager { return n.quotas }
 
 // ClientMetrics implements handler.ClientServices.
 func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.clientMetrics }
@@ -132,7 +132,7 @@ func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.clientMetrics }
 // admitConnection reports whether the connection quota allows a new connection from the address.
 func (n *Node) admitConnection(from netip.Addr) bool {
 	q := n.nodeCtx.Image().Quotas
-	return q == nil || n.quotas.Admit(q, n.nodeCtx.Now(), from)
+	return q == nil || n.quotas.AllowConnection(q, n.nodeCtx.Now(), from)
 }
 
 // TopicSetting implements handler.BrokerConfig.

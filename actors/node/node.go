@@ -50,7 +50,7 @@ type Node struct {
 	server        Server
 	guard         *authz.RulesCache // nil if authorization is disabled
 	security      *authn.Security   // client authentication
-	quotas        *quota.Keeper
+	quotas        *quota.Manager
 	clientMetrics *clientmetrics.Keeper // KIP-714 client telemetry
 
 	leaders    *leadership.Manager

@@ -47,7 +47,7 @@ func ownerOf(c authz.Client) producerOwner {
 	if c.Principal != authz.Anonymous {
 		return producerOwner{principal: c.Principal}
 	}
-	return producerOwner{c.Principal, preauth.Network(c.Host)}
+	return producerOwner{c.Principal, preauth.SourcePrefix(c.Host)}
 }
 
 // NewProducerLimiter returns a limiter for capacity producers.

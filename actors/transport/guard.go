@@ -84,11 +84,11 @@ func (s *filteredStream) RecvMsg(m any) error {
 	dropped := 0
 	var allowed []*remote.MessageEnvelope
 	for _, e := range batch.Envelopes {
-		if isFrame(batch, e) && (!authenticated || identity.Is(identity.Cluster, senderOf(e.MessageData))) {
+		if isFrame(batch, e) && (!authenticated || identity.Matches(identity.Cluster, senderOf(e.MessageData))) {
 			s.guard.in.receiveFrame(e.MessageData)
 			continue
 		}
-		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok && (!authenticated || identity.Is(identity.Cluster, sender)) {
+		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok && (!authenticated || identity.Matches(identity.Cluster, sender)) {
 			allowed = append(allowed, e)
 			continue
 		}

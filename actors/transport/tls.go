@@ -68,8 +68,8 @@ type peerCredentials struct {
 	open            map[*authenticatedConn]struct{}
 	checkedIdentity *certs.Identity // last used to validate the open connections
 
-	unauthenticated *preauth.Lobby[net.Conn] // limits connections awaiting authentication
-	handshakes      *preauth.Turns           // schedules handshake CPU time
+	unauthenticated *preauth.Limiter[net.Conn] // limits connections awaiting authentication
+	handshakes      *preauth.FairSemaphore     // schedules handshake CPU time
 
 	rejected   atomic.Uint64 // total rejected connections
 	lastLogged atomic.Int64  // last rejection log, in Unix nanoseconds
@@ -99,7 +99,7 @@ type peerAuthInfo struct {
 func newPeerCredentials(o Options, nodesAt func(string) []metadata.NodeID) *peerCredentials {
 	return &peerCredentials{
 		self: o.Self, security: o.Security, log: o.Logger, nodesAt: nodesAt, open: make(map[*authenticatedConn]struct{}),
-		unauthenticated: preauth.New[net.Conn](maxUnauthenticatedConns), handshakes: preauth.NewTurns(preauth.HalfTheProcessors()),
+		unauthenticated: preauth.NewLimiter[net.Conn](maxUnauthenticatedConns), handshakes: preauth.NewFairSemaphore(preauth.HalfCPUs()),
 	}
 }
 
@@ -112,7 +112,7 @@ func ValidateIdentity(own *certs.Identity, self metadata.NodeID) error {
 	if err != nil {
 		return fmt.Errorf("invalid peer TLS certificate: %w", err)
 	}
-	if !m.Is(m.Cluster, self) {
+	if !m.Matches(m.Cluster, self) {
 		return fmt.Errorf("peer TLS certificate was issued for node %d, but this is node %d", m.Node, self)
 	}
 	if err := verifyChain(own.Leaf(), own.Certificate.Certificate[1:], own.Authorities); err != nil {
@@ -200,7 +200,7 @@ func (s *peerCredentials) ClientHandshake(ctx context.Context, address string, r
 	if err != nil {
 		return nil, nil, err
 	}
-	is := func(n metadata.NodeID) bool { return m.Is(m.Cluster, n) }
+	is := func(n metadata.NodeID) bool { return m.Matches(m.Cluster, n) }
 	if expected := s.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
 		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d", expected[0], m.Node)
 		s.recordRejection("outgoing peer TLS handshake failed", address, err)
@@ -212,15 +212,15 @@ func (s *peerCredentials) ClientHandshake(ctx context.Context, address string, r
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (s *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	from, scheduled := raw.RemoteAddr().String(), s.handshakes.Handshake(raw)
+	from, scheduled := raw.RemoteAddr().String(), s.handshakes.WrapHandshake(raw)
 	defer scheduled.End()
 	// gRPC's deadline does not interrupt the scheduler wait
 	defer time.AfterFunc(handshakeTimeout, scheduled.End).Stop()
 	raw = scheduled
-	if out, full := s.unauthenticated.Enter(raw, preauth.AddressOf(raw)); full {
+	if out, full := s.unauthenticated.Add(raw, preauth.AddressOf(raw)); full {
 		_ = out.Close() // evicted by the limiter
 	}
-	defer s.unauthenticated.Leave(raw)
+	defer s.unauthenticated.Remove(raw)
 	if s.security.Stage != TLSRequired {
 		peeked, plain, err := detectPlaintext(raw)
 		if err != nil {

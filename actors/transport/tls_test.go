@@ -281,8 +281,8 @@ func TestHandshakeLimitSparesEstablishedPeers(t *testing.T) {
 	connectPeers(a, b)
 	waitFor(t, 30*time.Second, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
 	scheduler := a.creds[control].handshakes
-	for range preauth.HalfTheProcessors() {
-		scheduler.Take(netip.Addr{}, nil)
+	for range preauth.HalfCPUs() {
+		scheduler.Acquire(netip.Addr{}, nil)
 	}
 	late, handshakeErr := tls.Client(dialTCP(t, a.address.Control), clientTLSConfig(*issueCertificate(t, ca, "here", 3))), make(chan error, 1)
 	go func() { handshakeErr <- late.Handshake() }()

@@ -56,7 +56,7 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 	source, err := certs.Open("peer.tls", certs.Stores{
 		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
 	})
-	source.Accept(func(now, next *certs.Identity) error { return transport.ValidateReplacement(now, next, self) })
+	source.SetValidator(func(now, next *certs.Identity) error { return transport.ValidateReplacement(now, next, self) })
 	return source, err
 }
 

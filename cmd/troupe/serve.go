@@ -52,7 +52,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		settings.Node.Security = transport.Security{Identity: identity, Stage: peerTLSStages[c.PeerTLS.Stage]}
 		watchCtx, stop := context.WithCancel(ctx)
 		defer stop()
-		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Looker{identity}, nil)
+		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
 	}
 	b, err := broker.Start(ctx, settings)
 	if err != nil {

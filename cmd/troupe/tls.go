@@ -84,7 +84,7 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 		}
 		m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
 		name := "node-" + args[0]
-		return d.issueCertificate(c, a, name, certs.Request{Name: name, Hosts: hosts, URI: m.URI().String(), Life: daysToDuration(days)},
+		return d.issueCertificate(c, a, name, certs.Request{Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days)},
 			fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile)))
 	}}
 	c.Flags().StringSliceVar(&hosts, "host", []string{"localhost", "127.0.0.1"}, "host name or IP address that clients use to reach the node; may be repeated")
@@ -116,7 +116,7 @@ func tlsUserCommand(getDir func() caDir) *cobra.Command {
 		if filepath.Base(args[0]) != args[0] || args[0] == "." || args[0] == ".." {
 			return fmt.Errorf("user name %q is not a valid file name", args[0])
 		}
-		return d.issueCertificate(c, a, "user-"+args[0], certs.Request{Name: args[0], Life: daysToDuration(days)}, "The certificate's principal is User:CN="+args[0]+"\n")
+		return d.issueCertificate(c, a, "user-"+args[0], certs.Request{Name: args[0], Validity: daysToDuration(days)}, "The certificate's principal is User:CN="+args[0]+"\n")
 	}}
 	c.Flags().IntVar(&days, "days", 365, "certificate validity in days")
 	return c

@@ -123,7 +123,7 @@ func TestPeerIdentityRejectsInvalidReload(t *testing.T) {
 	first := source.Get()
 	expectRejected := func(want string) {
 		t.Helper()
-		if _, err := source.Look(); err == nil || !strings.Contains(err.Error(), want) || source.Get() != first {
+		if _, err := source.Reload(); err == nil || !strings.Contains(err.Error(), want) || source.Get() != first {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestPeerIdentityRejectsInvalidReload(t *testing.T) {
 	expectRejected("unknown authority")
 	mustTLS(t, dir, "node", "1")
 	install(dir, "node-1", caCertFile)
-	if changed, err := source.Look(); !changed || err != nil {
+	if changed, err := source.Reload(); !changed || err != nil {
 		t.Errorf("valid certificate was not loaded: changed=%t, %v", changed, err)
 	}
 }

@@ -208,7 +208,7 @@ func TestSecretsAreNotLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := c.Log(1)
-	if !strings.Contains(log, "could not log in") {
+	if !strings.Contains(log, "failed to authenticate") {
 		t.Errorf("a refusal is not logged:\n%s", log)
 	}
 	if strings.Contains(log, "planted-secret") {

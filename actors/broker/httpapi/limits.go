@@ -32,8 +32,8 @@ const (
 // that Kafka clients need.
 type limitedListener struct {
 	net.Listener
-	limiter    *preauth.Lobby[*limitedConn]
-	handshakes *preauth.Turns // schedules TLS handshakes; nil without TLS
+	limiter    *preauth.Limiter[*limitedConn]
+	handshakes *preauth.FairSemaphore // schedules TLS handshakes; nil without TLS
 }
 
 // limitedConn is a connection of a limitedListener. Each write must complete within writeTimeout.
@@ -49,10 +49,10 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	if l.handshakes != nil {
-		raw = l.handshakes.Handshake(raw)
+		raw = l.handshakes.WrapHandshake(raw)
 	}
 	c := &limitedConn{Conn: raw, listener: l}
-	if evicted, full := l.limiter.Enter(c, preauth.AddressOf(raw)); full {
+	if evicted, full := l.limiter.Add(c, preauth.AddressOf(raw)); full {
 		_ = evicted.Close() // the connection is being discarded
 	}
 	return c, nil
@@ -98,7 +98,7 @@ func (c *limitedConn) Write(b []byte) (int, error) {
 
 // Close implements net.Conn.
 func (c *limitedConn) Close() error {
-	c.listener.limiter.Leave(c)
+	c.listener.limiter.Remove(c)
 	return c.Conn.Close()
 }
 

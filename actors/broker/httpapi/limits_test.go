@@ -116,8 +116,8 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 		}
 	}
 	roundTrip()
-	for range preauth.HalfTheProcessors() {
-		s.listener.handshakes.Take(netip.Addr{}, nil)
+	for range preauth.HalfCPUs() {
+		s.listener.handshakes.Acquire(netip.Addr{}, nil)
 	}
 	dialed := make(chan error, 1)
 	go func() { _, err := dial(); dialed <- err }()
@@ -127,7 +127,7 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 	if len(dialed) > 0 {
 		t.Fatalf("handshake completed without a free slot: %v", <-dialed)
 	}
-	s.listener.handshakes.Give()
+	s.listener.handshakes.Release()
 	if err := <-dialed; err != nil {
 		t.Error(err)
 	}
@@ -138,7 +138,7 @@ func TestStalledLogDoesNotBlockHandshakes(t *testing.T) {
 	read, log := io.Pipe()
 	defer read.Close()
 	s, dial := startTLSServer(t, slog.NewTextHandler(log, nil))
-	for range preauth.HalfTheProcessors() + 1 {
+	for range preauth.HalfCPUs() + 1 {
 		c, err := net.Dial("tcp", s.Address().String())
 		if err != nil {
 			t.Fatal(err)

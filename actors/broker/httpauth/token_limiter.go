@@ -38,7 +38,7 @@ func sourceKeyOf(r *http.Request) sourceKey {
 	if isLoopbackRequest(r) {
 		return sourceKey{proxied: IsForwarded(r)}
 	}
-	return sourceKey{network: preauth.Network(remoteAddr(r))}
+	return sourceKey{network: preauth.SourcePrefix(remoteAddr(r))}
 }
 
 // allowAttempt reports whether r's source is within its limit, and counts the attempt if its token

@@ -36,14 +36,14 @@ func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
 	runtime, tracker := c.Cluster.Runtime(), c.Cluster.Quotas()
 	start := runtime.Now()
 	if r, ok := c.Body.(*kmsg.ProduceRequest); ok {
-		if wait := tracker.Charge(q, start, u.client, quota.Produced, float64(produceRecordBytes(r))); wait > 0 {
+		if wait := tracker.Charge(q, start, u.client, quota.ProduceBytes, float64(produceRecordBytes(r))); wait > 0 {
 			u.throttledUntil = start.Add(wait)
 			c.pending.Throttle(0, wait)
 		}
 	}
 	handle(c)
 	now := runtime.Now()
-	tracker.Charge(q, now, u.client, quota.Worked, 100*now.Sub(start).Seconds())
+	tracker.Charge(q, now, u.client, quota.RequestTime, 100*now.Sub(start).Seconds())
 }
 
 // noQuotas is the empty quota set, used if the last quota is removed while a request is in flight.
@@ -76,14 +76,14 @@ func shareFetchRecordBytes(r *kmsg.ShareFetchResponse) (n int) {
 // time in r and pauses reading from the connection for that time (KIP-219).
 func (c *Call) applyThrottle(r kmsg.Response) {
 	tracker, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
-	wait := max(u.throttledUntil.Sub(now), tracker.Charge(c.currentQuotas(), now, u.client, quota.Worked, 0))
+	wait := max(u.throttledUntil.Sub(now), tracker.Charge(c.currentQuotas(), now, u.client, quota.RequestTime, 0))
 	switch r := r.(type) {
 	case *protocol.FetchResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(r.RecordBytes())))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(r.RecordBytes())))
 	case *kmsg.ShareFetchResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Fetched, float64(shareFetchRecordBytes(r))))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(shareFetchRecordBytes(r))))
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.Mutated, 0))
+		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, 0))
 	}
 	wait = wait.Round(time.Millisecond)
 	if wait == 0 {
@@ -99,7 +99,7 @@ func (c *Call) applyThrottle(r kmsg.Response) {
 // must contain no records.
 func (c *Call) isOverFetchQuota() bool {
 	u := c.usage
-	return u != nil && c.Cluster.Quotas().Overdrawn(c.currentQuotas(), c.Cluster.Runtime().Now(), u.client, quota.Fetched)
+	return u != nil && c.Cluster.Quotas().ExceedsMaxThrottle(c.currentQuotas(), c.Cluster.Runtime().Now(), u.client, quota.FetchBytes)
 }
 
 // maxFetchBytes returns the maximum record bytes in a response: the requested size, capped by
@@ -107,7 +107,7 @@ func (c *Call) isOverFetchQuota() bool {
 func (c *Call) maxFetchBytes(want int32) int {
 	limit := min(int(want), c.Cluster.Image().Broker().FetchMaxBytes)
 	if u := c.usage; u != nil {
-		return quota.AtOnce(c.currentQuotas(), u.client, quota.Fetched, limit)
+		return quota.LimitToBurst(c.currentQuotas(), u.client, quota.FetchBytes, limit)
 	}
 	return limit
 }
@@ -122,10 +122,10 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 	}
 	tracker, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
 	if c.Body.GetVersion() < minStrictVersion {
-		tracker.Charge(c.currentQuotas(), now, u.client, quota.Mutated, float64(partitions))
+		tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions))
 		return nil
 	}
-	if wait := tracker.Take(c.currentQuotas(), now, u.client, quota.Mutated, float64(partitions)); wait > 0 {
+	if wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions)); wait > 0 {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.", wait.Round(time.Millisecond))
 	}
 	return nil
@@ -157,7 +157,7 @@ func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
 	for i, part := range p.deferred {
 		sizes[i] = len(part.records.Batches)
 	}
-	runAtDelays(p.call.Cluster, quota.Spread(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()), timeout, sizes), func(i int) {
+	runAtDelays(p.call.Cluster, quota.SpreadDelays(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()), timeout, sizes), func(i int) {
 		p.deferred[i].replica.Append(p.deferred[i].records)
 	})
 }

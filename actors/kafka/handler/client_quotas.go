@@ -32,7 +32,7 @@ func describeClientQuotas(c *Call) {
 	}
 	for _, f := range request.Components {
 		if f.EntityType == quota.IPType && f.Match != nil {
-			*f.Match, _ = quota.Address(*f.Match)
+			*f.Match, _ = quota.NormalizeIP(*f.Match)
 		}
 	}
 	r.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
@@ -149,7 +149,7 @@ func parseQuotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChang
 	for _, p := range e.Entity {
 		parts = append(parts, quota.Part{Type: p.Type, Name: p.Name})
 	}
-	entity, err := quota.Entity(parts)
+	entity, err := quota.ParseEntity(parts)
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
 	isSet := func(o kmsg.AlterClientQuotasRequestEntryOp) bool { return !o.Remove }
 	// Oversized entities accepted by older versions must remain removable.

@@ -68,15 +68,15 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 // quotaCluster is a fake cluster that tracks quota usage.
 type quotaCluster struct {
 	guarding
-	tracker *quota.Keeper
+	tracker *quota.Manager
 }
 
-func (q quotaCluster) Quotas() *quota.Keeper { return q.tracker }
+func (q quotaCluster) Quotas() *quota.Manager { return q.tracker }
 
 // Requests over the mutation quota are rejected if their version supports KIP-599, and are
 // otherwise throttled.
 func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -104,7 +104,7 @@ func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
 
 // Unauthenticated clients share one principal, so a quota would let one client block all logins.
 func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "request_percentage", 1)}
 	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
@@ -128,7 +128,7 @@ func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
 // A fetch can wait indefinitely. If it used the quotas from its arrival time, each retry would
 // erase the debt accrued under a newer, lower quota.
 func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewKeeper()}
+	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
 	alter := func(rate float64, remove bool) {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
 		r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "consumer_byte_rate", rate)}
@@ -140,11 +140,11 @@ func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
 	waiting.From.Principal.Name = "u"
 	waiting.handleWithQuotas(c.Image().Quotas, func(*Call) {})
 	alter(100, false)
-	c.tracker.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched, 1e6)
+	c.tracker.Charge(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.FetchBytes, 1e6)
 	if overQuota, limit := waiting.isOverFetchQuota(), waiting.maxFetchBytes(1<<20); !overQuota || limit != 1000 {
 		t.Errorf("got over quota %v and limit %d bytes, want true and 1000", overQuota, limit)
 	}
-	if !c.tracker.Overdrawn(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.Fetched) {
+	if !c.tracker.ExceedsMaxThrottle(c.Image().Quotas, c.Runtime().Now(), waiting.usage.client, quota.FetchBytes) {
 		t.Error("the waiting fetch erased the quota debt")
 	}
 	alter(0, true)

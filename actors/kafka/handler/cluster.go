@@ -54,7 +54,7 @@ type ClientServices interface {
 	// Audit returns the log of authorization decisions, or nil if audit logging is disabled.
 	Audit() *audit.Log
 	// Quotas returns the tracker of client quota usage on this node.
-	Quotas() *quota.Keeper
+	Quotas() *quota.Manager
 	// ClientMetrics returns the receiver for client telemetry (KIP-714).
 	ClientMetrics() *clientmetrics.Keeper
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Part is one part of an entity as clients name it: its type (user, client-id, ip) and its name,
-// nil for every other.
+// Part is a component of a quota entity in the Kafka protocol. Type is user, client-id or ip, and a
+// nil Name denotes the default entity.
 type Part struct {
 	Type string
 	Name *string
 }
 
-// Types of the parts of entities.
+// Entity component types.
 const (
 	UserType     = "user"
 	ClientIDType = "client-id"
 	IPType       = "ip"
 )
 
-// Parts returns an entity as clients are told of it.
+// Parts converts an entity to its protocol components.
 func Parts(e metadata.QuotaEntity) (all []Part) {
 	for _, p := range []struct{ kind, name string }{{ClientIDType, e.ClientID}, {IPType, e.IP}, {UserType, e.User}} {
 		switch p.name {
@@ -38,23 +38,23 @@ func Parts(e metadata.QuotaEntity) (all []Part) {
 	return all
 }
 
-// Entity reads what clients name, in Kafka's words where it is wrong.
-func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
+// ParseEntity converts protocol components to an entity, using Kafka's error messages.
+func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 	for _, p := range parts {
 		name := metadata.DefaultEntity
 		if p.Name != nil {
 			name = *p.Name
 		}
-		at := map[string]*string{UserType: &e.User, ClientIDType: &e.ClientID, IPType: &e.IP}[p.Type]
+		field := map[string]*string{UserType: &e.User, ClientIDType: &e.ClientID, IPType: &e.IP}[p.Type]
 		switch {
-		case at == nil:
+		case field == nil:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
-		case *at != "":
+		case *field != "":
 			return e, protocol.Errorf(kerr.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s", p.Type)
 		case name == "" || p.Name != nil && name == metadata.DefaultEntity:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Empty %s not supported", p.Type)
 		}
-		*at = name
+		*field = name
 	}
 	switch {
 	case e == metadata.QuotaEntity{}:
@@ -63,16 +63,16 @@ func Entity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	case e.IP != "" && e.IP != metadata.DefaultEntity:
 		var valid bool
-		if e.IP, valid = Address(e.IP); !valid {
+		if e.IP, valid = NormalizeIP(e.IP); !valid {
 			return e, protocol.Errorf(kerr.InvalidRequest, "%s is not a valid IP.", e.IP)
 		}
 	}
 	return e, nil
 }
 
-// Address returns the one of its spellings that an IP address has in entities, as limitOf looks for
-// it. What is no address stays as it is.
-func Address(ip string) (_ string, valid bool) {
+// NormalizeIP returns the canonical form of ip that connectionLimit looks up. Invalid input is
+// returned unchanged.
+func NormalizeIP(ip string) (_ string, valid bool) {
 	a, err := netip.ParseAddr(ip)
 	if err != nil {
 		return ip, false
@@ -80,17 +80,17 @@ func Address(ip string) (_ string, valid bool) {
 	return a.Unmap().WithZone("").String(), true
 }
 
-// CheckLimit tells why an entity cannot have a quota, in Kafka's words; nil if it can.
+// CheckLimit validates a quota name and value for an entity, using Kafka's error messages.
 func CheckLimit(e metadata.QuotaEntity, name string, value float64) *protocol.Error {
-	for k := range kinds {
-		if names[k] != name || (k == Connected) != (e.IP != "") {
+	for k := range numKinds {
+		if kindNames[k] != name || (k == Connections) != (e.IP != "") {
 			continue
 		}
-		most, integral := whole[k]
+		maxValue, integral := maxIntegerLimits[k]
 		switch {
 		case !(value > 0) || math.IsInf(value, 1):
 			return protocol.Errorf(kerr.InvalidRequest, "Quota %s must be greater than 0", name)
-		case integral && value > most:
+		case integral && value > maxValue:
 			return protocol.Errorf(kerr.InvalidRequest, "Proposed value for %s is too large.", name)
 		case integral && math.Mod(value, 1) > 1e-6:
 			return protocol.Errorf(kerr.InvalidRequest, "%s cannot be a fractional value.", name)

@@ -1,10 +1,10 @@
-// Package quota holds clients to what they may use of a node: bytes, processor time, changes of the
-// metadata, connections (KIP-13, KIP-124, KIP-599, KIP-612). What they may is in the image of the
-// metadata, by entity and Kafka's names; a Keeper knows what they have used.
+// Package quota implements per-node client quotas for bandwidth, request time, controller mutations
+// and connection rate (KIP-13, KIP-124, KIP-599, KIP-612). The limits are stored in the metadata
+// image, and a Manager tracks usage.
 //
-// A client that has used more than it may is served, told for how long to be silent, and then kept
-// waiting for as long (KIP-219); one that is overdrawn reads nothing. Who does that is actors/kafka/handler
-// and actors/kafka/server.
+// A client over quota receives its response with a throttle time, and its connection is then muted
+// for that time (KIP-219). A client that exceeds the maximum throttle time cannot fetch records.
+// actors/kafka/handler and actors/kafka/server enforce these rules.
 package quota
 
 import (
@@ -16,51 +16,50 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Kind is what a quota is about.
+// Kind identifies the resource that a quota limits.
 type Kind int
 
-// The kinds of quotas.
+// Quota kinds.
 const (
-	Produced  Kind = iota // bytes of records written, in a second
-	Fetched               // bytes of records read, in a second
-	Worked                // percent of one core's time spent on requests
-	Mutated               // partitions created or deleted, in a second
-	Connected             // connections opened, in a second
-	kinds
+	ProduceBytes        Kind = iota // record bytes written per second
+	FetchBytes                      // record bytes read per second
+	RequestTime                     // percent of one core's time spent on requests
+	ControllerMutations             // partitions created or deleted per second
+	Connections                     // connections opened per second
+	numKinds
 )
 
-var names = [kinds]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+var kindNames = [numKinds]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
 
 // String returns Kafka's name of the quota.
-func (k Kind) String() string { return names[k] }
+func (k Kind) String() string { return kindNames[k] }
 
-// Client is who uses a node: the name of its principal, and the client id of its request, empty if
-// it gave none.
+// Client identifies the subject of a quota by principal name and client ID, which may be empty.
 type Client struct {
 	User, ClientID string
-	From           netip.Addr // of one who has said no name; else the zero Addr
+	From           netip.Addr // set only for anonymous clients
 }
 
-// crowd is whose use a client's counts as where there are too many entities: anybody can take
-// other client ids, or addresses of its own network, so only its own others are to pay for that.
-func (c Client) crowd() metadata.QuotaEntity {
+// overflowEntity returns the entity that c is metered under when there are too many meters. It
+// groups by user and source network, so that cycling client IDs or addresses affects only that
+// group.
+func (c Client) overflowEntity() metadata.QuotaEntity {
 	e := metadata.QuotaEntity{User: protocol.SanitizeLabel(c.User), ClientID: metadata.DefaultEntity}
 	if c.From.IsValid() {
-		e.IP = preauth.Network(c.From).String()
+		e.IP = preauth.SourcePrefix(c.From).String()
 	}
 	return e
 }
 
-// limit returns what a client may use, and the entity it shares that with; false if there is no
-// limit. The most specific quota counts: a user's before a client id's, a name's before that of
-// every other.
+// limit returns the client's rate limit and the entity whose meter it uses, or false if unlimited.
+// The most specific quota applies: user before client ID, and exact name before default.
 func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata.QuotaEntity, ok bool) {
 	for _, user := range [...]string{c.User, metadata.DefaultEntity, ""} {
 		for _, id := range [...]string{c.ClientID, metadata.DefaultEntity, ""} {
 			if user == "" && id == "" || id != "" && c.ClientID == "" {
 				continue
 			}
-			if rate, ok = q.ByEntity[metadata.QuotaEntity{User: user, ClientID: id}].Limits[names[k]]; !ok {
+			if rate, ok = q.ByEntity[metadata.QuotaEntity{User: user, ClientID: id}].Limits[kindNames[k]]; !ok {
 				continue
 			}
 			if user != "" {
@@ -75,16 +74,16 @@ func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata
 	return 0, shared, false
 }
 
-// limitOf is limit for connections from an address.
-func limitOf(q *metadata.Quotas, from netip.Addr) (rate float64, shared metadata.QuotaEntity, ok bool) {
+// connectionLimit is like Client.limit for an address's connection rate.
+func connectionLimit(q *metadata.Quotas, from netip.Addr) (rate float64, shared metadata.QuotaEntity, ok bool) {
 	shared.IP = from.Unmap().WithZone("").String()
 	for _, ip := range [...]string{shared.IP, metadata.DefaultEntity} {
-		if rate, ok = q.ByEntity[metadata.QuotaEntity{IP: ip}].Limits[names[Connected]]; ok {
+		if rate, ok = q.ByEntity[metadata.QuotaEntity{IP: ip}].Limits[kindNames[Connections]]; ok {
 			return rate, shared, true
 		}
 	}
 	return 0, shared, false
 }
 
-// whole are the kinds whose limits are whole numbers, and the largest of them.
-var whole = map[Kind]float64{Produced: math.MaxInt64, Fetched: math.MaxInt64, Connected: math.MaxInt32}
+// maxIntegerLimits holds the maximum value of each kind that requires an integer limit.
+var maxIntegerLimits = map[Kind]float64{ProduceBytes: math.MaxInt64, FetchBytes: math.MaxInt64, Connections: math.MaxInt32}

@@ -20,7 +20,7 @@ func TestPartsAreSpreadByTheirSize(t *testing.T) {
 		{-s, 30 * s, []time.Duration{0, 0, 0}},
 		{s, 0, []time.Duration{0, 0, 0}},
 	} {
-		if got := Spread(c.silent, c.patience, []int{100, 200, 100}); !slices.Equal(got, c.want) {
+		if got := SpreadDelays(c.silent, c.patience, []int{100, 200, 100}); !slices.Equal(got, c.want) {
 			t.Errorf("silent for %v, patient for %v: %v, want %v", c.silent, c.patience, got, c.want)
 		}
 	}
@@ -36,7 +36,7 @@ func TestNoPartComesBeforeItsShare(t *testing.T) {
 			sizes[i] = r.IntN(1 << 20)
 			total += sizes[i]
 		}
-		after := Spread(silent, patience, sizes)
+		after := SpreadDelays(silent, patience, sizes)
 		if len(after) != len(sizes) || !slices.IsSorted(after) || len(after) > 0 && (after[0] != 0 || after[len(after)-1] > min(silent/2, patience/4, time.Second)) {
 			t.Fatalf("silent for %v, patient for %v, %v: %v", silent, patience, sizes, after)
 		}

@@ -69,7 +69,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		session = l.NewSession(host, closed)
 		if l.TLS != nil {
 			metered = &handshakeConn{Conn: raw}
-			scheduled = s.handshakes.Handshake(metered)
+			scheduled = s.handshakes.WrapHandshake(metered)
 			nc = tls.Server(scheduled, l.TLS)
 		}
 	}

@@ -35,7 +35,7 @@ func (c *conn) beginAuthentication() error {
 	if session == nil {
 		return nil
 	}
-	if evicted, full := c.server.preauthConns.Enter(c, c.state.From.Host); full {
+	if evicted, full := c.server.preauthConns.Add(c, c.state.From.Host); full {
 		evicted.close()
 		c.server.metrics.rejected.Add(1)
 		c.server.log.warn("evicted unauthenticated client: too many unauthenticated connections", "client", evicted.nc.RemoteAddr(), "listener", evicted.listener, "limit", c.server.options.MaxUnauthenticated)
@@ -73,7 +73,7 @@ func (c *conn) beginAuthentication() error {
 // limiter.
 func (c *conn) leavePreauthIfAuthenticated() {
 	if c.state.Session.IsAuthenticated() {
-		c.server.preauthConns.Leave(c)
+		c.server.preauthConns.Remove(c)
 	}
 }
 

@@ -86,8 +86,8 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 	in := dial(t, address)
 	in.Conn = tls.Client(in.Conn, clientTLS)
 	in.roundTripApiVersions()
-	for range preauth.HalfTheProcessors() {
-		s.handshakes.Take(netip.Addr{}, nil)
+	for range preauth.HalfCPUs() {
+		s.handshakes.Acquire(netip.Addr{}, nil)
 	}
 	late, handshakeDone := tls.Client(dial(t, address), clientTLS), make(chan error, 1)
 	go func() { handshakeDone <- late.Handshake() }()
@@ -97,7 +97,7 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 	if len(handshakeDone) > 0 {
 		t.Fatalf("handshake finished without a slot: %v", <-handshakeDone)
 	}
-	s.handshakes.Give()
+	s.handshakes.Release()
 	if err := <-handshakeDone; err != nil {
 		t.Error(err)
 	}

@@ -147,8 +147,8 @@ type Server struct {
 	budget           *requestBudget
 	// preauthBudget limits the request memory of unauthenticated connections.
 	preauthBudget  *requestBudget
-	preauthConns   *preauth.Lobby[*conn]
-	handshakes     *preauth.Turns // limits concurrent TLS handshake work
+	preauthConns   *preauth.Limiter[*conn]
+	handshakes     *preauth.FairSemaphore // limits concurrent TLS handshake work
 	responseBudget *responseBudget
 	backlogBudget  backlogBudget
 	metrics        serverMetrics
@@ -177,9 +177,9 @@ func Listen(o Options) (*Server, error) {
 		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
 		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), responseBudget: &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
 		budget:       &requestBudget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, diskBacklogged: o.DiskBacklogged, counters: o.Counters},
-		preauthConns: preauth.New[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
+		preauthConns: preauth.NewLimiter[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
 	}
-	s.handshakes = preauth.NewTurns(preauth.HalfTheProcessors())
+	s.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
 	s.preauthBudget = &requestBudget{limit: preauthBudgetBytes, reserve: preauthBudgetBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, counters: o.Counters}
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
@@ -287,7 +287,7 @@ func (s *Server) checkCapacity(c *conn, evicted bool) string {
 
 func (s *Server) removeConn(c *conn) {
 	if c.state.Session != nil {
-		s.preauthConns.Leave(c)
+		s.preauthConns.Remove(c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -94,7 +94,7 @@ func (l *Log) Record(d Decision) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || !l.allowEvent(preauth.Network(d.Client.Host), now.Unix()) {
+	if l.closed || !l.allowEvent(preauth.SourcePrefix(d.Client.Host), now.Unix()) {
 		l.dropped++
 		return
 	}

@@ -60,7 +60,7 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 	if err != nil {
 		return err
 	}
-	l.TLS, err = certs.Server(source, certs.ServerOptions{
+	l.TLS, err = certs.ServerConfig(source, certs.ServerOptions{
 		ClientAuth: in.text("ssl.client.auth"), Protocols: in.list("ssl.enabled.protocols"), Ciphers: in.list("ssl.cipher.suites"),
 	})
 	if err != nil {

@@ -57,7 +57,7 @@ func (a *loginLimiter) origins(from netip.Addr, user string) [2]origin {
 	if a.buckets == nil {
 		a.buckets, a.seed = make(map[origin]*bucket), maphash.MakeSeed()
 	}
-	n := preauth.Network(from)
+	n := preauth.SourcePrefix(from)
 	return [2]origin{{n, 0}, {n, uint16(maphash.String(a.seed, user)%usersPerAddress) + 1}}
 }
 

@@ -148,16 +148,16 @@ func TestLoginLimiterIgnoresAttemptsWithoutUser(t *testing.T) {
 }
 
 // passwordSlotCount is captured at initialization because -cpu changes GOMAXPROCS later.
-var passwordSlotCount = preauth.HalfTheProcessors()
+var passwordSlotCount = preauth.HalfCPUs()
 
 // acquireAllSlots holds every password check slot until free is called.
 func acquireAllSlots() (free func()) {
 	for range passwordSlotCount {
-		passwordCheckSlots.Take(netip.Addr{}, nil)
+		passwordCheckSlots.Acquire(netip.Addr{}, nil)
 	}
 	return func() {
 		for range passwordSlotCount {
-			passwordCheckSlots.Give()
+			passwordCheckSlots.Release()
 		}
 	}
 }

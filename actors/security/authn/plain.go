@@ -70,7 +70,7 @@ func (p passwords) matches(user, password string) bool {
 // passwordCheckSlots limits concurrent password checks, each of which costs milliseconds of CPU.
 // The login limiter is checked and charged while holding a slot. Otherwise thousands of concurrent
 // attempts could all pass it.
-var passwordCheckSlots = preauth.NewTurns(preauth.HalfTheProcessors())
+var passwordCheckSlots = preauth.NewFairSemaphore(preauth.HalfCPUs())
 
 // errClientDisconnected is returned if the connection closes while waiting for a password check
 // slot.

@@ -58,7 +58,7 @@ type Security struct {
 	listeners        map[string]*Listener
 	web              *Web
 	sources          []*certs.Source
-	watched          []filewatch.Looker
+	watched          []filewatch.Reloader
 	keySets          []*keySet // JWKS caches of remote issuers
 	loginLimiter     loginLimiter
 	localDecoys      *sasl.Decoys // derived from a per-process secret
@@ -140,7 +140,7 @@ func (s *Security) Stats() (r Stats) {
 		return r
 	}
 	for _, c := range s.sources {
-		r.addExpiry(c.What(), c.Get())
+		r.addExpiry(c.Name(), c.Get())
 	}
 	if peer := s.options.PeerIdentity; peer != nil {
 		r.addExpiry("peer.tls", peer.Get())

@@ -153,10 +153,10 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		return Response{Err: protocol.Errorf(kerr.IllegalSaslState, "SaslHandshake must precede SaslAuthenticate")}, nil
 	}
 	if s.mechanism == sasl.NamePlain {
-		if !passwordCheckSlots.Take(s.from, s.closed) {
+		if !passwordCheckSlots.Acquire(s.from, s.closed) {
 			return Response{}, s.reject(s.mechanism, errClientDisconnected)
 		}
-		defer passwordCheckSlots.Give()
+		defer passwordCheckSlots.Release()
 	}
 	return s.step(token)
 }

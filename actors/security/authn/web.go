@@ -44,10 +44,10 @@ func (s *Security) configureWeb(encrypted bool) error {
 // AuthenticatePassword verifies the password of a SCRAM or PLAIN user and returns the principal. It
 // waits for a password check slot until ctx is canceled.
 func (w *Web) AuthenticatePassword(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error) {
-	if !passwordCheckSlots.Take(from, ctx.Done()) {
+	if !passwordCheckSlots.Acquire(from, ctx.Done()) {
 		return authz.Anonymous, errClientDisconnected
 	}
-	defer passwordCheckSlots.Give()
+	defer passwordCheckSlots.Release()
 	now, attempts := w.listener.security.options.Now(), &w.listener.security.loginLimiter
 	if !attempts.allowAttempt(from, user, now) {
 		w.recordOutcome("BASIC", "refused")

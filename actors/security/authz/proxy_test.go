@@ -31,14 +31,14 @@ func TestGainsAccessVia(t *testing.T) {
 	} {
 		var acls []metadata.ACL
 		for one := range strings.SplitSeq(c.acls, ",") {
-			acls = append(acls, acl(t, one))
+			acls = append(acls, parseACL(t, one))
 		}
-		rules := NewRules(Settings{}).WithACLs(given(t, acls...))
+		rules := NewRules(Settings{}).WithACLs(buildACLs(t, acls...))
 		known, anywhere := rules.GainsAccessVia(alice, node), rules.GainsAccessVia(Client{Principal: alice.Principal}, node)
 		if known != c.known || anywhere != c.anywhere {
 			t.Errorf("%s: unexpected results: %t for a known address, %t for an unknown address", c.acls, known, anywhere)
 		}
-		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).WithACLs(given(t, acls...))
+		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).WithACLs(buildACLs(t, acls...))
 		if super.GainsAccessVia(alice, node) {
 			t.Errorf("%s: got true for a super user, want false", c.acls)
 		}

@@ -17,8 +17,8 @@ var (
 	foo   = Resource{Topic, "foo"}
 )
 
-// acl reads "allow User:alice Read literal foo [host]", of topics.
-func acl(t testing.TB, s string) metadata.ACL {
+// parseACL parses a topic ACL of the form "allow User:alice Read literal foo [host]".
+func parseACL(t testing.TB, s string) metadata.ACL {
 	t.Helper()
 	words := strings.Fields(s)
 	a := metadata.ACL{Kind: int8(Topic), Permission: Allow, Principal: words[1], Pattern: Literal, Name: words[4], Host: Wildcard}
@@ -34,7 +34,7 @@ func acl(t testing.TB, s string) metadata.ACL {
 		}
 	}
 	if a.Operation == 0 {
-		t.Fatalf("%s: no operation", s)
+		t.Fatalf("%s: unknown operation", s)
 	}
 	if len(words) > 5 {
 		a.Host = words[5]
@@ -42,8 +42,8 @@ func acl(t testing.TB, s string) metadata.ACL {
 	return a
 }
 
-// given returns ACLs as an image has them.
-func given(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
+// buildACLs applies acls to a metadata state machine and returns the image's ACL set.
+func buildACLs(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
 	t.Helper()
 	m := metadata.NewMachine()
 	index := uint64(0)
@@ -63,13 +63,13 @@ func given(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
 	return m.Image().ACLs
 }
 
-// The answers are those of Kafka 4.4's StandardAuthorizer, which was asked.
+// The expected results were recorded from Kafka 4.4's StandardAuthorizer.
 func TestTruthTable(t *testing.T) {
 	for _, c := range []struct {
-		acls   string // with semicolons between them
-		asked  Operation
-		open   bool // allow.everyone.if.no.acl.found
-		allows bool
+		acls          string // semicolon-separated
+		operation     Operation
+		allowEveryone bool // allow.everyone.if.no.acl.found
+		allows        bool
 	}{
 		{"", Read, false, false},
 		{"", Read, true, true},
@@ -107,13 +107,13 @@ func TestTruthTable(t *testing.T) {
 		var acls []metadata.ACL
 		for one := range strings.SplitSeq(c.acls, ";") {
 			if one != "" {
-				acls = append(acls, acl(t, one))
+				acls = append(acls, parseACL(t, one))
 			}
 		}
-		r := NewRules(Settings{AllowEveryone: c.open}).WithACLs(given(t, acls...))
+		r := NewRules(Settings{AllowEveryone: c.allowEveryone}).WithACLs(buildACLs(t, acls...))
 		for _, host := range []string{"10.0.0.1", "::ffff:10.0.0.1"} {
-			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.asked, foo); got != c.allows {
-				t.Errorf("%q (open: %v): %v foo from %s is %v, want %v", c.acls, c.open, c.asked, host, got, c.allows)
+			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.operation, foo); got != c.allows {
+				t.Errorf("%q (allowEveryone=%v): %v foo from %s = %v, want %v", c.acls, c.allowEveryone, c.operation, host, got, c.allows)
 			}
 		}
 	}
@@ -124,25 +124,26 @@ func TestSuperUsers(t *testing.T) {
 	if err != nil || !slices.Equal(super, []Principal{{"User", "CN=a,O=b"}, alice.Principal}) {
 		t.Fatal(super, err)
 	}
-	r := NewRules(Settings{SuperUsers: super}).WithACLs(given(t, acl(t, "deny User:alice All literal *")))
+	r := NewRules(Settings{SuperUsers: super}).WithACLs(buildACLs(t, parseACL(t, "deny User:alice All literal *")))
 	if !r.Allows(alice, Read, foo) || !r.AllowsAny(alice, Read, Topic) || r.Allows(Client{Principal: Principal{"User", "bob"}}, Read, foo) {
-		t.Error("super users may do everything, and nobody else")
+		t.Error("want full access for super users only")
 	}
 	if _, err := ParseSuperUsers("alice"); err == nil {
-		t.Error("a principal without a type was read")
+		t.Error("principal without a type was accepted")
 	}
 }
 
-// KIP-679: who may write to any topic may write idempotently.
-func TestEverybodyIsNoSuperUser(t *testing.T) {
-	r := NewRules(Settings{SuperUsers: []Principal{wildcardPrincipal}}).WithACLs(given(t, acl(t, "allow User:alice Read literal foo")))
+// User:* in super.users grants no access.
+func TestWildcardSuperUserIgnored(t *testing.T) {
+	r := NewRules(Settings{SuperUsers: []Principal{wildcardPrincipal}}).WithACLs(buildACLs(t, parseACL(t, "allow User:alice Read literal foo")))
 	for name, want := range map[string]bool{"alice": true, "bob": false} {
 		if got := r.Allows(Client{Principal: Principal{Type: "User", Name: name}}, Read, Resource{Topic, "foo"}); got != want {
-			t.Errorf("%s may read: %v", name, got)
+			t.Errorf("%s: unexpected Allows result %v", name, got)
 		}
 	}
 }
 
+// KIP-679: write access to any topic permits idempotent writes.
 func TestAllowsAny(t *testing.T) {
 	for acls, want := range map[string]bool{
 		"allow User:alice Write literal foo":                                      true,
@@ -158,16 +159,16 @@ func TestAllowsAny(t *testing.T) {
 	} {
 		var all []metadata.ACL
 		for one := range strings.SplitSeq(acls, ";") {
-			all = append(all, acl(t, one))
+			all = append(all, parseACL(t, one))
 		}
-		if got := NewRules(Settings{}).WithACLs(given(t, all...)).AllowsAny(alice, Write, Topic); got != want {
-			t.Errorf("%s: %v, want %v", acls, got, want)
+		if got := NewRules(Settings{}).WithACLs(buildACLs(t, all...)).AllowsAny(alice, Write, Topic); got != want {
+			t.Errorf("%s: got %v, want %v", acls, got, want)
 		}
 	}
 }
 
-// slowly decides as Kafka's rules read: every ACL is looked at.
-func slowly(acls []metadata.ACL, open bool, c Client, o Operation, r Resource) bool {
+// referenceAllows implements Kafka's rules directly with a linear scan.
+func referenceAllows(acls []metadata.ACL, allowEveryone bool, c Client, o Operation, r Resource) bool {
 	allowed, denied, named := false, false, false
 	for _, a := range acls {
 		if Kind(a.Kind) != r.Kind || !(a.Pattern == Literal && (a.Name == r.Name || a.Name == "*") || a.Pattern == Prefixed && strings.HasPrefix(r.Name, a.Name)) {
@@ -177,16 +178,16 @@ func slowly(acls []metadata.ACL, open bool, c Client, o Operation, r Resource) b
 		if a.Principal != c.Principal.String() && a.Principal != "User:*" || a.Host != "*" && a.Host != c.Host.String() {
 			continue
 		}
-		does := Operation(a.Operation)
-		same := does == o || does == All
-		implies := o == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, does) || o == DescribeConfigs && does == AlterConfigs
+		op := Operation(a.Operation)
+		same := op == o || op == All
+		implies := o == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, op) || o == DescribeConfigs && op == AlterConfigs
 		allowed = allowed || a.Permission == Allow && (same || implies)
 		denied = denied || a.Permission == Deny && same
 	}
-	return !denied && (allowed || open && !named)
+	return !denied && (allowed || allowEveryone && !named)
 }
 
-// Rules that were taken over from change to change decide as a slow reading of the ACLs does.
+// Incrementally updated Rules agree with the reference implementation.
 func TestRandomRules(t *testing.T) {
 	names := rapid.StringMatching(`[ab]{1,4}`)
 	hosts := rapid.SampledFrom([]string{"10.0.0.1", "10.0.0.2"})
@@ -200,25 +201,25 @@ func TestRandomRules(t *testing.T) {
 		}
 	}), 0, 12)
 	rapid.Check(t, func(rt *rapid.T) {
-		open := rapid.Bool().Draw(rt, "open")
-		r := NewRules(Settings{AllowEveryone: open})
+		allowEveryone := rapid.Bool().Draw(rt, "open")
+		r := NewRules(Settings{AllowEveryone: allowEveryone})
 		for range 3 {
-			acls := given(t, some.Draw(rt, "acls")...)
+			acls := buildACLs(t, some.Draw(rt, "acls")...)
 			r = r.WithACLs(acls)
 			for range 20 {
 				c := Client{Principal{"User", users.Draw(rt, "who")}, netip.MustParseAddr(hosts.Draw(rt, "from"))}
 				o, to := operations.Draw(rt, "asked"), Resource{rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to")}
-				if got, want := r.Allows(c, o, to), slowly(acls.All(), open, c, o, to); got != want {
-					rt.Fatalf("%v %v %v: %v, want %v by %+v", c, o, to, got, want, acls.All())
+				if got, want := r.Allows(c, o, to), referenceAllows(acls.All(), allowEveryone, c, o, to); got != want {
+					rt.Fatalf("Allows(%v, %v, %v) = %v, want %v with ACLs %+v", c, o, to, got, want, acls.All())
 				}
 			}
 		}
 	})
 }
 
-// many returns n ACLs: a user's own topics, teams' prefixes, and everybody's.
-func many(t testing.TB, n int) *metadata.ACLs {
-	all := []metadata.ACL{acl(t, "allow User:* Describe literal *"), acl(t, "allow User:alice Write prefix team-7"), acl(t, "deny User:alice Delete prefix team")}
+// generateACLs returns n ACLs with literal, prefixed and wildcard patterns.
+func generateACLs(t testing.TB, n int) *metadata.ACLs {
+	all := []metadata.ACL{parseACL(t, "allow User:* Describe literal *"), parseACL(t, "allow User:alice Write prefix team-7"), parseACL(t, "deny User:alice Delete prefix team")}
 	for i := range n - len(all) {
 		principal, pattern := "User:alice", "literal"
 		if i%2 == 0 {
@@ -227,21 +228,21 @@ func many(t testing.TB, n int) *metadata.ACLs {
 		if i%4 == 1 && i%10 != 1 {
 			pattern = "prefix"
 		}
-		all = append(all, acl(t, fmt.Sprintf("allow %s Write %s team-%d-orders", principal, pattern, i)))
+		all = append(all, parseACL(t, fmt.Sprintf("allow %s Write %s team-%d-orders", principal, pattern, i)))
 	}
-	return given(t, all...)
+	return buildACLs(t, all...)
 }
 
-// BenchmarkAllows is a decision among 10,000 ACLs, half of which are the client's own.
+// BenchmarkAllows measures a decision with 10,000 ACLs, half of which belong to the client.
 func BenchmarkAllows(b *testing.B) {
-	r := NewRules(Settings{}).WithACLs(many(b, 10_000))
+	r := NewRules(Settings{}).WithACLs(generateACLs(b, 10_000))
 	for what, name := range map[string]string{"by name": "team-7771-orders", "by prefix": "team-7777-orders-eu"} {
 		for _, o := range []Operation{Write, Delete} {
 			b.Run(fmt.Sprint(what, " ", o), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					if r.Allows(alice, o, Resource{Topic, name}) != (o == Write) {
-						b.Fatal("decided otherwise")
+						b.Fatal("unexpected decision")
 					}
 				}
 			})
@@ -249,9 +250,9 @@ func BenchmarkAllows(b *testing.B) {
 	}
 }
 
-// BenchmarkChange is what one ACL more among 10,000 costs until the next decision.
+// BenchmarkChange measures a change to one principal among 10,000 ACLs and the next decision.
 func BenchmarkChange(b *testing.B) {
-	acls := [2]*metadata.ACLs{many(b, 10_000), nil}
+	acls := [2]*metadata.ACLs{generateACLs(b, 10_000), nil}
 	other := *acls[0]
 	other.ByPrincipal = make(map[string][]metadata.ACL)
 	for p, list := range acls[0].ByPrincipal {
@@ -266,24 +267,25 @@ func BenchmarkChange(b *testing.B) {
 	}
 }
 
-func TestDecisionsMakeNoGarbage(t *testing.T) {
-	g, acls := NewRulesCache(Settings{AllowEveryone: true}), many(t, 1000)
+func TestAllowsDoesNotAllocate(t *testing.T) {
+	g, acls := NewRulesCache(Settings{AllowEveryone: true}), generateACLs(t, 1000)
 	from := Client{alice.Principal, netip.MustParseAddr("::ffff:10.0.0.1")}
 	if n := testing.AllocsPerRun(100, func() {
 		g.RulesFor(acls).Allows(from, Write, Resource{Topic, "team-77-orders"})
 		g.RulesFor(acls).Allows(from, Write, foo)
 	}); n != 0 {
-		t.Errorf("%g allocations", n)
+		t.Errorf("got %g allocations, want 0", n)
 	}
 }
 
-// Networks are taken as Kafka reads them: one of IPv4 in the form of IPv6 would never match.
-func TestHostsOfACLs(t *testing.T) {
+// CIDR ranges are validated as in Kafka. An IPv4-mapped range is rejected because it could never
+// match.
+func TestCheckACLHosts(t *testing.T) {
 	for host, want := range map[string]bool{
 		"*": true, "10.0.0.1": true, "client.example": true, "10.0.0.0/8": true, "::/0": true,
 		"": false, "10.0.0.0/33": false, "10.0.0/8": false, "/": false, "::ffff:10.0.0.0/104": false,
 	} {
-		a := acl(t, "allow User:alice Read literal foo")
+		a := parseACL(t, "allow User:alice Read literal foo")
 		a.Host = host
 		if err := CheckACL(a); (err == nil) != want {
 			t.Errorf("%q: %v", host, err)
@@ -291,28 +293,28 @@ func TestHostsOfACLs(t *testing.T) {
 	}
 }
 
-// Whoever remembers what came of somebody's rights goes by their edition: it is another one when
-// ACLs of that principal change, or of everybody, and not with those of others.
-func TestEditions(t *testing.T) {
-	mine, others, all := []metadata.ACL{acl(t, "allow User:alice Read literal foo")}, []metadata.ACL{acl(t, "allow User:bob Read literal foo")},
-		[]metadata.ACL{acl(t, "deny User:* Read literal foo")}
-	for _, open := range []bool{false, true} {
-		r := NewRules(Settings{AllowEveryone: open}).WithACLs(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
+// A principal's version, which invalidates cached decisions, depends only on its own and the
+// wildcard ACLs, unless AllowEveryone is set.
+func TestRulesVersion(t *testing.T) {
+	mine, others, all := []metadata.ACL{parseACL(t, "allow User:alice Read literal foo")}, []metadata.ACL{parseACL(t, "allow User:bob Read literal foo")},
+		[]metadata.ACL{parseACL(t, "deny User:* Read literal foo")}
+	for _, allowEveryone := range []bool{false, true} {
+		r := NewRules(Settings{AllowEveryone: allowEveryone}).WithACLs(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
 		for _, step := range []struct {
 			what string
 			of   map[string][]metadata.ACL
 			same bool
 		}{
-			{"bob's come", map[string][]metadata.ACL{"User:alice": mine, "User:bob": others}, true},
-			{"everybody's come", map[string][]metadata.ACL{"User:alice": mine, "User:*": all}, false},
-			{"alice's go", map[string][]metadata.ACL{"User:*": all}, false},
-			{"everybody's go", nil, false},
+			{"add ACLs for bob", map[string][]metadata.ACL{"User:alice": mine, "User:bob": others}, true},
+			{"add wildcard ACLs", map[string][]metadata.ACL{"User:alice": mine, "User:*": all}, false},
+			{"remove ACLs for alice", map[string][]metadata.ACL{"User:*": all}, false},
+			{"remove wildcard ACLs", nil, false},
 		} {
 			before := r.Version(alice.Principal)
 			r = r.WithACLs(&metadata.ACLs{ByPrincipal: step.of})
 			after := r.Version(alice.Principal)
-			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !open) {
-				t.Errorf("%s, open: %v: %v after %v", step.what, open, after, before)
+			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !allowEveryone) {
+				t.Errorf("%s, allowEveryone=%v: unexpected version %v after %v", step.what, allowEveryone, after, before)
 			}
 		}
 	}

@@ -15,32 +15,32 @@ import (
 	"time"
 )
 
-// Authority is a small CA, for clusters that have none.
+// Authority is a minimal certificate authority for clusters without a PKI.
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// How long certificates last that an Authority makes.
+// Validity periods of generated certificates.
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
-	issuedLife    = 825 * 24 * time.Hour // the longest that every client takes
+	caValidity          = 10 * 365 * 24 * time.Hour
+	defaultCertValidity = 825 * 24 * time.Hour // the maximum that all clients accept
 )
 
-// NewAuthority makes an authority. name is its common name.
+// NewAuthority generates a self-signed CA with the given common name.
 func NewAuthority(name string) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	template := template(name, authorityLife)
+	template := newTemplate(name, caValidity)
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
-	c, err := sign(template, template, key.Public().(*ecdsa.PublicKey), key)
+	c, err := signCertificate(template, template, key.Public().(*ecdsa.PublicKey), key)
 	return &Authority{c, key}, err
 }
 
-// ReadAuthority reads an authority from the PEM of its certificate and key.
+// ReadAuthority parses a CA from its PEM-encoded certificate and key.
 func ReadAuthority(text []byte) (*Authority, error) {
 	h, err := parsePEM(text, "")
 	if err != nil {
@@ -48,37 +48,38 @@ func ReadAuthority(text []byte) (*Authority, error) {
 	}
 	key, ok := h.key.(*ecdsa.PrivateKey)
 	if !ok || len(h.chain) != 1 || !h.chain[0].IsCA {
-		return nil, errors.New("this is no authority that troupe tls init made")
+		return nil, errors.New("expected one CA certificate and its ECDSA key, as created by troupe tls init")
 	}
-	return &Authority{h.chain[0], key}, fits(key, h.chain)
+	return &Authority{h.chain[0], key}, validateKeyAndChain(key, h.chain)
 }
 
-// PEM returns the certificate, and the key.
+// PEM returns the CA's PEM-encoded certificate and private key.
 func (a *Authority) PEM() (certificate, key []byte) {
 	return certificatePEM(a.Certificate), keyPEM(a.key)
 }
 
-// Request is what a certificate is to say. It is good for both sides of a connection.
+// Request describes a certificate to issue for both server and client authentication.
 type Request struct {
-	Name  string   // common name
-	Hosts []string // names and addresses at which it is found
-	URI   string   // who it is, empty: nothing more than the name; see Peer
-	Life  time.Duration
+	Name     string   // common name
+	Hosts    []string // DNS and IP subject alternative names
+	URI      string   // optional URI subject alternative name; see Member
+	Validity time.Duration
 }
 
-// Issue makes a key and a certificate for it.
+// Issue generates a key and a certificate, both PEM-encoded. The certificate expires no later than
+// the CA.
 func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	if r.Name == a.Certificate.Subject.CommonName {
-		return nil, nil, fmt.Errorf("a certificate cannot have the name of its authority, %q: OpenSSL would take it for self-signed", r.Name)
+		return nil, nil, fmt.Errorf("certificate name %q must differ from the CA name, or OpenSSL treats it as self-signed", r.Name)
 	}
-	made, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
-	if r.Life == 0 {
-		r.Life = issuedLife
+	if r.Validity == 0 {
+		r.Validity = defaultCertValidity
 	}
-	t := template(r.Name, r.Life)
+	t := newTemplate(r.Name, r.Validity)
 	if t.NotAfter.After(a.Certificate.NotAfter) {
 		t.NotAfter = a.Certificate.NotAfter
 	}
@@ -94,28 +95,28 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	if r.URI != "" {
 		u, err := url.Parse(r.URI)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%q is no URI: %w", r.URI, err)
+			return nil, nil, fmt.Errorf("invalid URI %q: %w", r.URI, err)
 		}
 		t.URIs = []*url.URL{u}
 	}
-	c, err := sign(t, a.Certificate, made.Public().(*ecdsa.PublicKey), a.key)
+	c, err := signCertificate(t, a.Certificate, privateKey.Public().(*ecdsa.PublicKey), a.key)
 	if err != nil {
 		return nil, nil, err
 	}
-	return certificatePEM(c), keyPEM(made), nil
+	return certificatePEM(c), keyPEM(privateKey), nil
 }
 
-// clockSkew is how far behind clocks may be that a new certificate is shown to.
+// clockSkew backdates new certificates so that peers with slow clocks accept them.
 const clockSkew = 10 * time.Minute
 
-func template(name string, life time.Duration) *x509.Certificate {
+func newTemplate(name string, validity time.Duration) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	now := time.Now()
-	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life)}
+	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(validity)}
 }
 
-func sign(template, parent *x509.Certificate, of *ecdsa.PublicKey, by *ecdsa.PrivateKey) (*x509.Certificate, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, of, by)
+func signCertificate(template, parent *x509.Certificate, publicKey *ecdsa.PublicKey, signer *ecdsa.PrivateKey) (*x509.Certificate, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, publicKey, signer)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func certificatePEM(c *x509.Certificate) []byte {
 func keyPEM(key *ecdsa.PrivateKey) []byte {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		panic(err) // a key that was just made, or read
+		panic(err) // unreachable for a generated or parsed key
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }

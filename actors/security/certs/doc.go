@@ -1,9 +1,10 @@
-// Package certs loads certificates, keys and authorities as Kafka's ssl settings name them, keeps
-// them in step with their files, and makes of them what TLS needs.
+// Package certs loads certificates, keys and CAs from Kafka's ssl.* settings, reloads them when
+// their files change and builds TLS configurations.
 //
-//   - An Identity is a key with its chain, and the authorities that others are held against.
-//   - Stores say where one comes from: files or text, PEM or PKCS12 (stores.go).
-//   - An Authority is a small CA for clusters that have none (authority.go).
+//   - Identity is a private key, its certificate chain and the trusted CAs.
+//   - Stores specifies an identity's source: files or inline text, in PEM or PKCS12 format
+//     (stores.go).
+//   - Authority is a minimal CA for clusters without a PKI (authority.go).
 //
-// Nothing here shows a key: no error, and no value, has text of one.
+// Errors never contain key material.
 package certs

@@ -11,16 +11,15 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
 )
 
-// Identity is a key with its certificates, and the authorities that vouch for others. Not to be
-// changed.
+// Identity is an immutable private key, certificate chain and set of trusted CAs.
 type Identity struct {
-	Certificate *tls.Certificate // nil: there is none
-	Authorities *x509.CertPool   // nil: there are none
-	// NotAfter is when the first certificate of the chain ends; zero without one.
+	Certificate *tls.Certificate // nil without a key store
+	Authorities *x509.CertPool   // nil without a trust store
+	// NotAfter is the earliest expiry in the chain, or zero without a certificate.
 	NotAfter time.Time
 }
 
-// Leaf returns the certificate of the identity itself, nil if it has none.
+// Leaf returns the leaf certificate, or nil.
 func (i *Identity) Leaf() *x509.Certificate {
 	if i.Certificate == nil {
 		return nil
@@ -28,33 +27,34 @@ func (i *Identity) Leaf() *x509.Certificate {
 	return i.Certificate.Leaf
 }
 
-// holds tells why the certificates do not hold at a time; nil if they do, or if there are none.
-func (i *Identity) holds(at time.Time) error {
+// checkValidAt returns an error if the chain has expired or the leaf is not yet valid at the given
+// time. An identity without a certificate is valid.
+func (i *Identity) checkValidAt(at time.Time) error {
 	switch leaf := i.Leaf(); {
 	case leaf == nil:
 		return nil
 	case at.After(i.NotAfter):
-		return fmt.Errorf("the certificate of %s, or another of its chain, has ended at %s", leaf.Subject, i.NotAfter)
+		return fmt.Errorf("certificate chain of %s expired at %s", leaf.Subject, i.NotAfter)
 	case at.Before(leaf.NotBefore):
-		return fmt.Errorf("the certificate of %s does not hold before %s", leaf.Subject, leaf.NotBefore)
+		return fmt.Errorf("certificate of %s is not valid before %s", leaf.Subject, leaf.NotBefore)
 	}
 	return nil
 }
 
-// succeeds tells why an identity does not take the place of another. Where neither holds the newer
-// one counts: it may have other authorities.
-func (i *Identity) succeeds(old *Identity, at time.Time) error {
-	if old.holds(at) != nil {
+// checkCanReplace returns an error if i is invalid and old is valid. If both are invalid, it
+// accepts i, which may have different CAs.
+func (i *Identity) checkCanReplace(old *Identity, at time.Time) error {
+	if old.checkValidAt(at) != nil {
 		return nil
 	}
-	return i.holds(at)
+	return i.checkValidAt(at)
 }
 
-// Source is an identity that follows its files.
+// Source is an Identity that is reloaded when its files change.
 type Source = filewatch.Value[Identity]
 
-// identityOf makes an identity of a key, its chain (the leaf first) and authorities.
-func identityOf(key crypto.PrivateKey, chain, authorities []*x509.Certificate) (*Identity, error) {
+// newIdentity builds an Identity from a key, its chain (leaf first) and trusted CAs.
+func newIdentity(key crypto.PrivateKey, chain, authorities []*x509.Certificate) (*Identity, error) {
 	i := &Identity{}
 	if len(authorities) > 0 {
 		i.Authorities = x509.NewCertPool()
@@ -65,7 +65,7 @@ func identityOf(key crypto.PrivateKey, chain, authorities []*x509.Certificate) (
 	if key == nil && len(chain) == 0 {
 		return i, nil
 	}
-	if err := fits(key, chain); err != nil {
+	if err := validateKeyAndChain(key, chain); err != nil {
 		return nil, err
 	}
 	i.Certificate = &tls.Certificate{PrivateKey: key, Leaf: chain[0]}
@@ -79,32 +79,34 @@ func identityOf(key crypto.PrivateKey, chain, authorities []*x509.Certificate) (
 	return i, nil
 }
 
-// publicKey is what every key of the standard library has.
-type publicKey interface {
+// keyWithPublic is implemented by the standard library's private keys.
+type keyWithPublic interface {
 	Public() crypto.PublicKey
 }
 
-// comparable is what every public key of the standard library is.
+// comparableKey is implemented by the standard library's public keys.
 type comparableKey interface {
 	Equal(crypto.PublicKey) bool
 }
 
-// fits looks whether a key and a chain belong together.
-func fits(key crypto.PrivateKey, chain []*x509.Certificate) error {
+// validateKeyAndChain verifies that key matches the leaf and that each certificate is signed by the
+// next.
+func validateKeyAndChain(key crypto.PrivateKey, chain []*x509.Certificate) error {
 	if key == nil {
-		return errors.New("there is a certificate and no private key")
+		return errors.New("found a certificate but no private key")
 	}
 	if len(chain) == 0 {
-		return errors.New("there is a private key and no certificate")
+		return errors.New("found a private key but no certificate")
 	}
-	private, _ := key.(publicKey)
+	private, _ := key.(keyWithPublic)
 	public, _ := chain[0].PublicKey.(comparableKey)
 	if private == nil || public == nil || !public.Equal(private.Public()) {
-		return fmt.Errorf("the private key is not that of the first certificate (%s)", chain[0].Subject)
+		return fmt.Errorf("private key does not match the first certificate (%s)", chain[0].Subject)
 	}
 	for at, c := range chain[1:] {
 		if err := chain[at].CheckSignatureFrom(c); err != nil {
-			return fmt.Errorf("certificate %d of the chain (%s) did not sign the one before it (%s): the order is leaf, intermediates, root",
+			return fmt.Errorf("certificate %d of the chain (%s) did not sign the preceding certificate (%s): the "+
+				"order must be leaf, intermediates, root",
 				at+2, c.Subject, chain[at].Subject)
 		}
 	}

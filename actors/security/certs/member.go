@@ -11,23 +11,22 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Member is the node that a certificate is of. It stands in the certificate as a name of the kind
-// URI: troupe://CLUSTER/node/3, or troupe://CLUSTER/node/* for one that all nodes of a cluster
-// share.
+// Member is the node identity in a certificate's URI subject alternative name:
+// troupe://CLUSTER/node/3, or troupe://CLUSTER/node/* for a certificate shared by all nodes.
 type Member struct {
 	Cluster string
-	Node    metadata.NodeID // AnyNode in a certificate that is shared
+	Node    metadata.NodeID // AnyNode for a shared certificate
 }
 
-// AnyNode stands for every node of a cluster.
+// AnyNode matches every node of a cluster.
 const AnyNode metadata.NodeID = -1
 
-// Is reports whether the certificate is good for a node of a cluster.
-func (m Member) Is(cluster string, n metadata.NodeID) bool {
+// Matches reports whether m identifies node n of cluster.
+func (m Member) Matches(cluster string, n metadata.NodeID) bool {
 	return m.Cluster == cluster && (m.Node == n || m.Node == AnyNode)
 }
 
-// URI is the member's name as it stands in its certificate.
+// URI returns m as a subject alternative name.
 func (m Member) URI() *url.URL {
 	node := "*"
 	if m.Node != AnyNode {
@@ -41,9 +40,10 @@ const (
 	nodePath = "/node/"
 )
 
-var errNoMember = errors.New("the certificate is of no node of a cluster: it has no name like URI:troupe://CLUSTER/node/3")
+var errNoMember = errors.New("certificate has no node identity: expected a subject alternative name like " +
+	"URI:troupe://CLUSTER/node/3")
 
-// MemberOf returns the node that a certificate is of.
+// MemberOf extracts the node identity from a certificate.
 func MemberOf(c *x509.Certificate) (Member, error) {
 	for _, u := range c.URIs {
 		if u.Scheme != scheme {
@@ -58,22 +58,22 @@ func MemberOf(c *x509.Certificate) (Member, error) {
 		}
 		id, err := strconv.ParseInt(node, 10, 32)
 		if err != nil || id < 0 {
-			return Member{}, fmt.Errorf("the certificate names %q, which is no node", u)
+			return Member{}, fmt.Errorf("invalid node ID in certificate URI %q", u)
 		}
 		return Member{u.Host, metadata.NodeID(id)}, nil
 	}
 	return Member{}, errNoMember
 }
 
-// Verify tells why a certificate, with what came with it between it and its authority (DER), is not
-// taken; nil if it is. What it says of its purpose does not matter: it is to say whose it is.
-func Verify(leaf *x509.Certificate, between [][]byte, by *x509.CertPool) error {
+// Verify checks that leaf chains to roots through the DER-encoded intermediates. It ignores
+// extended key usage, because the certificate serves only as proof of identity.
+func Verify(leaf *x509.Certificate, intermediates [][]byte, roots *x509.CertPool) error {
 	pool := x509.NewCertPool()
-	for _, der := range between {
+	for _, der := range intermediates {
 		if c, err := x509.ParseCertificate(der); err == nil {
 			pool.AddCert(c)
 		}
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: by, Intermediates: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
 	return err
 }

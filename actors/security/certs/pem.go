@@ -10,9 +10,9 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
-// parsePEM reads a private key, if there is one, and certificates in their order. The password is
-// for a key that is encrypted. Errors name blocks by their number and never by what is in them.
-func parsePEM(text []byte, password string) (h held, err error) {
+// parsePEM parses an optional private key and certificates in order. password decrypts an encrypted
+// key. Errors identify blocks by number and never quote them.
+func parsePEM(text []byte, password string) (h storeContents, err error) {
 	for n := 1; ; n++ {
 		var block *pem.Block
 		if block, text = pem.Decode(text); block == nil {
@@ -22,12 +22,12 @@ func parsePEM(text []byte, password string) (h held, err error) {
 		case "CERTIFICATE":
 			c, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return h, fmt.Errorf("PEM block %d is no certificate: %w", n, err)
+				return h, fmt.Errorf("PEM block %d: invalid certificate: %w", n, err)
 			}
 			h.chain = append(h.chain, c)
 		case "PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY":
 			if h.key != nil {
-				return h, errors.New("there are two private keys")
+				return h, errors.New("found more than one private key")
 			}
 			if h.key, err = parseKey(block, password); err != nil {
 				return h, fmt.Errorf("PEM block %d: %w", n, err)
@@ -35,22 +35,23 @@ func parsePEM(text []byte, password string) (h held, err error) {
 		}
 	}
 	if h.key == nil && len(h.chain) == 0 {
-		return h, errors.New("there is neither a certificate nor a private key in it as PEM (-----BEGIN CERTIFICATE-----)")
+		return h, errors.New("found neither a certificate nor a private key in PEM format (-----BEGIN CERTIFICATE-----)")
 	}
 	return h, nil
 }
 
-// Why an encrypted key is not read.
+// Errors for encrypted private keys.
 var (
-	errEncrypted = errors.New("the private key is encrypted, and there is no password for it: set ssl.key.password")
-	errOldCipher = errors.New("the private key is encrypted as OpenSSL did long ago, which is not safe: encrypt it anew (openssl pkcs8 -topk8 -in OLD.key -out NEW.key)")
-	errBroken    = errors.New("the private key is encrypted, and damaged")
+	errMissingKeyPassword = errors.New("private key is encrypted but no password is configured: set ssl.key.password")
+	errLegacyEncryption   = errors.New("private key uses insecure legacy OpenSSL encryption: convert it with openssl pkcs8 " +
+		"-topk8 -in OLD.key -out NEW.key")
+	errCorruptKey = errors.New("encrypted private key is corrupt")
 )
 
-// parseKey reads a private key in any of the forms that openssl writes.
+// parseKey parses a PKCS#8, PKCS#1 or SEC 1 private key.
 func parseKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	if block.Headers["DEK-Info"] != "" {
-		return nil, errOldCipher
+		return nil, errLegacyEncryption
 	}
 	if block.Type == "ENCRYPTED PRIVATE KEY" {
 		return decryptKey(block.Bytes, password)
@@ -64,22 +65,22 @@ func parseKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
 		return key, nil
 	}
-	// without the cause, which may hold some of it
-	return nil, errors.New("the private key cannot be read")
+	// Omit the cause, which may contain key material.
+	return nil, errors.New("failed to parse private key")
 }
 
 // decryptKey reads an encrypted private key (PKCS#8, PBES2).
 func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) {
 	if password == "" {
-		return nil, errEncrypted
+		return nil, errMissingKeyPassword
 	}
 	defer func() {
-		if recover() != nil { // pkcs8 does not look whether there are whole blocks
-			key, err = nil, errBroken
+		if recover() != nil { // pkcs8 panics on a partial cipher block
+			key, err = nil, errCorruptKey
 		}
 	}()
 	if key, err = pkcs8.ParsePKCS8PrivateKey(der, []byte(password)); err != nil {
-		return nil, fmt.Errorf("the private key cannot be decrypted by ssl.key.password: %w", err)
+		return nil, fmt.Errorf("decrypt private key with ssl.key.password: %w", err)
 	}
 	return key, nil
 }

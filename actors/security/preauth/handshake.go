@@ -6,41 +6,42 @@ import (
 	"sync/atomic"
 )
 
-// Handshake is a connection below a server's TLS, on which the server works in turns until End. One
-// handshake is as much work as dozens of small requests and costs who begins it next to nothing, so
-// those requests would else wait behind thousands. A turn lasts from one read or write to the
-// next: nobody has one while it waits for its client.
+// Handshake wraps the connection below a TLS server so that handshake computation holds a
+// FairSemaphore slot, until End is called. A handshake costs the server as much as dozens of small
+// requests and the client almost nothing, so unlimited handshakes would starve requests. A slot is
+// held only between reads and writes, never while waiting for the client.
 type Handshake struct {
 	net.Conn
-	turns *Turns
-	ended chan struct{} // closed by End
-	over  atomic.Bool   // set before that, under mu
+	slots    *FairSemaphore
+	ended    chan struct{} // closed by End
+	finished atomic.Bool   // set under mu before ended is closed
 
-	mu  sync.Mutex
-	has bool // a turn; never once it is over
+	mu        sync.Mutex
+	holdsSlot bool // always false once finished
 }
 
-// Handshake returns a connection whose handshake takes these turns.
-func (t *Turns) Handshake(c net.Conn) *Handshake {
-	return &Handshake{Conn: c, turns: t, ended: make(chan struct{})}
+// WrapHandshake returns a connection whose TLS handshake work is limited by t.
+func (t *FairSemaphore) WrapHandshake(c net.Conn) *Handshake {
+	return &Handshake{Conn: c, slots: t, ended: make(chan struct{})}
 }
 
-// Read implements net.Conn. It returns what has come when it is the connection's turn.
+// Read implements net.Conn. It releases the slot while reading and acquires one before returning
+// data.
 func (h *Handshake) Read(b []byte) (int, error) {
-	h.rest()
+	h.releaseSlot()
 	n, err := h.Conn.Read(b)
-	if n > 0 && !h.resume() {
+	if n > 0 && !h.acquireSlot() {
 		return 0, net.ErrClosed
 	}
 	return n, err
 }
 
-// Write implements net.Conn. It waits for another turn if it has ended one: TLS may have read the
-// client's next message already, and goes on with that.
+// Write implements net.Conn. It reacquires any slot that it released, because TLS may continue with
+// a message that is already buffered.
 func (h *Handshake) Write(b []byte) (int, error) {
-	had := h.rest()
+	held := h.releaseSlot()
 	n, err := h.Conn.Write(b)
-	if had && err == nil && !h.resume() {
+	if held && err == nil && !h.acquireSlot() {
 		return n, net.ErrClosed
 	}
 	return n, err
@@ -52,48 +53,49 @@ func (h *Handshake) Close() error {
 	return h.Conn.Close()
 }
 
-// End tells that the handshake is over, in whatever way: from now on the connection is like any
-// other. Any goroutine may call it, and again; a Read or Write that waits for its turn fails.
+// End stops limiting the connection, whether or not the handshake succeeded. It is idempotent and
+// safe for concurrent use. A Read or Write that is waiting for a slot fails.
 func (h *Handshake) End() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.over.Swap(true) {
+	if !h.finished.Swap(true) {
 		close(h.ended)
 	}
-	h.give()
+	h.releaseSlotLocked()
 }
 
-// resume waits for a turn, unless the handshake is over; false if it ends meanwhile.
-func (h *Handshake) resume() bool {
-	if h.over.Load() {
+// acquireSlot waits for a slot unless the handshake has finished. It returns false if End is called
+// during the wait.
+func (h *Handshake) acquireSlot() bool {
+	if h.finished.Load() {
 		return true
 	}
-	if !h.turns.Take(AddressOf(h.Conn), h.ended) {
+	if !h.slots.Acquire(AddressOf(h.Conn), h.ended) {
 		return false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.give() // one that another goroutine has taken meanwhile
-	if h.has = true; h.over.Load() {
-		h.give()
+	h.releaseSlotLocked() // another goroutine may have acquired a slot meanwhile
+	if h.holdsSlot = true; h.finished.Load() {
+		h.releaseSlotLocked()
 	}
-	return h.has
+	return h.holdsSlot
 }
 
-// rest ends the turn, and reports whether there was one.
-func (h *Handshake) rest() bool {
-	if h.over.Load() {
+// releaseSlot releases the slot and reports whether it was held.
+func (h *Handshake) releaseSlot() bool {
+	if h.finished.Load() {
 		return false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.give()
+	return h.releaseSlotLocked()
 }
 
-// give is rest for who holds mu.
-func (h *Handshake) give() (had bool) {
-	if had, h.has = h.has, false; had {
-		h.turns.Give()
+// releaseSlotLocked is releaseSlot for callers that hold h.mu.
+func (h *Handshake) releaseSlotLocked() (held bool) {
+	if held, h.holdsSlot = h.holdsSlot, false; held {
+		h.slots.Release()
 	}
-	return had
+	return held
 }

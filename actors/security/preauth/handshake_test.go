@@ -7,11 +7,12 @@ import (
 	"testing/synctest"
 )
 
-// begun is a handshake whose client has sent something, and what becomes of reading that.
-func begun(t *testing.T, turns *Turns) (*Handshake, <-chan error) {
+// startHandshake returns a handshake with one byte of input and a channel for the result of reading
+// it.
+func startHandshake(t *testing.T, slots *FairSemaphore) (*Handshake, <-chan error) {
 	client, c := net.Pipe()
 	t.Cleanup(func() { client.Close() })
-	h, read := turns.Handshake(c), make(chan error, 1)
+	h, read := slots.WrapHandshake(c), make(chan error, 1)
 	go client.Write([]byte{1})
 	go func() {
 		_, err := h.Read(make([]byte, 1))
@@ -21,70 +22,70 @@ func begun(t *testing.T, turns *Turns) (*Handshake, <-chan error) {
 	return h, read
 }
 
-// Others wait for a handshake that is worked on, but for none that waits for its own client.
-func TestHandshakesTakeTurns(t *testing.T) {
-	for name, rests := range map[string]func(*Handshake){
-		"it answers":              func(h *Handshake) { go h.Write([]byte{1}) },
-		"it waits for its client": func(h *Handshake) { go h.Read(make([]byte, 1)) },
-		"it is over":              (*Handshake).End,
-		"it is closed":            func(h *Handshake) { h.Close(); h.Close() },
+// A handshake holds its slot while computing but not while waiting for its client.
+func TestHandshakeReleasesSlot(t *testing.T) {
+	for name, yield := range map[string]func(*Handshake){
+		"Write": func(h *Handshake) { go h.Write([]byte{1}) },
+		"Read":  func(h *Handshake) { go h.Read(make([]byte, 1)) },
+		"End":   (*Handshake).End,
+		"Close": func(h *Handshake) { h.Close(); h.Close() },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			turns := NewTurns(1)
-			first, _ := begun(t, turns)
-			_, second := begun(t, turns)
-			_, third := begun(t, turns)
+			slots := NewFairSemaphore(1)
+			first, _ := startHandshake(t, slots)
+			_, second := startHandshake(t, slots)
+			_, third := startHandshake(t, slots)
 			if len(second) > 0 {
-				t.Errorf("%s: two are worked on at a time", name)
+				t.Errorf("%s: two handshakes hold the only slot", name)
 			}
-			rests(first)
+			yield(first)
 			synctest.Wait()
 			if len(second) != 1 || len(third) != 0 {
-				t.Errorf("%s: the second has %d turns, the third %d", name, len(second), len(third))
+				t.Errorf("%s: got %d and %d completed reads, want 1 and 0", name, len(second), len(third))
 			}
-			turns.Give()
+			slots.Release()
 		})
 	}
 }
 
-// One that is closed waits no longer, and one that is over takes no turns.
-func TestAHandshakeEnds(t *testing.T) {
+// Close interrupts a wait, and no slot is needed after End.
+func TestHandshakeEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(0)
-		h, read := begun(t, turns)
+		slots := NewFairSemaphore(0)
+		h, read := startHandshake(t, slots)
 		h.Close()
 		if err := <-read; !errors.Is(err, net.ErrClosed) {
-			t.Errorf("it is closed, and reads: %v", err)
+			t.Errorf("Read interrupted by Close: got %v, want net.ErrClosed", err)
 		}
 		client, c := net.Pipe()
-		h = turns.Handshake(c)
+		h = slots.WrapHandshake(c)
 		h.End()
 		go client.Write([]byte{1})
 		if _, err := h.Read(make([]byte, 1)); err != nil {
-			t.Errorf("it is over, and reads: %v", err)
+			t.Errorf("Read after End: %v", err)
 		}
 	})
 }
 
-// Who sends its next message ahead does not have that worked on out of turn.
-func TestWhatFollowsAnAnswerWaitsToo(t *testing.T) {
+// A client cannot bypass the semaphore by pipelining handshake messages.
+func TestHandshakeWriteReacquiresSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(1)
+		slots := NewFairSemaphore(1)
 		client, c := net.Pipe()
 		defer client.Close()
-		first, written := turns.Handshake(c), make(chan error, 1)
+		first, written := slots.WrapHandshake(c), make(chan error, 1)
 		go client.Write([]byte{1})
 		if _, err := first.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		second, _ := begun(t, turns)
+		second, _ := startHandshake(t, slots)
 		go client.Read(make([]byte, 1))
 		go func() {
 			_, err := first.Write([]byte{1})
 			written <- err
 		}()
 		if synctest.Wait(); len(written) > 0 {
-			t.Fatal("it goes on in the turn of another")
+			t.Fatal("Write returned while another handshake held the slot")
 		}
 		second.End()
 		if err := <-written; err != nil {

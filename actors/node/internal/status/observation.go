@@ -50,7 +50,7 @@ type Observation struct {
 	ClientMetrics clientmetrics.Reading // KIP-714 telemetry received by this node
 
 	// Quotas lists the most throttled clients, at most MaxQuotaClients per quota type.
-	Quotas []quota.Use
+	Quotas []quota.Usage
 
 	QueuedWrites      int   // writes waiting for the next group commit
 	QueuedWriteBytes  int64 // entry bytes in those writes
@@ -101,7 +101,7 @@ func (o *Observer) observe() *Observation {
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.DeadLetters = o.DeadLetterStats()
-	obs.Quotas = o.Quotas.Most(MaxQuotaClients)
+	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
 	obs.ClientMetrics = o.ClientMetrics.Read()
 	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()
 	for id := range obs.Image.Nodes {

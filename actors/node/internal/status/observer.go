@@ -87,7 +87,7 @@ type Options struct {
 	Transactions    TxnManager
 	DeadLetterStats func() deadletter.Written
 	Shares          func(context.Context) sharepartition.Reading
-	Quotas          *quota.Keeper
+	Quotas          *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Keeper
 	Disk          storage.Store

@@ -17,17 +17,17 @@ import (
 // Throttled is a client that a node is throttling for exceeding a quota.
 type Throttled struct {
 	Node metadata.NodeID
-	quota.Silence
+	quota.Throttle
 }
 
 // maxThrottledClients is the maximum number of clients reported per node.
 const maxThrottledClients = 200
 
 // throttledRPC returns the clients that the receiver is throttling.
-var throttledRPC = rpc.Method[rpc.Empty, []quota.Silence]{Name: "throttled"}
+var throttledRPC = rpc.Method[rpc.Empty, []quota.Throttle]{Name: "throttled"}
 
-func (o *Observer) handleThrottled(metadata.NodeID, rpc.Empty) ([]quota.Silence, error) {
-	return o.Quotas.Silences(o.nodeCtx.Now(), maxThrottledClients), nil
+func (o *Observer) handleThrottled(metadata.NodeID, rpc.Empty) ([]quota.Throttle, error) {
+	return o.Quotas.RecentThrottles(o.nodeCtx.Now(), maxThrottledClients), nil
 }
 
 // Throttled returns the throttled clients of all nodes, longest throttle time first. The error
@@ -60,7 +60,7 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 	return all, err
 }
 
-func (o *Observer) fetchThrottled(ctx context.Context, id metadata.NodeID) ([]quota.Silence, error) {
+func (o *Observer) fetchThrottled(ctx context.Context, id metadata.NodeID) ([]quota.Throttle, error) {
 	if id == o.nodeCtx.ID {
 		return o.handleThrottled(id, rpc.Empty{})
 	}

@@ -1,0 +1,87 @@
+// Package preauth limits the resources of unauthenticated clients fairly by source address. Limiter
+// bounds their connections, and FairSemaphore bounds their CPU use. Many connections from one
+// address cannot lock out or significantly delay another address.
+package preauth
+
+import (
+	"container/list"
+	"net"
+	"net/netip"
+	"sync"
+)
+
+// Limiter bounds the number of unauthenticated connections, identified by values of type G. It is
+// safe for concurrent use.
+type Limiter[G comparable] struct {
+	limit int
+
+	mu            sync.Mutex
+	order         list.List // entry[G] values, oldest first
+	elements      map[G]*list.Element
+	countBySource map[netip.Prefix]int // number of connections per source
+}
+
+type entry[G comparable] struct {
+	conn G
+	from netip.Prefix
+}
+
+// NewLimiter returns a Limiter for up to limit connections.
+func NewLimiter[G comparable](limit int) *Limiter[G] {
+	return &Limiter[G]{limit: limit, elements: make(map[G]*list.Element), countBySource: make(map[netip.Prefix]int)}
+}
+
+// Add registers conn. If that exceeds the limit, it removes and returns the oldest connection among
+// the sources with at least the average count, which the caller must close.
+func (l *Limiter[G]) Add(conn G, from netip.Addr) (evicted G, full bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g := entry[G]{conn, SourcePrefix(from)}
+	l.elements[conn] = l.order.PushBack(g)
+	l.countBySource[g.from]++
+	if l.order.Len() <= l.limit {
+		return evicted, false
+	}
+	first := l.order.Front()
+	// terminates: some source is at or above the average
+	for l.countBySource[first.Value.(entry[G]).from]*len(l.countBySource) < l.order.Len() {
+		first = first.Next()
+	}
+	return l.removeLocked(first), true
+}
+
+// Remove unregisters conn if it is registered.
+func (l *Limiter[G]) Remove(conn G) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e := l.elements[conn]; e != nil {
+		l.removeLocked(e)
+	}
+}
+
+// removeLocked deletes an entry and returns its connection. The caller must hold l.mu.
+func (l *Limiter[G]) removeLocked(e *list.Element) G {
+	g := l.order.Remove(e).(entry[G])
+	delete(l.elements, g.conn)
+	if l.countBySource[g.from]--; l.countBySource[g.from] == 0 {
+		delete(l.countBySource, g.from)
+	}
+	return g.conn
+}
+
+// SourcePrefix returns the prefix that counts as one client: /32 for IPv4 and /64 for IPv6, where a
+// host can use an entire subnet.
+func SourcePrefix(a netip.Addr) netip.Prefix {
+	bits := 32
+	if a = a.Unmap(); a.Is6() {
+		bits = 64
+	}
+	p, _ := a.Prefix(bits) // the zero Prefix for the zero Addr
+	return p
+}
+
+// AddressOf returns the remote IP address of c, or the zero Addr.
+func AddressOf(c net.Conn) netip.Addr {
+	at, _ := netip.ParseAddrPort(c.RemoteAddr().String())
+	return at.Addr().Unmap()
+}

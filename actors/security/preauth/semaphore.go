@@ -1,0 +1,102 @@
+package preauth
+
+import (
+	"container/list"
+	"net/netip"
+	"runtime"
+	"sync"
+)
+
+// FairSemaphore limits concurrent expensive work. It serves source addresses round-robin and each
+// address's waiters in FIFO order, so a busy address delays another by only one slot. It is safe
+// for concurrent use.
+type FairSemaphore struct {
+	mu       sync.Mutex
+	free     int       // available slots; 0 while there are waiters
+	rotation list.List // non-empty *waitQueue values in service order
+	queues   map[netip.Prefix]*waitQueue
+}
+
+// waitQueue holds the waiters of one source address.
+type waitQueue struct {
+	from    netip.Prefix
+	element *list.Element // position in the rotation
+	waiting list.List     // chan struct{} values, closed to grant a slot
+}
+
+// HalfCPUs returns half of GOMAXPROCS, at least 1. It is the concurrency limit for unauthenticated
+// work, leaving the other half for authenticated clients.
+func HalfCPUs() int { return max(1, runtime.GOMAXPROCS(0)/2) }
+
+// NewFairSemaphore returns a semaphore with limit slots.
+func NewFairSemaphore(limit int) *FairSemaphore {
+	return &FairSemaphore{free: limit, queues: make(map[netip.Prefix]*waitQueue)}
+}
+
+// Acquire waits for a slot, which the caller must Release. It returns false without a slot if
+// cancel is closed first.
+func (t *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
+	q, waiter := t.acquireOrEnqueue(SourcePrefix(from))
+	if q == nil {
+		return true
+	}
+	granted := waiter.Value.(chan struct{})
+	select {
+	case <-granted:
+		return true
+	case <-cancel:
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	select {
+	case <-granted: // granted concurrently with the cancellation
+		t.releaseLocked()
+	default:
+		t.removeWaiter(q, waiter)
+	}
+	return false
+}
+
+// Release frees a slot.
+func (t *FairSemaphore) Release() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.releaseLocked()
+}
+
+// acquireOrEnqueue takes a free slot and returns nil, or adds a waiter to the address's queue and
+// returns both.
+func (t *FairSemaphore) acquireOrEnqueue(from netip.Prefix) (*waitQueue, *list.Element) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.free > 0 {
+		t.free--
+		return nil, nil
+	}
+	q := t.queues[from]
+	if q == nil {
+		q = &waitQueue{from: from}
+		t.queues[from], q.element = q, t.rotation.PushBack(q)
+	}
+	return q, q.waiting.PushBack(make(chan struct{}))
+}
+
+// releaseLocked passes a slot to the next waiter, or marks it free. The caller must hold t.mu.
+func (t *FairSemaphore) releaseLocked() {
+	if t.rotation.Len() == 0 {
+		t.free++
+		return
+	}
+	q := t.rotation.Front().Value.(*waitQueue)
+	t.rotation.MoveToBack(q.element)
+	close(q.waiting.Front().Value.(chan struct{}))
+	t.removeWaiter(q, q.waiting.Front())
+}
+
+// removeWaiter deletes waiter from q and drops q if it is empty. The caller must hold t.mu.
+func (t *FairSemaphore) removeWaiter(q *waitQueue, waiter *list.Element) {
+	if q.waiting.Remove(waiter); q.waiting.Len() == 0 {
+		t.rotation.Remove(q.element)
+		delete(t.queues, q.from)
+	}
+}
