@@ -100,7 +100,7 @@ func TestABusyClusterKeepsItsLeaders(t *testing.T) {
 
 // everybody are the numbers of all clients.
 func everybody() (all []int) {
-	for i := range everyday {
+	for i := range defaultWorkloads {
 		all = append(all, -1-i)
 	}
 	return all

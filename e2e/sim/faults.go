@@ -13,39 +13,39 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Fault is something that the seed does to the world. It has a beginning and, most of them, an end.
+// Fault is a planned failure or operator action, with a start action and an optional end action.
 type Fault struct {
-	Number int // in the plan
-	At     time.Duration
-	For    time.Duration
-	What   string
-	late   bool // it strikes when everything else is healed
-	begin  func(*scene)
-	end    func(*scene)
+	Number       int // 1-based position in the plan
+	At           time.Duration
+	Duration     time.Duration
+	Description  string
+	afterHealing bool // injected after all other faults are healed
+	begin        func(*scene)
+	end          func(*scene)
 
-	operation *opsplan.Operation // that it is, if it is one
+	operation *opsplan.Operation // set for an operator action
 }
 
-// never is when an operation comes that has not come yet, where each waits for the one before.
-const never time.Duration = math.MaxInt64
+// unscheduled is the start time of a sequential operation that has not yet run.
+const unscheduled time.Duration = math.MaxInt64
 
-// String says it in a line.
+// String returns a one-line description.
 func (f Fault) String() string {
-	if f.At == never {
-		return fmt.Sprintf("#%d: %s", f.Number, f.What)
+	if f.At == unscheduled {
+		return fmt.Sprintf("#%d: %s", f.Number, f.Description)
 	}
-	if f.For == 0 { // it ends by itself
-		return fmt.Sprintf("#%d at %s: %s", f.Number, f.At.Round(time.Millisecond), f.What)
+	if f.Duration == 0 { // no scheduled end
+		return fmt.Sprintf("#%d at %s: %s", f.Number, f.At.Round(time.Millisecond), f.Description)
 	}
-	return fmt.Sprintf("#%d at %s for %s: %s", f.Number, f.At.Round(time.Millisecond), f.For.Round(time.Millisecond), f.What)
+	return fmt.Sprintf("#%d at %s for %s: %s", f.Number, f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond), f.Description)
 }
 
-// plan draws the faults of a seed and what its operator does: all of it before anything happens, so
-// that some can be left out.
-func (w *scene) plan() []Fault {
-	plan := w.operating()
+// buildPlan generates all faults and operations before the run, so that minimization can exclude
+// some.
+func (w *scene) buildPlan() []Fault {
+	plan := w.planOperations()
 	if w.Options.Operations == 0 {
-		plan = append(plan, w.trouble(plan)...)
+		plan = append(plan, w.planFaults(plan)...)
 		slices.SortStableFunc(plan, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	}
 	for i := range plan {
@@ -54,94 +54,94 @@ func (w *scene) plan() []Fault {
 	return plan
 }
 
-// trouble draws the faults of a world with an operator.
-func (w *scene) trouble(operations []Fault) (plan []Fault) {
-	// some seeds are wild, some calm
+// planFaults generates random faults, accounting for nodes that the operations add.
+func (w *scene) planFaults(operations []Fault) (plan []Fault) {
+	// Fault frequency varies by seed.
 	gap := (1500*time.Millisecond + w.RandDuration(9*time.Second)) * time.Duration(w.TimeScale)
 	for at := 4*time.Second + w.RandDuration(gap); at < w.Options.Duration; at += w.RandDuration(2 * gap) {
-		there := slices.Clone(w.NodeIDs)
+		nodes := slices.Clone(w.NodeIDs)
 		for _, f := range operations {
 			if f.operation.Kind == "join" && f.At < at {
-				there = append(there, metadata.NodeID(f.operation.Node))
+				nodes = append(nodes, metadata.NodeID(f.operation.Node))
 			}
 		}
-		f := w.draw(there)
+		f := w.randomFault(nodes)
 		f.At = at
 		plan = append(plan, f)
 	}
-	if f, ok := w.late(); ok {
+	if f, ok := w.randomFinalFault(); ok {
 		f.At = w.Options.Duration
 		plan = append(plan, f)
 	}
 	return plan
 }
 
-// draw draws a fault of machines that are there, of those that this kind of world has.
-func (w *scene) draw(there []metadata.NodeID) Fault {
-	n := there[w.RandIntN(len(there))]
-	other := there[w.RandIntN(len(there))]
-	long := 200*time.Millisecond + w.RandDuration(12*time.Second)
-	troubles := w.kind.faults
-	if troubles == nil {
-		troubles = everyFault
+// randomFault selects one of the scenario's fault types and targets the given nodes.
+func (w *scene) randomFault(nodes []metadata.NodeID) Fault {
+	n := nodes[w.RandIntN(len(nodes))]
+	other := nodes[w.RandIntN(len(nodes))]
+	duration := 200*time.Millisecond + w.RandDuration(12*time.Second)
+	faultTypes := w.kind.faults
+	if faultTypes == nil {
+		faultTypes = everyFault
 	}
-	if w.kind.transacts && w.OneIn(6) {
-		return ambush(w)
+	if w.kind.transactional && w.OneIn(6) {
+		return txnCrashFault(w)
 	}
-	switch t := troubles[w.RandIntN(len(troubles))]; {
-	case t == powerLoss, t.tampers() && !w.robust():
-		return crashOf(n, world.LoseUnsynced, long)
+	switch t := faultTypes[w.RandIntN(len(faultTypes))]; {
+	case t == powerLoss, t.tampers() && !w.toleratesDiskLoss():
+		return crashFault(n, world.LoseUnsynced, duration)
 	case t == killing:
-		return crashOf(n, world.KeepUnsyncedPrefix, long)
+		return crashFault(n, world.KeepUnsyncedPrefix, duration)
 	case t == splitting:
-		return split(w, there, long)
+		return partitionFault(w, nodes, duration)
 	case t == cutOneWay:
-		return oneWay(n, other, long)
-	case t == settingClocks && !w.kind.steady:
-		return setClock(w, n, long)
+		return oneWayPartitionFault(n, other, duration)
+	case t == settingClocks && !w.kind.noClockJumps:
+		return clockJumpFault(w, n, duration)
 	default:
-		return w.simple(t, n, long)
+		return w.newSimpleFault(t, n, duration)
 	}
 }
 
-// simple makes a fault of one machine, or of all.
-func (w *scene) simple(t trouble, n metadata.NodeID, long time.Duration) Fault {
+// newSimpleFault builds a single-node or cluster-wide fault.
+func (w *scene) newSimpleFault(t trouble, n metadata.NodeID, duration time.Duration) Fault {
 	switch t {
 	case blackingOut:
-		return blackout(long)
+		return clusterPowerLossFault(duration)
 	case flappingLinks:
-		return flapping(n, long)
+		return flappingFault(n, duration)
 	case badNetwork:
-		return noisy(world.Noise{Loss: w.RandIntN(60), Repeat: w.RandIntN(40), Reorder: w.RandIntN(100), Delay: w.RandDuration(30 * time.Millisecond)}, long)
+		return unreliableNetworkFault(world.Noise{Loss: w.RandIntN(60), Repeat: w.RandIntN(40), Reorder: w.RandIntN(100), Delay: w.RandDuration(30 * time.Millisecond)}, duration)
 	case slowingDisk:
-		return slowDisk(n, long)
+		return slowDiskFault(n, duration)
 	case fillingDisk:
-		return fullDisk(n, long)
+		return fullDiskFault(n, duration)
 	case losingAnswers:
-		return deaf(20+w.RandIntN(300), long)
+		return responseLossFault(20+w.RandIntN(300), duration)
 	case rotting:
-		return rot(w, long)
+		return corruptionFault(w, duration)
 	case stumblingNodes:
-		return stumbling(w, long)
+		return crashLoopFault(w, duration)
 	case intruding:
-		return intruder(w, long)
+		return misconfiguredNodeFault(w, duration)
 	case pausing:
-		return pause(n, long)
+		return pause(n, duration)
 	case tearing:
-		return tornWrite(n, world.KeepUnsyncedPrefix, long)
+		return crashOnWriteFault(n, world.KeepUnsyncedPrefix, duration)
 	case lyingDisk:
-		return tornWrite(w.victim(), world.TornWrite, long)
+		return crashOnWriteFault(w.diskFaultNode(), world.TornWrite, duration)
 	case shuttingDown:
-		return shutdown(n, long)
+		return shutdown(n, duration)
 	default:
-		return transfers(long)
+		return leaderTransferFault(duration)
 	}
 }
 
-// schedule puts the plan on the agenda.
-func (w *scene) schedule(plan []Fault) {
+// schedulePlan schedules the start and end of each timed fault that is not excluded.
+func (w *scene) schedulePlan(plan []Fault) {
 	for _, f := range plan {
-		if w.IsExcluded(f.Number) || f.late || f.At == never {
+		if w.IsExcluded(f.Number) || f.afterHealing || f.At == unscheduled {
 			continue
 		}
 		w.After(f.At, func() {
@@ -152,12 +152,12 @@ func (w *scene) schedule(plan []Fault) {
 			w.Tracef(w.Clients, "FAULT %s", f)
 			f.begin(w)
 			if f.end != nil {
-				w.After(f.For, func() {
+				w.After(f.Duration, func() {
 					if w.Healed {
 						return
 					}
 					w.RecordEvent(w.Clients, "fault ends")
-					w.Tracef(w.Clients, "end of fault #%d: %s", f.Number, f.What)
+					w.Tracef(w.Clients, "end of fault #%d: %s", f.Number, f.Description)
 					f.end(w)
 				})
 			}
@@ -165,19 +165,19 @@ func (w *scene) schedule(plan []Fault) {
 	}
 }
 
-func crashOf(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
-	what := fmt.Sprintf("n%d loses its power", n)
+func crashFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
+	description := fmt.Sprintf("power failure on n%d", n)
 	if l == world.KeepUnsyncedPrefix {
-		what = fmt.Sprintf("n%d is killed", n)
+		description = fmt.Sprintf("n%d is killed", n)
 	}
-	return Fault{What: what, For: d,
-		begin: func(w *scene) { w.Crash(w.Machines[n], l, what) },
+	return Fault{Description: description, Duration: d,
+		begin: func(w *scene) { w.Crash(w.Machines[n], l, description) },
 		end:   func(w *scene) { w.Start(w.Machines[n]) },
 	}
 }
 
-func blackout(d time.Duration) Fault {
-	return Fault{What: "all nodes lose their power", For: d,
+func clusterPowerLossFault(d time.Duration) Fault {
+	return Fault{Description: "power failure on all nodes", Duration: d,
 		begin: func(w *scene) {
 			for _, n := range w.NodeIDs {
 				w.Crash(w.Machines[n], world.LoseUnsynced, "blackout")
@@ -191,33 +191,33 @@ func blackout(d time.Duration) Fault {
 	}
 }
 
-// split parts the machines into two sides that cannot talk.
-func split(w *scene, there []metadata.NodeID, d time.Duration) Fault {
+// partitionFault splits the nodes into two random, disconnected groups.
+func partitionFault(w *scene, nodes []metadata.NodeID, d time.Duration) Fault {
 	side := make(map[metadata.NodeID]bool)
-	for _, n := range there {
+	for _, n := range nodes {
 		side[n] = w.OneIn(2)
 	}
-	each := func(w *scene, by int) {
-		for _, a := range there {
-			for _, b := range there {
+	each := func(w *scene, delta int) {
+		for _, a := range nodes {
+			for _, b := range nodes {
 				if a != b && side[a] != side[b] {
-					w.AdjustBlockCount(a, b, by)
+					w.AdjustBlockCount(a, b, delta)
 				}
 			}
 		}
 	}
-	return Fault{What: fmt.Sprintf("the network is split: %v", side), For: d, begin: func(w *scene) { each(w, 1) }, end: func(w *scene) { each(w, -1) }}
+	return Fault{Description: fmt.Sprintf("network partition: %v", side), Duration: d, begin: func(w *scene) { each(w, 1) }, end: func(w *scene) { each(w, -1) }}
 }
 
-func oneWay(a, b metadata.NodeID, d time.Duration) Fault {
-	return Fault{What: fmt.Sprintf("nothing of n%d reaches n%d", a, b), For: d,
+func oneWayPartitionFault(a, b metadata.NodeID, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("traffic from n%d to n%d is blocked", a, b), Duration: d,
 		begin: func(w *scene) { w.AdjustBlockCount(a, b, 1) }, end: func(w *scene) { w.AdjustBlockCount(a, b, -1) }}
 }
 
-// flapping cuts a machine off and connects it again, several times.
-func flapping(n metadata.NodeID, d time.Duration) Fault {
+// flappingFault repeatedly isolates and reconnects a node.
+func flappingFault(n metadata.NodeID, d time.Duration) Fault {
 	const times = 6
-	return Fault{What: fmt.Sprintf("the network of n%d flaps", n), begin: func(w *scene) {
+	return Fault{Description: fmt.Sprintf("the network of n%d flaps", n), begin: func(w *scene) {
 		for i := range times {
 			begin := d * time.Duration(i) / times
 			end := begin + w.RandDuration(d/times)
@@ -230,8 +230,8 @@ func flapping(n metadata.NodeID, d time.Duration) Fault {
 	}}
 }
 
-func noisy(n world.Noise, d time.Duration) Fault {
-	return Fault{What: fmt.Sprintf("the network is bad: %+v", n), For: d,
+func unreliableNetworkFault(n world.Noise, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("unreliable network: %+v", n), Duration: d,
 		begin: func(w *scene) { w.Network.Noise = append(w.Network.Noise, n) },
 		end: func(w *scene) {
 			for i, other := range w.Network.Noise {
@@ -244,14 +244,14 @@ func noisy(n world.Noise, d time.Duration) Fault {
 	}
 }
 
-func slowDisk(n metadata.NodeID, d time.Duration) Fault {
-	return Fault{What: fmt.Sprintf("the disk of n%d is slow", n), For: d,
+func slowDiskFault(n metadata.NodeID, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("the disk of n%d is slow", n), Duration: d,
 		begin: func(w *scene) { w.Machines[n].Disk.Slow = true }, end: func(w *scene) { w.Machines[n].Disk.Slow = false }}
 }
 
-// fullDisk has every write fail: the process ends, and comes back when there is room.
-func fullDisk(n metadata.NodeID, d time.Duration) Fault {
-	return Fault{What: fmt.Sprintf("the disk of n%d is full", n), For: d,
+// fullDiskFault fails all writes, which terminates the process until space is available.
+func fullDiskFault(n metadata.NodeID, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("the disk of n%d is full", n), Duration: d,
 		begin: func(w *scene) {
 			w.Machines[n].MayExit = true
 			w.Machines[n].Disk.SetFull(true)
@@ -263,26 +263,26 @@ func fullDisk(n metadata.NodeID, d time.Duration) Fault {
 	}
 }
 
-// stumbling has machines die again and again right after they started, in the middle of elections.
-func stumbling(w *scene, d time.Duration) Fault {
+// crashLoopFault crashes and restarts nodes in quick succession to interrupt elections.
+func crashLoopFault(w *scene, d time.Duration) Fault {
 	times := 4 + w.RandIntN(8)
-	return Fault{What: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *scene) {
+	return Fault{Description: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *scene) {
 		for range times {
 			at, n := w.RandDuration(d/2), w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
 			w.After(at, func() {
 				if w.Healed || n.Process == nil {
 					return
 				}
-				w.Crash(n, world.CrashMode(w.RandIntN(2)), "it stumbles")
+				w.Crash(n, world.CrashMode(w.RandIntN(2)), "crash loop")
 				w.After(w.RandDuration(30*time.Millisecond), func() { w.Start(n) })
 			})
 		}
 	}}
 }
 
-// transfers has leaders hand their leaderships over, again and again.
-func transfers(d time.Duration) Fault {
-	return Fault{What: "leaderships are handed around", begin: func(w *scene) {
+// leaderTransferFault triggers repeated leadership transfers.
+func leaderTransferFault(d time.Duration) Fault {
+	return Fault{Description: "repeated leadership transfers", begin: func(w *scene) {
 		for range 6 {
 			w.After(w.RandDuration(d), func() {
 				m := w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
@@ -306,53 +306,52 @@ func transfers(d time.Duration) Fault {
 	}}
 }
 
-// deaf has clients lose connections, and with them the answers under way.
-func deaf(permille int, d time.Duration) Fault {
-	return Fault{What: fmt.Sprintf("%d in 1000 answers to clients are lost", permille), For: d,
+// responseLossFault closes client connections and drops their in-flight responses.
+func responseLossFault(permille int, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("%d in 1000 client responses are lost", permille), Duration: d,
 		begin: func(w *scene) { w.ResponseLossPermille = permille }, end: func(w *scene) { w.ResponseLossPermille = 0 }}
 }
 
-// rot damages what one disk holds of partitions: a bit flips, or entries vanish. In one world it is
-// always the same disk, so that a majority of every shard stays whole. The machine loses its power
-// with it.
-func rot(w *scene, d time.Duration) Fault {
-	n := w.victim()
-	vanish, near := w.OneIn(2), w.OneIn(2)
-	what := fmt.Sprintf("bits flip on the disk of n%d", n)
-	if vanish {
-		what = fmt.Sprintf("entries vanish from the disk of n%d", n)
+// corruptionFault cuts a node's power and corrupts or removes partition log entries. A run always
+// targets the same node, so every Raft group retains an intact quorum.
+func corruptionFault(w *scene, d time.Duration) Fault {
+	n := w.diskFaultNode()
+	remove, nearTail := w.OneIn(2), w.OneIn(2)
+	description := fmt.Sprintf("bits flip on the disk of n%d", n)
+	if remove {
+		description = fmt.Sprintf("log entries are removed from the disk of n%d", n)
 	}
-	return Fault{What: what, For: d,
+	return Fault{Description: description, Duration: d,
 		begin: func(w *scene) {
-			w.Crash(w.Machines[n], world.LoseUnsynced, what)
-			w.CorruptEntries(w.Machines[n], vanish, near)
+			w.Crash(w.Machines[n], world.LoseUnsynced, description)
+			w.CorruptEntries(w.Machines[n], remove, nearTail)
 		},
 		end: func(w *scene) { w.Start(w.Machines[n]) },
 	}
 }
 
-// tornWrite takes a machine's power in the middle of its next write.
-func tornWrite(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
-	what := fmt.Sprintf("n%d loses its power in the middle of a write", n)
+// crashOnWriteFault cuts a node's power during its next write.
+func crashOnWriteFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
+	description := fmt.Sprintf("power failure on n%d during a write", n)
 	if l == world.TornWrite {
-		what += " that its disk had said to be synced"
+		description += ", which is torn"
 	}
-	return Fault{What: what, For: d,
+	return Fault{Description: description, Duration: d,
 		begin: func(w *scene) {
 			d := w.Machines[n].Disk
 			d.CrashOnWrite, d.CrashMode = true, l
 		},
 		end: func(w *scene) {
 			w.Machines[n].Disk.CrashOnWrite = false
-			// what it knew of the members may be torn, and those of its configuration gone
+			// The stored membership may be torn, and the configured peers may have been retired.
 			w.UseJoinIfPeersRetired(w.Machines[n])
 			w.Start(w.Machines[n])
 		},
 	}
 }
 
-// ambush has brokers killed or cut off that are asked something about a transaction.
-func ambush(w *scene) Fault {
+// txnCrashFault crashes or isolates brokers while they handle transactional requests.
+func txnCrashFault(w *scene) Fault {
 	times := 2 + w.RandIntN(6)
-	return Fault{What: fmt.Sprintf("%d times whoever works on a transaction is killed or cut off", times), begin: func(w *scene) { w.PendingTxnCrashes += times }}
+	return Fault{Description: fmt.Sprintf("%d crashes or partitions during transactional requests", times), begin: func(w *scene) { w.PendingTxnCrashes += times }}
 }

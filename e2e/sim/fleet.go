@@ -15,35 +15,35 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
-// Fleet runs many seeds in several processes, for in one process one world runs at a time.
+// Fleet runs seeds in parallel worker processes, because a process runs one simulation at a time.
 type Fleet struct {
-	Options world.Options // of every run; Seed is the first
-	Seeds   uint64        // how many, 0 for as many as Hours take
-	Hours   float64       // simulated; with Seeds, whichever comes first
-	Jobs    int           // processes at once
-	Tries   int           // runs that are spent on making a failing seed small
-	Every   time.Duration // between two lines of progress; 10 s by default
-	Out     io.Writer
-	// Worker is the command that runs `step` seeds apart from a first one on and writes Results, one a
-	// line, until it is killed.
+	Options          world.Options // shared by all runs; Seed is the first seed
+	Seeds            uint64        // maximum number of seeds; 0 is unlimited
+	Hours            float64       // maximum simulated hours; 0 is unlimited
+	Jobs             int           // number of worker processes
+	Tries            int           // maximum runs for minimizing a failure
+	ProgressInterval time.Duration // default 10 s
+	Out              io.Writer
+	// Worker returns a command that runs seeds first, first+step and so on, and prints one Result
+	// per line until killed.
 	Worker func(ctx context.Context, first, step uint64) *exec.Cmd
 }
 
-// Result is what a worker tells of a seed. JSON on its standard output.
+// Result is the outcome of one seed, which a worker prints as JSON.
 type Result struct {
 	Seed      uint64        `json:"Seed"`
-	World     string        `json:"World"`
+	Scenario  string        `json:"World"`
 	Hash      string        `json:"Hash"`
 	Simulated time.Duration `json:"Simulated"`
 	Events    uint64        `json:"Events"`
 	Acked     int           `json:"Acked"`
-	// Transactions that programs began, however they ended
+	// Transactions counts started transactions, regardless of outcome.
 	Transactions int      `json:"Transactions"`
 	Violations   []string `json:"Violations"`
 }
 
 func resultOf(r Report) Result {
-	out := Result{Seed: r.Seed, World: r.World, Hash: fmt.Sprintf("%016x", r.Hash), Simulated: r.Simulated, Events: r.Events, Acked: r.Acked}
+	out := Result{Seed: r.Seed, Scenario: r.World, Hash: fmt.Sprintf("%016x", r.Hash), Simulated: r.Simulated, Events: r.Events, Acked: r.Acked}
 	for _, n := range r.Ends {
 		out.Transactions += n
 	}
@@ -53,9 +53,10 @@ func resultOf(r Report) Result {
 	return out
 }
 
-// Work runs seeds and writes their Results, until writing fails. The process is to do nothing else.
-func Work(o world.Options, step uint64, out io.Writer) error {
-	defer dedicate()()
+// RunWorker runs seeds and prints their Results until a write fails. It requires a dedicated
+// process.
+func RunWorker(o world.Options, step uint64, out io.Writer) error {
+	defer tuneWorkerRuntime()()
 	for ; ; o.Seed += step {
 		line, err := json.Marshal(resultOf(Run(o)))
 		if err != nil {
@@ -67,57 +68,57 @@ func Work(o world.Options, step uint64, out io.Writer) error {
 	}
 }
 
-// Sum is what a fleet came to.
-type Sum struct {
+// Summary aggregates the results of a Fleet.
+type Summary struct {
 	Seeds     uint64
 	Simulated time.Duration
-	Took      time.Duration
+	Elapsed   time.Duration
 	Events    uint64
 	Acked     int
-	// Transactions that programs began
+	// Transactions counts started transactions.
 	Transactions int
 	Failed       []Result
 }
 
-// String says it in a line.
-func (s Sum) String() string {
+// String returns a one-line summary.
+func (s Summary) String() string {
 	return fmt.Sprintf("%d seeds, %.2f simulated hours in %s (%.1f simulated hours a minute), %d events, %d records acknowledged, %d transactions, %d violations",
-		s.Seeds, s.Simulated.Hours(), s.Took.Round(time.Second), Rate(s.Simulated, s.Took), s.Events, s.Acked, s.Transactions, len(s.Failed))
+		s.Seeds, s.Simulated.Hours(), s.Elapsed.Round(time.Second), SimulatedHoursPerMinute(s.Simulated, s.Elapsed), s.Events, s.Acked, s.Transactions, len(s.Failed))
 }
 
-func (s Sum) enough(f *Fleet) bool {
+func (s Summary) isComplete(f *Fleet) bool {
 	return f.Seeds > 0 && s.Seeds >= f.Seeds || f.Hours > 0 && s.Simulated.Hours() >= f.Hours
 }
 
-// Run runs the fleet and tells the story of the first seed that failed, made small.
-func (f *Fleet) Run(ctx context.Context) (Sum, error) {
+// Run runs the seeds, then minimizes the first failure and prints its trace.
+func (f *Fleet) Run(ctx context.Context) (Summary, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan Result)
 	failed := make(chan error, f.Jobs)
 	var workers sync.WaitGroup
 	for i := range uint64(f.Jobs) {
-		workers.Go(func() { failed <- f.work(ctx, f.Options.Seed+i, results) })
+		workers.Go(func() { failed <- f.superviseWorker(ctx, f.Options.Seed+i, results) })
 	}
-	sum, err := f.gather(ctx, results, failed)
+	sum, err := f.collectResults(ctx, results, failed)
 	cancel()
 	workers.Wait()
 	fmt.Fprintln(f.Out, sum)
 	if len(sum.Failed) > 0 {
-		f.tell(sum.Failed[0].Seed)
+		f.reportFailure(sum.Failed[0].Seed)
 	}
 	return sum, err
 }
 
-// work runs one worker.
-func (f *Fleet) work(ctx context.Context, first uint64, results chan<- Result) error {
+// superviseWorker starts a worker process and forwards its results.
+func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<- Result) error {
 	c := f.Worker(ctx, first, uint64(f.Jobs))
 	out, err := c.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	var complaint strings.Builder
-	c.Stderr = &complaint
+	var stderr strings.Builder
+	c.Stderr = &stderr
 	if err := c.Start(); err != nil {
 		return fmt.Errorf("start a worker: %w", err)
 	}
@@ -135,42 +136,42 @@ func (f *Fleet) work(ctx context.Context, first uint64, results chan<- Result) e
 	if ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("a worker ended: %v: %s", err, complaint.String())
+	return fmt.Errorf("worker exited unexpectedly: %v: %s", err, stderr.String())
 }
 
-// gather takes results until there are enough.
-func (f *Fleet) gather(ctx context.Context, results <-chan Result, failed <-chan error) (Sum, error) {
-	var sum Sum
+// collectResults aggregates results until a limit is reached, a worker fails or ctx is canceled.
+func (f *Fleet) collectResults(ctx context.Context, results <-chan Result, failed <-chan error) (Summary, error) {
+	var sum Summary
 	began := time.Now()
-	every := f.Every
-	if every == 0 {
-		every = 10 * time.Second
+	interval := f.ProgressInterval
+	if interval == 0 {
+		interval = 10 * time.Second
 	}
-	progress := time.NewTicker(every)
+	progress := time.NewTicker(interval)
 	defer progress.Stop()
-	for !sum.enough(f) {
+	for !sum.isComplete(f) {
 		select {
 		case r := <-results:
 			sum.add(r)
 			if len(r.Violations) > 0 {
-				fmt.Fprintf(f.Out, "seed %d (%s): %s\n", r.Seed, r.World, strings.Join(r.Violations, "; "))
+				fmt.Fprintf(f.Out, "seed %d (%s): %s\n", r.Seed, r.Scenario, strings.Join(r.Violations, "; "))
 			}
 		case <-progress.C:
-			sum.Took = time.Since(began)
+			sum.Elapsed = time.Since(began)
 			fmt.Fprintln(f.Out, sum)
 		case err := <-failed:
-			sum.Took = time.Since(began)
+			sum.Elapsed = time.Since(began)
 			return sum, err
 		case <-ctx.Done():
-			sum.Took = time.Since(began)
+			sum.Elapsed = time.Since(began)
 			return sum, nil
 		}
 	}
-	sum.Took = time.Since(began)
+	sum.Elapsed = time.Since(began)
 	return sum, nil
 }
 
-func (s *Sum) add(r Result) {
+func (s *Summary) add(r Result) {
 	s.Seeds++
 	s.Simulated += r.Simulated
 	s.Events += r.Events
@@ -181,41 +182,41 @@ func (s *Sum) add(r Result) {
 	}
 }
 
-// tell makes a failing seed small and writes its story.
-func (f *Fleet) tell(seed uint64) {
+// reportFailure minimizes a failing seed and prints its trace.
+func (f *Fleet) reportFailure(seed uint64) {
 	o := f.Options
 	o.Seed = seed
-	Tell(f.Out, o, f.Tries)
+	RunAndMinimize(f.Out, o, f.Tries)
 }
 
-// Tell runs a seed; if it fails, it makes it small and writes the story of what is left. It returns
-// what the seed itself came to.
-func Tell(out io.Writer, o world.Options, tries int) Report {
+// RunAndMinimize runs a seed and, on failure, prints the minimized trace. It returns the report of
+// the original run.
+func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	r := Run(o)
 	if len(r.Violations) == 0 {
 		return r
 	}
-	fmt.Fprintf(out, "seed %d fails: %v\nlooking for the smallest run that fails so (%d tries)\n", o.Seed, r.Violations[0], tries)
-	small, told := Minimise(o, r, tries)
-	for _, line := range told.Story {
+	fmt.Fprintf(out, "seed %d failed: %v\nminimizing the failure (up to %d runs)\n", o.Seed, r.Violations[0], tries)
+	minimal, report := Minimize(o, r, tries)
+	for _, line := range report.Story {
 		fmt.Fprintln(out, line)
 	}
-	fmt.Fprintf(out, "of %d faults and clients these are left:\n", len(r.parts()))
-	for _, f := range told.Plan {
-		if !contains(small.Exclude, f.Number) {
+	fmt.Fprintf(out, "remaining faults and clients (of %d):\n", len(r.planIndexes()))
+	for _, f := range report.Plan {
+		if !contains(minimal.Exclude, f.Number) {
 			fmt.Fprintf(out, "  %s\n", f)
 		}
 	}
-	for i, name := range told.Clients {
-		if !contains(small.Exclude, -1-i) {
+	for i, name := range report.Clients {
+		if !contains(minimal.Exclude, -1-i) {
 			fmt.Fprintf(out, "  #%d client %s\n", -1-i, name)
 		}
 	}
-	again := fmt.Sprintf("--world %s --for %s", told.World, told.For)
+	flags := fmt.Sprintf("--scenario %s --duration %s", report.World, report.For)
 	if o.Operations > 0 {
-		again = fmt.Sprintf("--operations %d", o.Operations)
+		flags = fmt.Sprintf("--operations %d", o.Operations)
 	}
-	fmt.Fprintf(out, "again: --seed %d --nodes %d %s --without %s --story\n", o.Seed, told.Nodes, again, numbers(small.Exclude))
+	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --exclude %s --trace\n", o.Seed, report.Nodes, flags, joinInts(minimal.Exclude))
 	return r
 }
 
@@ -228,7 +229,7 @@ func contains(all []int, n int) bool {
 	return false
 }
 
-func numbers(all []int) string {
+func joinInts(all []int) string {
 	text := make([]string, len(all))
 	for i, n := range all {
 		text[i] = strconv.Itoa(n)

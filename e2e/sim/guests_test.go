@@ -13,7 +13,7 @@ func TestGuests(t *testing.T) {
 	full, plain := 0, 0
 	for seed := range uint64(400) {
 		o := world.Options{Seed: seed}
-		k, _ := shape(&o)
+		k, _ := resolveScenario(&o)
 		newer := strings.Contains(k.Name, "+consumers")
 		if strings.Contains(k.Name, "+streams") || strings.Contains(k.Name, "+shares") || newer {
 			full++
@@ -21,9 +21,9 @@ func TestGuests(t *testing.T) {
 			plain++
 		}
 		all := world.Options{Seed: seed, AllWorkloads: true}
-		more, _ := shape(&all)
+		more, _ := resolveScenario(&all)
 		of, _, _ := strings.Cut(more.Name, "+")
-		for _, g := range guests {
+		for _, g := range addons {
 			if there := strings.Contains(more.Name, g.Name); !there && (of != "many" && of != "scant" || g.Name != "consumers") {
 				t.Errorf("seed %d makes %s, without %s", seed, more.Name, g.Name)
 			}

@@ -51,7 +51,7 @@ func TestPlannedHandOversAreShort(t *testing.T) {
 	for seed := range seeds(4) {
 		r := run(world.Options{Seed: seed, Scenario: "plain", Operations: 12}, func(w *scene) []Fault {
 			w.TimeScale = 1
-			plan := w.arranged(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
+			plan := w.operationsToFaults(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
 			for i := range plan {
 				plan[i].Number = i + 1
 			}
@@ -59,7 +59,7 @@ func TestPlannedHandOversAreShort(t *testing.T) {
 			w.Run(world.Instant(15 * time.Second))
 			over := false
 			w.pulses(t, &over)
-			w.operate(plan)
+			w.runOperations(plan)
 			over = true
 			w.Run(w.Now.Plus(5 * time.Second))
 			return plan
@@ -99,7 +99,7 @@ func TestMovesAreShort(t *testing.T) {
 			w.Spawn("mover", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, patience: briefly}
 				for ; !over; c.Wait(400 * time.Millisecond) {
-					op := opsplan.Operation{Partition: int32(w.RandIntN(clients.MainPartitions)), Replicas: w.anyNodes()}
+					op := opsplan.Operation{Partition: int32(w.RandIntN(clients.MainPartitions)), Replicas: w.randomAssignment()}
 					if o.reassignTo(clients.MainTopic, op) == nil {
 						moves++
 					}

@@ -203,8 +203,8 @@ func (o *operator) replace(m *world.Machine) error {
 func (o *operator) restart(m *world.Machine) error {
 	err := o.until(func() error {
 		return o.order(m.ID, func(ctx context.Context, n *node.Node) error {
-			if why := n.StopBlockers(ctx, m.ID); len(why) > 0 {
-				return errors.New(why[0])
+			if reason := n.StopBlockers(ctx, m.ID); len(reason) > 0 {
+				return errors.New(reason[0])
 			}
 			return nil
 		})
@@ -254,8 +254,8 @@ func (o *operator) maintain(m *world.Machine) error {
 // reassign gives a partition other replicas.
 func (o *operator) reassign(op opsplan.Operation) error {
 	topic := clients.MainTopic
-	if o.world.kind.restless {
-		topic = o.world.OneOf(func(clients.TopicPlan) bool { return true }).Topic
+	if o.world.kind.frequentReassignment {
+		topic = o.world.RandomPartition(func(clients.TopicPlan) bool { return true }).Topic
 	}
 	return o.reassignTo(topic, op)
 }

@@ -51,8 +51,8 @@ func TestPlantedBugsAreFound(t *testing.T) {
 			once[run] = true
 			t.Run(run.world+"-"+strconv.Itoa(run.seed), func(t *testing.T) {
 				t.Parallel()
-				if _, why := hunt(t, binary, run.world, "", run.seed, 1); why != "" {
-					t.Errorf("seed %d of world %s fails although no bug is turned on: %s", run.seed, run.world, why)
+				if _, reason := hunt(t, binary, run.world, "", run.seed, 1); reason != "" {
+					t.Errorf("seed %d of world %s fails although no bug is turned on: %s", run.seed, run.world, reason)
 				}
 			})
 		}
@@ -63,20 +63,20 @@ func TestPlantedBugsAreFound(t *testing.T) {
 func find(t *testing.T, binary string, bug mutants.Bug) found {
 	t.Helper()
 	world := cmp.Or(bug.World, "plain")
-	seed, why := hunt(t, binary, world, bug.Name, bug.Seed, 1)
-	if why == "" {
-		seed, why = hunt(t, binary, world, bug.Name, 0, bug.Seeds)
+	seed, reason := hunt(t, binary, world, bug.Name, bug.Seed, 1)
+	if reason == "" {
+		seed, reason = hunt(t, binary, world, bug.Name, 0, bug.Seeds)
 		t.Logf("seed %d does not find it any more: write down another one in e2e/sim/mutants", bug.Seed)
 	}
-	if why == "" {
+	if reason == "" {
 		t.Fatalf("not found within %d seeds: %s", bug.Seeds, bug.Why)
 	}
-	t.Logf("seed %d: %s", seed, why)
+	t.Logf("seed %d: %s", seed, reason)
 	return found{world, seed}
 }
 
 // hunt runs so many seeds of a kind of world with a bug turned on, until one fails: which, and why.
-func hunt(t *testing.T, binary, world, bug string, first, seeds int) (seed int, why string) {
+func hunt(t *testing.T, binary, world, bug string, first, seeds int) (seed int, reason string) {
 	t.Helper()
 	c := exec.Command(binary, world, strconv.Itoa(first))
 	c.Env = append(os.Environ(), mutants.Variable+"="+bug)

@@ -42,9 +42,9 @@ func restoreAll(t *testing.T, seed uint64) {
 			saved[m] = m.Disk.Store.Backup()
 			w.Run(w.Now.Plus(5 * time.Second))
 		}
-		stop := func(why string) {
+		stop := func(reason string) {
 			for _, m := range w.Members() {
-				w.Crash(m, world.KeepUnsyncedPrefix, why)
+				w.Crash(m, world.KeepUnsyncedPrefix, reason)
 				m.MayExit = true
 			}
 		}
@@ -82,12 +82,12 @@ func restoreAll(t *testing.T, seed uint64) {
 		w.ResetHistory()
 		start(10 * time.Second)
 		w.topic("after") // under ids that no disk has seen
-		why := w.unrest()
-		for ; why != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); why = w.unrest() {
+		reason := w.unrest()
+		for ; reason != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); reason = w.unrest() {
 			w.Run(w.Now.Plus(time.Second))
 		}
-		if n := condemned(); n > 0 || why != "" {
-			t.Errorf("seed %d: %d replicas are condemned, %s", seed, n, why)
+		if n := condemned(); n > 0 || reason != "" {
+			t.Errorf("seed %d: %d replicas are condemned, %s", seed, n, reason)
 			return nil
 		}
 		for _, p := range w.Image().Topics["after"].Partitions {

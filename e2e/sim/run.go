@@ -58,7 +58,7 @@ func Run(o world.Options) Report { return run(o, (*scene).live) }
 func run(o world.Options, live func(*scene) []Fault) Report {
 	one.Lock()
 	defer one.Unlock()
-	defer collectSeldom()()
+	defer reduceGCFrequency()()
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], o.Seed)
 	before := rand.Reader
@@ -80,39 +80,39 @@ func run(o world.Options, live func(*scene) []Fault) Report {
 // scene is a world with its clients, and all that happens to them.
 type scene struct {
 	*clients.Load
-	kind     Kind
+	kind     Scenario
 	resting  *world.Machine // in maintenance
 	operated bool           // an operator does something in this world
 }
 
 // newScene makes what a seed makes of the options that leave it open.
 func newScene(o world.Options) *scene {
-	kind, replicas := shape(&o)
+	kind, replicas := resolveScenario(&o)
 	late := 0
-	if kind.transacts {
-		late = clients.Strays
+	if kind.transactional {
+		late = clients.DuplicateOneIn
 	}
 	w := world.New(o, kind.settings, late)
 	w.Memory = kind.memory
-	load := clients.New(w, kind.topics, replicas, kind.transacts)
-	load.OffsetsExpire = kind.expiring()
+	load := clients.New(w, kind.topics, replicas, kind.transactional)
+	load.OffsetsExpire = kind.expiresOffsets()
 	return &scene{Load: load, kind: kind}
 }
 
 // live lets the world live through its trouble and heal.
 func (w *scene) live() []Fault {
-	plan := w.plan()
+	plan := w.buildPlan()
 	w.begun()
-	w.schedule(plan)
+	w.schedulePlan(plan)
 	if w.Options.Operations > 0 {
-		w.operate(plan)
+		w.runOperations(plan)
 	} else {
 		w.Run(world.Instant(w.Options.Duration))
 	}
 	if !w.Stopped {
 		w.heal()
 		for _, f := range plan {
-			if f.late && !w.IsExcluded(f.Number) {
+			if f.afterHealing && !w.IsExcluded(f.Number) {
 				w.RecordEvent(w.Clients, "late fault")
 				w.Tracef(w.Clients, "FAULT %s", f)
 				f.begin(w)
@@ -125,7 +125,7 @@ func (w *scene) live() []Fault {
 
 // begun starts machines and clients.
 func (w *scene) begun() {
-	if w.kind.young {
+	if w.kind.bootstrapFaults {
 		w.birth()
 	} else {
 		for _, id := range w.NodeIDs {
@@ -152,7 +152,7 @@ func (w *scene) has(client string) bool {
 }
 
 func (w *scene) names() (all []string) {
-	for _, c := range w.kind.crew {
+	for _, c := range w.kind.workloads {
 		all = append(all, c.name)
 	}
 	return all
@@ -161,10 +161,10 @@ func (w *scene) names() (all []string) {
 // crowd starts the clients. Each of them is a part of the plan, with a negative number.
 func (w *scene) crowd() {
 	w.Spawn("setup", func(c *clients.Client) {
-		w.Begin(c)
-		for i, member := range w.kind.crew {
+		w.CreateTopics(c)
+		for i, member := range w.kind.workloads {
 			if !w.IsExcluded(-1 - i) {
-				w.Spawn(member.name, member.do)
+				w.Spawn(member.name, member.run)
 			}
 		}
 	})
@@ -206,7 +206,7 @@ func (w *scene) converge() {
 	}
 	w.CheckTransactions()
 	w.CheckShareGroup()
-	w.Worked()
+	w.CheckStreamsGroup()
 	w.CheckConsumerGroup()
 	if !w.rests() { // a client that was away for long may have sent its last batches meanwhile
 		return
@@ -219,15 +219,15 @@ func (w *scene) converge() {
 
 // rests waits until everything is at rest; false if it does not come to that.
 func (w *scene) rests() bool {
-	until, why := w.Now.Plus(clients.ConvergenceTimeout), w.unrest()
-	for ; why != "" && !w.Stopped && w.Now < until; why = w.unrest() {
+	until, reason := w.Now.Plus(clients.ConvergenceTimeout), w.unrest()
+	for ; reason != "" && !w.Stopped && w.Now < until; reason = w.unrest() {
 		w.Run(w.Now.Plus(500 * time.Millisecond))
 	}
-	if why != "" && !w.Stopped {
+	if reason != "" && !w.Stopped {
 		w.survey()
-		w.ReportViolation(world.Converges, "%s", why)
+		w.ReportViolation(world.Converges, "%s", reason)
 	}
-	return why == "" && !w.Stopped
+	return reason == "" && !w.Stopped
 }
 
 // served gives clients the time to go on, and the group that to balance: what of it is gone is so
@@ -281,19 +281,19 @@ func (w *scene) unrest() string {
 	if image.Meta == nil {
 		return "the cluster has not formed"
 	}
-	if why := w.thin(image); why != "" {
-		return why
+	if reason := w.thin(image); reason != "" {
+		return reason
 	}
-	if why := lopsided(image); why != "" && w.operated {
-		return why
+	if reason := describeImbalance(image); reason != "" && w.operated {
+		return reason
 	}
-	if why := w.uneven(metadata.MetaRaftGroup, placement(image.Meta)); why != "" {
-		return why
+	if reason := w.uneven(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
+		return reason
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		for _, p := range image.Topics[name].Partitions {
-			if why := w.uneven(p.RaftGroup, placement(p)); why != "" {
-				return fmt.Sprintf("%s-%d: %s", name, p.Index, why)
+			if reason := w.uneven(p.RaftGroup, placement(p)); reason != "" {
+				return fmt.Sprintf("%s-%d: %s", name, p.Index, reason)
 			}
 		}
 	}

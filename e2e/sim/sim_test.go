@@ -39,7 +39,7 @@ func TestSeeds(t *testing.T) {
 	if acked < 1000 || commits < 100 {
 		t.Errorf("only %d records were acknowledged and %d offsets committed: the test proves little", acked, commits)
 	}
-	t.Logf("%d records acknowledged, %d offsets committed, %s simulated, %.1f simulated hours a minute", acked, commits, simulated, Rate(simulated, time.Since(began)))
+	t.Logf("%d records acknowledged, %d offsets committed, %s simulated, %.1f simulated hours a minute", acked, commits, simulated, SimulatedHoursPerMinute(simulated, time.Since(began)))
 }
 
 // TestOperations has an operator change clusters while clients work, a hundred times each. What an
@@ -55,7 +55,7 @@ func TestOperations(t *testing.T) {
 			t.Errorf("%v\nagain: troupe-sim --operations 100 --seed %d --story", v, seed)
 		}
 		for _, f := range r.Plan {
-			if f.At != never {
+			if f.At != unscheduled {
 				done[f.operation.Kind]++
 			}
 		}
@@ -108,7 +108,7 @@ func TestASeedRepeats(t *testing.T) {
 func TestWithoutLeavesOut(t *testing.T) {
 	o := world.Options{Seed: 3, Duration: time.Minute, Trace: true}
 	all := Run(o)
-	o.Exclude = all.parts()
+	o.Exclude = all.planIndexes()
 	none := Run(o)
 	if len(none.Plan) != len(all.Plan) || len(all.Plan) == 0 || none.Acked != 0 {
 		t.Errorf("%d faults planned, then %d; %d records acknowledged without clients", len(all.Plan), len(none.Plan), none.Acked)

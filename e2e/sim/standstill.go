@@ -11,7 +11,7 @@ import (
 // pause stops a process, as SIGSTOP does, and lets it go on.
 func pause(n metadata.NodeID, d time.Duration) Fault {
 	var stopped *world.Process
-	return Fault{What: fmt.Sprintf("n%d stands still", n), For: d,
+	return Fault{Description: fmt.Sprintf("n%d stands still", n), Duration: d,
 		begin: func(w *scene) {
 			if stopped = w.Machines[n].Process; stopped != nil {
 				stopped.Paused = true
@@ -51,7 +51,7 @@ func (w *scene) watchAll(n metadata.NodeID) {
 // If that outlasts the fault, the node is started when it has ended.
 func shutdown(n metadata.NodeID, d time.Duration) Fault {
 	over := false
-	return Fault{What: fmt.Sprintf("n%d is shut down", n), For: d,
+	return Fault{Description: fmt.Sprintf("n%d is shut down", n), Duration: d,
 		begin: func(w *scene) {
 			over = false
 			w.shutDown(w.Machines[n], func() bool { return over })

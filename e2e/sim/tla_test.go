@@ -76,26 +76,26 @@ func TestTLATraces(t *testing.T) {
 // traced returns what happened in a world.
 func traced(t *testing.T, seed uint64) []traceLine {
 	t.Helper()
-	var all []traceLine
+	var replicateToAll []traceLine
 	raft.Trace = func(s storage.RaftGroupID, e *etcd.TracingEvent) {
 		if s == metadata.FirstRaftGroup {
-			all = append(all, traceLine{"trace", e})
+			replicateToAll = append(replicateToAll, traceLine{"trace", e})
 		}
 	}
 	defer func() { raft.Trace = nil }()
-	if r := Run(world.Options{Seed: seed, For: 6 * time.Second}); len(r.Violations) > 0 {
+	if r := Run(world.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
 		t.Errorf("seed %d: %v", seed, r.Violations)
 	}
-	return translated(all)
+	return translated(replicateToAll)
 }
 
 // translated tells a trace in the specification's words. A pre-candidate is a follower there; a
 // restart is one step there, where the hook tells of three (a blank replica, its members, its
 // state); changes by joint consensus, and the snapshots that come with them, are not in it: the
 // trace ends before the first, or before a fourth replica begins.
-func translated(all []traceLine) (out []traceLine) {
+func translated(replicateToAll []traceLine) (out []traceLine) {
 	seen, restarting := map[string]bool{}, map[string]bool{}
-	for _, e := range all {
+	for _, e := range replicateToAll {
 		node := e.Event.NodeID
 		if e.Event.Role == etcd.StatePreCandidate.String() {
 			e.Event.Role = etcd.StateFollower.String()
@@ -192,22 +192,22 @@ func checkTrace(t *testing.T, path string) {
 			Event map[string]json.RawMessage `json:"event"`
 		}
 		if err := json.Unmarshal(scanner.Bytes(), &l); err != nil || l.Tag != "trace" {
-			t.Fatalf("a line that is none: %s (%v)", scanner.Text(), err)
+			t.Fatalf("a line that is none: %s (%v)", scanner.Description(), err)
 		}
 		for _, field := range []string{"name", "nid", "state", "role", "log", "conf"} {
 			if l.Event[field] == nil {
-				t.Fatalf("no %s in %s", field, scanner.Text())
+				t.Fatalf("no %s in %s", field, scanner.Description())
 			}
 		}
 		var name, node string
 		if json.Unmarshal(l.Event["name"], &name) != nil || json.Unmarshal(l.Event["nid"], &node) != nil {
-			t.Fatalf("names that are none in %s", scanner.Text())
+			t.Fatalf("names that are none in %s", scanner.Description())
 		}
 		if !nodes[node] && name != "InitState" {
 			t.Errorf("replica %s begins with %s", node, name)
 		}
 		if slices.Contains([]string{"SendAppendEntriesRequest", "ReceiveAppendEntriesResponse", "ReceiveRequestVoteRequest"}, name) && l.Event["msg"] == nil {
-			t.Fatalf("no message in %s", scanner.Text())
+			t.Fatalf("no message in %s", scanner.Description())
 		}
 		nodes[node] = true
 	}

@@ -18,7 +18,7 @@ func (w *scene) verify() {
 	image := w.Image()
 	starts := make(map[history.Partition]int64)
 	for _, plan := range w.Topics() {
-		if plan.Apart {
+		if plan.Dedicated {
 			continue
 		}
 		for n := range plan.Partitions {

@@ -49,7 +49,7 @@ that is printed shows. A seed that fails is made as small as it can be, and its 
 	f.Uint64Var(&s.Options.Seed, "seed", 1, "the first seed")
 	f.Uint64Var(&s.Seeds, "seeds", 0, "how many seeds; 1 unless --hours is given")
 	f.Float64Var(&s.Hours, "hours", 0, "simulated hours, over as many seeds as that takes")
-	f.StringVar(&s.Options.Scenario, "world", "", "the kind of all worlds; drawn by the seed by default. Kinds: "+sim.KindNames())
+	f.StringVar(&s.Options.Scenario, "world", "", "the kind of all worlds; drawn by the seed by default. Kinds: "+sim.ScenarioNames())
 	f.BoolVar(&s.Options.AllWorkloads, "everything", false, "have transactions and members of every kind of group in every world that is drawn")
 	f.IntVar(&s.Options.Nodes, "nodes", 0, "nodes of each cluster; drawn by the seed by default")
 	f.IntVar(&s.Options.Operations, "operations", 0, "instead of faults: so many operations of an operator, after each of which the cluster must become calm")
@@ -68,12 +68,12 @@ that is printed shows. A seed that fails is made as small as it can be, and its 
 }
 
 func (s *simulation) validate() error {
-	if _, err := sim.KindOf(s.Options.Scenario); err != nil {
+	if _, err := sim.ParseScenario(s.Options.Scenario); err != nil {
 		return err
 	}
 	switch {
 	case s.Options.AllWorkloads && (s.Options.Scenario != "" || s.Options.Operations > 0):
-		return fmt.Errorf("--everything is about worlds that are drawn: leave out --world and --operations, or add to the kind: --world plain%s", sim.Guests())
+		return fmt.Errorf("--everything is about worlds that are drawn: leave out --world and --operations, or add to the kind: --world plain%s", sim.AllAddonsSuffix())
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
 	case s.Options.Operations < 0 || s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes:
@@ -89,10 +89,10 @@ func (s *simulation) run(c *cobra.Command) error {
 	}
 	switch {
 	case s.worker:
-		return sim.Work(s.Options, s.step, os.Stdout)
+		return sim.RunWorker(s.Options, s.step, os.Stdout)
 	case s.story || s.Hours == 0 && s.Seeds <= 1:
 		s.Options.Trace = s.story
-		r := sim.Tell(out, s.Options, s.Tries)
+		r := sim.RunAndMinimize(out, s.Options, s.Tries)
 		if s.story && len(r.Violations) == 0 {
 			for _, line := range r.Story {
 				fmt.Fprintln(out, line)

@@ -20,7 +20,7 @@ func RunAdmin(c *Client) {
 		case 1:
 			c.deleteTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		case 2:
-			c.deleteRecords(w.aMain())
+			c.deleteRecords(w.randomMainPartition())
 		case 3:
 			c.querySideTopic(Partition{fmt.Sprintf("side%d", w.RandIntN(2)), 0})
 		default:

@@ -32,7 +32,7 @@ const keyCount = 12
 func RunKeyedProducer(c *Client) {
 	w := c.World
 	for !w.Stopping {
-		at := w.aCompacted()
+		at := w.randomCompactedPartition()
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {
 			w.values++
@@ -71,7 +71,7 @@ func (w *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 		return
 	}
 	part := p.Node.Image().RaftGroup(s)
-	if part == nil || !w.compacts(part.Topic) {
+	if part == nil || !w.isCompacted(part.Topic) {
 		return
 	}
 	if h, ok, _ := partition.ParseHeader(data); !ok || h.Kind != partition.KindRecords {
@@ -220,7 +220,7 @@ func (w *Load) countLeaderRecords(part *metadata.Partition) (rows int) {
 func RunReadToEndConsumer(c *Client) {
 	w := c.World
 	for !w.Stopping {
-		p := w.aCompacted()
+		p := w.randomCompactedPartition()
 		at, ok := c.listOffset(p, -2)
 		end, endOK := c.listOffset(p, -1)
 		since := w.Now

@@ -91,20 +91,20 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 			if r.Offset < offset {
 				continue
 			}
-			if r.Offset > f.Next && !c.World.compacts(p.Topic) {
+			if r.Offset > f.Next && !c.World.isCompacted(p.Topic) {
 				c.World.ReportViolation(world.NoDataLoss, "%s-%d: offset gap: expected %d, got %d", p.Topic, p.Number, f.Next, r.Offset)
 			}
 			if r.Offset >= f.HighWatermark {
 				c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: fetch returned offset %d, but the high watermark is %d", p.Topic, p.Number, r.Offset, f.HighWatermark)
 			}
-			if c.World.compacts(p.Topic) {
+			if c.World.isCompacted(p.Topic) {
 				c.World.observeKeyedRecord(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
 			} else {
 				c.World.observeRecord(p, r.Offset, valueOf(r.Value), "was read")
 			}
 			f.Next, f.hasRecords = r.Offset+1, true
 		}
-		if current.NextOffset() > f.Next && !c.World.compacts(p.Topic) {
+		if current.NextOffset() > f.Next && !c.World.isCompacted(p.Topic) {
 			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)", p.Topic, p.Number, f.Next, current.NextOffset())
 		}
 		f.Next, f.epoch = max(f.Next, current.NextOffset()), current.LeaderEpoch()
@@ -153,7 +153,7 @@ func RunConsumer(c *Client) {
 	w := c.World
 	position := map[Partition]int64{}
 	for !w.Stopping {
-		p := w.aPartition()
+		p := w.randomUncompactedPartition()
 		f, ok := c.fetch(p, position[p], w.RandDuration(time.Second))
 		switch {
 		case ok && f.code == 0:

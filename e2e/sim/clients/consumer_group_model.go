@@ -23,7 +23,7 @@ const (
 )
 
 // FeedPlan is the initial configuration of the feed topic.
-var FeedPlan = TopicPlan{Name: feedTopic, Partitions: 2, Apart: true}
+var FeedPlan = TopicPlan{Name: feedTopic, Partitions: 2, Dedicated: true}
 
 // FeedSettings shortens consumer failure detection.
 var FeedSettings = map[string]string{
@@ -166,7 +166,7 @@ func (w *Load) CheckConsumerGroup() {
 		w.After(time.Millisecond, func() {
 			w.Spawn(s.name, func(*Client) {
 				for reason != "" {
-					s.round()
+					s.poll()
 					s.SleepUpTo(time.Second)
 				}
 				s.leave()
@@ -190,7 +190,7 @@ func (w *Load) describeGroupLag(members []*subscriber, partitions int) string {
 		}
 	}
 	for _, s := range members {
-		if n := len(s.at); n < partitions/len(members) || n > (partitions+1)/len(members) {
+		if n := len(s.positions); n < partitions/len(members) || n > (partitions+1)/len(members) {
 			return fmt.Sprintf("%s reads %d of the %d partitions of %s", s.id, n, partitions, feedTopic)
 		}
 	}

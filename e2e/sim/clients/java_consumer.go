@@ -31,7 +31,7 @@ func RunJavaConsumer(c *Client) {
 	w := c.World
 	f := &javaConsumer{Client: c, rack: world.Rack(c.RandomNode()), positions: map[Partition]*position{}}
 	for !w.Stopping {
-		p := w.anyPartition()
+		p := w.randomSharedPartition()
 		if f.positions[p] == nil {
 			f.positions[p] = &position{epoch: -1, validated: -1}
 		}

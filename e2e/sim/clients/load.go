@@ -51,7 +51,7 @@ type Load struct {
 	Stopping     bool          // clients must stop for the final checks
 
 	jobs       *shareGroupModel // nil if there is no share group
-	taskOwners [tasks]doing
+	taskOwners [taskCount]taskOwner
 	feeds      []*feedPartition // by partition
 
 	transactions []history.Transaction
@@ -61,7 +61,7 @@ type Load struct {
 	// lastCommitBegan holds the start time of each group's last committed transaction.
 	lastCommitBegan map[string]world.Instant
 	// identityOwners maps each producer ID and epoch to the client that received it.
-	identityOwners map[identity]string
+	identityOwners map[producerIdentity]string
 	// PendingTxnCrashes is the number of broker crashes still to inject during transactions.
 	PendingTxnCrashes int
 	// successors counts the clients that replaced an abandoned transactional ID.
@@ -75,7 +75,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transactional bool) *L
 		Observed: make(map[Partition]map[int64]string), Trimmed: make(map[Partition]int64), deleted: make(map[string]bool),
 		keyed: make(map[Partition]map[string]keyedRecord), ends: make(map[Partition]int64), rows: make(map[Partition]int),
 		sent:            make(map[Partition]map[int64]time.Time),
-		commitRequested: make(map[string]bool), identityOwners: make(map[identity]string), lastCommitBegan: make(map[string]world.Instant),
+		commitRequested: make(map[string]bool), identityOwners: make(map[producerIdentity]string), lastCommitBegan: make(map[string]world.Instant),
 		History: history.History{Commits: map[history.GroupPartition][]history.OffsetObservation{}, Reads: map[history.GroupPartition][]history.OffsetObservation{}},
 	}
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {

@@ -32,7 +32,7 @@ func RunManyProducers(c *Client) {
 			c.SleepUpTo(w.ThinkTime())
 			continue
 		}
-		id, at := ids[w.RandIntN(len(ids))], w.aMain()
+		id, at := ids[w.RandIntN(len(ids))], w.randomMainPartition()
 		last := sent[id][at]
 		switch {
 		case last == nil:

@@ -140,7 +140,7 @@ func (w *Load) RecordAck(p *pendingBatch, base int64) {
 func RunPlainProducer(c *Client) {
 	w := c.World
 	for !w.Stopping {
-		p := c.NewBatch(w.aPartition(), false)
+		p := c.NewBatch(w.randomUncompactedPartition(), false)
 		acks := int16(w.RandIntN(3) - 1)
 		if c.sendBatchWithAcks(p, acks) && acks != 0 {
 			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
@@ -162,7 +162,7 @@ func RunIdempotentProducer(c *Client) {
 		}
 		next := map[Partition]int32{}
 		for alive := true; alive && !w.Stopping; {
-			at := w.aPartition()
+			at := w.randomUncompactedPartition()
 			var window []*pendingBatch
 			for range 1 + w.RandIntN(4) {
 				p := c.NewBatch(at, true)

@@ -16,7 +16,7 @@ import (
 
 const copiesPartitions = 3
 
-var CopiesPlan = TopicPlan{Name: copiesTopic, Partitions: copiesPartitions, Apart: true}
+var CopiesPlan = TopicPlan{Name: copiesTopic, Partitions: copiesPartitions, Dedicated: true}
 
 // RunReadCommittedConsumer consumes the transactional output with isolation.level=read_committed.
 func RunReadCommittedConsumer(c *Client) {

@@ -26,8 +26,8 @@ const (
 
 // JobsPlans lists the share group's topics.
 var JobsPlans = []TopicPlan{
-	{Name: jobsTopic, Partitions: jobsPartitions, Apart: true},
-	{Name: deadLetterTopic, Partitions: 1, Apart: true, Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}},
+	{Name: jobsTopic, Partitions: jobsPartitions, Dedicated: true},
+	{Name: deadLetterTopic, Partitions: 1, Dedicated: true, Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}},
 }
 
 // JobsSettings sets a record lock duration comparable to the client think time.

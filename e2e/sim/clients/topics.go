@@ -7,18 +7,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TopicPlan is a topic of a world that is there from the beginning and stays.
+// TopicPlan describes a topic that exists for the entire run.
 type TopicPlan struct {
 	Name       string
 	Partitions int32
 	Configs    map[string]string
-	Compacted  bool // keeps the last record of a key
-	Apart      bool // one client alone writes to it, and its records are not looked at one by one
-	// Retention is how long its records are kept, 0 for ever.
+	Compacted  bool // cleanup.policy=compact
+	Dedicated  bool // used by one workload and excluded from the general history check
+	// Retention is the record retention time; 0 is unlimited.
 	Retention time.Duration
 }
 
-// MainTopic is in every world.
+// The main topic exists in every scenario.
 const (
 	MainTopic      = "main"
 	MainPartitions = 2
@@ -26,11 +26,11 @@ const (
 
 var mainPlan = TopicPlan{Name: MainTopic, Partitions: MainPartitions}
 
-// Topics are those of this world.
+// Topics returns all planned topics, including the main topic.
 func (w *Load) Topics() []TopicPlan { return append([]TopicPlan{mainPlan}, w.plans...) }
 
-// compacts reports whether a topic keeps the last record of a key only.
-func (w *Load) compacts(topic string) bool {
+// isCompacted reports whether a topic uses log compaction.
+func (w *Load) isCompacted(topic string) bool {
 	for _, t := range w.plans {
 		if t.Name == topic {
 			return t.Compacted
@@ -39,33 +39,35 @@ func (w *Load) compacts(topic string) bool {
 	return false
 }
 
-// aPartition is one of the main topic, or of another one that keeps all records for some time.
-func (w *Load) aPartition() Partition {
-	return w.OneOf(func(t TopicPlan) bool { return !t.Compacted && !t.Apart })
+// randomUncompactedPartition selects a partition that is neither compacted nor dedicated.
+func (w *Load) randomUncompactedPartition() Partition {
+	return w.RandomPartition(func(t TopicPlan) bool { return !t.Compacted && !t.Dedicated })
 }
 
-// aCompacted is a partition of a compacted topic.
-func (w *Load) aCompacted() Partition {
-	return w.OneOf(func(t TopicPlan) bool { return t.Compacted })
+// randomCompactedPartition selects a partition of a compacted topic.
+func (w *Load) randomCompactedPartition() Partition {
+	return w.RandomPartition(func(t TopicPlan) bool { return t.Compacted })
 }
 
-// aMain is a partition of the main topic.
-func (w *Load) aMain() Partition { return Partition{MainTopic, int32(w.RandIntN(MainPartitions))} }
-
-// anyPartition is one of all.
-func (w *Load) anyPartition() Partition {
-	return w.OneOf(func(t TopicPlan) bool { return !t.Apart })
+// randomMainPartition selects a partition of the main topic.
+func (w *Load) randomMainPartition() Partition {
+	return Partition{MainTopic, int32(w.RandIntN(MainPartitions))}
 }
 
-func (w *Load) OneOf(wanted func(TopicPlan) bool) Partition {
-	all := w.Partitions(wanted)
+// randomSharedPartition selects a partition of any non-dedicated topic.
+func (w *Load) randomSharedPartition() Partition {
+	return w.RandomPartition(func(t TopicPlan) bool { return !t.Dedicated })
+}
+
+func (w *Load) RandomPartition(filter func(TopicPlan) bool) Partition {
+	all := w.Partitions(filter)
 	return all[w.RandIntN(len(all))]
 }
 
-// Partitions are those of the world's topics that all the conditions hold for.
-func (w *Load) Partitions(wanted ...func(TopicPlan) bool) (all []Partition) {
+// Partitions returns the partitions of the topics that match every filter.
+func (w *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
 	for _, t := range w.Topics() {
-		if slices.ContainsFunc(wanted, func(f func(TopicPlan) bool) bool { return !f(t) }) {
+		if slices.ContainsFunc(filter, func(f func(TopicPlan) bool) bool { return !f(t) }) {
 			continue
 		}
 		for n := range t.Partitions {
@@ -75,25 +77,25 @@ func (w *Load) Partitions(wanted ...func(TopicPlan) bool) (all []Partition) {
 	return all
 }
 
-// Begin creates the topics, once the cluster serves.
-func (w *Load) Begin(c *Client) {
+// CreateTopics creates the planned topics, retrying until they exist.
+func (w *Load) CreateTopics(c *Client) {
 	for !w.Stopping {
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis = 7, 5000
 		for _, plan := range w.Topics() {
-			r.Topics = append(r.Topics, w.requestOf(plan))
+			r.Topics = append(r.Topics, w.newTopicRequest(plan))
 		}
 		c.Request(c.RandomNode(), r)
-		if c.RefreshMetadata() && w.allThere(c) {
+		if c.RefreshMetadata() && w.allTopicsExist(c) {
 			w.TopicsCreated = true
-			w.Tracef(w.Clients, "the topics are there")
+			w.Tracef(w.Clients, "topics created")
 			return
 		}
 		c.SleepUpTo(300 * time.Millisecond)
 	}
 }
 
-func (w *Load) allThere(c *Client) bool {
+func (w *Load) allTopicsExist(c *Client) bool {
 	for _, plan := range w.Topics() {
 		if c.TopicIDs[plan.Name] == [16]byte{} {
 			return false
@@ -102,8 +104,8 @@ func (w *Load) allThere(c *Client) bool {
 	return true
 }
 
-// requestOf is a plan as CreateTopics has it.
-func (w *Load) requestOf(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
+// newTopicRequest converts a plan to a CreateTopics entry.
+func (w *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(w.Replicas)
 	for _, name := range SortedKeys(plan.Configs) {

@@ -11,12 +11,12 @@ import (
 
 // RunBurstTransactions is like RunTransactions, but all such clients start transactions
 // simultaneously and write to all partitions in one request.
-func RunBurstTransactions(c *Client) { transact(c, true) }
+func RunBurstTransactions(c *Client) { runTxnClient(c, true) }
 
 // waitForNextTxn sleeps until the next transaction should start.
-func (t *transactor) waitForNextTxn() {
+func (t *txnClient) waitForNextTxn() {
 	think := t.World.ThinkTime()
-	if t.rushes {
+	if t.burst {
 		t.Wait(think - time.Duration(t.World.Now)%think)
 		return
 	}
@@ -26,8 +26,8 @@ func (t *transactor) waitForNextTxn() {
 // writeAllPartitions writes a record to each partition if t is a burst client using transaction
 // version 2. It sends one request to a random node, which may not be the leader, then resends each
 // record individually.
-func (t *transactor) writeAllPartitions(records map[history.Partition][]string) bool {
-	if !t.rushes || !t.implicit {
+func (t *txnClient) writeAllPartitions(records map[history.Partition][]string) bool {
+	if !t.burst || !t.useV2 {
 		return true
 	}
 	value := func(p Partition) string { return fmt.Sprintf("%s-%d-all-%d", t.name, t.count, p.Number) }
@@ -35,13 +35,13 @@ func (t *transactor) writeAllPartitions(records map[history.Partition][]string) 
 	for n := range int32(copiesPartitions) {
 		p := Partition{copiesTopic, n}
 		records[p.History()] = append(records[p.History()], value(p))
-		if req := t.production(p, t.following(p, value(p))); r == nil {
+		if req := t.newProduceRequest(p, t.nextBatch(p, value(p))); r == nil {
 			r = req
 		} else {
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, req.Topics[0].Partitions...)
 		}
 	}
-	_, _ = t.ask(t.RandomNode(), r) // accepted records are deduplicated by sequence number
+	_, _ = t.requestWithFaults(t.RandomNode(), r) // accepted records are deduplicated by sequence number
 	for n := range int32(copiesPartitions) {
 		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {
 			return false

@@ -15,11 +15,11 @@ const exhaustEpochsOneIn = 12
 
 // exhaustEpochs repeats InitProducerId until the epoch is near its maximum, so that later
 // transactions roll over to a new producer ID.
-func (t *transactor) exhaustEpochs() {
+func (t *txnClient) exhaustEpochs() {
 	w := t.World
 	last := int16(math.MaxInt16 - 1 - w.RandIntN(12))
 	for tries := 0; tries < 200 && t.epoch < last && !w.Stopping; tries++ {
-		if !t.begin() {
+		if !t.initProducer() {
 			t.SleepUpTo(w.ThinkTime())
 			continue
 		}
@@ -36,7 +36,7 @@ func (t *transactor) exhaustEpochs() {
 
 // newInitProducerIDRequest builds the request that fences earlier producers with this transactional
 // ID.
-func (t *transactor) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
+func (t *txnClient) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
 	return r
@@ -47,28 +47,28 @@ func (t *transactor) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
 const abandonIDOneIn = 4
 
 // newSuccessor returns a client with a new transactional ID and group.
-func (t *transactor) newSuccessor(baseName string) *transactor {
+func (t *txnClient) newSuccessor(baseName string) *txnClient {
 	w := t.World
 	w.successors++
-	return &transactor{Client: w.NewClient(fmt.Sprintf("%s.%d", baseName, w.successors)), position: t.position}
+	return &txnClient{Client: w.NewClient(fmt.Sprintf("%s.%d", baseName, w.successors)), position: t.position}
 }
 
 // group returns the client's current consumer group. The name changes after an offset expires, so
 // each group's offsets form a single chain.
-func (t *transactor) group() string {
-	if t.lapses == 0 {
+func (t *txnClient) group() string {
+	if t.expiredGroups == 0 {
 		return t.name
 	}
-	return fmt.Sprintf("%s/%d", t.name, t.lapses)
+	return fmt.Sprintf("%s/%d", t.name, t.expiredGroups)
 }
 
 // fetchGroupOffset loads the group's stable offset. It retries while a previous session's
 // transaction is open.
-func (t *transactor) fetchGroupOffset() bool {
+func (t *txnClient) fetchGroupOffset() bool {
 	for range 40 {
 		if at, ok := t.stableOffset(t.group()); ok {
-			if t.at = at; t.count > 0 && t.World.mayOffsetHaveExpired(t.group(), at) {
-				t.lapses++
+			if t.groupOffset = at; t.count > 0 && t.World.mayOffsetHaveExpired(t.group(), at) {
+				t.expiredGroups++
 			}
 			return true
 		}

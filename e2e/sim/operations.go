@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// operating draws what an operator does in a world, and makes the machines that it will bring.
-// Without other troubles it is all there is.
-func (w *scene) operating() []Fault {
+// planOperations generates operator actions and creates the machines that they add. If
+// Options.Operations is set, they form the entire plan.
+func (w *scene) planOperations() []Fault {
 	if w.Options.Nodes < opsplan.MinNodes || w.Options.Nodes > opsplan.MaxNodes {
 		return nil
 	}
@@ -23,48 +23,48 @@ func (w *scene) operating() []Fault {
 		c.Members = append(c.Members, int(id))
 	}
 	if n := w.Options.Operations; n > 0 {
-		return w.arranged(opsplan.Plan(w.Random, c, n, opsplan.Names()))
+		return w.operationsToFaults(opsplan.Plan(w.Random, c, n, opsplan.Names()))
 	}
-	if w.OneIn(3) && !w.kind.restless {
+	if w.OneIn(3) && !w.kind.frequentReassignment {
 		return nil
 	}
 	gap := (10*time.Second + w.RandDuration(30*time.Second)) * time.Duration(w.TimeScale)
-	// faults do the rest
+	// Faults cover the other operation types.
 	kinds := []string{"join", "decommission", "cancel", "maintenance", "reassign", "readers"}
-	if w.kind.restless {
+	if w.kind.frequentReassignment {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
-	plan := w.arranged(opsplan.Plan(w.Random, c, int(w.Options.Duration/gap), kinds))
+	plan := w.operationsToFaults(opsplan.Plan(w.Random, c, int(w.Options.Duration/gap), kinds))
 	for i := range plan {
 		plan[i].At = 6*time.Second + gap*time.Duration(i) + w.RandDuration(gap)
 	}
 	return plan
 }
 
-// arranged makes operations parts of a world's plan.
-func (w *scene) arranged(ops []opsplan.Operation) (plan []Fault) {
+// operationsToFaults converts operations to unscheduled plan entries.
+func (w *scene) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
 	for _, op := range ops {
 		w.operated = true
 		id := metadata.NodeID(op.Node)
 		if op.Kind == "join" {
 			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
-		plan = append(plan, Fault{At: never, What: "an operator's " + op.String(), operation: &op, begin: func(w *scene) {
+		plan = append(plan, Fault{At: unscheduled, Description: "operator: " + op.String(), operation: &op, begin: func(w *scene) {
 			w.Spawn("operator", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, patience: briefly}
 				err := o.perform(op)
-				w.Tracef(w.Clients, "an operator's %s: %v", op, err)
+				w.Tracef(w.Clients, "operator: %s: %v", op, err)
 			})
 		}})
 	}
 	return plan
 }
 
-// operate carries the plan out, one operation after the other, each until the cluster is calm
-// again. In the end it must be even.
-func (w *scene) operate(plan []Fault) {
-	over := false
+// runOperations runs the plan sequentially and waits for the cluster to stabilize after each step.
+// It must be balanced at the end.
+func (w *scene) runOperations(plan []Fault) {
+	done := false
 	w.Spawn("operator", func(c *clients.Client) {
 		o := &operator{Client: c, world: w, thorough: true, patience: thoroughly}
 		for c.TopicIDs[clients.MainTopic] == [16]byte{} {
@@ -76,35 +76,35 @@ func (w *scene) operate(plan []Fault) {
 				f.At = time.Duration(w.Now)
 				w.RecordEvent(w.Clients, "operation")
 				w.Tracef(w.Clients, "OPERATION %s", *f)
-				o.must(f.What, o.perform(*f.operation))
-				// some begin while what the one before has brought about is not yet over
+				o.requireSuccess(f.Description, o.perform(*f.operation))
+				// A random delay lets some operations overlap the effects of their predecessors.
 				o.SleepUpTo(2 * time.Second)
-				o.must("calm after "+f.String(), o.until(o.calm))
+				o.requireSuccess("wait for stable cluster after "+f.String(), o.until(o.checkStable))
 			}
 		}
 		if w.resting != nil {
-			o.must("the end of maintenance", o.maintain(w.resting))
+			o.requireSuccess("end maintenance", o.maintain(w.resting))
 		}
-		o.must("an even cluster at the end", o.until(o.even))
-		over = true
+		o.requireSuccess("wait for balanced cluster", o.until(o.checkBalanced))
+		done = true
 	})
-	for !over && !w.Stopped {
+	for !done && !w.Stopped {
 		w.Run(w.Now.Plus(time.Second))
 	}
 }
 
-// must ends the world if something did not come about. In a plan that parts were left out of, some
-// is impossible: it is refused.
-func (o *operator) must(what string, err error) {
+// requireSuccess reports err as a violation. Rejections are allowed during minimization, which can
+// invalidate operations.
+func (o *operator) requireSuccess(description string, err error) {
 	if w := o.world; err != nil && !(refused(err) && len(w.Options.Exclude) > 0) {
 		w.survey()
-		w.ReportViolation(world.Converges, "%s: %v", what, err)
+		w.ReportViolation(world.Converges, "%s: %v", description, err)
 	}
 }
 
-// calm tells why the cluster is not: all that is there serves, and it says of itself that all is
-// well and nothing moves.
-func (o *operator) calm() error {
+// checkStable returns an error unless all members are ready and the cluster is healthy with no
+// reassignments.
+func (o *operator) checkStable() error {
 	for _, m := range o.world.Members() {
 		if err := o.serves(m); err != nil {
 			return err
@@ -115,15 +115,16 @@ func (o *operator) calm() error {
 	}
 	return o.healthy(func(h health.Cluster) error {
 		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
-			return fmt.Errorf("%d move, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
+			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
 		return nil
 	})
 }
 
-// even reports whether some node has two replicas more than another, or leads two partitions more.
-func (o *operator) even() error {
-	if err := o.calm(); err != nil {
+// checkBalanced returns an error if the cluster is unstable or per-node replica or leader counts
+// differ by more than one.
+func (o *operator) checkBalanced() error {
+	if err := o.checkStable(); err != nil {
 		return err
 	}
 	return o.healthy(func(h health.Cluster) error {
@@ -131,19 +132,19 @@ func (o *operator) even() error {
 		for _, n := range h.Nodes {
 			replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)
 		}
-		if !within(replicas) || !within(leaders) {
+		if !isBalanced(replicas) || !isBalanced(leaders) {
 			return fmt.Errorf("replicas by node %v, leaders %v", replicas, leaders)
 		}
 		return nil
 	})
 }
 
-// within reports whether numbers are the same, give or take one.
-func within(all []int) bool { return slices.Max(all)-slices.Min(all) <= 1 }
+// isBalanced reports whether the counts differ by at most one.
+func isBalanced(all []int) bool { return slices.Max(all)-slices.Min(all) <= 1 }
 
-// lopsided tells how the replicas of an image are not spread evenly over its nodes, and what is
-// still to leave.
-func lopsided(i *metadata.Image) string {
+// describeImbalance describes an ineligible node, an active reassignment or uneven replica
+// placement, or returns "".
+func describeImbalance(i *metadata.Image) string {
 	replicas := make(map[metadata.NodeID]int)
 	for id, n := range i.Nodes {
 		if !n.AcceptsReplicas() {
@@ -154,7 +155,7 @@ func lopsided(i *metadata.Image) string {
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
 			if p.IsReconfiguring() {
-				return fmt.Sprintf("%s-%d moves", t.Name, p.Index)
+				return fmt.Sprintf("%s-%d is being reassigned", t.Name, p.Index)
 			}
 			for _, r := range p.Replicas {
 				replicas[r.Node]++
@@ -165,7 +166,7 @@ func lopsided(i *metadata.Image) string {
 	for _, n := range replicas {
 		all = append(all, n)
 	}
-	if !within(all) {
+	if !isBalanced(all) {
 		return fmt.Sprintf("replicas by node: %v", replicas)
 	}
 	return ""

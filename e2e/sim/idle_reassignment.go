@@ -9,51 +9,50 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// jostle moves replicas of partitions that nobody writes to while their leaderships are handed over
-// and all disks are slow. Nothing comes after it that would bring on a change of members which got
-// stuck.
-func jostle() Fault {
-	return Fault{What: "idle partitions are moved and handed over at once, on slow disks", late: true, begin: func(w *scene) {
-		w.slowDisks(true)
-		w.After(6*time.Second, func() { w.slowDisks(false) })
+// idleReassignmentFault reassigns idle partitions during leadership transfers on slow disks. No
+// later activity can unblock a stalled membership change.
+func idleReassignmentFault() Fault {
+	return Fault{Description: "concurrent reassignment and leadership transfer of idle partitions on slow disks", afterHealing: true, begin: func(w *scene) {
+		w.setAllDisksSlow(true)
+		w.After(6*time.Second, func() { w.setAllDisksSlow(false) })
 		for range 8 {
 			w.After(w.RandDuration(5*time.Second), func() {
 				at := clients.Partition{Topic: w.kind.topics[0].Name, Number: int32(w.RandIntN(int(w.kind.topics[0].Partitions)))}
 				w.Spawn("operator", func(c *clients.Client) {
 					o := &operator{Client: c, world: w, patience: briefly}
-					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.anyNodes()})
+					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.randomAssignment()})
 				})
 				for range 3 {
-					w.After(w.RandDuration(2*time.Second), func() { w.handOver(at) })
+					w.After(w.RandDuration(2*time.Second), func() { w.transferLeadership(at) })
 				}
 			})
 		}
 	}}
 }
 
-func (w *scene) slowDisks(slow bool) {
+func (w *scene) setAllDisksSlow(slow bool) {
 	for _, m := range w.Members() {
 		m.Disk.Slow = slow
 	}
 }
 
-// anyNodes are nodes for as many replicas as a topic has.
-func (w *scene) anyNodes() (nodes []int) {
-	var home []metadata.NodeID
+// randomAssignment selects eligible nodes for one partition's replicas.
+func (w *scene) randomAssignment() (nodes []int) {
+	var eligible []metadata.NodeID
 	image := w.LatestImage()
 	for _, id := range w.NodeIDs {
 		if n := image.Nodes[id]; n != nil && n.AcceptsReplicas() {
-			home = append(home, id)
+			eligible = append(eligible, id)
 		}
 	}
-	for _, i := range w.Random.Perm(len(home))[:min(w.Replicas, len(home))] {
-		nodes = append(nodes, int(home[i]))
+	for _, i := range w.Random.Perm(len(eligible))[:min(w.Replicas, len(eligible))] {
+		nodes = append(nodes, int(eligible[i]))
 	}
 	return nodes
 }
 
-// handOver has the leader of a partition hand it over.
-func (w *scene) handOver(at clients.Partition) {
+// transferLeadership requests a leadership transfer from the partition's leader.
+func (w *scene) transferLeadership(at clients.Partition) {
 	for _, m := range w.RunningMachines() {
 		p := m.Process
 		if p.Node == nil || p.Paused {

@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+)
+
+// addons are workloads that can be added to any scenario, as in "basic+transactions".
+var addons = []Scenario{
+	{
+		Name: "transactions", transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
+		workloads: []workload{{"txn-a", clients.RunTransactions}, {"txn-b", clients.RunTransactions}, {"committed", clients.RunReadCommittedConsumer}},
+	},
+	{
+		Name: "consumers", needsOffsets: true, settings: clients.FeedSettings, topics: []clients.TopicPlan{clients.FeedPlan},
+		workloads: []workload{
+			{"feeder", clients.RunFeedProducer}, {"subscriber-a", clients.RunSubscriber}, {"subscriber-b", clients.RunSubscriber}, {"static", clients.RunStaticSubscriber},
+		},
+	},
+	{
+		Name: "shares", settings: clients.JobsSettings, topics: clients.JobsPlans,
+		workloads: []workload{{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer}, {"sharer-b", clients.RunShareConsumer}},
+	},
+	{
+		Name: "streams", settings: clients.StreamsSettings, topics: []clients.TopicPlan{clients.StreamsPlan},
+		workloads: []workload{{"worker-a", clients.RunStreamsMember}, {"worker-b", clients.RunStreamsMember}},
+	},
+}
+
+// One in addonOneIn random scenarios adds transactions. Independently, the same fraction adds
+// consumer, share and streams groups.
+const addonOneIn = 4
+
+// withAddon returns the scenario with an added workload. It ignores an add-on that duplicates the
+// scenario or is incompatible with its offset expiry.
+func (k Scenario) withAddon(addon Scenario) Scenario {
+	if base, _, _ := strings.Cut(k.Name, "+"); base == addon.Name || addon.needsOffsets && k.expiresOffsets() {
+		return k
+	}
+	k.Name += "+" + addon.Name
+	k.transactional = k.transactional || addon.transactional
+	k.topics = append(slices.Clone(k.topics), addon.topics...)
+	k.workloads = append(slices.Clone(k.workloads), addon.workloads...)
+	settings := maps.Clone(addon.settings)
+	if settings == nil {
+		settings = make(map[string]string)
+	}
+	maps.Copy(settings, k.settings)
+	k.settings = settings
+	return k
+}
+
+// expiresOffsets reports whether the scenario shortens offset retention.
+func (k Scenario) expiresOffsets() bool { return k.settings["offsets.retention.minutes"] != "" }
+
+// randomAddonSuffix selects the add-ons for a seed. The caller decides on transactions; the group
+// add-ons use a separate generator so that existing seeds are unaffected.
+func randomAddonSuffix(o *world.Options, transacts bool) (names string) {
+	r := rand.New(rand.NewPCG(o.Seed, 0x677565737473))
+	newer := r.IntN(addonOneIn) == 0
+	for i, g := range addons {
+		if o.AllWorkloads || i == 0 && transacts || i > 0 && newer {
+			names += "+" + g.Name
+		}
+	}
+	return names
+}
+
+// AllAddonsSuffix returns the scenario name suffix that enables every add-on.
+func AllAddonsSuffix() (names string) {
+	for _, g := range addons {
+		names += "+" + g.Name
+	}
+	return names
+}

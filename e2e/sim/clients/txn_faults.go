@@ -1,0 +1,75 @@
+package clients
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// One in DuplicateOneIn transactional requests is sent twice.
+const DuplicateOneIn = 10
+
+// requestWithFaults is Client.Request with fault injection. It may send a duplicate that arrives
+// before or after the request, as happens with client retries, and may crash or isolate the target
+// node.
+func (t *txnClient) requestWithFaults(n metadata.NodeID, r kmsg.Request) (kmsg.Response, error) {
+	w := t.World
+	if w.OneIn(DuplicateOneIn) {
+		t.recordDuplicate(r)
+		delay := w.RandDuration(20 * time.Millisecond)
+		if w.OneIn(2) {
+			delay = w.RandDuration(2 * transactionTimeout)
+		}
+		w.After(delay, func() { w.sendDuplicate(t.name, n, r) })
+	}
+	w.maybeFailNode(n)
+	return t.Client.Request(n, r)
+}
+
+// recordDuplicate records the possible effects of a delayed request. In transaction version 1,
+// EndTxn and TxnOffsetCommit could apply to the next transaction (fixed by KIP-890), so the client
+// must obtain a new epoch first.
+func (t *txnClient) recordDuplicate(r kmsg.Request) {
+	switch r := r.(type) {
+	case *kmsg.EndTxnRequest:
+		t.commitMayApply = t.commitMayApply || r.Commit
+		t.needsNewEpoch = t.needsNewEpoch || !t.useV2
+	case *kmsg.TxnOffsetCommitRequest:
+		t.needsNewEpoch = t.needsNewEpoch || !t.useV2
+	}
+}
+
+// sendDuplicate sends r on a new connection and ignores the response.
+func (w *Load) sendDuplicate(name string, n metadata.NodeID, r kmsg.Request) {
+	if w.Stopping {
+		return
+	}
+	if q := w.NewClient(name).Send(n, r); q.conn != nil {
+		w.After(RequestTimeout, q.conn.close)
+	}
+}
+
+// maybeFailNode may consume a pending transaction fault to crash or isolate node n before, during
+// or after the next request. An isolated node remains reachable by clients.
+func (w *Load) maybeFailNode(n metadata.NodeID) {
+	if w.PendingTxnCrashes == 0 || w.Healed || !w.OneIn(3) {
+		return
+	}
+	w.PendingTxnCrashes--
+	isolate, downtime := w.OneIn(3), w.RandDuration(6*time.Second)
+	w.After(w.RandDuration(6*time.Millisecond), func() {
+		m := w.Machines[n]
+		switch {
+		case w.Healed || m == nil || m.Process == nil:
+		case isolate:
+			w.RecordEvent(m.Process, "is cut off: it works on a transaction")
+			w.After(downtime, w.Isolate(n))
+		default:
+			w.Crash(m, world.CrashMode(w.RandIntN(2)), "crash during a transactional request")
+			w.After(downtime, func() { w.Start(m) })
+		}
+	})
+}

@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// randomFinalFault optionally selects a fault to inject after healing. Whole-disk faults run only
+// then, because a concurrent node failure could destroy the quorum.
+func (w *scene) randomFinalFault() (Fault, bool) {
+	n := w.diskFaultNode()
+	switch {
+	case w.kind.frequentReassignment:
+		return idleReassignmentFault(), true
+	case !w.toleratesDiskLoss():
+		return Fault{}, false
+	case w.OneIn(4):
+		return diskRollbackFault(w, n), true
+	case w.OneIn(6):
+		return diskWipeFault(n), true
+	}
+	return Fault{}, false
+}
+
+// diskFaultNode returns the only node whose disk may be corrupted in this run.
+func (w *scene) diskFaultNode() metadata.NodeID { return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)] }
+
+// witnessPeriod is the time that a peer needs to persist a node's store progress (see the ADR on
+// disk rollback detection).
+const witnessPeriod = 3 * time.Second
+
+// witnessChecks is the number of reachability checks per period.
+const witnessChecks = 12
+
+// afterWitnessed calls f after period if m and at least one peer stayed running and connected.
+// Rollback detection is not guaranteed if every peer crashed before persisting m's progress.
+func (w *scene) afterWitnessed(m *world.Machine, period time.Duration, f func()) {
+	p := m.Process
+	witnesses := make(map[metadata.NodeID]*world.Process)
+	for _, other := range w.RunningMachines() {
+		if other != m {
+			witnesses[other.ID] = other.Process
+		}
+	}
+	for k := range witnessChecks {
+		w.After(period*time.Duration(k+1)/witnessChecks, func() {
+			for id, o := range witnesses {
+				if w.Machines[id].Process != o || !w.Reachable(m.ID, id) {
+					delete(witnesses, id)
+				}
+			}
+			if k == witnessChecks-1 && p != nil && m.Process == p && len(witnesses) > 0 {
+				f()
+			}
+		})
+	}
+}
+
+// diskRollbackFault restores an older backup of a disk, provided that a peer witnessed the node's
+// later progress.
+func diskRollbackFault(w *scene, n metadata.NodeID) Fault {
+	var backup *memory.Backup
+	var disk *world.Disk
+	at := w.RandDuration(w.Options.Duration)
+	w.After(at, func() {
+		b := w.Machines[n].Disk.Store.Backup()
+		disk = w.Machines[n].Disk
+		w.afterWitnessed(w.Machines[n], witnessPeriod, func() { backup = &b })
+	})
+	description := fmt.Sprintf("disk of n%d is restored from a backup taken at %s", n, at.Round(time.Millisecond))
+	return Fault{Description: description, afterHealing: true, begin: func(w *scene) {
+		m := w.Machines[n]
+		// A backup of a disk that has since been replaced would be permanently rejected.
+		if m.Retired || backup == nil || m.Disk != disk {
+			return
+		}
+		w.Crash(m, world.KeepUnsyncedPrefix, description)
+		before := m.Disk.Store.Backup()
+		m.Disk.Store.RestoreBackup(*backup)
+		m.MayExit = true
+		w.RecordStateLoss(m, before, description)
+		w.UseJoinIfPeersRetired(m)
+		w.After(w.RandDuration(2*time.Second), func() { w.Start(m) })
+		if _, err := m.Disk.Store.Node(); err != nil { // the backup predates the store's initialization
+			w.After(3*time.Second, func() { w.declareDiskLost(m) })
+		}
+	}}
+}
+
+// diskWipeFault replaces a disk with an empty disk.
+func diskWipeFault(n metadata.NodeID) Fault {
+	description := fmt.Sprintf("disk of n%d is wiped", n)
+	return Fault{Description: description, afterHealing: true, begin: func(w *scene) {
+		m := w.Machines[n]
+		if m.Retired {
+			return
+		}
+		w.Crash(m, world.KeepUnsyncedPrefix, description)
+		m.MayExit = true
+		w.ReplaceDisk(m, description)
+		w.After(w.RandDuration(2*time.Second), func() { w.Start(m) })
+		w.After(3*time.Second, func() { w.declareDiskLost(m) })
+	}}
+}
+
+// declareDiskLost performs "troupe cluster replace" so that the node can rejoin with its new disk,
+// unless it already has.
+func (w *scene) declareDiskLost(m *world.Machine) {
+	p := w.mostCurrentPeer(m)
+	if p == nil {
+		return
+	}
+	lost := p.Node.Image().Nodes[m.ID]
+	if now, err := m.Disk.Store.Node(); lost == nil || err == nil && now.Incarnation == lost.Incarnation {
+		return // the old incarnation is no longer a member
+	}
+	w.RunInProcess(p, func() {
+		(world.Runtime{Process: p}).Go(func() {
+			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
+			defer cancel()
+			r, err := p.Node.Submit(ctx, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID, Incarnation: lost.Incarnation}})
+			w.Tracef(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
+			if err != nil {
+				w.After(time.Second, func() { w.declareDiskLost(m) })
+			}
+		})
+	})
+}
+
+// mostCurrentPeer returns the serving process with the newest metadata on a machine other than
+// exclude, or nil.
+func (w *scene) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
+	for _, other := range w.RunningMachines() {
+		q := other.Process
+		if other != exclude && q.Node != nil && q.Serving && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
+			p = q
+		}
+	}
+	return p
+}
+
+// misconfiguredNodeFault starts a node with a mismatched peer list. It must never join or bootstrap
+// a cluster.
+func misconfiguredNodeFault(w *scene, d time.Duration) Fault {
+	const id metadata.NodeID = 90
+	other := w.NodeIDs[w.RandIntN(len(w.NodeIDs))]
+	return Fault{Description: fmt.Sprintf("misconfigured node n%d starts with n%d as its only peer", id, other), Duration: d,
+		begin: func(w *scene) {
+			if w.Machines[id] != nil {
+				return
+			}
+			m := &world.Machine{ID: id, Disk: world.NewDisk(), MayExit: true, Misconfigured: true, Peers: map[metadata.NodeID]transport.Address{
+				id: {Control: "n90:9093", Bulk: "n90:9095"}, other: w.Machines[other].Peers[other],
+			}}
+			w.Machines[id] = m
+			w.Start(m)
+		},
+		end: func(w *scene) {
+			if m := w.Machines[id]; m != nil {
+				m.Retired = true
+				w.Crash(m, world.LoseUnsynced, "misconfigured node stopped")
+			}
+		},
+	}
+}
+
+// clockJumpFault shifts a running node's wall clock and later approximately restores it. The
+// maximum shift of 30 minutes is below message.timestamp.after.max.ms, so no record is rejected.
+func clockJumpFault(w *scene, n metadata.NodeID, d time.Duration) Fault {
+	span := 20 * time.Second
+	if w.OneIn(2) {
+		span = time.Hour
+	}
+	skew := w.RandDuration(span) - span/2
+	return Fault{Description: fmt.Sprintf("clock of n%d is skewed by %s", n, skew.Round(time.Millisecond)), Duration: d,
+		begin: func(w *scene) {
+			w.Machines[n].Skew = skew
+			w.OnClockSkew(skew)
+		}, end: func(w *scene) { w.Machines[n].Skew = skew / 1000 }}
+}
