@@ -1,3 +1,2 @@
-// Package access tests what clients may do and how much, with real clients against a cluster in the
-// test's process.
+// Package access tests ACLs and quotas with real clients against an in-process cluster.
 package access

@@ -18,15 +18,15 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// told notes for how long a client is told to be silent.
-type told struct{ longest atomic.Int64 }
+// throttleRecorder records a client's maximum throttle time in nanoseconds.
+type throttleRecorder struct{ maxThrottle atomic.Int64 }
 
-func (h *told) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
-	h.longest.Store(max(h.longest.Load(), int64(d)))
+func (h *throttleRecorder) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
+	h.maxThrottle.Store(max(h.maxThrottle.Load(), int64(d)))
 }
 
-// A client that writes more than its quota is told so and slowed down; others are not.
-func TestAClientIsThrottled(t *testing.T) {
+// A client that exceeds its produce quota is throttled, and other clients are unaffected.
+func TestProduceQuotaThrottlesClient(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("orders", 1))
 	admin := kadm.NewClient(c.Client())
 	id, rate := "greedy", 100_000.0
@@ -40,28 +40,28 @@ func TestAClientIsThrottled(t *testing.T) {
 		t.Errorf("%+v", described)
 	}
 	write := func(id string) (time.Duration, time.Duration) {
-		var h told
+		var h throttleRecorder
 		client := c.Client(kgo.ClientID(id), kgo.WithHooks(&h), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		began := time.Now()
-		for range 4 { // ten seconds' worth are saved up; what is beyond takes three more
+		for range 4 { // Exceed the ten-second burst allowance by several seconds of quota.
 			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 400_000)}).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return time.Duration(h.longest.Load()), time.Since(began)
+		return time.Duration(h.maxThrottle.Load()), time.Since(began)
 	}
-	if told, took := write("greedy"); told < time.Second || took < time.Second {
-		t.Errorf("a client that writes too much is told to be silent for %v, and wrote for %v", told, took)
+	if throttle, took := write("greedy"); throttle < time.Second || took < time.Second {
+		t.Errorf("client over quota: got throttle time %v and duration %v, want at least 1s each", throttle, took)
 	}
-	if told, _ := write("modest"); told != 0 {
-		t.Errorf("another client is told to be silent for %v", told)
+	if throttle, _ := write("modest"); throttle != 0 {
+		t.Errorf("client without a quota: got throttle time %v, want 0", throttle)
 	}
 }
 
-// What a client writes to several partitions beyond its quota is spread, and all of it is written.
-func TestWhatIsSpreadIsWritten(t *testing.T) {
+// A multi-partition write that exceeds the quota is paced, and every partition is written.
+func TestThrottledProduceWritesAllPartitions(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("orders", 3))
-	id := greedy(t, c)
+	id := limitedProducerID(t, c)
 	client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(100*time.Millisecond))
 	var records []*kgo.Record
 	for partition := range int32(3) {
@@ -78,31 +78,30 @@ func TestWhatIsSpreadIsWritten(t *testing.T) {
 	})
 }
 
-// What one tenant sends beyond its quota it waits for itself, for seconds at a time. The requests
-// of another take what they always take.
-func TestAFloodHoldsNobodyElseUp(t *testing.T) {
+// Throttling one tenant for several seconds must not increase another tenant's latency.
+func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Topic("orders", 1))
-	id := greedy(t, c)
+	id := limitedProducerID(t, c)
 	ctx, end := context.WithCancel(t.Context())
-	var flood sync.WaitGroup
-	defer flood.Wait()
+	var producers sync.WaitGroup
+	defer producers.Wait()
 	defer end()
-	var h told
+	var h throttleRecorder
 	for range 4 { // connections
 		client := c.Client(kgo.ClientID(id), kgo.WithHooks(&h), kgo.ProducerBatchCompression(kgo.NoCompression()))
-		defer client.Close() // or the last of its requests would be waited for
-		flood.Go(func() {
+		defer client.Close() // Close first to avoid waiting for a throttled request.
+		producers.Go(func() {
 			for ctx.Err() == nil {
 				client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: make([]byte, 400_000)})
 			}
 		})
 	}
-	for h.longest.Load() < int64(2*time.Second) {
+	for h.maxThrottle.Load() < int64(2*time.Second) {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-t.Context().Done():
-			t.Fatal("the flood is not throttled")
+			t.Fatal("client over quota was not throttled")
 		}
 	}
 	modest, took := c.Client(kgo.ClientID("modest")), make([]time.Duration, 50)
@@ -115,14 +114,15 @@ func TestAFloodHoldsNobodyElseUp(t *testing.T) {
 	}
 	slices.Sort(took)
 	if median := took[len(took)/2]; median > time.Second {
-		t.Errorf("beside a flood that is silenced for %v, half of another client's requests take %v or more", time.Duration(h.longest.Load()), median)
+		t.Errorf("with another tenant throttled for %v, median latency is %v, want at most 1s", time.Duration(h.maxThrottle.Load()), median)
 	}
 }
 
-// An address that opens too many connections is turned away; others are not.
+// Connections from an IP address over its connection rate quota are closed. Other addresses are
+// unaffected.
 func TestConnectionsAreThrottled(t *testing.T) {
 	c := troupetest.Start(t)
-	ip := guest
+	ip := clientIP
 	admin := kadm.NewClient(c.Client())
 	altered := must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: &ip}}, Ops: []kadm.AlterClientQuotaOp{{Key: "connection_creation_rate", Value: 1}},
@@ -130,9 +130,9 @@ func TestConnectionsAreThrottled(t *testing.T) {
 	if altered[0].Err != nil {
 		t.Fatal(altered[0].Err, altered[0].ErrMessage)
 	}
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(guest)}}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(clientIP)}}
 	var last net.Conn
-	for range 60 { // ten are saved up
+	for range 60 { // The burst allowance is ten connections.
 		last = must(d.DialContext(t.Context(), "tcp", c.Address(1)))(t)
 		defer last.Close()
 	}
@@ -140,22 +140,22 @@ func TestConnectionsAreThrottled(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := last.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("an address opens connections without end: %v", err)
+		t.Errorf("connection over the rate quota was not closed: %v", err)
 	}
 	if _, err := admin.ListTopics(t.Context()); err != nil {
 		t.Errorf("another address: %v", err)
 	}
 }
 
-// greedy returns the id of a client that may write 100 kB a second.
-func greedy(t *testing.T, c *troupetest.Cluster) string {
+// limitedProducerID sets a produce quota of 100 kB/s and returns the client ID that it applies to.
+func limitedProducerID(t *testing.T, c *troupetest.Cluster) string {
 	t.Helper()
-	allow(t, c, "greedy", "producer_byte_rate", 100_000)
+	setClientQuota(t, c, "greedy", "producer_byte_rate", 100_000)
 	return "greedy"
 }
 
-// allow gives a client id a quota.
-func allow(t *testing.T, c *troupetest.Cluster, id, quota string, rate float64) {
+// setClientQuota sets a quota for a client ID.
+func setClientQuota(t *testing.T, c *troupetest.Cluster, id, quota string, rate float64) {
 	t.Helper()
 	altered := must(kadm.NewClient(c.Client()).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: quota, Value: rate}},

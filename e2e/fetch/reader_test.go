@@ -14,41 +14,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// versions are those of Fetch that differ in what is around the records.
+// versions lists Fetch versions with distinct response layouts.
 var versions = []int16{4, 7, 11, 12, 13, 16}
 
-// held is the id of clients that have a quota.
-const held = "held"
+// throttledClientID is the client ID that has a fetch quota.
+const throttledClientID = "held"
 
-// reader is a consumer that speaks the protocol itself, so that it can do what clients of good
-// manners do not: it asks for several answers at once, takes them a little at a time, leaves in the
-// middle of one, and uses a session on two connections.
+// reader is a raw-protocol consumer. It pipelines requests, reads slowly, disconnects mid-response
+// and reuses sessions across connections.
 type reader struct {
-	*truth
-	topic   string
-	id      [16]byte
-	plain   []string
-	secret  []string
-	random  *rand.Rand
-	conn    net.Conn
-	client  string
-	session int32 // 0 if it has none
-	epoch   int32 // of the next request in it
+	*verifier
+	topic          string
+	id             [16]byte
+	plaintextAddrs []string
+	tlsAddrs       []string
+	random         *rand.Rand
+	conn           net.Conn
+	client         string
+	session        int32 // 0 without a session
+	epoch          int32 // session epoch of the next request
 }
 
-// run reads until the context ends, by one connection after the other.
+// run fetches over successive connections until ctx is done.
 func (r *reader) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if r.dial(ctx) != nil {
 			continue // the broker is down
 		}
 		stop := context.AfterFunc(ctx, func() { r.conn.Close() })
-		r.client = []string{"free", held}[r.random.IntN(2)]
+		r.client = []string{"free", throttledClientID}[r.random.IntN(2)]
 		if r.random.IntN(4) > 0 {
-			r.session, r.epoch = 0, 0 // else it goes on with that of the last connection
+			r.session, r.epoch = 0, 0 // Otherwise, reuse the previous connection's session.
 		}
 		for range 1 + r.random.IntN(8) {
-			if r.ask() != nil {
+			if r.fetchPipelined() != nil {
 				break
 			}
 		}
@@ -58,12 +57,12 @@ func (r *reader) run(ctx context.Context) {
 }
 
 func (r *reader) dial(ctx context.Context) (err error) {
-	at := r.random.IntN(len(r.plain))
+	at := r.random.IntN(len(r.plaintextAddrs))
 	if r.random.IntN(3) > 0 {
-		r.conn, err = new(net.Dialer).DialContext(ctx, "tcp", r.plain[at])
+		r.conn, err = new(net.Dialer).DialContext(ctx, "tcp", r.plaintextAddrs[at])
 	} else {
 		d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
-		r.conn, err = d.DialContext(ctx, "tcp", r.secret[at])
+		r.conn, err = d.DialContext(ctx, "tcp", r.tlsAddrs[at])
 	}
 	if err != nil {
 		return err
@@ -71,8 +70,8 @@ func (r *reader) dial(ctx context.Context) (err error) {
 	return r.conn.SetDeadline(time.Now().Add(time.Minute))
 }
 
-// ask sends some fetches together, and takes their answers one way or the other.
-func (r *reader) ask() error {
+// fetchPipelined sends up to five Fetch requests, then reads their responses.
+func (r *reader) fetchPipelined() error {
 	var all []byte
 	requests := make([]*kmsg.FetchRequest, 1+r.random.IntN(5))
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(r.client))
@@ -81,22 +80,22 @@ func (r *reader) ask() error {
 		version = 12
 	}
 	for i := range requests {
-		requests[i] = r.fetch(version)
+		requests[i] = r.newFetchRequest(version)
 		all = append(all, formatter.AppendRequest(nil, requests[i], int32(i))...)
 	}
 	if _, err := r.conn.Write(all); err != nil {
 		return err
 	}
 	for i, request := range requests {
-		if err := r.answer(int32(i), request); err != nil {
+		if err := r.readResponse(int32(i), request); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fetch asks all partitions for records from anywhere in their logs.
-func (r *reader) fetch(version int16) *kmsg.FetchRequest {
+// newFetchRequest returns a request for all partitions at random offsets.
+func (r *reader) newFetchRequest(version int16) *kmsg.FetchRequest {
 	f := kmsg.NewPtrFetchRequest()
 	f.Version, f.ReplicaID = version, -1
 	f.MaxWaitMillis, f.MinBytes = int32(r.random.IntN(50)), int32(r.random.IntN(2<<20))
@@ -116,7 +115,7 @@ func (r *reader) fetch(version int16) *kmsg.FetchRequest {
 	for p := range int32(len(r.partitions)) {
 		partition := kmsg.NewFetchRequestTopicPartition()
 		partition.Partition, partition.PartitionMaxBytes = p, f.MaxBytes
-		start, end := r.reach(p)
+		start, end := r.bounds(p)
 		partition.FetchOffset = start + r.random.Int64N(end-start+1)
 		topic.Partitions = append(topic.Partitions, partition)
 	}
@@ -124,34 +123,34 @@ func (r *reader) fetch(version int16) *kmsg.FetchRequest {
 	return f
 }
 
-// answer takes an answer, all of it or not, and looks at every byte.
-func (r *reader) answer(number int32, to *kmsg.FetchRequest) error {
+// readResponse reads and verifies one response, unless the reader disconnects early.
+func (r *reader) readResponse(correlationID int32, req *kmsg.FetchRequest) error {
 	head := make([]byte, 8)
 	if _, err := io.ReadFull(r.conn, head); err != nil {
 		return err
 	}
-	if got := int32(binary.BigEndian.Uint32(head[4:])); got != number {
-		r.right(fmt.Errorf("answer %d came in the place of answer %d", got, number))
+	if got := int32(binary.BigEndian.Uint32(head[4:])); got != correlationID {
+		r.recordResult(fmt.Errorf("got correlation ID %d, want %d", got, correlationID))
 		return io.ErrUnexpectedEOF
 	}
-	body, err := r.take(int(binary.BigEndian.Uint32(head)) - 4)
+	body, err := r.readBody(int(binary.BigEndian.Uint32(head)) - 4)
 	if err != nil {
 		return err
 	}
-	got := to.ResponseKind().(*kmsg.FetchResponse)
+	got := req.ResponseKind().(*kmsg.FetchResponse)
 	if got.IsFlexible() {
 		body = body[1:]
 	}
 	if err := got.ReadFrom(body); err != nil {
-		r.right(fmt.Errorf("an answer of version %d with %d bytes: %w", to.Version, len(body), err))
+		r.recordResult(fmt.Errorf("decode version %d response of %d bytes: %w", req.Version, len(body), err))
 		return err
 	}
-	r.follow(got)
-	return r.look(to, got)
+	r.updateSession(got)
+	return r.verifyResponse(req, got)
 }
 
-// follow takes the session that the answer tells of, or gives up one that has ended.
-func (r *reader) follow(got *kmsg.FetchResponse) {
+// updateSession adopts the response's session, or discards the session after an error.
+func (r *reader) updateSession(got *kmsg.FetchResponse) {
 	switch {
 	case got.ErrorCode != 0:
 		r.session, r.epoch = 0, 0
@@ -160,17 +159,17 @@ func (r *reader) follow(got *kmsg.FetchResponse) {
 	}
 }
 
-// errLeft is the end of a reader that has enough.
-var errLeft = fmt.Errorf("the reader left")
+// errDisconnected indicates that the reader abandoned its connection.
+var errDisconnected = fmt.Errorf("reader disconnected")
 
-// take reads the rest of an answer: at once, a little at a time, or a part of it.
-func (r *reader) take(n int) ([]byte, error) {
+// readBody reads an n-byte response body, randomly choosing a full, slow or incomplete read.
+func (r *reader) readBody(n int) ([]byte, error) {
 	body, have := make([]byte, n), 0
 	switch r.random.IntN(8) {
 	case 0:
 		_, err := io.ReadFull(r.conn, body[:r.random.IntN(n+1)])
 		if err == nil {
-			err = errLeft
+			err = errDisconnected
 		}
 		return nil, err
 	case 1, 2:
@@ -187,30 +186,30 @@ func (r *reader) take(n int) ([]byte, error) {
 	return body, err
 }
 
-// look compares an answer with what was written.
-func (r *reader) look(to *kmsg.FetchRequest, got *kmsg.FetchResponse) error {
-	some := false
+// verifyResponse checks the returned records against the expected data.
+func (r *reader) verifyResponse(req *kmsg.FetchRequest, got *kmsg.FetchResponse) error {
+	hasRecords := false
 	for _, topic := range got.Topics {
 		if topic.Topic != r.topic && topic.TopicID != r.id {
-			r.right(fmt.Errorf("an answer tells of topic %q", topic.Topic))
-			return errLeft
+			r.recordResult(fmt.Errorf("response contains unexpected topic %q", topic.Topic))
+			return errDisconnected
 		}
 		for _, p := range topic.Partitions {
 			if p.ErrorCode != 0 {
-				continue // led elsewhere, or trimmed a moment ago
+				continue // The leader may have changed or the log may have been trimmed.
 			}
-			r.reaches(p.Partition, p.LogStartOffset, p.HighWatermark)
-			asked := to.Topics[0].Partitions
-			at := slices.IndexFunc(asked, func(a kmsg.FetchRequestTopicPartition) bool { return a.Partition == p.Partition })
-			if err := r.check(p.Partition, asked[at].FetchOffset, p.RecordBatches); err != nil {
-				r.right(fmt.Errorf("version %d, partition %d: %w", to.Version, p.Partition, err))
-				return errLeft
+			r.updateBounds(p.Partition, p.LogStartOffset, p.HighWatermark)
+			requested := req.Topics[0].Partitions
+			at := slices.IndexFunc(requested, func(a kmsg.FetchRequestTopicPartition) bool { return a.Partition == p.Partition })
+			if err := r.verifyRecords(p.Partition, requested[at].FetchOffset, p.RecordBatches); err != nil {
+				r.recordResult(fmt.Errorf("version %d, partition %d: %w", req.Version, p.Partition, err))
+				return errDisconnected
 			}
-			some = some || len(p.RecordBatches) > 0
+			hasRecords = hasRecords || len(p.RecordBatches) > 0
 		}
 	}
-	if some {
-		r.right(nil)
+	if hasRecords {
+		r.recordResult(nil)
 	}
 	return nil
 }

@@ -8,122 +8,123 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// classic is the protocol of JoinGroup and SyncGroup, whose members give up everything before they
-// join again. Ids are the coordinator's: the one that a member is made with is its client's.
+// classic implements the JoinGroup/SyncGroup protocol with eager rebalancing. The coordinator
+// assigns a member ID that replaces the initial ID.
 type classic struct{}
 
-// heartbeatEvery is how often Kafka's consumer sends a heartbeat of the classic protocol.
-const heartbeatEvery = 3 * time.Second
+// classicHeartbeatInterval is the default heartbeat interval of Kafka's consumer.
+const classicHeartbeatInterval = 3 * time.Second
 
-func (classic) shares() bool { return false }
+func (classic) sharesPartitions() bool { return false }
 
-func (classic) ask(m *Member) kmsg.Request {
+func (classic) nextRequest(m *Member) kmsg.Request {
 	switch {
 	case m.epoch <= 0:
-		return join(m)
+		return joinRequest(m)
 	case !m.synced:
-		return synchronise(m)
+		return syncRequest(m)
 	}
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 4, m.group.Name, m.id, m.epoch
 	return r
 }
 
-func join(m *Member) kmsg.Request {
+func joinRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.ProtocolType = 9, m.group.Name, "consumer"
 	if m.known {
 		r.MemberID = m.id
 	}
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(Session.Milliseconds()), rebalanceMS
-	p, reads := kmsg.NewJoinGroupRequestProtocol(), kmsg.NewConsumerMemberMetadata()
-	reads.Topics = []string{m.group.topic.Name}
-	p.Name, p.Metadata = "range", reads.AppendTo(nil)
+	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(SessionTimeout.Milliseconds()), rebalanceTimeoutMS
+	p, subscription := kmsg.NewJoinGroupRequestProtocol(), kmsg.NewConsumerMemberMetadata()
+	subscription.Topics = []string{m.group.topic.Name}
+	p.Name, p.Metadata = "range", subscription.AppendTo(nil)
 	r.Protocols = append(r.Protocols, p)
 	return r
 }
 
-// synchronise asks for what a member is to have; who leads says what that is, for all.
-func synchronise(m *Member) kmsg.Request {
+// syncRequest returns a SyncGroup request. The group leader includes the assignments for all
+// members.
+func syncRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 5, m.group.Name, m.id, m.epoch
 	r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
-	for i, id := range m.leads {
-		gets := kmsg.ConsumerMemberAssignmentTopic{Topic: m.group.topic.Name}
-		for p := int32(i); p < m.group.topic.Partitions; p += int32(len(m.leads)) {
-			gets.Partitions = append(gets.Partitions, p)
+	for i, id := range m.peers {
+		assigned := kmsg.ConsumerMemberAssignmentTopic{Topic: m.group.topic.Name}
+		for p := int32(i); p < m.group.topic.Partitions; p += int32(len(m.peers)) {
+			assigned.Partitions = append(assigned.Partitions, p)
 		}
 		all := kmsg.NewConsumerMemberAssignment()
-		all.Topics = append(all.Topics, gets)
+		all.Topics = append(all.Topics, assigned)
 		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: all.AppendTo(nil)})
 	}
 	return r
 }
 
-func (classic) leave(m *Member) kmsg.Request {
-	r, who := kmsg.NewPtrLeaveGroupRequest(), kmsg.NewLeaveGroupRequestMember()
-	who.MemberID = m.id
-	r.Version, r.Group, r.Members = 5, m.group.Name, append(r.Members, who)
+func (classic) leaveRequest(m *Member) kmsg.Request {
+	r, leaving := kmsg.NewPtrLeaveGroupRequest(), kmsg.NewLeaveGroupRequestMember()
+	leaving.MemberID = m.id
+	r.Version, r.Group, r.Members = 5, m.group.Name, append(r.Members, leaving)
 	return r
 }
 
-// told implements kind.
-func (k classic) told(m *Member, now time.Time, a kmsg.Response) time.Duration {
+// handleResponse implements groupProtocol.
+func (k classic) handleResponse(m *Member, now time.Time, a kmsg.Response) time.Duration {
 	switch r := a.(type) {
 	case *kmsg.JoinGroupResponse:
-		return k.joined(m, now, r)
+		return k.handleJoin(m, now, r)
 	case *kmsg.SyncGroupResponse:
-		return k.assigned(m, now, r)
+		return k.handleSync(m, now, r)
 	}
 	if code := a.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
-		return k.refused(m, now, code)
+		return k.handleError(m, now, code)
 	}
-	m.have(now, m.has)
-	return heartbeatEvery
+	m.setAssignment(now, m.assignment)
+	return classicHeartbeatInterval
 }
 
-func (k classic) joined(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
+func (k classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
 	if r.ErrorCode == kerr.MemberIDRequired.Code {
 		m.id, m.known = r.MemberID, true
 		return 0
 	}
 	if r.ErrorCode != 0 {
-		return k.refused(m, now, r.ErrorCode)
+		return k.handleError(m, now, r.ErrorCode)
 	}
-	m.id, m.known, m.epoch, m.synced, m.leads = r.MemberID, true, r.Generation, false, nil
+	m.id, m.known, m.epoch, m.synced, m.peers = r.MemberID, true, r.Generation, false, nil
 	for _, other := range r.Members {
-		m.leads = append(m.leads, other.MemberID)
+		m.peers = append(m.peers, other.MemberID)
 	}
-	slices.Sort(m.leads)
+	slices.Sort(m.peers)
 	return 0
 }
 
-func (k classic) assigned(m *Member, now time.Time, r *kmsg.SyncGroupResponse) time.Duration {
+func (k classic) handleSync(m *Member, now time.Time, r *kmsg.SyncGroupResponse) time.Duration {
 	if r.ErrorCode != 0 {
-		return k.refused(m, now, r.ErrorCode)
+		return k.handleError(m, now, r.ErrorCode)
 	}
-	var gets kmsg.ConsumerMemberAssignment
+	var assigned kmsg.ConsumerMemberAssignment
 	var all []int32
-	if gets.ReadFrom(r.MemberAssignment) == nil {
-		for _, t := range gets.Topics {
+	if assigned.ReadFrom(r.MemberAssignment) == nil {
+		for _, t := range assigned.Topics {
 			all = append(all, t.Partitions...)
 		}
 	}
 	m.synced = true
-	m.have(now, all)
-	return heartbeatEvery
+	m.setAssignment(now, all)
+	return classicHeartbeatInterval
 }
 
-// refused has a member join again, or ask again.
-func (classic) refused(m *Member, now time.Time, code int16) time.Duration {
+// handleError resets the member if it must rejoin and returns the delay before its next request.
+func (classic) handleError(m *Member, now time.Time, code int16) time.Duration {
 	switch kerr.TypedErrorForCode(code) {
 	case kerr.RebalanceInProgress, kerr.IllegalGeneration:
-		m.have(now, nil)
+		m.setAssignment(now, nil)
 		m.epoch = 0
 		return 0
 	case kerr.UnknownMemberID:
-		m.have(now, nil)
+		m.setAssignment(now, nil)
 		m.epoch, m.known = 0, false
 	}
-	return Again
+	return RetryBackoff
 }

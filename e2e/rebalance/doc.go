@@ -1,7 +1,6 @@
-// Package rebalance has thousands of members of groups of every kind come, go and settle at once.
+// Package rebalance simulates thousands of classic, consumer, share and streams group members.
 //
-// A [Member] is one as it sees itself: it says what it asks next, and takes what it is answered. It
-// knows no sockets and no clock, so that whoever has it decides what lies between it and its
-// coordinator: nothing but virtual time in the test of this package, a connection in the bench. A
-// [Group] knows who has what, and tells if two members have one partition.
+// A [Member] is a client-side state machine that generates requests and handles responses. It has
+// no sockets or clock, so tests can drive it in virtual time and benchmarks over real connections.
+// A [Group] tracks assignments and detects partitions with two owners.
 package rebalance

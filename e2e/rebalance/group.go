@@ -7,77 +7,77 @@ import (
 	"time"
 )
 
-// Topic is what the members of a group read.
+// Topic describes the topic to which a group subscribes.
 type Topic struct {
 	Name       string
 	ID         [16]byte
 	Partitions int32
 }
 
-// Session is for how long a member is one that is not heard of.
-const Session = 45 * time.Second
+// SessionTimeout is the time after which an unresponsive member expires.
+const SessionTimeout = 45 * time.Second
 
-// Group knows who of its members has what. Safe for any goroutine.
+// Group tracks the assignments of its members. It is safe for concurrent use.
 type Group struct {
-	Name  string
-	topic Topic
-	kind  kind
+	Name     string
+	topic    Topic
+	protocol groupProtocol
 
-	mu      sync.Mutex
-	members map[*Member]bool
-	owners  []*Member // by partition; of those who share one, the last
-	readers []int     // by partition: how many have it
-	wrong   error
+	mu        sync.Mutex
+	members   map[*Member]bool
+	owners    []*Member // most recent assignee of each partition
+	readers   []int     // number of assignees of each partition
+	violation error
 }
 
-// NewGroup makes a group of one of Kinds that nobody is in.
+// NewGroup returns an empty group. kind must be one of Kinds.
 func NewGroup(name, kind string, t Topic) *Group {
-	return &Group{Name: name, topic: t, kind: kinds[kind], members: make(map[*Member]bool), owners: make([]*Member, t.Partitions), readers: make([]int, t.Partitions)}
+	return &Group{Name: name, topic: t, protocol: protocols[kind], members: make(map[*Member]bool), owners: make([]*Member, t.Partitions), readers: make([]int, t.Partitions)}
 }
 
-// Gone takes note that a member is none any more, whether it said so or not.
-func (g *Group) Gone(m *Member) {
-	g.have(m, time.Time{}, nil)
+// Remove releases the assignment of a member that left or failed.
+func (g *Group) Remove(m *Member) {
+	g.setAssignment(m, time.Time{}, nil)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.members, m)
 }
 
-// Idle counts the members that have nothing, or were not answered since a time, and the partitions
-// that nobody has. It returns an error if a partition had two owners.
-func (g *Group) Idle(since time.Time) (n int, err error) {
+// CountUnassigned counts unassigned partitions, plus members with no assignment or no response
+// after since. It returns an error if a partition has ever had two owners.
+func (g *Group) CountUnassigned(since time.Time) (n int, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for m := range g.members {
-		if len(m.has) == 0 || m.heard.Before(since) {
+		if len(m.assignment) == 0 || m.lastResponse.Before(since) {
 			n++
 		}
 	}
-	for _, some := range g.readers {
-		if some == 0 {
+	for _, count := range g.readers {
+		if count == 0 {
 			n++
 		}
 	}
-	return n, g.wrong
+	return n, g.violation
 }
 
-// have has a member, of whom is heard, read these partitions and no others, and reports whether
-// that is something new.
-func (g *Group) have(m *Member, now time.Time, all []int32) bool {
+// setAssignment records m's assignment and response time, and reports whether the assignment
+// changed.
+func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if m.heard = now; slices.Equal(m.has, all) {
+	if m.lastResponse = now; slices.Equal(m.assignment, partitions) {
 		return false
 	}
-	for _, p := range m.has {
+	for _, p := range m.assignment {
 		if g.readers[p]--; g.owners[p] == m {
 			g.owners[p] = nil
 		}
 	}
-	m.has = all
-	for _, p := range all {
-		if other := g.owners[p]; other != nil && !g.kind.shares() && now.Before(other.heard.Add(Session)) && g.wrong == nil {
-			g.wrong = fmt.Errorf("%s: partition %d is given to %s in epoch %d, and another member has it", g.Name, p, m.id, m.epoch)
+	m.assignment = partitions
+	for _, p := range partitions {
+		if other := g.owners[p]; other != nil && !g.protocol.sharesPartitions() && now.Before(other.lastResponse.Add(SessionTimeout)) && g.violation == nil {
+			g.violation = fmt.Errorf("%s: partition %d assigned to %s in epoch %d while another member owns it", g.Name, p, m.id, m.epoch)
 		}
 		g.owners[p] = m
 		g.readers[p]++

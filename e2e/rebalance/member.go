@@ -9,42 +9,42 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// kind is how the members of a kind of group speak.
-type kind interface {
-	// ask is a member's next request, and leave its last.
-	ask(*Member) kmsg.Request
-	leave(*Member) kmsg.Request
-	// told takes an answer, and returns how long the member then has nothing to say.
-	told(*Member, time.Time, kmsg.Response) time.Duration
-	// shares reports whether several members may have one partition.
-	shares() bool
+// groupProtocol implements the client side of a group protocol.
+type groupProtocol interface {
+	// nextRequest and leaveRequest build the member's next and final requests.
+	nextRequest(*Member) kmsg.Request
+	leaveRequest(*Member) kmsg.Request
+	// handleResponse applies a response and returns the delay before the next request.
+	handleResponse(*Member, time.Time, kmsg.Response) time.Duration
+	// sharesPartitions reports whether a partition may be assigned to several members.
+	sharesPartitions() bool
 }
 
-var kinds = map[string]kind{"classic": classic{}, "consumer": beating{consumer{}}, "share": beating{share{}}, "streams": beating{streams{}}}
+var protocols = map[string]groupProtocol{"classic": classic{}, "consumer": heartbeatProtocol{consumer{}}, "share": heartbeatProtocol{share{}}, "streams": heartbeatProtocol{streams{}}}
 
-// Kinds are the kinds of groups, in order.
-func Kinds() []string { return slices.Sorted(maps.Keys(kinds)) }
+// Kinds returns the supported group types in sorted order.
+func Kinds() []string { return slices.Sorted(maps.Keys(protocols)) }
 
-// Again is after how long a member asks again that was told to.
-const Again = 100 * time.Millisecond
+// RetryBackoff is the delay before a member retries after an error.
+const RetryBackoff = 100 * time.Millisecond
 
-// Member is a member of a group as it sees itself. It is for one goroutine at a time.
+// Member is the client-side state of a group member. It is not safe for concurrent use.
 type Member struct {
-	group *Group
-	id    string
-	epoch int32 // or generation
-	full  bool  // its next heartbeat says everything
+	group    *Group
+	id       string
+	epoch    int32 // or generation
+	sendFull bool  // the next heartbeat includes all fields
 
-	// by the group's lock
-	heard time.Time
-	has   []int32
+	// Guarded by group.mu.
+	lastResponse time.Time
+	assignment   []int32
 
-	// of the classic protocol
-	known, synced bool     // the coordinator gave it its id, and its part
-	leads         []string // the members that it assigns partitions to
+	// Classic protocol state.
+	known, synced bool     // the member has received its ID; its assignment
+	peers         []string // all member IDs, set only on the group leader
 }
 
-// Join makes somebody who is about to become a member, under an id that nobody else has.
+// Join adds a member that has not contacted the coordinator yet. id must be unique.
 func (g *Group) Join(id string) *Member {
 	m := &Member{group: g, id: id}
 	g.mu.Lock()
@@ -53,67 +53,71 @@ func (g *Group) Join(id string) *Member {
 	return m
 }
 
-// Ask is the member's next request.
-func (m *Member) Ask() kmsg.Request { return m.group.kind.ask(m) }
+// NextRequest returns the member's next request.
+func (m *Member) NextRequest() kmsg.Request { return m.group.protocol.nextRequest(m) }
 
-// Leave is the request by which it ends. Its group is to know by Gone.
-func (m *Member) Leave() kmsg.Request { return m.group.kind.leave(m) }
+// LeaveRequest returns the request to leave the group. The caller must also call Group.Remove.
+func (m *Member) LeaveRequest() kmsg.Request { return m.group.protocol.leaveRequest(m) }
 
-// Told takes the answer to the last request, and returns how long the member waits before the next.
-func (m *Member) Told(now time.Time, r kmsg.Response) time.Duration {
-	return m.group.kind.told(m, now, r)
+// HandleResponse applies the response to the last request and returns the delay before the next
+// request.
+func (m *Member) HandleResponse(now time.Time, r kmsg.Response) time.Duration {
+	return m.group.protocol.handleResponse(m, now, r)
 }
 
-// OnUndelivered takes note that there is no answer to the last request.
-func (m *Member) OnUndelivered() { m.full = true }
+// OnUndelivered records that the last request received no response, so the next heartbeat includes
+// all fields.
+func (m *Member) OnUndelivered() { m.sendFull = true }
 
-// have is what a member has from now on; false if that is nothing new.
-func (m *Member) have(now time.Time, all []int32) bool { return m.group.have(m, now, all) }
-
-// beating are the kinds whose members send heartbeats only.
-type beating struct{ heartbeat }
-
-// heartbeat is what differs between them.
-type heartbeat interface {
-	ask(*Member) kmsg.Request
-	shares() bool
-	read(kmsg.Response) beat
+// setAssignment replaces the assignment and reports whether it changed.
+func (m *Member) setAssignment(now time.Time, all []int32) bool {
+	return m.group.setAssignment(m, now, all)
 }
 
-// beat is what a heartbeat is answered.
-type beat struct {
-	code       int16
-	epoch      int32
-	intervalMS int32
-	tells      bool // what the member is to have
-	has        []int32
+// heartbeatProtocol implements groupProtocol for consumer, share and streams groups.
+type heartbeatProtocol struct{ heartbeatCodec }
+
+// heartbeatCodec builds and parses the heartbeats of one group type.
+type heartbeatCodec interface {
+	nextRequest(*Member) kmsg.Request
+	sharesPartitions() bool
+	parseResponse(kmsg.Response) heartbeatResult
 }
 
-// leave implements kind.
-func (k beating) leave(m *Member) kmsg.Request {
-	m.epoch, m.full = -1, false
-	return k.ask(m)
+// heartbeatResult holds the common fields of a heartbeat response.
+type heartbeatResult struct {
+	code          int16
+	epoch         int32
+	intervalMS    int32
+	hasAssignment bool // false if the assignment is unchanged
+	assignment    []int32
 }
 
-// told implements kind.
-func (k beating) told(m *Member, now time.Time, r kmsg.Response) time.Duration {
-	b := k.read(r)
+// leaveRequest implements groupProtocol.
+func (k heartbeatProtocol) leaveRequest(m *Member) kmsg.Request {
+	m.epoch, m.sendFull = -1, false
+	return k.nextRequest(m)
+}
+
+// handleResponse implements groupProtocol.
+func (k heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Response) time.Duration {
+	b := k.parseResponse(r)
 	switch err := kerr.TypedErrorForCode(b.code); err {
 	case nil:
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
-		m.have(now, nil)
+		m.setAssignment(now, nil)
 		m.epoch = 0
-		return Again
+		return RetryBackoff
 	default:
-		m.full = true
-		return Again
+		m.sendFull = true
+		return RetryBackoff
 	}
-	m.epoch, m.full = b.epoch, false
-	if slices.Sort(b.has); !b.tells {
-		b.has = m.has
+	m.epoch, m.sendFull = b.epoch, false
+	if slices.Sort(b.assignment); !b.hasAssignment {
+		b.assignment = m.assignment
 	}
-	if m.have(now, b.has) && !k.shares() {
-		m.full = true // at once: others may wait for what it has given up
+	if m.setAssignment(now, b.assignment) && !k.sharesPartitions() {
+		m.sendFull = true // Acknowledge immediately: another member may be waiting for the revoked partitions.
 		return 0
 	}
 	return time.Duration(b.intervalMS) * time.Millisecond

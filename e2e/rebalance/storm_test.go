@@ -11,74 +11,74 @@ import (
 	"github.com/troupe-mq/troupe/e2e/rebalance"
 )
 
-// sizes of the storm: a quarter of the groups is of each kind.
+// The groups are divided equally among the four group types.
 const (
 	groups  = 100
-	members = 100 // of each
+	members = 100 // per group
 )
 
-// crowd are the groups of a world, and who lives in them.
-type crowd struct {
-	*world
-	t      *testing.T
-	groups []*rebalance.Group
-	in     [][]*rebalance.Member // by group
+// stormFixture holds the groups and members of a simulation.
+type stormFixture struct {
+	*simulation
+	t       *testing.T
+	groups  []*rebalance.Group
+	members [][]*rebalance.Member // by group
 }
 
-// TestARebalanceStormSettles: 10,000 members of 100 groups of every kind join within a second, then
-// half of each group leaves at once while another coordinator takes over. Once calm everybody has
-// something to read, and no partition ever has two owners.
-func TestARebalanceStormSettles(t *testing.T) {
+// Within one second, 10,000 members join 100 groups. Half then leave during a coordinator failover.
+// Every remaining member must receive an assignment, and no exclusive partition may ever have two
+// owners.
+func TestRebalanceStormConverges(t *testing.T) {
 	longtest.Require(t)
-	c := &crowd{world: newWorld(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}), t: t}
+	c := &stormFixture{simulation: newSimulation(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}), t: t}
 	for i := range groups {
 		name := rebalance.Kinds()[i%len(rebalance.Kinds())]
-		c.groups, c.in = append(c.groups, rebalance.NewGroup(fmt.Sprint(name, "-", i), name, c.topic)), append(c.in, nil)
+		c.groups, c.members = append(c.groups, rebalance.NewGroup(fmt.Sprint(name, "-", i), name, c.topic)), append(c.members, nil)
 	}
 	c.join(members)
-	c.settles("joined", 30*time.Second)
+	c.runUntilAssigned("joined", 30*time.Second)
 	c.leave(members / 2)
-	c.run(10) // some of them were heard, and some writes are committed
-	if err := c.change(); err != nil {
+	c.run(10) // Process some of the leave requests and commit some of their writes.
+	if err := c.failOver(); err != nil {
 		t.Fatal(err)
 	}
-	c.settles("left", 90*time.Second)
+	c.runUntilAssigned("left", 90*time.Second)
 }
 
-// join has so many members come to each group within a second.
-func (c *crowd) join(n int) {
+// join schedules n new members per group over one second.
+func (c *stormFixture) join(n int) {
 	for i, g := range c.groups {
 		for k := range n {
 			m := g.Join(fmt.Sprintf("%s-%d-%d", g.Name, c.now, k))
-			c.in[i] = append(c.in[i], m)
-			c.after(int64(1000*k/n), func() { c.live(m) })
+			c.members[i] = append(c.members[i], m)
+			c.after(int64(1000*k/n), func() { c.driveMember(m) })
 		}
 	}
 }
 
-// leave has so many members of each group say that they leave, within 20 ms.
-func (c *crowd) leave(n int) {
+// leave schedules leave requests for n members per group over 20 ms.
+func (c *stormFixture) leave(n int) {
 	for i, g := range c.groups {
-		for k, m := range c.in[i][:n] {
+		for k, m := range c.members[i][:n] {
 			c.after(int64(20*k/n), func() {
-				g.Gone(m)
-				c.gone[m] = true
-				c.ask(m.Leave(), func(kmsg.Response) {})
+				g.Remove(m)
+				c.departed[m] = true
+				c.dispatch(m.LeaveRequest(), func(kmsg.Response) {})
 			})
 		}
-		c.in[i] = c.in[i][n:]
+		c.members[i] = c.members[i][n:]
 	}
 }
 
-// settles lets time pass until everybody has something.
-func (c *crowd) settles(after string, within time.Duration) {
+// runUntilAssigned advances virtual time until all members and partitions are assigned.
+func (c *stormFixture) runUntilAssigned(after string, timeout time.Duration) {
 	c.t.Helper()
 	since, wrote, began := c.now, len(c.log), time.Now()
 	took := make(map[string]int64)
 	for idle := 1; idle > 0; {
 		idle = 0
 		for i, g := range c.groups {
-			n, err := g.Idle(time.Time{})
+			n, err := g.CountUnassigned(time.Time{})
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -86,10 +86,10 @@ func (c *crowd) settles(after string, within time.Duration) {
 				took[rebalance.Kinds()[i%len(rebalance.Kinds())]] = c.now - since
 			}
 		}
-		if c.now-since > within.Milliseconds() {
-			c.t.Fatalf("%s after half of them %s, %d members or partitions are idle: %v", within, after, idle, took)
+		if c.now-since > timeout.Milliseconds() {
+			c.t.Fatalf("%s after members %s, %d members or partitions are unassigned: %v", timeout, after, idle, took)
 		}
 		c.run(100)
 	}
-	c.t.Logf("everybody reads %v ms after they %s: %d records, %s", took, after, len(c.log)-wrote, time.Since(began))
+	c.t.Logf("converged %v ms after members %s: %d records, %s", took, after, len(c.log)-wrote, time.Since(began))
 }

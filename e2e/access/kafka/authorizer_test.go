@@ -12,48 +12,48 @@ import (
 )
 
 var (
-	sets   = flag.Int("sets", 20_000, "how many random sets of ACLs are compared")
-	seed   = flag.Uint64("seed", uint64(time.Now().UnixNano()), "what they are drawn from")
-	record = flag.Int("record", 0, "how many of them are kept with Kafka's answers, for those who have no Java")
+	sets   = flag.Int("sets", 20_000, "number of random ACL sets to compare")
+	seed   = flag.Uint64("seed", uint64(time.Now().UnixNano()), "random seed")
+	record = flag.Int("record", 0, "number of sets to record with Kafka's results for tests without Java")
 )
 
-// Troupe decides, takes ACLs and finds them as Kafka's StandardAuthorizer does.
-func TestDecisionsAreKafkas(t *testing.T) {
+// Troupe validates, filters and evaluates ACLs like Kafka's StandardAuthorizer.
+func TestAuthorizerMatchesKafka(t *testing.T) {
 	t.Logf("seed %d (-seed repeats it)", *seed)
-	kafka, d := newJudge(t), dice{rand.New(rand.NewPCG(*seed, 0))}
-	different, yes, asked := 0, 0, 0
-	var kept []judged
+	kafka, d := startJavaAuthorizer(t), generator{rand.New(rand.NewPCG(*seed, 0))}
+	different, allowedCount, total := 0, 0, 0
+	var saved []judged
 	for at := range *sets {
-		one := judged{Set: d.set()}
-		one.Verdict = kafka.ask(one.Set)
-		if different += one.differences(t, at); different > 20 {
-			t.Fatal("and so on")
+		tc := judged{Set: d.set()}
+		tc.Verdict = kafka.evaluate(tc.Set)
+		if different += tc.differences(t, at); different > 20 {
+			t.Fatal("too many differences")
 		}
-		for _, allowed := range one.Verdict.Allowed {
-			asked++
+		for _, allowed := range tc.Verdict.Allowed {
+			total++
 			if allowed {
-				yes++
+				allowedCount++
 			}
 		}
 		if at < *record {
-			kept = append(kept, one)
+			saved = append(saved, tc)
 		}
 	}
-	if len(kept) > 0 {
-		write(t, kept)
+	if len(saved) > 0 {
+		writeRecordedCases(t, saved)
 	}
-	t.Logf("%d differences in %d sets, %d questions of which %d are answered by yes", different, *sets, asked, yes)
-	if *sets >= 100 && (yes < asked/10 || yes > asked*9/10) {
-		t.Errorf("%d of %d questions are answered by yes: that says little", yes, asked)
+	t.Logf("%d differences in %d sets; %d queries, %d allowed", different, *sets, total, allowedCount)
+	if *sets >= 100 && (allowedCount < total/10 || allowedCount > total*9/10) {
+		t.Errorf("%d of %d queries were allowed, want between 10 and 90 percent for useful coverage", allowedCount, total)
 	}
 }
 
-// write keeps sets with Kafka's verdicts, one a line.
-func write(t *testing.T, all []judged) {
+// writeRecordedCases saves the cases and Kafka's results as JSON lines.
+func writeRecordedCases(t *testing.T, all []judged) {
 	t.Helper()
 	var out []byte
-	for _, one := range all {
-		line, err := json.Marshal(one)
+	for _, tc := range all {
+		line, err := json.Marshal(tc)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,14 +27,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// guest is somebody with some rights, known by the address that requests come from.
-type guest struct {
-	address string
-	may     string
-	acls    []kmsg.CreateACLsRequestCreation
+// aclClient is a source IP address and the ACLs that apply to it.
+type aclClient struct {
+	address     string
+	description string
+	acls        []kmsg.CreateACLsRequestCreation
 }
 
-// operations are those that Kafka has ACLs of, by kind of resource.
+// operations lists Kafka's ACL operations by resource type.
 var operations = map[authz.Kind][]authz.Operation{
 	authz.Topic:           {authz.Read, authz.Write, authz.Create, authz.Delete, authz.Alter, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
 	authz.Group:           {authz.Read, authz.Delete, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
@@ -44,7 +44,7 @@ var operations = map[authz.Kind][]authz.Operation{
 	authz.User:            {authz.CreateTokens, authz.DescribeTokens},
 }
 
-func (g *guest) add(permission int8, o authz.Operation, k authz.Kind) {
+func (g *aclClient) addACL(permission int8, o authz.Operation, k authz.Kind) {
 	name := authz.Wildcard
 	if k == authz.Cluster {
 		name = authz.ClusterResource.Name
@@ -55,87 +55,88 @@ func (g *guest) add(permission int8, o authz.Operation, k authz.Kind) {
 	})
 }
 
-// everything allows a guest everything.
-func (g *guest) everything() {
+// allowAll grants all operations on all resources.
+func (g *aclClient) allowAll() {
 	for k := range operations {
-		g.add(authz.Allow, authz.All, k)
+		g.addACL(authz.Allow, authz.All, k)
 	}
 }
 
-// guests are one with each right alone, one with all but that, and one with none.
-func guests() []*guest {
-	all := []*guest{{address: "127.0.1.1", may: "nothing"}, {address: "127.0.1.2", may: "everything"}}
-	all[1].everything()
+// aclClients returns clients with no permissions, all permissions, each permission alone, and all
+// permissions except each one.
+func aclClients() []*aclClient {
+	all := []*aclClient{{address: "127.0.1.1", description: "nothing"}, {address: "127.0.1.2", description: "everything"}}
+	all[1].allowAll()
 	for _, k := range slices.Sorted(maps.Keys(operations)) {
 		for _, o := range operations[k] {
-			with := &guest{address: fmt.Sprintf("127.0.2.%d", len(all)), may: fmt.Sprint("only ", o, " ", k)}
-			without := &guest{address: fmt.Sprintf("127.0.3.%d", len(all)), may: fmt.Sprint("all but ", o, " ", k)}
-			with.add(authz.Allow, o, k)
-			without.everything()
-			without.add(authz.Deny, o, k)
+			with := &aclClient{address: fmt.Sprintf("127.0.2.%d", len(all)), description: fmt.Sprint("only ", o, " ", k)}
+			without := &aclClient{address: fmt.Sprintf("127.0.3.%d", len(all)), description: fmt.Sprint("all but ", o, " ", k)}
+			with.addACL(authz.Allow, o, k)
+			without.allowAll()
+			without.addACL(authz.Deny, o, k)
 			all = append(all, with, without)
 		}
 	}
 	return all
 }
 
-// server is a broker that answers guests.
+// server is a Troupe or Kafka broker under comparison.
 type server struct {
 	*cluster.Cluster
-	world
+	testResources
 }
 
-// serve starts a broker whose ACLs are the guests'. Its own address may do everything: Kafka's
-// broker asks its controller from there.
-func serve(t *testing.T, of cluster.Flavor, all []*guest) *server {
+// startServer starts a broker with the clients' ACLs. It grants full access to 127.0.0.1, from
+// which Kafka's broker contacts its controller.
+func startServer(t *testing.T, flavor cluster.Flavor, all []*aclClient) *server {
 	t.Helper()
-	c := cluster.Start(t, 1, cluster.WithFlavor(of), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+	c := cluster.Start(t, 1, cluster.WithFlavor(flavor), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("group.initial.rebalance.delay.ms", "0"))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	client := c.Client()
 	admin := kadm.NewClient(client)
-	made, err := admin.CreateTopic(ctx, 1, 1, nil, "t")
+	created, err := admin.CreateTopic(ctx, 1, 1, nil, "t")
 	if err == nil {
 		err = admin.CommitAllOffsets(ctx, "g", kadm.OffsetsFromRecords(kgo.Record{Topic: "t"}))
 	}
-	if err != nil || made.Err != nil {
-		t.Fatal(err, made.Err)
+	if err != nil || created.Err != nil {
+		t.Fatal(err, created.Err)
 	}
-	coordinated(ctx, t, client)
+	waitInternalTopics(ctx, t, client)
 	r := kmsg.NewPtrCreateACLsRequest()
-	self := &guest{address: "127.0.0.1"}
-	self.everything()
-	for _, g := range append([]*guest{self}, all...) {
+	self := &aclClient{address: "127.0.0.1"}
+	self.allowAll()
+	for _, g := range append([]*aclClient{self}, all...) {
 		r.Creations = append(r.Creations, g.acls...)
 	}
-	answer, err := r.RequestWith(ctx, client)
+	resp, err := r.RequestWith(ctx, client)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, one := range answer.Results {
+	for _, one := range resp.Results {
 		if one.ErrorCode != 0 {
 			t.Fatal(kerr.ErrorForCode(one.ErrorCode), *one.ErrorMessage)
 		}
 	}
-	return &server{c, world{topicID: made.ID}}
+	return &server{c, testResources{topicID: created.ID}}
 }
 
-// coordinated waits until there are the topics of all coordinators. They are made when somebody
-// needs them, and an answer may be about all topics.
-func coordinated(ctx context.Context, t *testing.T, client *kgo.Client) {
+// waitInternalTopics triggers and awaits the creation of all coordinator topics. They are created
+// lazily and would otherwise change the responses that list topics.
+func waitInternalTopics(ctx context.Context, t *testing.T, client *kgo.Client) {
 	t.Helper()
 	admin := kadm.NewClient(client)
 	for {
 		member := kmsg.NewPtrShareGroupHeartbeatRequest()
-		member.GroupID, member.MemberID, member.SubscribedTopicNames = sharers, sharer, []string{"t"}
+		member.GroupID, member.MemberID, member.SubscribedTopicNames = shareGroupID, shareMemberID, []string{"t"}
 		_, err := member.RequestWith(ctx, client)
-		if err == nil { // the next round asks again for what is not there yet
+		if err == nil { // Failures are retried in the next iteration.
 			_ = admin.FindTxnCoordinators(ctx, "x")
 			_ = admin.FindGroupCoordinators(ctx, "g")
 		}
-		topics, wrong := admin.ListTopicsWithInternal(ctx)
-		if err = errors.Join(err, wrong); err != nil {
+		topics, listErr := admin.ListTopicsWithInternal(ctx)
+		if err = errors.Join(err, listErr); err != nil {
 			t.Fatal(err)
 		}
 		if topics.Has("__share_group_state") && topics.Has("__transaction_state") && topics.Has("__consumer_offsets") {
@@ -145,17 +146,18 @@ func coordinated(ctx context.Context, t *testing.T, client *kgo.Client) {
 	}
 }
 
-// denials are the errors of what is not allowed.
+// denials lists the authorization errors.
 var denials = []*kerr.Error{
 	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.DelegationTokenAuthorizationFailed,
 }
 
-// told is what an answer says of rights: errors of them, rights themselves, and how much is told.
-func told(v reflect.Value, path string) (all []string) {
+// authorizationFields extracts a response's authorization errors, authorized operations and
+// disclosed resource names.
+func authorizationFields(v reflect.Value, path string) (all []string) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return told(v.Elem(), path)
+			return authorizationFields(v.Elem(), path)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
@@ -163,11 +165,11 @@ func told(v reflect.Value, path string) (all []string) {
 			if !f.IsExported() || f.Type == reflect.TypeFor[kmsg.Tags]() {
 				continue
 			}
-			all = append(all, told(v.Field(i), path+"."+f.Name)...)
+			all = append(all, authorizationFields(v.Field(i), path+"."+f.Name)...)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			all = append(all, told(v.Index(i), path)...)
+			all = append(all, authorizationFields(v.Index(i), path)...)
 		}
 	case reflect.Int16:
 		for _, d := range denials {
@@ -187,21 +189,21 @@ func told(v reflect.Value, path string) (all []string) {
 	return all
 }
 
-// summary joins what is told. The order of topics says nothing; and to a request that is refused as
-// a whole Kafka may add what was asked for, with the same error or without one.
-func summary(told []string) string {
-	slices.Sort(told)
-	if len(told) > 0 && strings.HasPrefix(told[0], ".ErrorCode ") {
-		told = slices.DeleteFunc(told, func(one string) bool {
+// summarizeFields sorts and joins fields. After a top-level error it ignores per-resource entries,
+// which Kafka may include with or without the error.
+func summarizeFields(fields []string) string {
+	slices.Sort(fields)
+	if len(fields) > 0 && strings.HasPrefix(fields[0], ".ErrorCode ") {
+		fields = slices.DeleteFunc(fields, func(one string) bool {
 			return !strings.HasPrefix(one, ".ErrorCode ") && !strings.Contains(one, "AuthorizedOperations")
 		})
 	}
-	return strings.Join(told, ", ")
+	return strings.Join(fields, ", ")
 }
 
-// answers asks a server everything as a guest, in the newest version and in the newest that names
-// topics.
-func (s *server) answers(t *testing.T, g *guest) map[string]string {
+// collectResponses calls every API as g, using both the latest version and the latest version with
+// topic names.
+func (s *server) collectResponses(t *testing.T, g *aclClient) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
 	named := kversion.Stable()
@@ -215,17 +217,17 @@ func (s *server) answers(t *testing.T, g *guest) map[string]string {
 			t.Fatal(err)
 		}
 		for _, a := range handler.APIs() {
-			for _, q := range asks(&a) {
-				w := s.world
-				w.fresh = strings.ReplaceAll(g.address+form, " ", "-")
+			for _, q := range requestCases(&a) {
+				w := s.testResources
+				w.unusedTopic = strings.ReplaceAll(g.address+form, " ", "-")
 				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-				r, err := client.SeedBrokers()[0].Request(ctx, q.make(w))
+				r, err := client.SeedBrokers()[0].Request(ctx, q.build(w))
 				cancel()
 				if err != nil {
-					all[q.of+form] = err.Error()
+					all[q.name+form] = err.Error()
 					continue
 				}
-				all[q.of+form] = summary(told(reflect.ValueOf(r), ""))
+				all[q.name+form] = summarizeFields(authorizationFields(reflect.ValueOf(r), ""))
 			}
 		}
 		client.Close()
@@ -233,20 +235,20 @@ func (s *server) answers(t *testing.T, g *guest) map[string]string {
 	return all
 }
 
-// With the same ACLs every API allows, refuses and tells what it does in Kafka.
-func TestBrokersAllowTheSame(t *testing.T) {
-	all := guests()
-	kafka, troupe := serve(t, cluster.Kafka{Jars: javatools.Jars(t)}, all), serve(t, cluster.Troupe{}, all)
-	asked, different := 0, 0
+// Given the same ACLs, every API allows, denies and discloses the same as in Kafka.
+func TestAPIAuthorizationMatchesKafka(t *testing.T) {
+	all := aclClients()
+	kafka, troupe := startServer(t, cluster.Kafka{Jars: javatools.Jars(t)}, all), startServer(t, cluster.Troupe{}, all)
+	total, different := 0, 0
 	for _, g := range all {
-		want, got := kafka.answers(t, g), troupe.answers(t, g)
+		want, got := kafka.collectResponses(t, g), troupe.collectResponses(t, g)
 		for _, q := range slices.Sorted(maps.Keys(want)) {
-			asked++
+			total++
 			if got[q] != want[q] {
 				different++
-				t.Errorf("%s, who may do %s:\n  troupe %s\n  kafka  %s", q, g.may, got[q], want[q])
+				t.Errorf("%s with permissions %s:\n  troupe %s\n  kafka  %s", q, g.description, got[q], want[q])
 			}
 		}
 	}
-	t.Logf("%d differences in %d answers", different, asked)
+	t.Logf("%d differences in %d responses", different, total)
 }

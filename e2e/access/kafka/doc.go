@@ -1,5 +1,4 @@
-// Package kafka asks Apache Kafka's own authorizer, and a broker of it, what Troupe is asked, and
-// compares the answers. The tests that do are behind the build tag kafka, because they fetch Kafka
-// from Maven Central once; `task e2e:acls` runs them. Some of what Kafka answered is recorded, and
-// compared with everywhere.
+// Package kafka compares Troupe's authorization with Apache Kafka's authorizer and broker. The live
+// comparisons download Kafka from Maven Central and require the kafka build tag; run them with
+// `task e2e:acls`. Tests against recorded Kafka results need no tag.
 package kafka

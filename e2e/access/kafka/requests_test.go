@@ -12,31 +12,32 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// world is what requests name. Nothing that a request may do changes what the next one is answered.
-type world struct {
-	topicID [16]byte // of the topic t
-	fresh   string   // a topic that nobody has asked for yet
+// testResources identifies the resources that requests refer to. No request may affect the response
+// to a later request.
+type testResources struct {
+	topicID     [16]byte // of the topic t
+	unusedTopic string   // name of a topic that has never been requested
 }
 
-// sharers is a share group that is there, and sharer how its members may be called.
+// An existing share group and a valid share member ID.
 const (
-	sharers = "shares"
-	sharer  = "AAAAAAAAAAAAAAAAAAAAAQ"
+	shareGroupID  = "shares"
+	shareMemberID = "AAAAAAAAAAAAAAAAAAAAAQ"
 )
 
-// ask is a request about things that are there, in one of its forms.
-type ask struct {
-	of   string
-	make func(w world) kmsg.Request
+// requestCase builds one variant of a request.
+type requestCase struct {
+	name  string
+	build func(w testResources) kmsg.Request
 }
 
-// asks returns the requests of an API.
-func asks(a *handler.API) (all []ask) {
-	add := func(form string, change func(r kmsg.Request, w world)) {
-		all = append(all, ask{strings.TrimSpace(a.Key.Name() + " " + form), func(w world) kmsg.Request {
+// requestCases returns the request variants for an API.
+func requestCases(a *handler.API) (all []requestCase) {
+	add := func(form string, change func(r kmsg.Request, w testResources)) {
+		all = append(all, requestCase{strings.TrimSpace(a.Key.Name() + " " + form), func(w testResources) kmsg.Request {
 			r := kmsg.RequestForKey(int16(a.Key))
 			w.fill(reflect.ValueOf(r).Elem(), "")
-			harmless(r)
+			removeSideEffects(r)
 			if change != nil {
 				change(r, w)
 			}
@@ -46,55 +47,55 @@ func asks(a *handler.API) (all []ask) {
 	switch a.Key {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ApiVersions:
 	case kmsg.Produce:
-		add("", func(r kmsg.Request, _ world) { r.(*kmsg.ProduceRequest).TransactionID = nil })
+		add("", func(r kmsg.Request, _ testResources) { r.(*kmsg.ProduceRequest).TransactionID = nil })
 		add("in a transaction", nil)
 	case kmsg.InitProducerID:
-		add("", func(r kmsg.Request, _ world) { r.(*kmsg.InitProducerIDRequest).TransactionalID = nil })
+		add("", func(r kmsg.Request, _ testResources) { r.(*kmsg.InitProducerIDRequest).TransactionalID = nil })
 		add("of a transaction", nil)
 	case kmsg.Metadata:
 		add("", nil)
-		add("of all", func(r kmsg.Request, _ world) { r.(*kmsg.MetadataRequest).Topics = nil })
-		add("with creation", func(r kmsg.Request, w world) {
+		add("of all", func(r kmsg.Request, _ testResources) { r.(*kmsg.MetadataRequest).Topics = nil })
+		add("with creation", func(r kmsg.Request, w testResources) {
 			m := r.(*kmsg.MetadataRequest)
-			m.Topics[0].TopicID, m.Topics[0].Topic, m.AllowAutoTopicCreation = [16]byte{}, &w.fresh, true
+			m.Topics[0].TopicID, m.Topics[0].Topic, m.AllowAutoTopicCreation = [16]byte{}, &w.unusedTopic, true
 		})
 	case kmsg.DescribeTopicPartitions:
 		add("", nil)
-		add("of all", func(r kmsg.Request, _ world) { r.(*kmsg.DescribeTopicPartitionsRequest).Topics = nil })
+		add("of all", func(r kmsg.Request, _ testResources) { r.(*kmsg.DescribeTopicPartitionsRequest).Topics = nil })
 	case kmsg.FindCoordinator:
 		for kind, name := range []string{"of a group", "of a transaction"} {
-			add(name, func(r kmsg.Request, _ world) { r.(*kmsg.FindCoordinatorRequest).CoordinatorType = int8(kind) })
+			add(name, func(r kmsg.Request, _ testResources) { r.(*kmsg.FindCoordinatorRequest).CoordinatorType = int8(kind) })
 		}
 	case kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs:
-		for _, of := range []struct {
+		for _, resource := range []struct {
 			kind kmsg.ConfigResourceType
 			name string
 		}{{kmsg.ConfigResourceTypeTopic, "t"}, {kmsg.ConfigResourceTypeBroker, "1"}, {kmsg.ConfigResourceTypeGroupConfig, "g"}, {kmsg.ConfigResourceTypeBrokerLogger, "1"}} {
-			add("of a "+of.kind.String(), func(r kmsg.Request, _ world) { configsOf(r, of.kind, of.name) })
+			add("of a "+resource.kind.String(), func(r kmsg.Request, _ testResources) { setConfigResource(r, resource.kind, resource.name) })
 		}
 	case kmsg.OffsetFetch:
 		add("", nil)
-		add("of all topics", func(r kmsg.Request, _ world) {
+		add("of all topics", func(r kmsg.Request, _ testResources) {
 			f := r.(*kmsg.OffsetFetchRequest)
 			f.Topics, f.Groups[0].Topics = nil, nil
 		})
 	case kmsg.DeleteTopics:
 		add("", nil)
-		add("that are not there", func(r kmsg.Request, _ world) {
+		add("with unknown topics", func(r kmsg.Request, _ testResources) {
 			d := r.(*kmsg.DeleteTopicsRequest)
 			d.TopicNames, d.Topics = []string{"nothing"}, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("nothing")}}
 		})
 	case kmsg.ElectLeaders:
 		add("", nil)
-		add("of all", func(r kmsg.Request, _ world) { r.(*kmsg.ElectLeadersRequest).Topics = nil })
+		add("of all", func(r kmsg.Request, _ testResources) { r.(*kmsg.ElectLeadersRequest).Topics = nil })
 	default:
 		add("", nil)
 	}
 	return all
 }
 
-// configsOf has a request be about the settings of one resource.
-func configsOf(r kmsg.Request, kind kmsg.ConfigResourceType, name string) {
+// setConfigResource directs a configuration request at one resource.
+func setConfigResource(r kmsg.Request, kind kmsg.ConfigResourceType, name string) {
 	switch r := r.(type) {
 	case *kmsg.DescribeConfigsRequest:
 		r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
@@ -105,8 +106,8 @@ func configsOf(r kmsg.Request, kind kmsg.ConfigResourceType, name string) {
 	}
 }
 
-// harmless changes what would change the cluster if it were allowed.
-func harmless(r kmsg.Request) {
+// removeSideEffects adjusts r so that it cannot affect later responses, even if authorized.
+func removeSideEffects(r kmsg.Request) {
 	switch r := r.(type) {
 	case *kmsg.FetchRequest:
 		r.MaxWaitMillis, r.SessionEpoch, r.SessionID, r.ForgottenTopics, r.ReplicaID, r.ReplicaState.ID = 0, -1, 0, nil, -1, -1
@@ -130,13 +131,13 @@ func harmless(r kmsg.Request) {
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		r.GroupID = "nothing"
 	case *kmsg.DescribeShareGroupOffsetsRequest:
-		r.Groups[0].GroupID = sharers
+		r.Groups[0].GroupID = shareGroupID
 	case *kmsg.OffsetFetchRequest:
 		r.Groups[0].MemberID, r.Groups[0].MemberEpoch = nil, -1
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		r.Group, r.MemberID, r.MemberEpoch, r.SubscribedTopicRegex, r.InstanceID = "c", "m", 7, nil, nil
 	case *kmsg.ShareGroupHeartbeatRequest:
-		r.GroupID, r.MemberID, r.MemberEpoch = "c", sharer, 7
+		r.GroupID, r.MemberID, r.MemberEpoch = "c", shareMemberID, 7
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		r.Group, r.MemberID, r.MemberEpoch, r.Topology, r.InstanceID = "c", "m", 7, nil, nil
 	case *kmsg.StreamsGroupTopologyDescriptionUpdateRequest:
@@ -169,8 +170,8 @@ func harmless(r kmsg.Request) {
 	}
 }
 
-// fill gives a request's arrays an element each, and its strings what they could name.
-func (w world) fill(v reflect.Value, name string) {
+// fill populates a request with one element per array and the test's resource names.
+func (w testResources) fill(v reflect.Value, name string) {
 	switch {
 	case v.Type() == reflect.TypeFor[kmsg.Tags]():
 	case v.Type() == reflect.TypeFor[[16]byte]():
@@ -197,8 +198,8 @@ func (w world) fill(v reflect.Value, name string) {
 		v.Set(reflect.New(v.Type().Elem()))
 		w.fill(v.Elem(), name)
 	case v.Kind() == reflect.String:
-		v.SetString(named(name))
-	case v.Kind() == reflect.Bool: // ValidateOnly and what is to be told
+		v.SetString(defaultString(name))
+	case v.Kind() == reflect.Bool: // Enable ValidateOnly and optional response fields.
 		v.SetBool(true)
 	case v.CanInt() && strings.HasSuffix(name, "Millis"):
 		v.SetInt(1000)
@@ -209,8 +210,8 @@ func (w world) fill(v reflect.Value, name string) {
 	}
 }
 
-// named is what a string of that name says.
-func named(name string) string {
+// defaultString returns the value for the named string field.
+func defaultString(name string) string {
 	switch {
 	case strings.Contains(name, "Topic"):
 		return "t"

@@ -15,43 +15,43 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// ours types at our own form of a script, and returns what it says.
-func ours(t *testing.T, server, login, line string) (out string, failed bool) {
+// runTroupeScript runs Troupe's equivalent of a Kafka script and returns its combined output.
+func runTroupeScript(t *testing.T, server, login, line string) (out string, failed bool) {
 	t.Helper()
 	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(kafkatools.Commands("test")...)
-	var said bytes.Buffer
-	root.SetOut(&said)
-	root.SetErr(&said)
+	var output bytes.Buffer
+	root.SetOut(&output)
+	root.SetErr(&output)
 	root.SetArgs(append(strings.Fields("kafka-"+line), "--bootstrap-server", server, "--command-config", login))
 	err := root.ExecuteContext(t.Context())
 	if err != nil {
-		said.WriteString(err.Error())
+		output.WriteString(err.Error())
 	}
-	return said.String(), err != nil
+	return output.String(), err != nil
 }
 
-// Our own forms of Kafka's scripts say of a cluster what Kafka's say of another one, of which the
-// same was asked. Where something fails they say so in other words.
-func TestScriptsSayTheSame(t *testing.T) {
+// Troupe's and Kafka's scripts print the same output for the same commands on identical clusters.
+// Error messages may differ.
+func TestScriptOutputMatchesKafka(t *testing.T) {
 	login, users := loginOfAlice(t)
 	start := func() string {
 		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
 			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).ListenerAddresses("SASL_PLAINTEXT")[0]
 	}
-	kafka, here := operator{Operator: javatools.Operator{Java: javatools.Start(t), CommandConfig: login, Server: start()}}, start()
-	for _, server := range []string{kafka.Server, here} {
-		if out, failed := ours(t, server, login, "topics --create --topic orders"); failed {
+	kafka, troupeAddr := operator{Operator: javatools.Operator{Java: javatools.Start(t), CommandConfig: login, Server: start()}}, start()
+	for _, server := range []string{kafka.Server, troupeAddr} {
+		if out, failed := runTroupeScript(t, server, login, "topics --create --topic orders"); failed {
 			t.Fatal(out)
 		}
 	}
-	for line := range strings.Lines(commands + more) {
+	for line := range strings.Lines(commands + scriptOnlyCommands) {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "tokens") {
 			continue
 		}
 		want := kafka.types(line)
-		out, failed := ours(t, here, login, line)
+		out, failed := runTroupeScript(t, troupeAddr, login, line)
 		got := wording(out, 0)
 		if fails := !strings.HasSuffix(want, "(ends with 0)"); failed != fails || !failed && got != want {
 			t.Errorf("%s\n--- troupe (failed: %t)\n%s\n--- kafka\n%s", line, failed, got, want)
@@ -59,8 +59,9 @@ func TestScriptsSayTheSame(t *testing.T) {
 	}
 }
 
-// more is what is asked of the scripts alone: of the servers it is asked elsewhere.
-const more = `
+// scriptOnlyCommands are used only to compare scripts. Other tests compare the brokers for these
+// operations.
+const scriptOnlyCommands = `
 configs --describe --entity-type topics
 configs --describe --entity-type brokers
 configs --describe --entity-type broker-loggers --entity-name 1

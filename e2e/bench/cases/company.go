@@ -68,8 +68,8 @@ func (c *company) leave(ctx context.Context, n int) {
 		for _, s := range c.in[i][:n] {
 			all.Go(func() {
 				s.end()
-				g.Gone(s.Member)
-				_, _ = s.ask(ctx, s.Leave()) // who is not heard is gone when its session ends
+				g.Remove(s.Member)
+				_, _ = s.ask(ctx, s.LeaveRequest()) // who is not heard is gone when its session ends
 				s.hangUp()
 			})
 		}

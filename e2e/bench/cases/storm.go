@@ -158,7 +158,7 @@ func (c *company) settled(ctx context.Context, since, heard time.Time) (string, 
 	for idle := []string{""}; len(idle) > 0; wait(ctx, 20*time.Millisecond) {
 		idle = nil
 		for i, g := range c.groups {
-			n, err := g.Idle(heard)
+			n, err := g.CountUnassigned(heard)
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return "", err
 			}

@@ -56,19 +56,19 @@ type stormer struct {
 func (s *stormer) live(ctx context.Context) {
 	s.to = s.at.find(ctx, false)
 	for ctx.Err() == nil {
-		r, then := s.Ask(), rebalance.Again
+		r, then := s.NextRequest(), rebalance.RetryBackoff
 		asked := time.Now()
 		answer, err := s.ask(ctx, r)
 		if err != nil {
 			s.OnUndelivered()
 			s.hangUp()
 		} else {
-			then = s.Told(time.Now(), answer)
+			then = s.HandleResponse(time.Now(), answer)
 		}
 		if !waits(r) && ctx.Err() == nil {
 			s.beats.add(time.Since(asked))
 		}
-		if then == rebalance.Again {
+		if then == rebalance.RetryBackoff {
 			if to := s.at.find(ctx, true); to != s.to {
 				s.hangUp()
 				s.to = to
