@@ -21,20 +21,20 @@ const metricsResource = kmsg.ConfigResourceTypeClientMetrics
 func subscriptionOverrides(t *testing.T, c Cluster, name string) string {
 	t.Helper()
 	var overrides []string
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, name)).Resources[0]
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, name)).Resources[0]
 	for _, tc := range got.Configs {
 		if tc.Source == kmsg.ConfigSourceClientMetricsConfig {
 			overrides = append(overrides, tc.Name+"="+*tc.Value)
 		}
 	}
 	if len(got.Configs) != 3 {
-		t.Errorf("got %d settings for %q (error %v), want 3", len(got.Configs), name, told(got.ErrorCode, got.ErrorMessage))
+		t.Errorf("got %d settings for %q (error %v), want 3", len(got.Configs), name, responseError(got.ErrorCode, got.ErrorMessage))
 	}
 	return strings.Join(overrides, " ")
 }
 
 func TestClientMetricsIncrementalAlter(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	const set, remove, add, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete, kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract
 	for i, tc := range []struct {
 		name, setting, value string
@@ -58,8 +58,8 @@ func TestClientMetricsIncrementalAlter(t *testing.T) {
 		r.Version, resource.ResourceType, resource.ResourceName = 1, metricsResource, tc.name
 		resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.setting, Op: tc.op, Value: &tc.value}}
 		r.Resources = append(r.Resources, resource)
-		got := answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-		assertKafkaError(t, fmt.Sprint("change ", i+1), told(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
+		got := callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
+		assertKafkaError(t, fmt.Sprint("change ", i+1), responseError(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
 		if after := subscriptionOverrides(t, c, "s"); tc.name != "" && after != tc.after {
 			t.Errorf("unexpected settings after change %d: %s", i+1, after)
 		}
@@ -70,30 +70,30 @@ func TestClientMetricsIncrementalAlter(t *testing.T) {
 }
 
 func TestClientMetricsReplaceAndList(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, setting := range []string{"metrics", "match", "metrics"} {
 		r, value := kmsg.NewPtrAlterConfigsRequest(), "client_id=x"
 		r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &value}}}}
-		if code := answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 || subscriptionOverrides(t, c, "s") != setting+"=client_id=x" {
+		if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 || subscriptionOverrides(t, c, "s") != setting+"=client_id=x" {
 			t.Errorf("%v: %s", kerr.ErrorForCode(code), subscriptionOverrides(t, c, "s"))
 		}
 	}
 	r := kmsg.NewPtrListConfigResourcesRequest() // Version 0, as sent by kafka-client-metrics.sh before 4.1.
-	if got := answer[*kmsg.ListConfigResourcesResponse](t, c, listConfigResources, r).ConfigResources; len(got) != 1 || got[0].Name != "s" {
+	if got := callHandler[*kmsg.ListConfigResourcesResponse](t, c, listConfigResources, r).ConfigResources; len(got) != 1 || got[0].Name != "s" {
 		t.Errorf("got resources %v, want only s", got)
 	}
 }
 
 // As in Kafka, subscriptions are authorized on the cluster resource.
 func TestClientMetricsRequireClusterACL(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
-	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Cluster })
-	if code := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	c.authorizer = authorizerFunc(func(r Permission) bool { return r.Kind != authz.Cluster })
+	if code := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("DescribeConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 	r := kmsg.NewPtrAlterConfigsRequest()
 	r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s"}}
-	if code := answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+	if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("AlterConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 }
@@ -115,7 +115,7 @@ func TestTelemetryAPIsNotAdvertisedWithoutReceiver(t *testing.T) {
 
 // Settings that older nodes cannot read are rejected, even in validate-only requests.
 func TestAlterConfigsRequiresFeatureLevel(t *testing.T) {
-	c := newGuarding(t, map[string]int16{metadata.ClusterVersion: metadata.Level4 - 1})
+	c := newACLCluster(t, map[string]int16{metadata.ClusterVersion: metadata.Level4 - 1})
 	for _, tc := range []struct {
 		kind        kmsg.ConfigResourceType
 		name, value string
@@ -130,8 +130,8 @@ func TestAlterConfigsRequiresFeatureLevel(t *testing.T) {
 			r.Version, r.ValidateOnly, resource.ResourceType, resource.ResourceName = 1, validateOnly, tc.kind, "s"
 			resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.name, Value: &tc.value}}
 			r.Resources = append(r.Resources, resource)
-			got := answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-			assertKafkaError(t, tc.name+"="+tc.value, told(got.ErrorCode, got.ErrorMessage), tc.want, "")
+			got := callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
+			assertKafkaError(t, tc.name+"="+tc.value, responseError(got.ErrorCode, got.ErrorMessage), tc.want, "")
 		}
 	}
 }

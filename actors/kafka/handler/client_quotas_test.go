@@ -24,7 +24,7 @@ func quotaEntry(kind string, name *string, key string, value float64) kmsg.Alter
 }
 
 func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
-	c, id := newGuarding(t, metadata.LatestLevels()), "c"
+	c, id := newACLCluster(t, metadata.LatestLevels()), "c"
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
 		quotaEntry("client-id", &id, "producer_byte_rate", 100), quotaEntry("client-id", &id, "consumer_byte_rate", 100), quotaEntry("user", nil, "request_percentage", 0.5),
@@ -33,7 +33,7 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 	r.ValidateOnly = true
 	for range 2 {
 		got := ""
-		for _, e := range answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries {
+		for _, e := range callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries {
 			got += fmt.Sprint(e.ErrorCode, " ")
 		}
 		if got != "0 42 0 42 42 42 " {
@@ -59,7 +59,7 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 	} {
 		d := kmsg.NewPtrDescribeClientQuotasRequest()
 		d.Components, d.Strict = w.components, w.strict
-		if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, d); got.ErrorCode != w.code || len(got.Entries) != w.n {
+		if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, d); got.ErrorCode != w.code || len(got.Entries) != w.n {
 			t.Errorf("%+v: %+v", w, got)
 		}
 	}
@@ -67,7 +67,7 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 
 // quotaCluster is a fake cluster that tracks quota usage.
 type quotaCluster struct {
-	guarding
+	aclCluster
 	tracker *quota.Manager
 }
 
@@ -76,10 +76,10 @@ func (q quotaCluster) Quotas() *quota.Manager { return q.tracker }
 // Requests over the mutation quota are rejected if their version supports KIP-599, and are
 // otherwise throttled.
 func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
-	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	create := func(version int16) (*kmsg.CreateTopicsResponse, error) {
 		p := server.NewPending()
 		body := kmsg.NewPtrCreateTopicsRequest()
@@ -104,10 +104,10 @@ func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
 
 // Unauthenticated clients share one principal, so a quota would let one client block all logins.
 func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "request_percentage", 1)}
-	answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	security, err := authn.New(authn.Options{Listeners: []string{"SASL_PLAINTEXT"}})
 	if err != nil {
 		t.Fatal(err)
@@ -128,12 +128,12 @@ func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
 // A fetch can wait indefinitely. If it used the quotas from its arrival time, each retry would
 // erase the debt accrued under a newer, lower quota.
 func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
-	c := quotaCluster{newGuarding(t, metadata.LatestLevels()), quota.NewManager()}
+	c := quotaCluster{newACLCluster(t, metadata.LatestLevels()), quota.NewManager()}
 	alter := func(rate float64, remove bool) {
 		r := kmsg.NewPtrAlterClientQuotasRequest()
 		r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "consumer_byte_rate", rate)}
 		r.Entries[0].Ops[0].Remove = remove
-		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+		callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	}
 	alter(1e9, false)
 	waiting := &Call{Request: &server.Request{Body: kmsg.NewPtrFetchRequest()}, Cluster: c, pending: server.NewPending()}
@@ -157,12 +157,12 @@ func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
 // expanded form.
 func TestDescribeClientQuotasNormalizesIP(t *testing.T) {
 	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
-		c := newGuarding(t, metadata.LatestLevels())
+		c := newACLCluster(t, metadata.LatestLevels())
 		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("ip", &ip, "connection_creation_rate", 1)}}
-		answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
+		callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
 		for requested, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
 			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(requested)}}}
-			if got := answer[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
+			if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
 				t.Errorf("quota on %s, filter %s: unexpected response %+v", ip, requested, got)
 			}
 		}

@@ -12,24 +12,24 @@ import (
 
 // diskCountingCluster counts the calls to Disk.
 type diskCountingCluster struct {
-	*guarded
+	*stubCluster
 	diskCalls int
 }
 
 func (w *diskCountingCluster) Disk(ctx context.Context) clusterinfo.DiskUsage {
 	w.diskCalls++
-	return w.guarded.Disk(ctx)
+	return w.stubCluster.Disk(ctx)
 }
 
 // Disk is expensive: it flushes the WAL to the store and measures every file.
 func TestLogDirsUnauthorizedRequestSkipsDisk(t *testing.T) {
-	c := &diskCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
+	c := &diskCountingCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}
 	c.authorizer = denyAuthorizer{}
 	move := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 		{Dir: "d", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
 	}}
-	alterCode := answer[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs, move).Topics[0].Partitions[0].ErrorCode
-	describeCode := answer[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs, kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
+	alterCode := callHandler[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs, move).Topics[0].Partitions[0].ErrorCode
+	describeCode := callHandler[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs, kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
 	if denied := kerr.ClusterAuthorizationFailed.Code; alterCode != denied || describeCode != denied || c.diskCalls > 0 {
 		t.Errorf("got codes %d and %d with %d Disk calls, want CLUSTER_AUTHORIZATION_FAILED and no calls", alterCode, describeCode, c.diskCalls)
 	}

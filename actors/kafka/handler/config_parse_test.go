@@ -13,7 +13,7 @@ func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	topic, broker := configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
 	group := configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "g"}
 	metrics := configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "m"}
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, step := range []struct {
 		configEdit
 		want string // empty if the change must be rejected

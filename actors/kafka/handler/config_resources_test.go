@@ -25,15 +25,15 @@ func describeConfigsRequest(kind kmsg.ConfigResourceType, names ...string) *kmsg
 // Any name is a valid group resource, so an unlimited response could be hundreds of times larger
 // than the request.
 func TestDescribeConfigsLimitsUnconfiguredGroups(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	value, names := "1", make([]string, 5000)
 	for i := range names {
 		names[i] = fmt.Sprint(i)
 	}
 	last := names[len(names)-1]
-	c.give(t, metadata.Command{AlterGroup: &metadata.AlterGroup{Group: last, Set: map[string]*string{"share.record.lock.duration.ms": &value}}})
+	c.mustSubmit(t, metadata.Command{AlterGroup: &metadata.AlterGroup{Group: last, Set: map[string]*string{"share.record.lock.duration.ms": &value}}})
 	described := 0
-	for _, r := range answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
+	for _, r := range callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
 		switch {
 		case len(r.Configs) > 0:
 			described++
@@ -47,16 +47,16 @@ func TestDescribeConfigsLimitsUnconfiguredGroups(t *testing.T) {
 }
 
 func TestDescribeConfigsDeduplicatesBrokerIDs(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
 	if len(got.Resources) != 2 {
 		t.Errorf("described %d brokers, want 2", len(got.Resources))
 	}
 }
 
 func TestDescribeConfigsRejectsEmptyGroupName(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
-	got := answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
 	if got.ErrorCode != kerr.InvalidRequest.Code || len(got.Configs) > 0 {
 		t.Errorf("%v", kerr.ErrorForCode(got.ErrorCode))
 	}
@@ -64,12 +64,12 @@ func TestDescribeConfigsRejectsEmptyGroupName(t *testing.T) {
 
 // Kafka treats an empty name list as null.
 func TestDescribeConfigsEmptyNameListSelectsAll(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, kind := range []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig} {
 		r := describeConfigsRequest(kind, "t")
-		all := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs)
+		all := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs)
 		r.Resources[0].ConfigNames = []string{}
-		if n := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs); n != all || n == 0 {
+		if n := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs); n != all || n == 0 {
 			t.Errorf("%s: got %d settings, want %d", kind, n, all)
 		}
 	}
@@ -78,7 +78,7 @@ func TestDescribeConfigsEmptyNameListSelectsAll(t *testing.T) {
 // MirrorMaker deletes every setting that has its default value at the source, including settings
 // from other Kafka versions. The remaining changes must still apply.
 func TestAlterConfigsAllowsDeletingUnknownSetting(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	alter := func(kind kmsg.ConfigResourceType, known, value string, op kmsg.IncrementalAlterConfigOp) int16 {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 		r.Version, resource.ResourceType, resource.ResourceName = 1, kind, "t"
@@ -86,7 +86,7 @@ func TestAlterConfigsAllowsDeletingUnknownSetting(t *testing.T) {
 			{Name: "message.downconversion.enable", Op: op, Value: &value}, {Name: known, Value: &value},
 		}
 		r.Resources = append(r.Resources, resource)
-		return answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode
+		return callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode
 	}
 	for kind, known := range map[kmsg.ConfigResourceType]string{kmsg.ConfigResourceTypeTopic: "retention.ms", kmsg.ConfigResourceTypeGroupConfig: "streams.num.standby.replicas"} {
 		if code := alter(kind, known, "1", kmsg.IncrementalAlterConfigOpDelete); code != 0 {

@@ -18,7 +18,7 @@ func TestFollowersNeedClusterAction(t *testing.T) {
 	} {
 		for _, broker := range []bool{false, true} {
 			for _, granted := range []Permission{readOnTopic, clusterActionOnCluster} {
-				c.authorizer = allowing(func(r Permission) bool { return r == granted })
+				c.authorizer = authorizerFunc(func(r Permission) bool { return r == granted })
 				r := kmsg.NewPtrFetchRequest()
 				if r.Version = version; broker {
 					setReplicaID(r, 2)

@@ -34,7 +34,7 @@ func startIdleFetch(c Cluster, s *fetchSessions, connection chan struct{}, parti
 func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 	const forever, wait = time.Hour, 500 * time.Millisecond
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return 1 << 20 }, time.Now, &inflight.Counters{})
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	greedy, modest := make(chan struct{}), make(chan struct{})
 	var filling []<-chan time.Duration
 	for range 4 {

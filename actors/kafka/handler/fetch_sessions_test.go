@@ -74,16 +74,16 @@ func TestFetchSessionEviction(t *testing.T) {
 func TestFetchSessionMemoryLimit(t *testing.T) {
 	const limit = 1 << 20
 	s := newFetchSessions(func() int { return 1000 }, func() int64 { return limit }, time.Now, &inflight.Counters{})
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	first := newSessionFetchRequest(strings.Repeat("x", 100_000), 0, 1)
-	id := answer[*kmsg.FetchResponse](t, c, s.fetch, first).SessionID
+	id := callHandler[*kmsg.FetchResponse](t, c, s.fetch, first).SessionID
 	if id == 0 || s.bytes < 100_000 {
 		t.Fatalf("session %d with a 100,000-byte topic name accounts for only %d bytes", id, s.bytes)
 	}
 	for epoch := int32(1); epoch < 1000; epoch++ {
 		r := newSessionFetchRequest("nope", epoch*500, 500)
 		r.SessionID, r.SessionEpoch = id, epoch
-		code := answer[*kmsg.FetchResponse](t, c, s.fetch, r).ErrorCode
+		code := callHandler[*kmsg.FetchResponse](t, c, s.fetch, r).ErrorCode
 		if s.bytes > limit || s.waiters.bytes != 0 {
 			t.Fatalf("sessions hold %d bytes (limit %d), waiting fetches hold %d (want 0)", s.bytes, limit, s.waiters.bytes)
 		}
@@ -94,11 +94,11 @@ func TestFetchSessionMemoryLimit(t *testing.T) {
 			t.Fatalf("oversized session: got %v with %d bytes held, want FETCH_SESSION_ID_NOT_FOUND and 0", kerr.ErrorForCode(code), s.bytes)
 		}
 		// Too large to cache, but within the limit for a single fetch.
-		again := answer[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest(strings.Repeat("y", 100_000), 0, 2600))
+		again := callHandler[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest(strings.Repeat("y", 100_000), 0, 2600))
 		if again.ErrorCode != 0 || again.SessionID != 0 || len(again.Topics[0].Partitions) != 2600 {
 			t.Fatalf("full fetch: got error %v and session %d, want a sessionless response", kerr.ErrorForCode(again.ErrorCode), again.SessionID)
 		}
-		if r := answer[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest("nope", 0, 10_000)); r.ErrorCode != kerr.InvalidRequest.Code {
+		if r := callHandler[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest("nope", 0, 10_000)); r.ErrorCode != kerr.InvalidRequest.Code {
 			t.Fatalf("oversized fetch: got %v, want INVALID_REQUEST", kerr.ErrorForCode(r.ErrorCode))
 		}
 		return

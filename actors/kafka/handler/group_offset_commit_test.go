@@ -60,7 +60,7 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 			}
 			r.Topics = append(r.Topics, requested)
 		}
-		got := answer[*kmsg.OffsetCommitResponse](t, cluster, func(call *Call) {
+		got := callHandler[*kmsg.OffsetCommitResponse](t, cluster, func(call *Call) {
 			call.groups = singleCoordinator{coord: coord, err: c.refused}
 			offsetCommit(call)
 		}, r)
@@ -83,7 +83,7 @@ func TestOffsetFetchLegacyGroupError(t *testing.T) {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, r.Group = version, "g"
 		r.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 3}}}
-		got := answer[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()}, func(call *Call) {
+		got := callHandler[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()}, func(call *Call) {
 			call.groups = singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
 			offsetFetch(call)
 		}, r)

@@ -48,7 +48,7 @@ func TestOffsetFetchDeduplicatesPartitions(t *testing.T) {
 			r.Groups = append(r.Groups, kmsg.OffsetFetchRequestGroup{Group: id, Topics: slices.Repeat([]kmsg.OffsetFetchRequestGroupTopic{entry}, 100)})
 		}
 		returned := make(map[string]int)
-		for _, g := range answer[*kmsg.OffsetFetchResponse](t, cluster, func(call *Call) {
+		for _, g := range callHandler[*kmsg.OffsetFetchResponse](t, cluster, func(call *Call) {
 			call.groups = singleCoordinator{coord: newCoordinatorWithOffset()}
 			offsetFetch(call)
 		}, r).Groups {

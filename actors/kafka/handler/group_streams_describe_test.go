@@ -14,8 +14,8 @@ import (
 func TestTopologyDescriptionRequiresTopicDescribe(t *testing.T) {
 	d := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}}}
 	for _, allowed := range []bool{true, false} {
-		c := &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}
-		c.authorizer = allowing(func(r Permission) bool { return allowed || r.Kind != authz.Topic })
+		c := &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}
+		c.authorizer = authorizerFunc(func(r Permission) bool { return allowed || r.Kind != authz.Topic })
 		var out kmsg.StreamsGroupDescribeResponseGroup
 		err := (&Call{Request: &server.Request{}, Cluster: c}).addTopologyDescription(&out, d)
 		if (err == nil) != allowed || (out.TopologyDescription != nil) != allowed {

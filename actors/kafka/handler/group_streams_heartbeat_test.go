@@ -19,7 +19,7 @@ import (
 
 // multiUserCluster is a fake cluster with one group whose members have different principals.
 type multiUserCluster struct {
-	*guarded
+	*stubCluster
 	t     *testing.T
 	table *Table
 	// denied selects the operations to deny. All other operations are allowed.
@@ -35,16 +35,16 @@ func (a *multiUserCluster) Allows(by authz.Client, o authz.Operation, to authz.R
 func (a *multiUserCluster) AllowsAny(authz.Client, authz.Operation, authz.Kind) bool { return true }
 
 func newMultiUserCluster(t *testing.T) *multiUserCluster {
-	a := &multiUserCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}, t: t}
+	a := &multiUserCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, t: t}
 	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.FixedInterval(1000)}}
 	coord := group.New(config, func() string { return "" })
-	a.table = NewTable(a, &turns{coordinated: coordinated{core: coord}}, nil, unshared{}, slog.New(slog.DiscardHandler))
+	a.table = NewTable(a, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}, nil, noopShares{}, slog.New(slog.DiscardHandler))
 	return a
 }
 
 func (a *multiUserCluster) sendAs(from authz.Client, r kmsg.Request) kmsg.Response {
 	p, by := server.NewPending(), &server.Connection{Closed: a.t.Context().Done(), Values: map[string]any{}}
-	a.table.Handle(&server.Request{Body: r, Client: sender(from.Host.String() + ":1"), From: from, Connection: by}, p)
+	a.table.Handle(&server.Request{Body: r, Client: fakeAddr(from.Host.String() + ":1"), From: from, Connection: by}, p)
 	<-p.Ready()
 	return p.Response()
 }

@@ -21,12 +21,12 @@ func concurrentTopicNames(kind string) (names []string) {
 
 // setupCreatePartitions creates single-partition topics and returns a request that adds more
 // partitions to each.
-func setupCreatePartitions(t *testing.T, c *bounded, more int32) *kmsg.CreatePartitionsRequest {
+func setupCreatePartitions(t *testing.T, c *limitedCluster, more int32) *kmsg.CreatePartitionsRequest {
 	t.Helper()
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.Version, r.TimeoutMillis = 3, 20_000
 	for i, name := range concurrentTopicNames("grows") {
-		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{2, byte(i)}, Placement: singleNodePlacement(1, metadata.NodeID(i%3+1))}})
+		c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{2, byte(i)}, Placement: singleNodePlacement(1, metadata.NodeID(i%3+1))}})
 		r.Topics = append(r.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 1 + more})
 	}
 	return r
@@ -35,7 +35,7 @@ func setupCreatePartitions(t *testing.T, c *bounded, more int32) *kmsg.CreatePar
 // If every topic in a request needs all remaining replica capacity, only one succeeds.
 func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 	const limit = 40
-	c := &bounded{newFakeCluster(t, 3), limit}
+	c := &limitedCluster{newFakeCluster(t, 3), limit}
 	grow := setupCreatePartitions(t, c, 1)
 	capacity := int32(3*limit - countReplicas(c.Image()))
 	for i := range grow.Topics {
@@ -43,12 +43,12 @@ func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 	}
 	grow.ValidateOnly = true
 	accepted := map[string]int{}
-	for _, topic := range answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow).Topics {
+	for _, topic := range callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow).Topics {
 		if topic.ErrorCode == 0 {
 			accepted["partitions"]++
 		}
 	}
-	for _, topic := range answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation(concurrentTopicNames("new"), capacity, 1)).Topics {
+	for _, topic := range callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest(concurrentTopicNames("new"), capacity, 1)).Topics {
 		if topic.ErrorCode == 0 {
 			accepted["topics"]++
 		}
@@ -60,7 +60,7 @@ func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 
 // Concurrent placement is as balanced as sequential placement.
 func TestConcurrentCreationBalancesLeaders(t *testing.T) {
-	c := &batchingCluster{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
+	c := &batchingCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
 	assertBalanced := func(step string) {
 		t.Helper()
 		leaders := map[metadata.NodeID]int{}
@@ -73,26 +73,26 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 			t.Errorf("after adding %s: unbalanced leader counts %v", step, leaders)
 		}
 	}
-	answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, setupCreatePartitions(t, c.bounded, 1))
+	callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, setupCreatePartitions(t, c.limitedCluster, 1))
 	assertBalanced("partitions for each topic")
-	r := creation(concurrentTopicNames("new"), 1, 1)
+	r := createTopicsRequest(concurrentTopicNames("new"), 1, 1)
 	r.ValidateOnly, r.TimeoutMillis = false, 20_000
-	answer[*kmsg.CreateTopicsResponse](t, c, createTopics, r)
+	callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r)
 	assertBalanced("new topics")
 }
 
 // A topic that exceeds the partition limit does not affect other topics in the request.
 func TestRejectedTopicDoesNotConsumeBudget(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 100_000}
-	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
+	c := &limitedCluster{newFakeCluster(t, 3), 100_000}
+	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 20_001}, {Topic: "u", Count: 2}}
 	for range 50 {
 		slices.Reverse(r.Topics) // The processing order is nondeterministic.
-		for _, got := range answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
+		for _, got := range callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
 			if rejected := got.ErrorCode == kerr.PolicyViolation.Code; rejected != (got.Topic == "t") {
-				t.Fatalf("CreatePartitions for %s: unexpected result %v", got.Topic, told(got.ErrorCode, got.ErrorMessage))
+				t.Fatalf("CreatePartitions for %s: unexpected result %v", got.Topic, responseError(got.ErrorCode, got.ErrorMessage))
 			}
 		}
 	}

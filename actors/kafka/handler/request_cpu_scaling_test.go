@@ -57,7 +57,7 @@ func minCPUTime(t *testing.T, work func(*testing.T, []string), n int) time.Durat
 
 // createManyTopics sends a CreateTopics request with invalid names.
 func createManyTopics(t *testing.T, names []string) {
-	r := answer[*kmsg.CreateTopicsResponse](t, &bounded{newFakeCluster(t, 3), 1000}, createTopics, creation(names, 0, 1))
+	r := callHandler[*kmsg.CreateTopicsResponse](t, &limitedCluster{newFakeCluster(t, 3), 1000}, createTopics, createTopicsRequest(names, 0, 1))
 	for _, topic := range r.Topics {
 		if topic.ErrorCode != kerr.InvalidTopicException.Code {
 			t.Fatalf("%s: %v", topic.Topic, kerr.ErrorForCode(topic.ErrorCode))

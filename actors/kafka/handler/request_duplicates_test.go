@@ -20,8 +20,8 @@ import (
 
 // lookupCountingCluster counts replica lookups and share state commands.
 type lookupCountingCluster struct {
-	*guarded
-	unshared
+	*stubCluster
+	noopShares
 	replicas, states int
 }
 
@@ -32,7 +32,7 @@ func (b *lookupCountingCluster) Replica(storage.RaftGroupID) *replica.Ref {
 
 func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
 	b.states++
-	b.unshared.ExecuteStateCommand(c, done)
+	b.noopShares.ExecuteStateCommand(c, done)
 }
 
 // Querying a partition costs far more than the four bytes that request it. Duplicates are queried
@@ -53,16 +53,16 @@ func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 		})
 	}
 	for _, r := range []kmsg.Request{producers, list, offsets, alter} {
-		c, groups := &lookupCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
-		c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
+		c, groups := &lookupCountingCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}, &fakeGroups{coord: group.New(group.Config{}, nil)}
+		c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
 			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
 		}})
 		if r != alter {
-			groups.core.Share.UpdateInitializedTopics(1, "g", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
-			groups.core.Committed(1, len(groups.core.TakeWrites()))
+			groups.coord.Share.UpdateInitializedTopics(1, "g", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
+			groups.coord.Committed(1, len(groups.coord.TakeWrites()))
 		}
 		p := server.NewPending()
-		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: sender("10.0.0.1:1"), Connection: &server.Connection{}}, p)
+		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{}}, p)
 		select {
 		case <-p.Ready():
 		case <-time.After(time.Minute):
@@ -71,7 +71,7 @@ func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 		if max(c.replicas, c.states) != 1 {
 			t.Errorf("%T: got %d replica lookups and %d state commands, want a maximum of exactly 1", r, c.replicas, c.states)
 		}
-		if initialized, _ := groups.core.Share.InitializedTopics("g"); r == alter && len(initialized) != 1 {
+		if initialized, _ := groups.coord.Share.InitializedTopics("g"); r == alter && len(initialized) != 1 {
 			t.Errorf("group has %d initialized topics, want 1", len(initialized))
 		}
 	}
@@ -79,7 +79,7 @@ func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 
 // ListOffsets performs no lookups after the connection closes.
 func TestListOffsetsStopsOnDisconnect(t *testing.T) {
-	r, c := kmsg.NewPtrListOffsetsRequest(), &lookupCountingCluster{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}
+	r, c := kmsg.NewPtrListOffsetsRequest(), &lookupCountingCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}
 	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}
 	p, closed := server.NewPending(), make(chan struct{})
 	close(closed)

@@ -16,14 +16,14 @@ var nameStoringRequests = map[string]func(*testing.T, Cluster, string) int16{
 	"token": func(t *testing.T, c Cluster, name string) int16 {
 		r := kmsg.NewPtrCreateDelegationTokenRequest()
 		r.Renewers = []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: name}}
-		return answer[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{c}, withAuthenticatedSession(t, createDelegationToken), r).ErrorCode
+		return callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{c}, withAuthenticatedSession(t, createDelegationToken), r).ErrorCode
 	},
 	"quota": func(t *testing.T, c Cluster, name string) int16 {
 		r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 1)}}
-		return answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode
+		return callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode
 	},
 	"ACL": func(t *testing.T, c Cluster, name string) int16 {
-		return answer[*kmsg.CreateACLsResponse](t, c, createACLs, creations(name)).Results[0].ErrorCode
+		return callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, createACLsRequest(name)).Results[0].ErrorCode
 	},
 }
 
@@ -32,14 +32,14 @@ var nameStoringRequests = map[string]func(*testing.T, Cluster, string) int16{
 func TestNameLimitsUseEncodedSize(t *testing.T) {
 	for kind, send := range nameStoringRequests {
 		for _, name := range []string{strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20)} {
-			c := newGuarding(t, metadata.LatestLevels())
+			c := newACLCluster(t, metadata.LatestLevels())
 			before := c.Image()
 			if code := send(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
 				t.Errorf("%s with %d of %q: code %d, %d entries, a snapshot of %d bytes",
 					kind, len(name), name[0], code, c.Image().Index-before.Index, len(c.machine.Snapshot()))
 			}
 		}
-		if code := send(t, newGuarding(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
+		if code := send(t, newACLCluster(t, metadata.LatestLevels()), strings.Repeat("é", 2000)); code != 0 {
 			t.Errorf("%s with a long name: %v", kind, kerr.ErrorForCode(code))
 		}
 	}
@@ -47,13 +47,13 @@ func TestNameLimitsUseEncodedSize(t *testing.T) {
 
 // Older versions accepted oversized names.
 func TestQuotaWithOversizedNameCanBeRemoved(t *testing.T) {
-	c, name, rate := &bounded{newFakeCluster(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
-	c.give(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
+	c, name, rate := &limitedCluster{newFakeCluster(t, 3), 1000}, strings.Repeat("<", 4000), 1.0
+	c.mustSubmit(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
 		{Entity: metadata.QuotaEntity{User: name}, Set: map[string]*float64{"producer_byte_rate": &rate}},
 	}}})
 	r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)}}
 	r.Entries[0].Ops[0].Remove = true
-	if code := answer[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
+	if code := callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
 		t.Errorf("got error %v, quota remaining %v; want nil, false", kerr.ErrorForCode(code), c.Image().Quotas != nil)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // topicDeletingCluster returns an empty image after a given number of Image calls.
 type topicDeletingCluster struct {
-	*guarded
+	*stubCluster
 	remaining int
 }
 
@@ -22,7 +22,7 @@ func (l *topicDeletingCluster) Image() *metadata.Image {
 	if l.remaining--; l.remaining < 0 {
 		return metadata.NewMachine().Image()
 	}
-	return l.guarded.Image()
+	return l.stubCluster.Image()
 }
 
 // A listing of all topics is a consistent snapshot. A concurrently deleted topic is either listed
@@ -33,11 +33,11 @@ func TestTopicListingUsesSingleImage(t *testing.T) {
 		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10},
 	} {
 		for imageCalls := range 6 {
-			c := &topicDeletingCluster{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}, imageCalls}
+			c := &topicDeletingCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}, imageCalls}
 			p := server.NewPending()
 			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{}}, p)
 			<-p.Ready()
-			for _, code := range codes(reflect.ValueOf(p.Response())) {
+			for _, code := range errorCodes(reflect.ValueOf(p.Response())) {
 				if code != 0 && code != 5 { // 5 is LEADER_NOT_AVAILABLE, a partition error.
 					t.Errorf("%T, deleted after %d Image calls: unexpected error code %d", request, imageCalls, code)
 				}
@@ -68,12 +68,12 @@ func TestProduceAndFetchUseSingleImage(t *testing.T) {
 			if _, err := o.Submit(t.Context(), metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}}}}); err != nil {
 				t.Fatal(err)
 			}
-			c := &topicDeletingCluster{&guarded{bounded: &bounded{o, 1000}}, imageCalls}
+			c := &topicDeletingCluster{&stubCluster{limitedCluster: &limitedCluster{o, 1000}}, imageCalls}
 			p := server.NewPending()
 			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{Values: map[string]any{}}}, p)
 			<-p.Ready()
 			first := int16(0)
-			for _, code := range codes(reflect.ValueOf(p.Response())) {
+			for _, code := range errorCodes(reflect.ValueOf(p.Response())) {
 				seen[code] = true
 				if first == 0 {
 					first = code

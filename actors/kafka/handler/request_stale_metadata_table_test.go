@@ -29,17 +29,17 @@ type dependentRequest struct {
 
 // newUpgradingCluster returns a four-node cluster with topic t, in which only node 4 lacks support
 // for the next feature level.
-func newUpgradingCluster(t *testing.T) *bounded {
+func newUpgradingCluster(t *testing.T) *limitedCluster {
 	t.Helper()
-	b := &bounded{&fakeCluster{machine: metadata.NewMachine()}, 1000}
-	b.give(t, metadata.Command{FormCluster: &metadata.FormCluster{
+	b := &limitedCluster{&fakeCluster{machine: metadata.NewMachine()}, 1000}
+	b.mustSubmit(t, metadata.Command{FormCluster: &metadata.FormCluster{
 		ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: map[string]int16{metadata.ClusterVersion: metadata.Level4},
 	}})
 	for id := range metadata.NodeID(3) {
-		b.give(t, registerNodeCommand(id+1, metadata.Level5))
+		b.mustSubmit(t, registerNodeCommand(id+1, metadata.Level5))
 	}
-	b.give(t, registerNodeCommand(4, metadata.Level4))
-	b.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: singleNodePlacement(1, 1)}})
+	b.mustSubmit(t, registerNodeCommand(4, metadata.Level4))
+	b.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: singleNodePlacement(1, 1)}})
 	return b
 }
 
@@ -104,7 +104,7 @@ func responseErrors(v reflect.Value) (err error) {
 // sendTo runs the request on c and returns the errors in its response.
 func (s dependentRequest) sendTo(t *testing.T, c Cluster) error {
 	t.Helper()
-	return responseErrors(reflect.ValueOf(answer[kmsg.Response](t, c, s.handle, s.request)))
+	return responseErrors(reflect.ValueOf(callHandler[kmsg.Response](t, c, s.handle, s.request)))
 }
 
 func TestAdminRequestsSucceedOnStaleNode(t *testing.T) {
@@ -115,7 +115,7 @@ func TestAdminRequestsSucceedOnStaleNode(t *testing.T) {
 			if stale {
 				node = newStaleCluster(current)
 			}
-			current.give(t, s.before)
+			current.mustSubmit(t, s.before)
 			if err := s.sendTo(t, node); err != nil {
 				t.Errorf("%T (stale=%v) failed: %v", s.request, stale, err)
 			}
@@ -145,7 +145,7 @@ func TestValidateOnlySucceedsWithZeroTimeout(t *testing.T) {
 		}}},
 	} {
 		current := newUpgradingCluster(t)
-		current.give(t, registerNodeCommand(4, metadata.Level5))
+		current.mustSubmit(t, registerNodeCommand(4, metadata.Level5))
 		if err := s.sendTo(t, deadlineCheckingCluster{newStaleCluster(current)}); err != nil {
 			t.Errorf("%T: %v", s.request, err)
 		}

@@ -22,11 +22,11 @@ import (
 // staleCluster is a node whose image is updated only when it submits a command. It is not safe for
 // concurrent use.
 type staleCluster struct {
-	*bounded
+	*limitedCluster
 	image *metadata.Image
 }
 
-func newStaleCluster(b *bounded) *staleCluster { return &staleCluster{b, b.Image()} }
+func newStaleCluster(b *limitedCluster) *staleCluster { return &staleCluster{b, b.Image()} }
 
 func (l *staleCluster) Image() *metadata.Image { return l.image }
 
@@ -35,8 +35,8 @@ func (l *staleCluster) Place(ctx context.Context, r supervisor.Request) (metadat
 }
 
 func (l *staleCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
-	r, err := l.bounded.Submit(ctx, c)
-	l.image = l.bounded.Image()
+	r, err := l.limitedCluster.Submit(ctx, c)
+	l.image = l.limitedCluster.Image()
 	return r, err
 }
 
@@ -61,12 +61,12 @@ func (e configEdit) sendTo(t *testing.T, c Cluster) error {
 		r := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 			ResourceType: e.resource.kind, ResourceName: e.resource.name, Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: e.name, Value: &e.value}},
 		}}}
-		return kerr.ErrorForCode(answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode)
+		return kerr.ErrorForCode(callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode)
 	}
 	r := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: e.resource.kind, ResourceName: e.resource.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: e.name, Op: e.op, Value: &e.value}},
 	}}}
-	return kerr.ErrorForCode(answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode)
+	return kerr.ErrorForCode(callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode)
 }
 
 // listEdits returns every operation on a list setting, for each resource type that has one.
@@ -92,7 +92,7 @@ func listEdits() (all []configEdit) {
 // stale node.
 func TestAlterConfigsConsistentOnStaleNode(t *testing.T) {
 	outcome := func(first, second configEdit, elsewhere bool) string {
-		current := &bounded{newFakeCluster(t, 3), 1000}
+		current := &limitedCluster{newFakeCluster(t, 3), 1000}
 		other := Cluster(current)
 		if elsewhere {
 			other = newStaleCluster(current)
@@ -113,7 +113,7 @@ func TestAlterConfigsConsistentOnStaleNode(t *testing.T) {
 // conflictingCluster simulates concurrent updates by calling interfere before submitting a change,
 // up to the given number of times. It is not safe for concurrent use.
 type conflictingCluster struct {
-	*bounded
+	*limitedCluster
 	times     int
 	interfere func()
 }
@@ -123,7 +123,7 @@ func (o *conflictingCluster) Submit(ctx context.Context, c metadata.Command) (me
 		o.times--
 		o.interfere()
 	}
-	return o.bounded.Submit(ctx, c)
+	return o.limitedCluster.Submit(ctx, c)
 }
 
 // compactionLagEdits returns edits of the minimum and maximum compaction lag, which are validated
@@ -139,8 +139,8 @@ func compactionLagEdits() (all []configEdit) {
 
 // The result of two concurrent changes equals that of one of the two sequential orders.
 func TestAlterConfigsIsSerializable(t *testing.T) {
-	outcome := func(run func(c *bounded, errs *[2]error)) string {
-		c, errs := &bounded{newFakeCluster(t, 3), 1000}, [2]error{}
+	outcome := func(run func(c *limitedCluster, errs *[2]error)) string {
+		c, errs := &limitedCluster{newFakeCluster(t, 3), 1000}, [2]error{}
 		run(c, &errs)
 		i := c.Image()
 		return fmt.Sprint(errs, i.Topics["t"].Configs, i.NodeConfigs[metadata.DefaultNode], i.ClientMetrics)
@@ -151,9 +151,9 @@ func TestAlterConfigsIsSerializable(t *testing.T) {
 			if a.resource != b.resource {
 				continue
 			}
-			ab := outcome(func(c *bounded, errs *[2]error) { errs[0] = a.sendTo(t, c); errs[1] = b.sendTo(t, c) })
-			ba := outcome(func(c *bounded, errs *[2]error) { errs[1] = b.sendTo(t, c); errs[0] = a.sendTo(t, c) })
-			got := outcome(func(c *bounded, errs *[2]error) {
+			ab := outcome(func(c *limitedCluster, errs *[2]error) { errs[0] = a.sendTo(t, c); errs[1] = b.sendTo(t, c) })
+			ba := outcome(func(c *limitedCluster, errs *[2]error) { errs[1] = b.sendTo(t, c); errs[0] = a.sendTo(t, c) })
+			got := outcome(func(c *limitedCluster, errs *[2]error) {
 				node := &conflictingCluster{c, 1, func() { errs[1] = b.sendTo(t, c) }}
 				if errs[0] = a.sendTo(t, node); node.times > 0 {
 					node.interfere() // Edit a submitted no command.
@@ -167,11 +167,11 @@ func TestAlterConfigsIsSerializable(t *testing.T) {
 }
 
 func TestAlterConfigsConflictRetriesAreLimited(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	add := func(item string) configEdit {
 		return configEdit{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
 	}
-	node := &conflictingCluster{bounded: c, times: 2 * maxAlterAttempts}
+	node := &conflictingCluster{limitedCluster: c, times: 2 * maxAlterAttempts}
 	node.interfere = func() {
 		if err := add(fmt.Sprint("other", node.times)).sendTo(t, c); err != nil {
 			t.Error(err)
@@ -185,7 +185,7 @@ func TestAlterConfigsConflictRetriesAreLimited(t *testing.T) {
 
 // The metadata's JSON encoding would alter a name that is not valid UTF-8.
 func TestAlterConfigsRejectsInvalidUTF8Name(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, e := range []configEdit{
 		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
 		{configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, opReplace, "consumer.session.timeout.ms", "50000"},
@@ -198,9 +198,9 @@ func TestAlterConfigsRejectsInvalidUTF8Name(t *testing.T) {
 
 func TestAlterConfigsFindsNewTopicOnStaleNode(t *testing.T) {
 	for _, op := range []kmsg.IncrementalAlterConfigOp{opReplace, kmsg.IncrementalAlterConfigOpSet} {
-		current := &bounded{newFakeCluster(t, 3), 1000}
+		current := &limitedCluster{newFakeCluster(t, 3), 1000}
 		other := newStaleCluster(current)
-		current.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
+		current.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
 		if err := (configEdit{configResourceKey{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5"}).sendTo(t, other); err != nil {
 			t.Errorf("%v: %v", op, err)
 		}
@@ -214,7 +214,7 @@ func (denyAuthorizer) Allows(authz.Client, authz.Operation, authz.Resource) bool
 
 // A metadata sync appends a log entry, so unauthorized clients must not trigger it.
 func TestUnauthorizedAlterConfigsCommitsNoBarrier(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	c.authorizer = denyAuthorizer{}
 	before := c.Image()
 	for _, e := range listEdits() {
@@ -225,17 +225,17 @@ func TestUnauthorizedAlterConfigsCommitsNoBarrier(t *testing.T) {
 }
 
 // barrierFailingCluster fails metadata barriers but accepts all other commands.
-type barrierFailingCluster struct{ *bounded }
+type barrierFailingCluster struct{ *limitedCluster }
 
 func (c barrierFailingCluster) Submit(ctx context.Context, command metadata.Command) (metadata.Result, error) {
 	if command.AllocateProducerIDs != nil {
-		return (&rejectingCluster{c.bounded, kerr.RequestTimedOut}).Submit(ctx, command)
+		return (&rejectingCluster{c.limitedCluster, kerr.RequestTimedOut}).Submit(ctx, command)
 	}
-	return c.bounded.Submit(ctx, command)
+	return c.limitedCluster.Submit(ctx, command)
 }
 
 func TestAlterConfigsFailsIfMetadataSyncFails(t *testing.T) {
-	c := barrierFailingCluster{&bounded{newFakeCluster(t, 3), 1000}}
+	c := barrierFailingCluster{&limitedCluster{newFakeCluster(t, 3), 1000}}
 	before := c.Image()
 	for _, e := range listEdits() {
 		if err := e.sendTo(t, c); !errors.Is(err, kerr.RequestTimedOut) || c.Image() != before {
@@ -276,20 +276,20 @@ func withAuthenticatedSession(t *testing.T, handle func(*Call)) func(*Call) {
 }
 
 func TestDelegationTokenFoundOnStaleNode(t *testing.T) {
-	current := &bounded{newFakeCluster(t, 3), 1000}
+	current := &limitedCluster{newFakeCluster(t, 3), 1000}
 	second, third, fourth := tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)}
-	created := answer[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{current}, withAuthenticatedSession(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
+	created := callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{current}, withAuthenticatedSession(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
 	if err := kerr.ErrorForCode(created.ErrorCode); err != nil {
 		t.Fatal(err)
 	}
-	if seen := answer[*kmsg.DescribeDelegationTokenResponse](t, fourth, withAuthenticatedSession(t, describeDelegationToken), kmsg.NewPtrDescribeDelegationTokenRequest()); len(seen.TokenDetails) != 1 {
+	if seen := callHandler[*kmsg.DescribeDelegationTokenResponse](t, fourth, withAuthenticatedSession(t, describeDelegationToken), kmsg.NewPtrDescribeDelegationTokenRequest()); len(seen.TokenDetails) != 1 {
 		t.Errorf("got %d tokens (error %v), want 1", len(seen.TokenDetails), kerr.ErrorForCode(seen.ErrorCode))
 	}
-	renewed := answer[*kmsg.RenewDelegationTokenResponse](t, second, withAuthenticatedSession(t, renewDelegationToken), &kmsg.RenewDelegationTokenRequest{HMAC: created.HMAC})
+	renewed := callHandler[*kmsg.RenewDelegationTokenResponse](t, second, withAuthenticatedSession(t, renewDelegationToken), &kmsg.RenewDelegationTokenRequest{HMAC: created.HMAC})
 	if err := kerr.ErrorForCode(renewed.ErrorCode); err != nil {
 		t.Errorf("renewing the token failed: %v", err)
 	}
-	expired := answer[*kmsg.ExpireDelegationTokenResponse](t, third, withAuthenticatedSession(t, expireDelegationToken), &kmsg.ExpireDelegationTokenRequest{HMAC: created.HMAC, ExpiryPeriodMillis: -1})
+	expired := callHandler[*kmsg.ExpireDelegationTokenResponse](t, third, withAuthenticatedSession(t, expireDelegationToken), &kmsg.ExpireDelegationTokenRequest{HMAC: created.HMAC, ExpiryPeriodMillis: -1})
 	if err := kerr.ErrorForCode(expired.ErrorCode); err != nil || len(current.Image().Tokens) > 0 {
 		t.Errorf("expiring the token: got error %v and %d remaining tokens, want none", err, len(current.Image().Tokens))
 	}
@@ -297,7 +297,7 @@ func TestDelegationTokenFoundOnStaleNode(t *testing.T) {
 
 // If a stale node rejected the deletion, the password would remain valid.
 func TestCredentialDeletedOnStaleNode(t *testing.T) {
-	current := &bounded{newFakeCluster(t, 3), 1000}
+	current := &limitedCluster{newFakeCluster(t, 3), 1000}
 	other := newStaleCluster(current)
 	set := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 		{Name: "bob", Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},
@@ -308,9 +308,9 @@ func TestCredentialDeletedOnStaleNode(t *testing.T) {
 		request kmsg.Request
 		want    int16
 	}{{current, set, 0}, {other, deletion, 0}, {current, deletion, kerr.ResourceNotFound.Code}} {
-		r := answer[*kmsg.AlterUserSCRAMCredentialsResponse](t, step.at, alterUserSCRAMCredentials, step.request).Results[0]
+		r := callHandler[*kmsg.AlterUserSCRAMCredentialsResponse](t, step.at, alterUserSCRAMCredentials, step.request).Results[0]
 		if r.ErrorCode != step.want {
-			t.Fatalf("step %d: %v, want %v", i, told(r.ErrorCode, r.ErrorMessage), kerr.ErrorForCode(step.want))
+			t.Fatalf("step %d: %v, want %v", i, responseError(r.ErrorCode, r.ErrorMessage), kerr.ErrorForCode(step.want))
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // batchingCluster commits only when maxRequestConcurrency commands are pending, so sequential
 // submissions time out. Barriers commit immediately.
 type batchingCluster struct {
-	*bounded
+	*limitedCluster
 	mu        sync.Mutex
 	submitted int
 	full      chan struct{}
@@ -30,7 +30,7 @@ func (o *batchingCluster) Place(ctx context.Context, r supervisor.Request) (meta
 
 func (o *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if c.AllocateProducerIDs != nil {
-		return o.bounded.Submit(ctx, c)
+		return o.limitedCluster.Submit(ctx, c)
 	}
 	o.mu.Lock()
 	o.submitted++
@@ -45,15 +45,15 @@ func (o *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metad
 	case <-ctx.Done():
 		return metadata.Result{}, protocol.Errorf(kerr.RequestTimedOut, "alone")
 	}
-	return o.bounded.Submit(ctx, c)
+	return o.limitedCluster.Submit(ctx, c)
 }
 
 // Reassignments are submitted concurrently so that large requests finish in time. A retried request
 // skips those already committed.
 func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 	const parts = 5
-	c := &batchingCluster{bounded: &bounded{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
-	c.bounded.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: singleNodePlacement(parts*maxRequestConcurrency, 1)}})
+	c := &batchingCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
+	c.limitedCluster.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: singleNodePlacement(parts*maxRequestConcurrency, 1)}})
 	r, topic := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic()
 	r.TimeoutMillis, topic.Topic = 20_000, "many"
 	for i := range int32(parts * maxRequestConcurrency) {
@@ -64,9 +64,9 @@ func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 	r.Topics = append(r.Topics, topic)
 	for attempt, want := range []int{parts * maxRequestConcurrency, 0} {
 		c.submitted = 0
-		for _, p := range answer[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
+		for _, p := range callHandler[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
-				t.Fatalf("partition %d: %v", p.Partition, told(p.ErrorCode, p.ErrorMessage))
+				t.Fatalf("partition %d: %v", p.Partition, responseError(p.ErrorCode, p.ErrorMessage))
 			}
 		}
 		if c.submitted != want {
@@ -86,7 +86,7 @@ func singleNodePlacement(n int, node metadata.NodeID) [][]metadata.NodeID {
 
 // stalledCluster never commits a command. It records each caller's deadline.
 type stalledCluster struct {
-	*bounded
+	*limitedCluster
 	mu        sync.Mutex
 	deadlines map[time.Time]bool
 }
@@ -106,14 +106,14 @@ func (s *stalledCluster) Submit(ctx context.Context, _ metadata.Command) (metada
 
 // The timeout applies to the entire request, not to each batch of topics.
 func TestCreateTopicsUsesSingleDeadline(t *testing.T) {
-	c := &stalledCluster{bounded: &bounded{newFakeCluster(t, 3), 1000}, deadlines: make(map[time.Time]bool)}
+	c := &stalledCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}, deadlines: make(map[time.Time]bool)}
 	names := make([]string, maxRequestConcurrency+1)
 	for i := range names {
 		names[i] = fmt.Sprint("n", i)
 	}
-	r := creation(names, 1, 1)
+	r := createTopicsRequest(names, 1, 1)
 	r.ValidateOnly, r.TimeoutMillis = false, 200
-	for _, topic := range answer[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics {
+	for _, topic := range callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics {
 		if topic.ErrorCode != kerr.RequestTimedOut.Code {
 			t.Fatalf("%s: %v", topic.Topic, kerr.ErrorForCode(topic.ErrorCode))
 		}
@@ -126,11 +126,11 @@ func TestCreateTopicsUsesSingleDeadline(t *testing.T) {
 // Some clients retry LEADER_NOT_AVAILABLE but treat all other topic errors as fatal.
 func TestAutoCreateFailureIsRetriable(t *testing.T) {
 	for _, cause := range []*kerr.Error{kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded} {
-		c := &rejectingCluster{&bounded{newFakeCluster(t, 3), 1000}, cause}
+		c := &rejectingCluster{&limitedCluster{newFakeCluster(t, 3), 1000}, cause}
 		r, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		r.Version, r.AllowAutoTopicCreation, topic.Topic = 9, true, kmsg.StringPtr("new")
 		r.Topics = append(r.Topics, topic)
-		if got := answer[*kmsg.MetadataResponse](t, c, clusterMetadata, r).Topics[0].ErrorCode; got != kerr.LeaderNotAvailable.Code {
+		if got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, r).Topics[0].ErrorCode; got != kerr.LeaderNotAvailable.Code {
 			t.Errorf("%s: %v", cause.Message, kerr.ErrorForCode(got))
 		}
 	}
@@ -138,7 +138,7 @@ func TestAutoCreateFailureIsRetriable(t *testing.T) {
 
 // rejectingCluster fails every command with err.
 type rejectingCluster struct {
-	*bounded
+	*limitedCluster
 	err *kerr.Error
 }
 
@@ -153,7 +153,7 @@ func (r *rejectingCluster) Submit(context.Context, metadata.Command) (metadata.R
 // A request's changes run concurrently, so two changes to one resource would race. Like Kafka, the
 // broker rejects both.
 func TestDuplicateResourcesRejected(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	deletes, more := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewPtrCreatePartitionsRequest()
 	set, change := kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
 	deletes.Version, deletes.TimeoutMillis, more.TimeoutMillis = 6, 1000, 1000
@@ -165,10 +165,10 @@ func TestDuplicateResourcesRejected(t *testing.T) {
 	}
 	before := c.Image()
 	for name, code := range map[string]int16{
-		"deletion":             answer[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, deletes).Topics[1].ErrorCode,
-		"partitions":           answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, more).Topics[1].ErrorCode,
-		"settings":             answer[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
-		"incremental settings": answer[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, change).Resources[1].ErrorCode,
+		"deletion":             callHandler[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, deletes).Topics[1].ErrorCode,
+		"partitions":           callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, more).Topics[1].ErrorCode,
+		"settings":             callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
+		"incremental settings": callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, change).Resources[1].ErrorCode,
 	} {
 		if code != kerr.InvalidRequest.Code {
 			t.Errorf("%s: %v", name, kerr.ErrorForCode(code))
@@ -182,13 +182,13 @@ func TestDuplicateResourcesRejected(t *testing.T) {
 // The partition limit applies to the sum over all topics of a request, although they are validated
 // concurrently.
 func TestCreatePartitionsLimitSpansTopics(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 100_000}
-	c.give(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
+	c := &limitedCluster{newFakeCluster(t, 3), 100_000}
+	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 5002}, {Topic: "u", Count: 5002}}
 	rejected := 0
-	for _, topic := range answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
+	for _, topic := range callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
 		if topic.ErrorCode == kerr.PolicyViolation.Code {
 			rejected++
 		}

@@ -10,11 +10,11 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// deletedOfMost has the most filters that a request may have held against the most ACLs that there
-// may be, and returns the code of the last filter and how many ACLs went.
-func deletedOfMost(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL)) (code int16, gone int) {
+// deleteWithMaxFilters runs DeleteACLs with the maximum numbers of filters and ACLs. It returns the
+// last filter's error code and the number of deleted ACLs.
+func deleteWithMaxFilters(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL)) (code int16, deleted int) {
 	t.Helper()
-	c, acls := newGuarding(t, metadata.LatestLevels()), make([]metadata.ACL, metadata.MaxACLs)
+	c, acls := newACLCluster(t, metadata.LatestLevels()), make([]metadata.ACL, metadata.MaxACLs)
 	for n := range acls {
 		acls[n] = metadata.ACL{Kind: 2, Pattern: 3, Name: fmt.Sprint("t", n), Principal: fmt.Sprint("User:", n), Host: fmt.Sprintf("10.0.%d.%d", n/256, n%256), Operation: 3, Permission: 3}
 	}
@@ -29,28 +29,28 @@ func deletedOfMost(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, by
 		narrow(&f, a)
 		r.Filters = append(r.Filters, f)
 	}
-	got := answer[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
+	got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
 	return got[len(got)-1].ErrorCode, len(acls) - c.Image().ACLs.Count
 }
 
-// Each of them against each ACL would be half a billion comparisons.
-func TestFiltersThatNarrowNothingAreBounded(t *testing.T) {
-	code, gone := deletedOfMost(t, func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) {
-		f.ResourcePatternType, f.ResourceName = kmsg.ACLResourcePatternTypeMatch, &by.Name
+// Matching every filter against every ACL would take half a billion comparisons.
+func TestDeleteACLsRejectsBroadFilters(t *testing.T) {
+	code, deleted := deleteWithMaxFilters(t, func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) {
+		f.ResourcePatternType, f.ResourceName = kmsg.ACLResourcePatternTypeMatch, &acl.Name
 	})
-	if code != kerr.PolicyViolation.Code || gone > 0 {
-		t.Errorf("%v; %d ACLs went", kerr.ErrorForCode(code), gone)
+	if code != kerr.PolicyViolation.Code || deleted > 0 {
+		t.Errorf("got %v and %d deleted ACLs, want POLICY_VIOLATION and 0", kerr.ErrorForCode(code), deleted)
 	}
 }
 
-func TestFiltersThatNameSomethingStayWithinTheBound(t *testing.T) {
-	for what, narrow := range map[string]func(*kmsg.DeleteACLsRequestFilter, metadata.ACL){
-		"resource":  func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.ResourceName = &by.Name },
-		"principal": func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.Principal = &by.Principal },
-		"host":      func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.Host = &by.Host },
+func TestDeleteACLsAcceptsIndexedFilters(t *testing.T) {
+	for field, narrow := range map[string]func(*kmsg.DeleteACLsRequestFilter, metadata.ACL){
+		"resource":  func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.ResourceName = &acl.Name },
+		"principal": func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.Principal = &acl.Principal },
+		"host":      func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.Host = &acl.Host },
 	} {
-		if code, gone := deletedOfMost(t, narrow); code != 0 || gone != maxACLsPerRequest {
-			t.Errorf("by %s: %v; %d ACLs went", what, kerr.ErrorForCode(code), gone)
+		if code, deleted := deleteWithMaxFilters(t, narrow); code != 0 || deleted != maxACLsPerRequest {
+			t.Errorf("filter by %s: got error %v and %d deleted ACLs, want one deletion per filter", field, kerr.ErrorForCode(code), deleted)
 		}
 	}
 }

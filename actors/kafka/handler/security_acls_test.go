@@ -13,17 +13,18 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// guarding is a cluster whose authorizer decides by its own ACLs; what none names is for everybody.
-type guarding struct {
+// aclCluster is a fake cluster that enforces its stored ACLs. Resources without ACLs are open to
+// all clients.
+type aclCluster struct {
 	*fakeCluster
-	guard *authz.RulesCache
+	rules *authz.RulesCache
 }
 
-func (g guarding) Authorizer() authz.Authorizer { return g.guard.RulesFor(g.Image().ACLs) }
+func (g aclCluster) Authorizer() authz.Authorizer { return g.rules.RulesFor(g.Image().ACLs) }
 
-func newGuarding(t *testing.T, levels map[string]int16) guarding {
+func newACLCluster(t *testing.T, levels map[string]int16) aclCluster {
 	t.Helper()
-	g := guarding{&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
+	g := aclCluster{&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
 	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
 		t.Fatal(r, err)
@@ -31,8 +32,9 @@ func newGuarding(t *testing.T, levels map[string]int16) guarding {
 	return g
 }
 
-// creations are ACLs that allow User:p to read, each on a topic by its name, or by "team*".
-func creations(names ...string) *kmsg.CreateACLsRequest {
+// createACLsRequest returns a request that grants User:p Read on each topic. A name such as "team*"
+// creates a prefixed ACL.
+func createACLsRequest(names ...string) *kmsg.CreateACLsRequest {
 	r := kmsg.NewPtrCreateACLsRequest()
 	r.Version = 3
 	for _, name := range names {
@@ -47,31 +49,32 @@ func creations(names ...string) *kmsg.CreateACLsRequest {
 	return r
 }
 
-// described returns the names that ACLs are told of by a filter for topics.
-func described(t *testing.T, c Cluster, pattern kmsg.ACLResourcePatternType, name *string) string {
+// describeTopicACLs returns the matching topic resources as space-separated name:count pairs, or
+// the error name.
+func describeTopicACLs(t *testing.T, c Cluster, pattern kmsg.ACLResourcePatternType, name *string) string {
 	t.Helper()
 	r := kmsg.NewPtrDescribeACLsRequest()
 	r.Version, r.ResourceType, r.ResourcePatternType, r.ResourceName = 3, kmsg.ACLResourceTypeTopic, pattern, name
 	r.Operation, r.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	got := answer[*kmsg.DescribeACLsResponse](t, c, describeACLs, r)
+	got := callHandler[*kmsg.DescribeACLsResponse](t, c, describeACLs, r)
 	if got.ErrorCode != 0 {
 		return kerr.TypedErrorForCode(got.ErrorCode).Message
 	}
 	var names []string
-	for _, of := range got.Resources {
-		names = append(names, fmt.Sprintf("%s:%d", of.ResourceName, len(of.ACLs)))
+	for _, resource := range got.Resources {
+		names = append(names, fmt.Sprintf("%s:%d", resource.ResourceName, len(resource.ACLs)))
 	}
 	return strings.Join(names, " ")
 }
 
 func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
-	c := newGuarding(t, metadata.LatestLevels())
-	other := creations("orders")
+	c := newACLCluster(t, metadata.LatestLevels())
+	other := createACLsRequest("orders")
 	other.Creations[0].Principal = "User:q"
-	for _, r := range []*kmsg.CreateACLsRequest{creations("orders", "*", "or*", "x"), other} {
-		for _, one := range answer[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
-			if one.ErrorCode != 0 {
-				t.Errorf("%+v", one)
+	for _, r := range []*kmsg.CreateACLsRequest{createACLsRequest("orders", "*", "or*", "x"), other} {
+		for _, result := range callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
+			if result.ErrorCode != 0 {
+				t.Errorf("%+v", result)
 			}
 		}
 	}
@@ -88,7 +91,7 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 		{kmsg.ACLResourcePatternTypePrefixed, kmsg.StringPtr("orders"), ""},
 		{kmsg.ACLResourcePatternTypeUnknown, nil, "INVALID_REQUEST"},
 	} {
-		if got := described(t, c, want.pattern, want.name); got != want.names {
+		if got := describeTopicACLs(t, c, want.pattern, want.name); got != want.names {
 			t.Errorf("%v %v: %q, want %q", want.pattern, want.name, got, want.names)
 		}
 	}
@@ -100,19 +103,19 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 		f.Operation, f.PermissionType, f.Principal = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny, kmsg.StringPtr("User:p")
 		r.Filters = append(r.Filters, f)
 	}
-	got := answer[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
+	got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
 	if len(got[0].MatchingACLs) != 3 || len(got[1].MatchingACLs) != 1 || got[1].MatchingACLs[0].ResourceName != "orders" || got[2].ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("%+v", got)
 	}
-	if left := described(t, c, kmsg.ACLResourcePatternTypeAny, nil); left != "orders:1 x:1" {
-		t.Errorf("%q is left", left)
+	if left := describeTopicACLs(t, c, kmsg.ACLResourcePatternTypeAny, nil); left != "orders:1 x:1" {
+		t.Errorf("unexpected ACLs after deletion: %q", left)
 	}
 }
 
-// What is wrong with one ACL does not keep the others from being created.
+// An invalid ACL does not prevent creation of the valid ACLs in the same request.
 func TestACLsAreChecked(t *testing.T) {
-	c := newGuarding(t, metadata.LatestLevels())
-	r := creations("good", "", "kind", "cluster", "pattern", "operation", "permission", "host", "principal", "network")
+	c := newACLCluster(t, metadata.LatestLevels())
+	r := createACLsRequest("good", "", "kind", "cluster", "pattern", "operation", "permission", "host", "principal", "network")
 	r.Creations[2].ResourceType = 8
 	r.Creations[3].ResourceType = kmsg.ACLResourceTypeCluster
 	r.Creations[4].ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
@@ -121,28 +124,28 @@ func TestACLsAreChecked(t *testing.T) {
 	r.Creations[7].Host = ""
 	r.Creations[8].Principal = "alice"
 	r.Creations[9].Host = "10.0.0.0/33"
-	for at, one := range answer[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
-		if want := map[bool]int16{true: 0, false: kerr.InvalidRequest.Code}[at == 0]; one.ErrorCode != want || (one.ErrorMessage == nil) != (at == 0) {
-			t.Errorf("%d: %+v", at, one)
+	for i, result := range callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
+		if want := map[bool]int16{true: 0, false: kerr.InvalidRequest.Code}[i == 0]; result.ErrorCode != want || (result.ErrorMessage == nil) != (i == 0) {
+			t.Errorf("%d: %+v", i, result)
 		}
 	}
-	if got := described(t, c, kmsg.ACLResourcePatternTypeAny, nil); got != "good:1" {
+	if got := describeTopicACLs(t, c, kmsg.ACLResourcePatternTypeAny, nil); got != "good:1" {
 		t.Errorf("%q", got)
 	}
 }
 
-func TestACLsAreRefusedWhereTheyCannotBe(t *testing.T) {
-	for what, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: newFakeCluster(t, 3), *kerr.UnsupportedVersion: newGuarding(t, nil)} {
-		if got := answer[*kmsg.CreateACLsResponse](t, c, createACLs, creations("a")).Results[0]; got.ErrorCode != what.Code || got.ErrorMessage == nil {
-			t.Errorf("created: %+v, want %s", got, what.Message)
+func TestACLChangesRejectedWhenUnsupported(t *testing.T) {
+	for want, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: newFakeCluster(t, 3), *kerr.UnsupportedVersion: newACLCluster(t, nil)} {
+		if got := callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, createACLsRequest("a")).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
+			t.Errorf("created: %+v, want %s", got, want.Message)
 		}
 		r := kmsg.NewPtrDeleteACLsRequest()
 		r.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
-		if got := answer[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != what.Code || got.ErrorMessage == nil {
-			t.Errorf("deleted: %+v, want %s", got, what.Message)
+		if got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
+			t.Errorf("deleted: %+v, want %s", got, want.Message)
 		}
 	}
-	if got := described(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
+	if got := describeTopicACLs(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
 		t.Error(got)
 	}
 }

@@ -13,22 +13,22 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/audit"
 )
 
-// audited is a line of the audit log, as far as the tests look.
-type audited struct {
+// auditEntry holds the audit log fields that the tests check.
+type auditEntry struct {
 	Status int `json:"status_id"`
 	API    struct{ Operation string }
 }
 
-// auditedOf returns the codes that a client with some rights is answered, and what the audit log
-// has of it.
-func auditedOf(t *testing.T, a *API, rights allowing) (answered []int16, lines []audited) {
+// collectAuditEntries sends a request for API a, and returns the response's error codes and the
+// audit log entries.
+func collectAuditEntries(t *testing.T, a *API, authorizer authorizerFunc) (responseCodes []int16, lines []auditEntry) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "audit")
 	log, err := audit.Open(audit.Options{File: file, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, _, _ := answeredAudited(t, a, rights, log)
+	r, _, _ := dispatchWithAudit(t, a, authorizer, log)
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -37,26 +37,26 @@ func auditedOf(t *testing.T, a *API, rights allowing) (answered []int16, lines [
 		t.Fatal(err)
 	}
 	for line := range bytes.Lines(text) {
-		var one audited
-		if err := json.Unmarshal(line, &one); err != nil {
+		var entry auditEntry
+		if err := json.Unmarshal(line, &entry); err != nil {
 			t.Fatal(err)
 		}
-		lines = append(lines, one)
+		lines = append(lines, entry)
 	}
-	return codes(reflect.ValueOf(r)), lines
+	return errorCodes(reflect.ValueOf(r)), lines
 }
 
-// Of each API: what is refused is in the audit log, and nothing else is. What a client might have
-// been allowed in another way, and was, is no refusal.
-func TestRefusalsAreAudited(t *testing.T) {
+// Every denied request is audited. A request allowed by an alternative permission is not logged as
+// denied.
+func TestDenialsAreAudited(t *testing.T) {
 	for i := range apis {
 		a := &apis[i]
-		if len(a.Required) == 0 || slices.Contains(hiding, a.Key) {
+		if len(a.Required) == 0 || slices.Contains(filteringAPIs, a.Key) {
 			continue
 		}
-		answered, lines := auditedOf(t, a, func(Permission) bool { return false })
-		rejected := slices.ContainsFunc(answered, func(code int16) bool {
-			for _, d := range denials {
+		responseCodes, lines := collectAuditEntries(t, a, func(Permission) bool { return false })
+		rejected := slices.ContainsFunc(responseCodes, func(code int16) bool {
+			for _, d := range authorizationErrors {
 				if d.Code == code {
 					return true
 				}
@@ -64,14 +64,14 @@ func TestRefusalsAreAudited(t *testing.T) {
 			return false
 		})
 		if !rejected || len(lines) == 0 || lines[0].Status != 2 || lines[0].API.Operation != a.Key.Name() {
-			t.Errorf("%s: refused %v, and audited is %+v", a.Key.Name(), rejected, lines)
+			t.Errorf("%s: got denied=%v and audit entries %+v, want an audited denial", a.Key.Name(), rejected, lines)
 		}
 		for alternative := range 2 {
-			_, lines := auditedOf(t, a, func(r Permission) bool {
+			_, lines := collectAuditEntries(t, a, func(r Permission) bool {
 				return slices.ContainsFunc(a.Required, func(n Requirement) bool { return n[min(alternative, len(n)-1)] == r })
 			})
 			if len(lines) > 0 {
-				t.Errorf("%s is allowed by alternative %d of %v, and audited is %+v", a.Key.Name(), alternative, a.Required, lines)
+				t.Errorf("%s with alternative %d of %v: got audit entries %+v, want none", a.Key.Name(), alternative, a.Required, lines)
 			}
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// withSecret is a cluster with a topic secret of two partitions beside t, which has one. The
-// intruder may do nothing to topics whose names begin so.
-func withSecret(t *testing.T) *multiUserCluster {
+// newClusterWithSecretTopic returns a cluster with topics "t" (one partition) and "secret" (two).
+// The intruder has no access to topics with the prefix "secret".
+func newClusterWithSecretTopic(t *testing.T) *multiUserCluster {
 	a := newMultiUserCluster(t)
 	a.denied = func(c authz.Client, _ authz.Operation, to authz.Resource) bool {
 		return c == intruder && to.Kind == authz.Topic && strings.HasPrefix(to.Name, "secret")
@@ -29,16 +29,17 @@ func withSecret(t *testing.T) *multiUserCluster {
 	return a
 }
 
-func tellsSecret(r kmsg.Response) bool { return bytes.Contains(r.AppendTo(nil), []byte("secret")) }
+func containsSecret(r kmsg.Response) bool { return bytes.Contains(r.AppendTo(nil), []byte("secret")) }
 
-// Who joins with an older topology is asked for its rights to that one, and told of the group's.
-func TestAStatusNamesNoHiddenTopic(t *testing.T) {
-	together := func(sources, repartitions []int16) []topology.CopartitionGroup {
+// A member that joins with an older topology is authorized for that topology, but receives the
+// status of the group's topology.
+func TestStreamsStatusHidesUnauthorizedTopics(t *testing.T) {
+	copartition := func(sources, repartitions []int16) []topology.CopartitionGroup {
 		return []topology.CopartitionGroup{{SourceTopics: sources, RepartitionSourceTopics: repartitions}}
 	}
 	for name, c := range map[string]struct {
-		does   topology.Subtopology
-		status topology.Status
+		subtopology topology.Subtopology
+		status      topology.Status
 	}{
 		"a source is missing": {topology.Subtopology{SourceTopics: []string{"open", "secret-merger"}}, topology.MissingSourceTopics},
 		"a changelog is missing": {topology.Subtopology{SourceTopics: []string{"t"},
@@ -46,78 +47,78 @@ func TestAStatusNamesNoHiddenTopic(t *testing.T) {
 		"a changelog has another size": {topology.Subtopology{SourceTopics: []string{"t"},
 			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret"}}}, topology.IncorrectlyPartitioned},
 		"sources differ": {topology.Subtopology{SourceTopics: []string{"t", "secret"},
-			CopartitionGroups: together([]int16{0, 1}, nil)}, topology.IncorrectlyPartitioned},
+			CopartitionGroups: copartition([]int16{0, 1}, nil)}, topology.IncorrectlyPartitioned},
 		"a repartition topic differs": {topology.Subtopology{SourceTopics: []string{"t"},
 			RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "secret-between", NumPartitions: 3}},
-			CopartitionGroups:       together([]int16{0}, []int16{0})}, topology.IncorrectlyPartitioned},
+			CopartitionGroups:       copartition([]int16{0}, []int16{0})}, topology.IncorrectlyPartitioned},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := withSecret(t)
-			own := a.newStreamsMember(owner, "own", 1, "t")
-			own.topology.Subtopologies[0] = c.does
-			if out := own.heartbeat(); !tellsSecret(out) {
-				t.Errorf("the owner is told %+v", out.Status)
+			a := newClusterWithSecretTopic(t)
+			ownerMember := a.newStreamsMember(owner, "own", 1, "t")
+			ownerMember.topology.Subtopologies[0] = c.subtopology
+			if out := ownerMember.heartbeat(); !containsSecret(out) {
+				t.Errorf("owner got status %+v, want it to name the secret topic", out.Status)
 			}
 			other := a.newStreamsMember(intruder, "other", 0, "t")
 			for range 2 {
 				out := other.heartbeat()
 				has := slices.ContainsFunc(out.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool { return s.StatusCode == int8(c.status) })
-				if !has || tellsSecret(out) {
-					t.Errorf("the intruder is told %+v", out.Status)
+				if !has || containsSecret(out) {
+					t.Errorf("intruder got %+v, want the status without the secret topic", out.Status)
 				}
 			}
 		})
 	}
 }
 
-// A member learns where the partitions are of the topics that it may describe, once, and of the
-// others when it may.
-func TestEndpointsNameNoHiddenTopic(t *testing.T) {
-	a := withSecret(t)
-	own, other := a.newStreamsMember(owner, "own", 1, "t"), a.newStreamsMember(intruder, "other", 0, "t")
-	own.topology.Subtopologies[0].SourceTopics = []string{"secret", "t"}
-	own.heartbeat()
+// A member receives the endpoints of the topics that it may describe once, and again when it gains
+// access to more topics.
+func TestStreamsEndpointsHideUnauthorizedTopics(t *testing.T) {
+	a := newClusterWithSecretTopic(t)
+	ownerMember, other := a.newStreamsMember(owner, "own", 1, "t"), a.newStreamsMember(intruder, "other", 0, "t")
+	ownerMember.topology.Subtopologies[0].SourceTopics = []string{"secret", "t"}
+	ownerMember.heartbeat()
 	out := other.heartbeat()
-	if all := out.PartitionsByUserEndpoint; tellsSecret(out) || len(all) != 2 || len(all[1].ActivePartitions) != 1 {
-		t.Errorf("the intruder is told %+v", all)
+	if all := out.PartitionsByUserEndpoint; containsSecret(out) || len(all) != 2 || len(all[1].ActivePartitions) != 1 {
+		t.Errorf("intruder got endpoints %+v, want only topic t", all)
 	}
 	if all := other.heartbeat().PartitionsByUserEndpoint; all != nil {
-		t.Errorf("the intruder is told again: %+v", all)
+		t.Errorf("intruder received unchanged endpoints again: %+v", all)
 	}
-	if out := own.heartbeat(); !tellsSecret(out) || own.endpointEpoch == other.endpointEpoch {
-		t.Errorf("the owner is told %+v of epoch %d, and the intruder's is %d", out.PartitionsByUserEndpoint, own.endpointEpoch, other.endpointEpoch)
+	if out := ownerMember.heartbeat(); !containsSecret(out) || ownerMember.endpointEpoch == other.endpointEpoch {
+		t.Errorf("owner got endpoints %+v at epoch %d, want the secret topic and an epoch other than %d", out.PartitionsByUserEndpoint, ownerMember.endpointEpoch, other.endpointEpoch)
 	}
 	a.denied = func(authz.Client, authz.Operation, authz.Resource) bool { return false }
-	if out := other.heartbeat(); !tellsSecret(out) {
-		t.Errorf("who may know now is told %+v", out.PartitionsByUserEndpoint)
+	if out := other.heartbeat(); !containsSecret(out) {
+		t.Errorf("after access was granted: got endpoints %+v, want the secret topic", out.PartitionsByUserEndpoint)
 	}
 }
 
-// Copies of state are hidden as well, and the endpoints that others are told stay as they are.
-func TestStandbysNameNoHiddenTopic(t *testing.T) {
+// Standby partitions are also filtered, without modifying the endpoints shared with other members.
+func TestStreamsStandbysHideUnauthorizedTopics(t *testing.T) {
 	all := []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{{
 		StandbyPartitions: []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{{Topic: "secret"}, {Topic: "t"}},
 	}}
 	out := &kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
 	streams.FilterEndpoints(new(kmsg.StreamsGroupHeartbeatRequest), out, func(topic string) bool { return topic == "secret" })
-	if tellsSecret(out) || len(out.PartitionsByUserEndpoint[0].StandbyPartitions) != 1 || all[0].StandbyPartitions[0].Topic != "secret" {
-		t.Errorf("of %+v is told %+v", all, out.PartitionsByUserEndpoint)
+	if containsSecret(out) || len(out.PartitionsByUserEndpoint[0].StandbyPartitions) != 1 || all[0].StandbyPartitions[0].Topic != "secret" {
+		t.Errorf("got input %+v and output %+v, want the secret topic only in the input", all, out.PartitionsByUserEndpoint)
 	}
 }
 
-// A member of a share group has a topic for a while after it has ceased to ask for it.
-func TestAShareGroupNamesNoHiddenTopic(t *testing.T) {
-	a, beat := withSecret(t), kmsg.NewPtrShareGroupHeartbeatRequest()
+// A topic remains in a share group member's assignment for some time after the member unsubscribes.
+func TestShareGroupDescribeHidesUnauthorizedTopics(t *testing.T) {
+	a, request := newClusterWithSecretTopic(t), kmsg.NewPtrShareGroupHeartbeatRequest()
 	for _, topic := range []string{"secret", "t"} {
-		beat.GroupID, beat.MemberID, beat.SubscribedTopicNames = "g", "m", []string{topic}
-		beat.MemberEpoch = a.sendAs(owner, beat).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
+		request.GroupID, request.MemberID, request.SubscribedTopicNames = "g", "m", []string{topic}
+		request.MemberEpoch = a.sendAs(owner, request).(*kmsg.ShareGroupHeartbeatResponse).MemberEpoch
 	}
 	describe := &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"g"}}
-	if out := a.sendAs(owner, describe); !tellsSecret(out) {
-		t.Fatalf("the owner is told %+v", out)
+	if out := a.sendAs(owner, describe); !containsSecret(out) {
+		t.Fatalf("owner got %+v, want the secret topic", out)
 	}
 	out := a.sendAs(intruder, describe).(*kmsg.ShareGroupDescribeResponse)
-	if tellsSecret(out) || out.Groups[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
-		t.Errorf("the intruder is told %+v", out.Groups)
+	if containsSecret(out) || out.Groups[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
+		t.Errorf("intruder got %+v, want TOPIC_AUTHORIZATION_FAILED without the secret topic", out.Groups)
 	}
 }

@@ -13,20 +13,19 @@ import (
 	sharegroup "github.com/troupe-mq/troupe/protocol/group/share"
 )
 
-// Who has a share group forget topics that it has not read is told so in Kafka's words, which
-// kafka-share-groups prints.
-func TestWhyNoShareOffsetsAreDeleted(t *testing.T) {
-	c, groups := &afar{guarded: &guarded{bounded: &bounded{newFakeCluster(t, 3), 1000}}}, &coordinated{core: group.New(group.Config{}, nil)}
+// Deleting offsets that do not exist returns Kafka's messages, which kafka-share-groups prints.
+func TestDeleteShareGroupOffsetsErrorMessages(t *testing.T) {
+	c, groups := &remoteLeaderCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}, &fakeGroups{coord: group.New(group.Config{}, nil)}
 	read := []sharegroup.InitializedTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}}
-	groups.core.Share.UpdateInitializedTopics(1, "g", read, nil, func(*kerr.Error) {})
-	groups.core.Committed(1, len(groups.core.TakeWrites()))
+	groups.coord.Share.UpdateInitializedTopics(1, "g", read, nil, func(*kerr.Error) {})
+	groups.coord.Committed(1, len(groups.coord.TakeWrites()))
 	r, p := kmsg.NewPtrDeleteShareGroupOffsetsRequest(), server.NewPending()
 	r.GroupID, r.Topics = "g", []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}, {Topic: "nothing"}}
-	NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: sender("10.0.0.1:1"), Connection: &server.Connection{}}, p)
+	NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{}}, p)
 	select {
 	case <-p.Ready():
 	case <-time.After(time.Minute):
-		t.Fatal("no answer within a minute")
+		t.Fatal("no response within a minute")
 	}
 	got := p.Response().(*kmsg.DeleteShareGroupOffsetsResponse).Topics
 	for i, want := range []string{"There is no offset information to delete.", "This server does not host this topic-partition."} {

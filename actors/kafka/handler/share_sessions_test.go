@@ -12,35 +12,34 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
-// doorman notes who comes and goes.
-type doorman struct {
-	unshared
-	here []string
+// memberRecorder tracks the members that have a session.
+type memberRecorder struct {
+	noopShares
+	members []string
 }
 
-func (d *doorman) Admit(_, member string) { d.here = append(d.here, member) }
+func (d *memberRecorder) Admit(_, member string) { d.members = append(d.members, member) }
 
-func (d *doorman) Leave(_, member string) {
-	d.here = slices.DeleteFunc(d.here, func(m string) bool { return m == member })
+func (d *memberRecorder) Leave(_, member string) {
+	d.members = slices.DeleteFunc(d.members, func(m string) bool { return m == member })
 }
 
-// warden notes which partitions nobody reads any more.
-type warden struct {
-	unshared
-	unread []int32
+// releaseRecorder records the share partitions that are no longer in any session.
+type releaseRecorder struct {
+	noopShares
+	released []int32
 }
 
-func (w *warden) Unread(at sharestate.Key) { w.unread = append(w.unread, at.Partition) }
+func (w *releaseRecorder) Unread(at sharestate.Key) { w.released = append(w.released, at.Partition) }
 
-// What a session forgets, or has at its end, is held ready no longer, unless another one of its
-// group has it.
-func TestWhatNoSessionReadsIsUnread(t *testing.T) {
-	shares := &warden{}
+// A share partition is released when the last session of its group removes it or closes.
+func TestShareSessionReleasesUnusedPartitions(t *testing.T) {
+	shares := &releaseRecorder{}
 	s := newShareSessions(shares, func() int { return 9 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	open := func(member string, reads ...topicIDPartition) *shareSession {
+	open := func(member string, partitions ...topicIDPartition) *shareSession {
 		session, err := s.create(shareMember{"g", member}, make(chan struct{}))
 		if err == nil {
-			_, _, err = s.updatePartitions(session, reads, nil)
+			_, _, err = s.updatePartitions(session, partitions, nil)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -49,71 +48,71 @@ func TestWhatNoSessionReadsIsUnread(t *testing.T) {
 	}
 	one, two, three := topicIDPartition{partition: 1}, topicIDPartition{partition: 2}, topicIDPartition{partition: 3}
 	a, b := open("a", one, two), open("b", two)
-	is := func(what string, want ...int32) {
+	check := func(name string, want ...int32) {
 		t.Helper()
-		if !slices.Equal(shares.unread, want) {
-			t.Errorf("%s: nobody reads %v, want %v", what, shares.unread, want)
+		if !slices.Equal(shares.released, want) {
+			t.Errorf("%s: released %v, want %v", name, shares.released, want)
 		}
-		shares.unread = nil
+		shares.released = nil
 	}
-	is("both read")
+	check("both sessions open")
 	if _, _, err := s.updatePartitions(a, []topicIDPartition{three}, []topicIDPartition{one, two}); err != nil {
 		t.Fatal(err)
 	}
-	is("a forgets two", 1)
+	check("a removes two partitions", 1)
 	s.closeSession(b)
-	is("b ends", 2)
+	check("b ends", 2)
 	s.closeSession(a)
-	if is("a ends", 3); len(s.refCounts) > 0 {
-		t.Errorf("%v are counted", s.refCounts)
+	if check("a ends", 3); len(s.refCounts) > 0 {
+		t.Errorf("leaked reference counts: %v", s.refCounts)
 	}
 }
 
-// counter counts who asks for records.
-type counter struct {
-	unshared
-	takes int
+// acquireCounter counts record acquisitions.
+type acquireCounter struct {
+	noopShares
+	acquires int
 }
 
-func (c *counter) Take(_ sharepartition.Place, t *sharepartition.Take) {
-	c.takes++
+func (c *acquireCounter) Take(_ sharepartition.Place, t *sharepartition.Take) {
+	c.acquires++
 	t.Done(sharepartition.Taken{})
 }
 
-// A member that comes back has a new session, in which it does not learn of what a request from
-// before still takes: that request takes nothing more.
-func TestARequestFromBeforeTakesNothing(t *testing.T) {
-	shares, told := &counter{}, 0
+// A request from a member's previous session must not acquire records, because the new session
+// would never receive them.
+func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
+	shares, callbacks := &acquireCounter{}, 0
 	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	a, request := shareMember{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { told++ }}
+	a, request := shareMember{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { callbacks++ }}
 	open := func() <-chan struct{} {
 		session, err := s.create(a, make(chan struct{}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, advanced, err := s.updatePartitions(session, nil, nil)
+		_, superseded, err := s.updatePartitions(session, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return advanced
+		return superseded
 	}
 	before := open()
 	s.acquireIfCurrent(before, sharepartition.Place{}, request)
 	now := open()
-	if s.acquireIfCurrent(before, sharepartition.Place{}, request); shares.takes != 1 || told != 2 {
-		t.Errorf("%d times were records taken, %d answers came", shares.takes, told)
+	if s.acquireIfCurrent(before, sharepartition.Place{}, request); shares.acquires != 1 || callbacks != 2 {
+		t.Errorf("got %d acquisitions and %d callbacks, want 1 and 2", shares.acquires, callbacks)
 	}
-	if s.acquireIfCurrent(now, sharepartition.Place{}, request); shares.takes != 2 || told != 3 {
-		t.Errorf("the new session: %d times were records taken, %d answers came", shares.takes, told)
+	if s.acquireIfCurrent(now, sharepartition.Place{}, request); shares.acquires != 2 || callbacks != 3 {
+		t.Errorf("new session: got %d acquisitions and %d callbacks, want 2 and 3", shares.acquires, callbacks)
 	}
 }
 
-// Whoever opens one session after another has others' no more than it has of its own: when there is
-// no room, it is the one that loses some.
-func TestNobodyTakesAllShareSessions(t *testing.T) {
-	for what, bounds := range map[string]struct{ sessions, partitions int }{"sessions": {4, 1000}, "partitions": {1000, 4}} {
-		t.Run(what, func(t *testing.T) {
-			s := newShareSessions(unshared{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
+// At the limit, sessions are evicted from the connection with the highest usage, so that no
+// connection can monopolize the cache.
+func TestShareSessionEvictionIsFair(t *testing.T) {
+	for name, bounds := range map[string]struct{ sessions, partitions int }{"sessions": {4, 1000}, "partitions": {1000, 4}} {
+		t.Run(name, func(t *testing.T) {
+			s := newShareSessions(noopShares{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
 			greedy, modest, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
 			open := func(member string, by chan struct{}) error {
 				session, err := s.create(shareMember{"g", member}, by)
@@ -138,69 +137,69 @@ func TestNobodyTakesAllShareSessions(t *testing.T) {
 					t.Errorf("%d: %s: %v, want %v", i, step.member, err, step.want)
 				}
 			}
-			has := make(map[<-chan struct{}]int)
+			counts := make(map[<-chan struct{}]int)
 			for _, session := range s.byMember {
-				has[session.owner]++
+				counts[session.owner]++
 			}
-			if has[greedy]+has[modest] != 3 || has[third] != 1 {
-				t.Errorf("the connections have %d, %d and %d", has[greedy], has[modest], has[third])
+			if counts[greedy]+counts[modest] != 3 || counts[third] != 1 {
+				t.Errorf("unfair session counts per connection: %d, %d and %d", counts[greedy], counts[modest], counts[third])
 			}
 		})
 	}
 }
 
-// A member has one session, which goes on from request to request on its connection; there are no
-// more of them than there is room for, and what they took is given back.
+// Each member has one session, which is bound to its connection. The count and memory limits are
+// enforced, and closing a session releases its resources.
 func TestShareSessions(t *testing.T) {
-	door, counters := &doorman{}, &inflight.Counters{}
-	s := newShareSessions(door, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, counters)
+	recorder, counters := &memberRecorder{}, &inflight.Counters{}
+	s := newShareSessions(recorder, func() int { return 2 }, func() int64 { return 3 * partitionBytes }, counters)
 	connection, other := make(chan struct{}), make(chan struct{})
 	a, b := shareMember{"g", "a"}, shareMember{"g", "b"}
-	is := func(what string, err *protocol.Error, want *kerr.Error) {
+	check := func(name string, err *protocol.Error, want *kerr.Error) {
 		t.Helper()
 		if err == nil && want != nil || err != nil && err.Kafka != want {
-			t.Errorf("%s: %v, want %v", what, err, want)
+			t.Errorf("%s: %v, want %v", name, err, want)
 		}
 	}
 	_, err := s.resume(a, 1, connection)
-	is("nobody began it", err, kerr.ShareSessionNotFound)
+	check("resume unknown session", err, kerr.ShareSessionNotFound)
 	old, err := s.create(a, connection)
-	is("a begins", err, nil)
+	check("create session for a", err, nil)
 	_, err = s.resume(a, 1, connection)
-	is("a goes on", err, nil)
+	check("resume", err, nil)
 	_, err = s.resume(a, 1, connection)
-	is("a says the same again", err, kerr.InvalidShareSessionEpoch)
+	check("repeated epoch", err, kerr.InvalidShareSessionEpoch)
 	_, err = s.resume(a, 2, other)
-	is("a comes by another connection", err, kerr.ShareSessionNotFound)
+	check("resume on another connection", err, kerr.ShareSessionNotFound)
 	_, waits, err := s.updatePartitions(old, nil, nil)
-	is("a waits", err, nil)
+	check("a waits", err, nil)
 	session, err := s.create(a, other)
-	if is("a begins anew there", err, nil); !isClosed(waits) {
-		t.Error("a request in the session before waits on, for records that the new one is to have")
+	if check("replace session", err, nil); !isClosed(waits) {
+		t.Error("replacing the session did not cancel its waiting fetch")
 	}
 	_, _, err = s.updatePartitions(old, nil, nil)
-	is("the session before", err, kerr.ShareSessionNotFound)
+	check("update replaced session", err, kerr.ShareSessionNotFound)
 	_, err = s.create(b, other)
-	is("b begins", err, nil)
+	check("create session for b", err, nil)
 	_, err = s.create(shareMember{"h", "a"}, other)
-	is("there is no room for a third one", err, kerr.ShareSessionLimitReached)
+	check("exceed session limit", err, kerr.ShareSessionLimitReached)
 
 	one, two, three, four := topicIDPartition{partition: 1}, topicIDPartition{partition: 2}, topicIDPartition{partition: 3}, topicIDPartition{partition: 4}
-	reads, _, err := s.updatePartitions(session, []topicIDPartition{one, two, one, three}, nil)
-	if is("a reads three", err, nil); !slices.Equal(reads, []topicIDPartition{two, three, one}) {
-		t.Errorf("a reads %v", reads)
+	partitions, _, err := s.updatePartitions(session, []topicIDPartition{one, two, one, three}, nil)
+	if check("add three partitions", err, nil); !slices.Equal(partitions, []topicIDPartition{two, three, one}) {
+		t.Errorf("got partitions %v, want 2, 3, 1", partitions)
 	}
-	reads, _, err = s.updatePartitions(session, []topicIDPartition{two, four}, []topicIDPartition{one})
-	if is("one goes, one comes", err, nil); !slices.Equal(reads, []topicIDPartition{three, four, two}) {
-		t.Errorf("a reads %v", reads)
+	partitions, _, err = s.updatePartitions(session, []topicIDPartition{two, four}, []topicIDPartition{one})
+	if check("replace one partition", err, nil); !slices.Equal(partitions, []topicIDPartition{three, four, two}) {
+		t.Errorf("got partitions %v, want 3, 4, 2", partitions)
 	}
 	_, _, err = s.updatePartitions(session, []topicIDPartition{one}, nil)
-	is("there is no memory for a fourth one", err, kerr.ShareSessionLimitReached)
-	if !slices.Equal(door.here, []string{"b"}) {
-		t.Errorf("%v are here", door.here)
+	check("exceed memory limit", err, kerr.ShareSessionLimitReached)
+	if !slices.Equal(recorder.members, []string{"b"}) {
+		t.Errorf("got members %v, want [b]", recorder.members)
 	}
 	s.closeSession(s.byMember[b])
-	if left := counters.Read(); len(door.here) > 0 || left["sessions"] != 0 || left["session_bytes"] != 0 {
-		t.Errorf("%v are here, %v is taken", door.here, left)
+	if left := counters.Read(); len(recorder.members) > 0 || left["sessions"] != 0 || left["session_bytes"] != 0 {
+		t.Errorf("after closing all sessions: leaked members %v or counters %v", recorder.members, left)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// deleteRecords asks for trims of partitions of a topic, each to an offset.
+// deleteRecords sends a DeleteRecords request that trims partition i to offsets[i].
 func (c *cluster) deleteRecords(topic string, timeout int32, offsets ...int64) *kmsg.DeleteRecordsResponse {
 	c.Helper()
 	r, t := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic()
@@ -26,8 +26,8 @@ func (c *cluster) deleteRecords(topic string, timeout int32, offsets ...int64) *
 	return sendRequest[*kmsg.DeleteRecordsResponse](c, r)
 }
 
-// Records of internal topics and of those that are only compacted are not deleted.
-func TestDeleteRecordsKeepsWhatIsNotOld(t *testing.T) {
+// Records cannot be deleted from internal or compact-only topics.
+func TestDeleteRecordsRejectsCompactedAndInternalTopics(t *testing.T) {
 	for _, want := range []struct {
 		policy string
 		code   int16
@@ -43,7 +43,7 @@ func TestDeleteRecordsKeepsWhatIsNotOld(t *testing.T) {
 	}
 	c := newCluster(t, nil)
 	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.Version, find.CoordinatorKey = 2, "g" // has __consumer_offsets made
+	find.Version, find.CoordinatorKey = 2, "g" // Creates __consumer_offsets.
 	for sendRequest[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 && c.ctx.Err() == nil {
 	}
 	for _, p := range c.deleteRecords("__consumer_offsets", 10_000, -1, -1, -1).Topics[0].Partitions {
@@ -53,8 +53,8 @@ func TestDeleteRecordsKeepsWhatIsNotOld(t *testing.T) {
 	}
 }
 
-// A request without a timeout is told that the trim is carried out, not that the time is up; one
-// that asks twice of a partition is answered once, for the last time.
+// A request without a timeout waits for the trim. A duplicate partition gets one result, for its
+// last entry.
 func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(newRecords(9))); p.ErrorCode != 0 {
@@ -74,12 +74,12 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 	}
 	got := sendRequest[*kmsg.DeleteRecordsResponse](c, r)
 	if len(got.Topics) != 1 || len(got.Topics[0].Partitions) != 1 || got.Topics[0].Partitions[0].LowWatermark != 6 {
-		t.Errorf("asked six times: %+v", got.Topics)
+		t.Errorf("duplicate partitions: got %+v, want one result with low watermark 6", got.Topics)
 	}
 }
 
-// However long a request says that it would wait: what it takes is given back with its answer.
-func TestDeleteRecordsGivesBackWhatItTook(t *testing.T) {
+// Request memory is freed when the response is sent, regardless of the timeout.
+func TestDeleteRecordsReleasesMemory(t *testing.T) {
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)

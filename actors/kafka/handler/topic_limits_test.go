@@ -20,56 +20,57 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// bounded is a cluster of three nodes that may hold so many replicas each.
-type bounded struct {
+// limitedCluster is a fakeCluster with default settings and a per-node replica limit.
+type limitedCluster struct {
 	*fakeCluster
-	most int
+	maxReplicas int
 }
 
-func (b *bounded) MaxReplicasPerNode() int { return b.most }
+func (b *limitedCluster) MaxReplicasPerNode() int { return b.maxReplicas }
 
-func (b *bounded) SessionBytes() int64 { return 1 << 20 }
+func (b *limitedCluster) SessionBytes() int64 { return 1 << 20 }
 
-func (b *bounded) Setting(name string) configdef.Value {
+func (b *limitedCluster) Setting(name string) configdef.Value {
 	return configdef.Broker(name).DefaultValue()
 }
 
-func (b *bounded) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
+func (b *limitedCluster) TopicSetting(_ *metadata.Topic, name string) configdef.Value {
 	return configdef.Topic(name).DefaultValue()
 }
 
-func (b *bounded) Self() metadata.NodeID               { return 1 }
-func (b *bounded) StaticSetting(string) (string, bool) { return "", false }
-func (b *bounded) MetaLeader() metadata.NodeID         { return 1 }
-func (b *bounded) IsMetaLeader() bool                  { return true }
+func (b *limitedCluster) Self() metadata.NodeID               { return 1 }
+func (b *limitedCluster) StaticSetting(string) (string, bool) { return "", false }
+func (b *limitedCluster) MetaLeader() metadata.NodeID         { return 1 }
+func (b *limitedCluster) IsMetaLeader() bool                  { return true }
 
-// answer has one handler answer one request; it fails the test if no answer comes.
-func answer[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) R {
+// callHandler runs handle on one request and returns the response. It fails the test after a
+// minute.
+func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), body kmsg.Request) R {
 	t.Helper()
 	p := server.NewPending()
 	closed := make(chan struct{})
 	t.Cleanup(func() { close(closed) })
 	handle(&Call{
-		Request: &server.Request{Body: body, Client: sender("10.0.0.1:1"), Connection: &server.Connection{Closed: closed, Values: map[string]any{}}},
+		Request: &server.Request{Body: body, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{Closed: closed, Values: map[string]any{}}},
 		Cluster: c, log: slog.New(slog.DiscardHandler), pending: p,
 	})
 	select {
 	case <-p.Ready():
 		return p.Response().(R)
 	case <-time.After(time.Minute):
-		t.Fatalf("%T is not answered within a minute", body)
+		t.Fatalf("%T: no response within a minute", body)
 		panic("not reached")
 	}
 }
 
-// sender is the address of a client.
-type sender string
+// fakeAddr is a net.Addr for a test client.
+type fakeAddr string
 
-func (s sender) Network() string { return "tcp" }
-func (s sender) String() string  { return string(s) }
+func (s fakeAddr) Network() string { return "tcp" }
+func (s fakeAddr) String() string  { return string(s) }
 
-// creation asks for topics of n partitions each.
-func creation(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest {
+// createTopicsRequest returns a validate-only request for topics with n partitions each.
+func createTopicsRequest(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis, r.ValidateOnly = 7, 1000, true
 	for _, name := range names {
@@ -80,9 +81,9 @@ func creation(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest
 	return r
 }
 
-func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
-	for _, one := range []struct {
+func TestPartitionLimitsCheckedBeforePlacement(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
+	for _, tc := range []struct {
 		names    []string
 		n        int32
 		replicas int16
@@ -91,15 +92,15 @@ func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
 	}{
 		{[]string{"one"}, 1<<31 - 1, 1, kerr.PolicyViolation, "per request"},
 		{[]string{"one", "two"}, 5001, 1, kerr.PolicyViolation, "per request"},
-		// with the one that is there more than 3,000 replicas
+		// With the existing topic, this exceeds 3,000 replicas.
 		{[]string{"one"}, 1000, 3, kerr.PolicyViolation, "memory"},
 		{[]string{"one"}, 999, 3, nil, ""},
 		{[]string{"one"}, 0, 1, kerr.InvalidPartitions, ""},
 		{[]string{"one"}, -2, 1, kerr.InvalidPartitions, ""},
 	} {
-		r := answer[*kmsg.CreateTopicsResponse](t, c, createTopics, creation(one.names, one.n, one.replicas))
+		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest(tc.names, tc.n, tc.replicas))
 		for _, topic := range r.Topics {
-			assertKafkaError(t, fmt.Sprintf("%v of %d", one.names, one.n), told(topic.ErrorCode, topic.ErrorMessage), one.want, one.text)
+			assertKafkaError(t, fmt.Sprintf("%v of %d", tc.names, tc.n), responseError(topic.ErrorCode, topic.ErrorMessage), tc.want, tc.text)
 		}
 	}
 	grow := kmsg.NewPtrCreatePartitionsRequest()
@@ -109,17 +110,17 @@ func TestPartitionsAreBoundedBeforeTheyArePlaced(t *testing.T) {
 	for count, text := range map[int32]string{1<<31 - 1: "per request", 1001: "memory", 1000: ""} {
 		more.Count = count
 		grow.Topics = []kmsg.CreatePartitionsRequestTopic{more}
-		got := answer[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow).Topics[0]
+		got := callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow).Topics[0]
 		want := kerr.PolicyViolation
 		if text == "" {
 			want = nil
 		}
-		assertKafkaError(t, fmt.Sprintf("t of %d", count), told(got.ErrorCode, got.ErrorMessage), want, text)
+		assertKafkaError(t, fmt.Sprintf("t of %d", count), responseError(got.ErrorCode, got.ErrorMessage), want, text)
 	}
 }
 
-// told is the error of an answer.
-func told(code int16, message *string) error {
+// responseError converts an error code and message to an error, or nil for code 0.
+func responseError(code int16, message *string) error {
 	if code == 0 {
 		return nil
 	}
@@ -130,8 +131,8 @@ func told(code int16, message *string) error {
 	return fmt.Errorf("%w %s", kerr.ErrorForCode(code), text)
 }
 
-func TestWhatIsAskedForTwiceIsAnsweredOnce(t *testing.T) {
-	c := &bounded{newFakeCluster(t, 3), 1000}
+func TestDuplicateRequestEntriesHandledOnce(t *testing.T) {
+	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	const times = 5000
 	configs := kmsg.NewPtrDescribeConfigsRequest()
 	configs.Version = 4
@@ -150,75 +151,73 @@ func TestWhatIsAskedForTwiceIsAnsweredOnce(t *testing.T) {
 		election.Topic, election.Partitions = "t", []int32{0, 0}
 		elect.Topics = append(elect.Topics, election)
 	}
-	if n := len(answer[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configs).Resources); n != 1 {
-		t.Errorf("the configs of a topic are told %d times", n)
+	if n := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, configs).Resources); n != 1 {
+		t.Errorf("DescribeConfigs returned %d resources, want 1", n)
 	}
-	if n := len(answer[*kmsg.MetadataResponse](t, c, clusterMetadata, topics).Topics); n != 1 {
-		t.Errorf("a topic is described %d times", n)
+	if n := len(callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, topics).Topics); n != 1 {
+		t.Errorf("Metadata returned %d topics, want 1", n)
 	}
-	for i := range topics.Topics { // the name beside an id counts for nothing
+	for i := range topics.Topics { // The name is ignored when an ID is set.
 		topics.Topics[i].TopicID, topics.Topics[i].Topic = c.Image().Topics["t"].ID, kmsg.StringPtr(fmt.Sprint("t", i))
 	}
-	if n := len(answer[*kmsg.MetadataResponse](t, c, clusterMetadata, topics).Topics); n != 1 {
-		t.Errorf("a topic is described %d times by its id", n)
+	if n := len(callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, topics).Topics); n != 1 {
+		t.Errorf("Metadata by ID returned %d topics, want 1", n)
 	}
-	if answer[*kmsg.ElectLeadersResponse](t, c, electLeaders, elect); len(c.transfers) != 1 {
-		t.Errorf("a leadership was handed over %d times", len(c.transfers))
+	if callHandler[*kmsg.ElectLeadersResponse](t, c, electLeaders, elect); len(c.transfers) != 1 {
+		t.Errorf("got %d leadership transfers, want 1", len(c.transfers))
 	}
 }
 
-func TestPartsOfARequestAreWorkedOnSomeAtATime(t *testing.T) {
-	var now, limit, all atomic.Int64
+func TestForEachConcurrentlyLimit(t *testing.T) {
+	var active, peak, all atomic.Int64
 	forEachConcurrently(actors.Goroutines{}, 1000, func(int) {
-		n := now.Add(1)
-		for m := limit.Load(); n > m && !limit.CompareAndSwap(m, n); m = limit.Load() {
+		n := active.Add(1)
+		for m := peak.Load(); n > m && !peak.CompareAndSwap(m, n); m = peak.Load() {
 		}
 		all.Add(1)
-		now.Add(-1)
+		active.Add(-1)
 	})
-	if all.Load() != 1000 || limit.Load() > maxRequestConcurrency {
-		t.Errorf("%d parts were worked on, up to %d at a time", all.Load(), limit.Load())
+	if all.Load() != 1000 || peak.Load() > maxRequestConcurrency {
+		t.Errorf("got %d calls with peak concurrency %d, want 1000 within maxRequestConcurrency", all.Load(), peak.Load())
 	}
 }
 
-func TestDistinctKeepsTheFirstInOrder(t *testing.T) {
+func TestDistinctPreservesOrder(t *testing.T) {
 	got := distinct([]int{3, 1, 3, 2, 1}, func(n int) int { return n })
 	if !slices.Equal(got, []int{3, 1, 2}) {
 		t.Errorf("%v", got)
 	}
 	if distinct[int](nil, func(n int) int { return n }) != nil {
-		t.Error("no elements are not null any more")
+		t.Error("distinct(nil) is not nil")
 	}
 }
 
-// late is a cluster in which all time is up at once. It counts the topics that it finds a place
-// for.
-type late struct {
-	*bounded
+// expiredCluster is a cluster whose timeouts expire immediately. It counts the calls to Place.
+type expiredCluster struct {
+	*limitedCluster
 	placed int
 }
 
-type noTime struct{ actors.Goroutines }
+type expiredRuntime struct{ actors.Goroutines }
 
-func (noTime) Timeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
+func (expiredRuntime) Timeout(ctx context.Context, _ time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()
 	return ctx, cancel
 }
 
-func (l *late) Runtime() actors.Runtime { return noTime{} }
+func (l *expiredCluster) Runtime() actors.Runtime { return expiredRuntime{} }
 
-func (l *late) MetaLeader() metadata.NodeID { return 1 }
+func (l *expiredCluster) MetaLeader() metadata.NodeID { return 1 }
 
-func (l *late) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
+func (l *expiredCluster) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	l.placed++
-	return l.bounded.Place(ctx, r)
+	return l.limitedCluster.Place(ctx, r)
 }
 
-// A request that has topics created, however many it names, ends with its time: clients ask for the
-// rest again.
-func TestTopicsAreNotPlannedWhenTheTimeIsUp(t *testing.T) {
-	l := &late{bounded: &bounded{newFakeCluster(t, 3), 1000}}
+// Auto-creation stops at the timeout, and clients retry the remaining topics.
+func TestAutoCreateStopsAfterTimeout(t *testing.T) {
+	l := &expiredCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}
 	r := kmsg.NewPtrMetadataRequest()
 	r.Version, r.AllowAutoTopicCreation = 9, true
 	for i := range 100 {
@@ -226,18 +225,18 @@ func TestTopicsAreNotPlannedWhenTheTimeIsUp(t *testing.T) {
 		topic.Topic = kmsg.StringPtr(fmt.Sprint("new", i))
 		r.Topics = append(r.Topics, topic)
 	}
-	got := answer[*kmsg.MetadataResponse](t, l, clusterMetadata, r)
+	got := callHandler[*kmsg.MetadataResponse](t, l, clusterMetadata, r)
 	if l.placed > 0 || len(got.Topics) != 100 || got.Topics[99].ErrorCode != kerr.LeaderNotAvailable.Code {
-		t.Errorf("%d topics are placed, the last of %d is told %v", l.placed, len(got.Topics), kerr.ErrorForCode(got.Topics[99].ErrorCode))
+		t.Errorf("got %d placements, %d topics and last error %v; want 0, 100 and LEADER_NOT_AVAILABLE", l.placed, len(got.Topics), kerr.ErrorForCode(got.Topics[99].ErrorCode))
 	}
 }
 
-// Every transactional id is held against the pattern, while its coordinator does nothing else.
-func TestAPatternForTransactionalIDsIsBounded(t *testing.T) {
+// The pattern is matched against every transactional ID, so its size and complexity are limited.
+func TestListTransactionsLimitsPattern(t *testing.T) {
 	for _, pattern := range []string{strings.Repeat("a", 2000), "(?:a{1000}|b{1000})", "a)|(b"} {
 		r := kmsg.NewPtrListTransactionsRequest()
 		r.Version, r.TransactionalIDPattern = 2, &pattern
-		if got := answer[*kmsg.ListTransactionsResponse](t, newGuarding(t, metadata.LatestLevels()), listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
+		if got := callHandler[*kmsg.ListTransactionsResponse](t, newACLCluster(t, metadata.LatestLevels()), listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
 			t.Errorf("%.20s: %+v", pattern, got)
 		}
 	}

@@ -18,90 +18,91 @@ import (
 	"github.com/troupe-mq/troupe/protocol/txn"
 )
 
-// tills are coordinators of transactions whose turn is the caller's.
-type tills struct {
+// txnCoordinators runs commands on several transaction coordinators, on the caller's goroutine.
+type txnCoordinators struct {
 	Transactions
-	cores []*txn.Coordinator
+	coords []*txn.Coordinator
 }
 
-// newTills makes five coordinators with so many ids each: till-0-0 and so on.
-func newTills(each int) tills {
-	var all tills
+// newTxnCoordinators creates five coordinators with transactional IDs named
+// till-<coordinator>-<index>.
+func newTxnCoordinators(idsPerCoordinator int) txnCoordinators {
+	var all txnCoordinators
 	for i := range 5 {
 		coord := txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})
-		for k := range each {
-			all.take(coord, fmt.Sprintf("till-%d-%d", i, k))
+		for k := range idsPerCoordinator {
+			all.initProducer(coord, fmt.Sprintf("till-%d-%d", i, k))
 			coord.Committed(1, len(coord.TakeWrites()))
 		}
-		all.cores = append(all.cores, coord)
+		all.coords = append(all.coords, coord)
 	}
 	return all
 }
 
-func (tills) take(coord *txn.Coordinator, id string) {
+func (txnCoordinators) initProducer(coord *txn.Coordinator, id string) {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.TransactionalID, r.TransactionTimeoutMillis = &id, 1000
 	coord.InitProducerID(1, r, func(kmsg.Response) {})
 }
 
-func (s tills) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
-	for _, coord := range s.cores {
+func (s txnCoordinators) DoAll(run TransactionCommand, _ func(*protocol.Error)) int {
+	for _, coord := range s.coords {
 		run(1, coord)
 	}
-	return len(s.cores)
+	return len(s.coords)
 }
 
-// suffixed allows what has a name that ends so.
-type suffixed struct {
+// suffixAuthorizer allows access to resources whose name ends with suffix.
+type suffixAuthorizer struct {
 	authz.Authorizer
-	in string
+	suffix string
 }
 
-func (e suffixed) Allows(_ authz.Client, _ authz.Operation, r authz.Resource) bool {
-	return strings.HasSuffix(r.Name, e.in)
+func (e suffixAuthorizer) Allows(_ authz.Client, _ authz.Operation, r authz.Resource) bool {
+	return strings.HasSuffix(r.Name, e.suffix)
 }
 
-// What a client may not know of is not gathered for it.
-func TestTransactionalIDsAreLeftOutWhileTheyAreGathered(t *testing.T) {
-	const each = 4000
-	all, r := newTills(each), kmsg.NewPtrListTransactionsRequest()
+// Unauthorized IDs are skipped without allocating response entries.
+func TestListTransactionsFiltersBeforeAllocating(t *testing.T) {
+	const idsPerCoordinator = 4000
+	all, r := newTxnCoordinators(idsPerCoordinator), kmsg.NewPtrListTransactionsRequest()
 	r.Version, r.TransactionalIDPattern = 2, kmsg.StringPtr("till-[012]-.*")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got := answer[*kmsg.ListTransactionsResponse](t, &fakeCluster{authorizer: suffixed{in: "-77"}}, func(c *Call) {
+	got := callHandler[*kmsg.ListTransactionsResponse](t, &fakeCluster{authorizer: suffixAuthorizer{suffix: "-77"}}, func(c *Call) {
 		c.transactions = all
 		listTransactions(c)
 	}, r)
 	runtime.ReadMemStats(&after)
 	if got.ErrorCode != 0 || len(got.TransactionStates) != 3 {
-		t.Errorf("listed are %+v", got)
+		t.Errorf("got %+v, want 3 transactions", got)
 	}
-	if took := after.TotalAlloc - before.TotalAlloc; took > 5*each*16 {
-		t.Errorf("three of %d ids took %d bytes", 5*each, took)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 5*idsPerCoordinator*16 {
+		t.Errorf("listing 3 of %d IDs allocated %d bytes, want at most 16 per ID", 5*idsPerCoordinator, allocated)
 	}
 }
 
-// lister lists transactional ids, and tells the test when all coordinators were asked.
-type lister struct {
+// listTxnHandler serves ListTransactions and signals handled after querying all coordinators.
+type listTxnHandler struct {
 	server.Handler
-	tills tills
-	taken chan struct{}
+	txns    txnCoordinators
+	handled chan struct{}
 }
 
-func (*lister) Supports(int16, int16) bool { return true }
-func (*lister) IsLongPoll(int16) bool      { return false }
+func (*listTxnHandler) Supports(int16, int16) bool { return true }
+func (*listTxnHandler) IsLongPoll(int16) bool      { return false }
 
-func (l *lister) Handle(r *server.Request, p *server.Pending) {
-	listTransactions(&Call{Request: r, Cluster: &fakeCluster{}, transactions: l.tills, pending: p})
-	l.taken <- struct{}{}
+func (l *listTxnHandler) Handle(r *server.Request, p *server.Pending) {
+	listTransactions(&Call{Request: r, Cluster: &fakeCluster{}, transactions: l.txns, pending: p})
+	l.handled <- struct{}{}
 }
 
-// Of many who list at once, those for whom there is no memory are told to ask again.
-func TestListsOfTransactionalIDsAreBoundedTogether(t *testing.T) {
-	const each, clients = 1000, 20
-	l := &lister{tills: newTills(each), taken: make(chan struct{})}
-	last := l.tills.cores[4]
-	l.tills.take(last, "late") // all lists wait until this is committed
+// Concurrent requests that exceed the response memory limit receive a retriable error.
+func TestListTransactionsSharesMemoryLimit(t *testing.T) {
+	const idsPerCoordinator, clients = 1000, 20
+	l := &listTxnHandler{txns: newTxnCoordinators(idsPerCoordinator), handled: make(chan struct{})}
+	last := l.txns.coords[4]
+	l.txns.initProducer(last, "late") // All requests wait for this write to commit.
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: l,
 		Logger: slog.New(slog.DiscardHandler), ResponseBytes: 4 << 20, CloseGrace: time.Millisecond,
@@ -122,25 +123,26 @@ func TestListsOfTransactionalIDsAreBoundedTogether(t *testing.T) {
 		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrListTransactionsRequest(), 1)); err != nil {
 			t.Fatal(err)
 		}
-		<-l.taken
+		<-l.handled
 		all = append(all, c)
 	}
 	last.Committed(1, len(last.TakeWrites()))
-	whole := 0
+	complete := 0
 	for _, c := range all {
 		frame, err := protocol.ReadFrame(c, 1<<20, func(int) error { return nil })
 		got := kmsg.NewPtrListTransactionsResponse()
-		if err != nil || got.ReadFrom(frame[4+1:]) != nil { // the correlation id, and no tags
-			t.Fatalf("no answer: %v", err)
+		// Skip the correlation ID and the empty tag section.
+		if err != nil || got.ReadFrom(frame[4+1:]) != nil {
+			t.Fatalf("reading the response: %v", err)
 		}
 		switch n := len(got.TransactionStates); {
-		case got.ErrorCode == 0 && n == 5*each+1:
-			whole++
+		case got.ErrorCode == 0 && n == 5*idsPerCoordinator+1:
+			complete++
 		case got.ErrorCode != kerr.CoordinatorLoadInProgress.Code || n > 0:
-			t.Errorf("%d ids are listed, with %v", n, kerr.ErrorForCode(got.ErrorCode))
+			t.Errorf("got %d IDs with error %v, want a complete list or an empty retriable response", n, kerr.ErrorForCode(got.ErrorCode))
 		}
 	}
-	if whole < 1 || whole > 6 {
-		t.Errorf("%d lists of 600 KB were in memory at once, and answers have 4 MiB", whole)
+	if complete < 1 || complete > 6 {
+		t.Errorf("%d concurrent 600 KB responses succeeded with a 4 MiB limit, want 1 to 6", complete)
 	}
 }

@@ -15,29 +15,29 @@ import (
 )
 
 // revoking takes the right to read groups away while the transaction's coordinator is asked.
-type revoking struct{ *guarded }
+type revoking struct{ *stubCluster }
 
 func (c *revoking) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) {
-	c.authorizer = allowing(func(r Permission) bool { return r.Kind != authz.Group })
+	c.authorizer = authorizerFunc(func(r Permission) bool { return r.Kind != authz.Group })
 	done(nil)
 }
 
 // What the group's coordinator has admitted comes back to it: it is kept until then.
 func TestWhatWasAdmittedComesBack(t *testing.T) {
-	c := &revoking{&guarded{bounded: &bounded{newFakeCluster(t, 4), 1000}}}
-	c.authorizer = allowing(func(Permission) bool { return true })
+	c := &revoking{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}}
+	c.authorizer = authorizerFunc(func(Permission) bool { return true })
 	c.Image().Topics[metadata.ConsumerOffsets] = &metadata.Topic{Name: metadata.ConsumerOffsets, Partitions: make([]*metadata.Partition, 1)}
-	groups := &coordinated{core: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })}
+	groups := &fakeGroups{coord: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })}
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.Generation = 5, "x", "g", 1, -1
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = "t", []kmsg.TxnOffsetCommitRequestTopicPartition{kmsg.NewTxnOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, topic)
-	got := answer[*kmsg.TxnOffsetCommitResponse](t, c, func(call *Call) {
+	got := callHandler[*kmsg.TxnOffsetCommitResponse](t, c, func(call *Call) {
 		call.groups = groups
 		txnOffsetCommit(call)
 	}, r)
-	if code := got.Topics[0].Partitions[0].ErrorCode; groups.asked != 2 || code != 0 {
-		t.Errorf("the group's coordinator was asked %d times, want 2; the answer is %v", groups.asked, kerr.ErrorForCode(code))
+	if code := got.Topics[0].Partitions[0].ErrorCode; groups.calls != 2 || code != 0 {
+		t.Errorf("the group's coordinator was asked %d times, want 2; the answer is %v", groups.calls, kerr.ErrorForCode(code))
 	}
 }
