@@ -18,7 +18,7 @@ const (
 
 var (
 	// imageLookups are the members of metadata.Image that expose topics.
-	imageLookups = []string{"Topics", "ByID", "Shards", "Partition", "Shard"}
+	imageLookups = []string{"Topics", "ByID", "RaftGroups", "Partition", "RaftGroup"}
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
 		"topicByName", "partitionByName", "allTopics", "eachTopic", "topicNames", "topicByNameOrID", "uncheckedTopic",

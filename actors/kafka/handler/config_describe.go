@@ -32,7 +32,7 @@ func describeConfigs(c *Call) {
 		if unconfigured {
 			unconfiguredCount++
 		}
-		err := error(errTooManyGroups)
+		err := error(errTooManyUnconfiguredResources)
 		if !unconfigured || unconfiguredCount <= maxUnconfiguredResources {
 			out.Configs, err = c.describeResourceConfigs(request, want)
 		}

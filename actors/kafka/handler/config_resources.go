@@ -70,7 +70,7 @@ func newConfigResourceKey(kind kmsg.ConfigResourceType, name string) configResou
 // bounded.
 const maxUnconfiguredResources = 1000
 
-var errTooManyGroups = protocol.Errorf(kerr.PolicyViolation,
+var errTooManyUnconfiguredResources = protocol.Errorf(kerr.PolicyViolation,
 	"A request may describe at most %d groups without configuration overrides: split it "+
 		"into several requests", maxUnconfiguredResources)
 

@@ -14,17 +14,17 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// revoking takes the right to read groups away while the transaction's coordinator is asked.
-type revoking struct{ *stubCluster }
+// aclRevokingCluster revokes all group permissions during the call to the transaction coordinator.
+type aclRevokingCluster struct{ *stubCluster }
 
-func (c *revoking) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) {
+func (c *aclRevokingCluster) JoinTransaction(_ txn.JoinRequest, done func(*protocol.Error)) {
 	c.authorizer = authorizerFunc(func(r Permission) bool { return r.Kind != authz.Group })
 	done(nil)
 }
 
-// What the group's coordinator has admitted comes back to it: it is kept until then.
-func TestWhatWasAdmittedComesBack(t *testing.T) {
-	c := &revoking{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}}
+// The request must return to the group coordinator, which holds its verification guard until then.
+func TestTxnOffsetCommitCompletesAfterACLRevocation(t *testing.T) {
+	c := &aclRevokingCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}}
 	c.authorizer = authorizerFunc(func(Permission) bool { return true })
 	c.Image().Topics[metadata.ConsumerOffsets] = &metadata.Topic{Name: metadata.ConsumerOffsets, Partitions: make([]*metadata.Partition, 1)}
 	groups := &fakeGroups{coord: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })}
@@ -38,6 +38,6 @@ func TestWhatWasAdmittedComesBack(t *testing.T) {
 		txnOffsetCommit(call)
 	}, r)
 	if code := got.Topics[0].Partitions[0].ErrorCode; groups.calls != 2 || code != 0 {
-		t.Errorf("the group's coordinator was asked %d times, want 2; the answer is %v", groups.calls, kerr.ErrorForCode(code))
+		t.Errorf("got %d group coordinator calls and error %v, want 2 and nil", groups.calls, kerr.ErrorForCode(code))
 	}
 }
