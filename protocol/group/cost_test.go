@@ -27,7 +27,7 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Consumer.MaxSize, s.config.Consumer.EnableDowngrade = 2000, 2000, true
 	s.core = New(s.config, s.newID)
-	if code := beats["consumer"](s, "z", nil); code != 0 {
+	if code := joinFuncs["consumer"](s, "z", nil); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
 	join := func(i int) (out *kmsg.JoinGroupResponse) {
@@ -45,7 +45,7 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 			out := join(i)
 			r.Group, r.MemberID, r.Generation = "g", out.MemberID, out.Generation
 		}
-		beats["consumer"](s, "z", nil)
+		joinFuncs["consumer"](s, "z", nil)
 	}
 	if d := s.core.Consumer.Describe("g", named); d.State != member.StableState || len(d.Members) != members+1 {
 		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
@@ -62,7 +62,7 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 // Concurrent joins share one assignment, so the number of records per member is constant.
 func TestConcurrentJoinsWriteLinearRecords(t *testing.T) {
 	const members = 200
-	for kind, join := range allBeats() {
+	for kind, join := range allJoinFuncs() {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
 		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
@@ -96,13 +96,13 @@ func measureDelayedJoinBytes(members int) uint64 {
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
 	for i := range members {
-		beats["streams"](s, fmt.Sprint("m", i), nil)
+		joinFuncs["streams"](s, fmt.Sprint("m", i), nil)
 	}
 	var before, after runtime.MemStats
 	minBytes := uint64(1 << 60) // the minimum excludes map growth
 	for i := range 5 {
 		runtime.ReadMemStats(&before)
-		beats["streams"](s, fmt.Sprint("n", i), nil)
+		joinFuncs["streams"](s, fmt.Sprint("n", i), nil)
 		runtime.ReadMemStats(&after)
 		minBytes = min(minBytes, after.TotalAlloc-before.TotalAlloc)
 	}
@@ -128,9 +128,9 @@ func measureHeartbeatLatency(t *testing.T, kind string, heartbeat func(*script, 
 	s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1, 1
 	heartbeat(s, member.JoinEpoch, func(int16) {})
 	s.settle()
-	join := allBeats()[map[string]string{"regex": "consumer"}[kind]]
+	join := allJoinFuncs()[map[string]string{"regex": "consumer"}[kind]]
 	if join == nil {
-		join = allBeats()[kind]
+		join = allJoinFuncs()[kind]
 	}
 	for i := range members - 1 {
 		join(s, fmt.Sprint("m", i), nil)

@@ -36,7 +36,7 @@ func (d descriptionHarness) sendHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) 
 // is requested.
 func (d descriptionHarness) joinWithTopology(id string, epoch int32) (requested bool) {
 	d.t.Helper()
-	r := joinsStreams(id)
+	r := newStreamsJoinRequest(id)
 	r.Version, r.Topology.Epoch = 1, epoch
 	return d.sendHeartbeat(r)
 }
@@ -130,7 +130,7 @@ func TestDescriptionRequestedAfterApplicationRestart(t *testing.T) {
 // Unanswered description requests back off exponentially. Version 0 clients receive no requests.
 func TestDescriptionRequestBackoff(t *testing.T) {
 	d := descriptionHarness{newScript(), t}
-	if d.sendHeartbeat(joinsStreams("a")) {
+	if d.sendHeartbeat(newStreamsJoinRequest("a")) {
 		t.Error("description requested from a version 0 client")
 	}
 	var at []int64

@@ -12,32 +12,32 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/streams"
 )
 
-// growing are the kinds whose members say something of themselves, each with how its member joins
-// again and says about so many times 2 KiB.
-var growing = map[string]func(s *script, times int){
-	"classic": func(s *script, times int) {
+// joinWithSizeFuncs maps group types to functions that rejoin with about scale × 2 KiB of member
+// metadata.
+var joinWithSizeFuncs = map[string]func(s *script, scale int){
+	"classic": func(s *script, scale int) {
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.Version, r.Group, r.SessionTimeoutMillis, r.ProtocolType = 3, "g", 60_000, "consumer"
 		for _, m := range s.core.Classic.Describe("g", 5).Members {
 			r.MemberID = m.MemberID
 		}
-		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, times<<11)}}
+		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, scale<<11)}}
 		s.core.Classic.Join(s.now, member.Client{}, r, func(kmsg.Response) {})
 	},
-	"consumer": func(s *script, times int) {
+	"consumer": func(s *script, scale int) {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, "g", "a", 1000
 		r.SubscribedTopicNames, r.Topics = []string{"none"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		for i := range 10 * times {
+		for i := range 10 * scale {
 			r.SubscribedTopicNames = append(r.SubscribedTopicNames, strings.Repeat("n", 100+i))
 		}
-		around := s.surroundings()
-		around.Topics = func(string) ([16]byte, int) { return [16]byte{}, 0 }
-		s.core.Consumer.Heartbeat(s.now, member.Client{}, r, around, func(kmsg.Response) {})
+		ctx := s.surroundings()
+		ctx.Topics = func(string) ([16]byte, int) { return [16]byte{}, 0 }
+		s.core.Consumer.Heartbeat(s.now, member.Client{}, r, ctx, func(kmsg.Response) {})
 	},
-	"streams": func(s *script, times int) {
-		r := joinsStreams("a")
-		for range 4 * times {
+	"streams": func(s *script, scale int) {
+		r := newStreamsJoinRequest("a")
+		for range 4 * scale {
 			word := strings.Repeat("w", 255)
 			r.ClientTags = append(r.ClientTags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: word, Value: word})
 		}
@@ -46,10 +46,10 @@ var growing = map[string]func(s *script, times int){
 	},
 }
 
-// Who is a member goes on when no memory is left, and may say a little more. It may not do so
-// again and again.
-func TestALittleMoreDoesNotAddUp(t *testing.T) {
-	for kind, join := range growing {
+// An existing member may grow slightly when the budget is exhausted, but the allowance is not
+// cumulative.
+func TestMemberGrowthBoundedWhenBudgetExhausted(t *testing.T) {
+	for kind, join := range joinWithSizeFuncs {
 		s := newScript()
 		b := &purse{left: 1 << 20}
 		s.config.Offsets.Budget = b
@@ -57,19 +57,19 @@ func TestALittleMoreDoesNotAddUp(t *testing.T) {
 		join(s, 0)
 		s.settle()
 		b.left = 0
-		for times := range 12 {
-			join(s, times)
+		for scale := range 12 {
+			join(s, scale)
 			s.settle()
 		}
 		if b.left == 0 || b.left < -2*member.GuaranteedMemberBytes {
-			t.Errorf("%s: a member took %d bytes when none was left", kind, -b.left)
+			t.Errorf("%s: member exceeded the budget by %d bytes, want a small positive amount", kind, -b.left)
 		}
 	}
 }
 
-// A few bytes may stand for a program of a megabyte: what is made of
-// a member's regular expression is small, and not kept.
-func TestRegularExpressionsTakeLittle(t *testing.T) {
+// A short regular expression can compile to a megabyte. Compilation must be cheap and its result
+// must not be retained.
+func TestRegexMemoryUsageBounded(t *testing.T) {
 	const members = 50
 	s := newScript()
 	s.config.Consumer.MaxSize = members
@@ -78,24 +78,24 @@ func TestRegularExpressionsTakeLittle(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	for i := range members {
-		s.joinBy(fmt.Sprint("m", i), fmt.Sprintf(`%d\pL{480}`, i))
+		s.joinWithRegex(fmt.Sprint("m", i), fmt.Sprintf(`%d\pL{480}`, i))
 		s.settle()
 	}
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	if d := s.core.Consumer.Describe("g", named); len(d.Members) != members {
-		t.Fatalf("%d members", len(d.Members))
+		t.Fatalf("got %d members, want 50", len(d.Members))
 	}
-	if made := (after.TotalAlloc - before.TotalAlloc) / members; made > 1<<20 {
-		t.Errorf("%d bytes are allocated for each member", made)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / members; allocated > 1<<20 {
+		t.Errorf("%d bytes are allocated for each member", allocated)
 	}
-	if kept := int64(after.HeapAlloc-before.HeapAlloc) / members; kept > 20<<10 {
-		t.Errorf("%d bytes are kept of each member, which is charged %d", kept, s.taken()/members)
+	if retained := int64(after.HeapAlloc-before.HeapAlloc) / members; retained > 20<<10 {
+		t.Errorf("retained %d bytes per member, but charged %d", retained, s.taken()/members)
 	}
 }
 
-// joinBy has a member join that reads what a regular expression finds.
-func (s *script) joinBy(id, regex string) {
+// joinWithRegex joins a consumer group member with a regex subscription.
+func (s *script) joinWithRegex(id, regex string) {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, "g", id, 1000
 	r.SubscribedTopicRegex, r.Topics = &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}

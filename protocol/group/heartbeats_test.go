@@ -13,9 +13,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// beats are the kinds whose coordinator assigns, each with how a member joins, which returns the
-// code of its error.
-var beats = map[string]func(s *script, id string, instance *string) int16{
+// joinFuncs maps consumer and streams groups to functions that join a member and return the error
+// code.
+var joinFuncs = map[string]func(s *script, id string, instance *string) int16{
 	"consumer": func(s *script, id string, instance *string) (code int16) {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.InstanceID, r.RebalanceTimeoutMillis = 1, "g", id, instance, 1000
@@ -25,7 +25,7 @@ var beats = map[string]func(s *script, id string, instance *string) int16{
 		return code
 	},
 	"streams": func(s *script, id string, instance *string) (code int16) {
-		r := joinsStreams(id)
+		r := newStreamsJoinRequest(id)
 		r.InstanceID = instance
 		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
@@ -34,18 +34,17 @@ var beats = map[string]func(s *script, id string, instance *string) int16{
 	},
 }
 
-// joinsStreams is the first heartbeat of a member of a Kafka Streams application.
-func joinsStreams(id string) *kmsg.StreamsGroupHeartbeatRequest {
+// newStreamsJoinRequest returns the first heartbeat of a streams member.
+func newStreamsJoinRequest(id string) *kmsg.StreamsGroupHeartbeatRequest {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID, r.Topology = "g", id, 1000, &id, counting()
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	return r
 }
 
-// TestWhoIsRefusedChangesNothing: a group that has offsets only is not of a kind that nobody was
-// let into, or the next coordinator would know it as another.
-func TestWhoIsRefusedChangesNothing(t *testing.T) {
-	for kind, join := range beats {
+// A rejected join must not change the type of an offset-only group, or replay would diverge.
+func TestRejectedJoinPreservesGroupType(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize = 0, 0
 		s.core = New(s.config, s.newID)
@@ -60,22 +59,21 @@ func TestWhoIsRefusedChangesNothing(t *testing.T) {
 	}
 }
 
-// TestAMemberHasOneInstance: the one that a member had before is free for another member, and
-// nothing is kept of it.
-func TestAMemberHasOneInstance(t *testing.T) {
-	for kind, join := range beats {
+// Changing a member's instance ID makes the old ID available to other members.
+func TestInstanceIDReleasedOnChange(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s := newScript()
 		first, second := "first", "second"
 		join(s, "a", &first)
 		join(s, "a", &second)
 		if code := join(s, "b", &first); code != 0 {
-			t.Errorf("%s: an instance that nobody is: %v", kind, kerr.ErrorForCode(code))
+			t.Errorf("%s: join with a released instance ID failed: %v", kind, kerr.ErrorForCode(code))
 		}
 	}
 }
 
-// joinsShare has somebody be a member of a share group.
-func joinsShare(s *script, id string, _ *string) (code int16) {
+// joinShareGroup joins a share group member and returns the error code.
+func joinShareGroup(s *script, id string, _ *string) (code int16) {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.GroupID, r.MemberID, r.SubscribedTopicNames = "g", id, []string{"t"}
 	s.core.Share.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.surroundings(), func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
@@ -83,17 +81,16 @@ func joinsShare(s *script, id string, _ *string) (code int16) {
 	return code
 }
 
-// allBeats are beats, and how a member of a share group joins, which is never a static one.
-func allBeats() map[string]func(s *script, id string, instance *string) int16 {
-	all := maps.Clone(beats)
-	all["share"] = joinsShare
+// allJoinFuncs returns joinFuncs plus share groups, which have no static members.
+func allJoinFuncs() map[string]func(s *script, id string, instance *string) int16 {
+	all := maps.Clone(joinFuncs)
+	all["share"] = joinShareGroup
 	return all
 }
 
-// TestTargetsOfManyMembersAreWritten: what they come to together may be more than one write
-// takes, and so may that they are gone.
-func TestTargetsOfManyMembersAreWritten(t *testing.T) {
-	for kind, join := range allBeats() {
+// Target assignments and member removals may exceed the size limit of one write.
+func TestLargeAssignmentsSplitAcrossWrites(t *testing.T) {
+	for kind, join := range allJoinFuncs() {
 		s := newScript()
 		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval = 2000, member.FixedInterval(1000), member.FixedInterval(1000)
 		s.core = New(s.config, s.newID)
@@ -111,59 +108,59 @@ func TestTargetsOfManyMembersAreWritten(t *testing.T) {
 		s.wait(100_000)
 		s.settle()
 		if err := s.differs(); err != nil || !s.core.Membership("g").IsEmpty() {
-			t.Errorf("%s: after their sessions: %v, nobody is left: %v", kind, err, s.core.Membership("g").IsEmpty())
+			t.Errorf("%s: after session expiration: got error %v and empty=%v, want nil and true", kind, err, s.core.Membership("g").IsEmpty())
 		}
 	}
 }
 
-// TestWhatMembersOfStreamsRememberIsBounded: they may name any task, any number of times.
-func TestWhatMembersOfStreamsRememberIsBounded(t *testing.T) {
+// Clients can report arbitrary task offsets, so they must be charged and limited.
+func TestStreamsTaskOffsetsBounded(t *testing.T) {
 	const states = 5000
 	s := newScript()
 	s.config.Streams.InitialDelay = member.FixedInterval(1000)
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = states, states, states
-	r := joinsStreams("a")
-	beat := func() (code int16) {
+	r := newStreamsJoinRequest("a")
+	heartbeat := func() (code int16) {
 		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.settle()
 		return code
 	}
-	beat()
+	heartbeat()
 	before := s.taken()
 	for i := range int32(states) {
 		r.TaskOffsets = append(r.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: i})
 	}
-	beat()
+	heartbeat()
 	if more := s.taken() - before; more < 24*states {
-		t.Errorf("%d states are charged with %d bytes", states, more)
+		t.Errorf("%d task offsets were charged only %d bytes", states, more)
 	}
 	if err := s.differs(); err != nil {
 		t.Error(err)
 	}
 	r.TaskOffsets = make([]kmsg.TaskOffset, topology.MaxTasks+1)
-	if code := beat(); code != kerr.InvalidRequest.Code {
-		t.Errorf("more tasks than there can be: %v", kerr.ErrorForCode(code))
+	if code := heartbeat(); code != kerr.InvalidRequest.Code {
+		t.Errorf("too many task offsets: got %v, want INVALID_REQUEST", kerr.ErrorForCode(code))
 	}
 }
 
-// again has a member of each of these kinds send another heartbeat, in which it says that it has
-// nothing, or does not say what it has.
-var again = map[string]func(s *script, instance string, epoch int32, says bool) int16{
-	"consumer": func(s *script, instance string, epoch int32, says bool) (code int16) {
+// staticHeartbeatFuncs maps group types to functions that send a static member's heartbeat. The
+// owned set is empty if reportsOwned is set, and omitted otherwise.
+var staticHeartbeatFuncs = map[string]func(s *script, instance string, epoch int32, reportsOwned bool) int16{
+	"consumer": func(s *script, instance string, epoch int32, reportsOwned bool) (code int16) {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.InstanceID, r.MemberEpoch = 1, "g", "a", &instance, epoch
-		if says {
+		if reportsOwned {
 			r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		}
 		s.core.Consumer.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
 		s.settle()
 		return code
 	},
-	"streams": func(s *script, instance string, epoch int32, says bool) (code int16) {
+	"streams": func(s *script, instance string, epoch int32, reportsOwned bool) (code int16) {
 		r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.InstanceID, r.MemberEpoch = "g", "a", &instance, epoch
-		if says {
+		if reportsOwned {
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
 		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
@@ -173,86 +170,85 @@ var again = map[string]func(s *script, instance string, epoch int32, says bool) 
 	},
 }
 
-// TestWhoLeftForAWhileHasToJoin: a heartbeat of before that comes late would have the coordinator
-// wait for a member that is gone, and refuse who takes its place.
-func TestWhoLeftForAWhileHasToJoin(t *testing.T) {
-	for kind, join := range beats {
+// A delayed heartbeat must not revive a departed static member, which would block its replacement.
+func TestStaticLeaveFencesDelayedHeartbeat(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s, instance := newScript(), "i"
 		join(s, "a", &instance)
 		join(s, "b", nil)
 		for _, step := range []struct {
-			epoch int32
-			says  bool
-			want  *kerr.Error
+			epoch        int32
+			reportsOwned bool
+			want         *kerr.Error
 		}{
-			{1, false, nil},                       // it is to give something up
-			{1, true, nil},                        // and did, for which it has the next epoch
-			{1, true, nil},                        // whose answer may be lost
+			{1, false, nil},                       // revocation requested
+			{1, true, nil},                        // revocation acknowledged; the epoch advances
+			{1, true, nil},                        // retry after a lost response
 			{member.StaticLeaveEpoch, false, nil}, //
-			{1, true, kerr.FencedMemberEpoch},     // but not now
+			{1, true, kerr.FencedMemberEpoch},     // the previous epoch is no longer valid
 		} {
-			if code := again[kind](s, instance, step.epoch, step.says); kerr.TypedErrorForCode(code) != step.want {
+			if code := staticHeartbeatFuncs[kind](s, instance, step.epoch, step.reportsOwned); kerr.TypedErrorForCode(code) != step.want {
 				t.Errorf("%s: %+v: %v", kind, step, kerr.ErrorForCode(code))
 			}
 		}
 	}
 }
 
-// TestWhoLeftForAWhileHasNothingToGiveUp: a coordinator that takes over waits for it as long as its
-// session, however little time it has to give up what others wait for.
-func TestWhoLeftForAWhileHasNothingToGiveUp(t *testing.T) {
-	for kind, join := range beats {
+// After failover, a departed static member is subject to the session timeout, not the revocation
+// timeout.
+func TestStaticLeaveClearsRevocation(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s, instance := newScript(), "i"
 		join(s, "a", &instance)
 		join(s, "b", nil)
-		again[kind](s, instance, 1, false)
-		if due := s.core.NextDeadline() - s.now; due != 1000 {
-			t.Errorf("%s: it is to give something up within %d ms", kind, due)
+		staticHeartbeatFuncs[kind](s, instance, 1, false)
+		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 1000 {
+			t.Errorf("%s: got revocation timeout %d ms, want 1000", kind, timeoutMS)
 		}
-		again[kind](s, instance, member.StaticLeaveEpoch, false)
+		staticHeartbeatFuncs[kind](s, instance, member.StaticLeaveEpoch, false)
 		s.restart()
-		if due := s.core.NextDeadline() - s.now; due != 45_000 {
-			t.Errorf("%s: it is removed after %d ms", kind, due)
+		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 45_000 {
+			t.Errorf("%s: got timeout %d ms, want 45000", kind, timeoutMS)
 		}
 	}
 }
 
-// TestWhoIsLateIsRemovedInTheEnd: others wait for what a member does not give up in time, also if
-// the log took no writes just then.
-func TestWhoIsLateIsRemovedInTheEnd(t *testing.T) {
-	for kind, join := range beats {
+// A member that misses its revocation deadline while the log is read-only is removed once the log
+// is writable.
+func TestRevocationTimeoutRetriedAfterReadOnly(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s, instance := newScript(), "i"
 		join(s, "a", &instance)
 		join(s, "b", nil)
-		again[kind](s, instance, 1, false)
+		staticHeartbeatFuncs[kind](s, instance, 1, false)
 		s.core.SetReadOnly(true)
 		s.wait(1000)
-		if code := again[kind](s, instance, 1, false); code != 0 {
-			t.Errorf("%s: it cannot be removed yet, and is told %v", kind, kerr.ErrorForCode(code))
+		if code := staticHeartbeatFuncs[kind](s, instance, 1, false); code != 0 {
+			t.Errorf("%s: heartbeat while read-only: got %v, want nil", kind, kerr.ErrorForCode(code))
 		}
 		s.core.SetReadOnly(false)
 		s.wait(member.RemovalRetryMS)
-		if code := again[kind](s, instance, 1, false); code != kerr.UnknownMemberID.Code {
-			t.Errorf("%s: it is a member still: %v", kind, kerr.ErrorForCode(code))
+		if code := staticHeartbeatFuncs[kind](s, instance, 1, false); code != kerr.UnknownMemberID.Code {
+			t.Errorf("%s: got %v, want UNKNOWN_MEMBER_ID", kind, kerr.ErrorForCode(code))
 		}
 	}
 }
 
-// TestMembersHaveNoMoreThanThereIs: what a member says it has is gone through while others wait.
-func TestMembersHaveNoMoreThanThereIs(t *testing.T) {
+// The owned partition list is limited because scanning it blocks the coordinator.
+func TestHeartbeatRejectsTooManyOwnedPartitions(t *testing.T) {
 	s, r := newScript(), kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", "a", 1
 	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{Partitions: make([]int32, 1_000_001)}}
 	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) {
 		if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != kerr.InvalidRequest.Code {
-			t.Errorf("a million times the same partition: %v", kerr.ErrorForCode(code))
+			t.Errorf("got %v, want INVALID_REQUEST", kerr.ErrorForCode(code))
 		}
 	})
 }
 
-// The classic protocol leaves groups of other kinds alone.
-func TestMembersOfOtherKindsAreLeftAlone(t *testing.T) {
-	for kind, join := range beats {
+// The classic service must not modify groups of other types.
+func TestClassicServiceRejectsOtherGroupTypes(t *testing.T) {
+	for kind, join := range joinFuncs {
 		s := newScript()
 		join(s, "m", nil)
 		for _, id := range []string{"", "m"} {
@@ -260,7 +256,7 @@ func TestMembersOfOtherKindsAreLeftAlone(t *testing.T) {
 			r.Group, r.MemberID, r.SessionTimeoutMillis = "g", id, 10_000
 			s.core.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
 				if code := r.(*kmsg.JoinGroupResponse).ErrorCode; code != kerr.InconsistentGroupProtocol.Code {
-					t.Errorf("%s: a join as %q: %v", kind, id, kerr.ErrorForCode(code))
+					t.Errorf("%s: join as %q: got %v, want INCONSISTENT_GROUP_PROTOCOL", kind, id, kerr.ErrorForCode(code))
 				}
 			})
 		}
@@ -268,30 +264,29 @@ func TestMembersOfOtherKindsAreLeftAlone(t *testing.T) {
 		r.Group, r.MemberID = "g", "m"
 		s.core.Classic.Heartbeat(s.now, r, func(r kmsg.Response) {
 			if code := r.(*kmsg.HeartbeatResponse).ErrorCode; code != kerr.UnknownMemberID.Code {
-				t.Errorf("%s: a heartbeat: %v", kind, kerr.ErrorForCode(code))
+				t.Errorf("%s: heartbeat: got %v, want UNKNOWN_MEMBER_ID", kind, kerr.ErrorForCode(code))
 			}
 		})
 	}
 }
 
-// A member that is not heard of after a coordinator took over stays as long as its group's own
-// settings say.
-func TestSessionsAreThoseOfTheGroup(t *testing.T) {
-	own := func(group string) int64 { return map[string]int64{"g": 90_000}[group] }
-	for kind, join := range allBeats() {
+// Sessions restored after failover use the group's session timeout override.
+func TestSessionTimeoutOverrideAppliedAfterFailover(t *testing.T) {
+	groupTimeout := func(group string) int64 { return map[string]int64{"g": 90_000}[group] }
+	for kind, join := range allJoinFuncs() {
 		s := newScript()
-		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS = own, own, own
+		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS = groupTimeout, groupTimeout, groupTimeout
 		join(s, "a", nil)
 		s.restart()
-		if due := s.core.NextDeadline() - s.now; due != 90_000 {
-			t.Errorf("%s: it is removed after %d ms", kind, due)
+		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 90_000 {
+			t.Errorf("%s: got timeout %d ms, want 90000", kind, timeoutMS)
 		}
 	}
 }
 
-// Whoever is refused as the log takes no writes is there all the same, in groups of every kind.
-func TestWhoIsRefusedIsHeard(t *testing.T) {
-	for kind, join := range allBeats() {
+// A heartbeat rejected by a read-only log still renews the session.
+func TestRejectedHeartbeatRenewsSession(t *testing.T) {
+	for kind, join := range allJoinFuncs() {
 		s := newScript()
 		s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1
 		join(s, "a", nil)
@@ -299,69 +294,68 @@ func TestWhoIsRefusedIsHeard(t *testing.T) {
 		s.sizes["t"], s.sizes["in"], s.version = 3, 3, 2
 		s.wait(44_000)
 		if code := join(s, "a", nil); code != kerr.CoordinatorNotAvailable.Code {
-			t.Errorf("%s: while the log takes no writes: %v", kind, kerr.ErrorForCode(code))
+			t.Errorf("%s: heartbeat while read-only: got %v, want COORDINATOR_NOT_AVAILABLE", kind, kerr.ErrorForCode(code))
 		}
 		s.wait(1000)
 		s.core.SetReadOnly(false)
 		s.wait(1000)
 		if s.core.Membership("g").IsEmpty() {
-			t.Errorf("%s: it is removed", kind)
+			t.Errorf("%s: member expired despite its heartbeat", kind)
 		}
 	}
 }
 
-// TestOffsetsOutliveTheLastMember: they are kept for their time from when nobody is a member any
-// more, not from their commit alone, whoever coordinates the group meanwhile.
+// Offset retention starts when the group becomes empty, and failover does not reset it.
 func TestOffsetsOutliveTheLastMember(t *testing.T) {
-	for kind, join := range beats {
+	for kind, join := range joinFuncs {
 		s := newScript()
 		s.config.Offsets.RetentionMS = 1000
 		s.core = New(s.config, s.newID)
 		s.core.Commit(s.now, commits("", -1, "t", 0, 0), s.known, func(kmsg.Response) {})
 		join(s, "a", nil)
-		s.wait(45_000) // a session
+		s.wait(45_000) // session timeout
 		if s.core.ApplyRetention(s.now); !s.core.HasOffsets("g") {
-			t.Errorf("%s: offsets are gone with the last member", kind)
+			t.Errorf("%s: offsets expired as soon as the group became empty", kind)
 		}
-		for range 3 { // each of which would begin to count anew if it did not know better
+		for range 3 { // restarts must not reset the retention period
 			s.wait(350)
 			s.restart()
 		}
 		if s.core.ApplyRetention(s.now); s.core.HasOffsets("g") {
-			t.Errorf("%s: offsets are kept for longer than their time", kind)
+			t.Errorf("%s: offsets remain after the retention period", kind)
 		}
 	}
 }
 
-// The next coordinator does not know who has sent the topology. Where topics are missing it has a
-// member join again, once; where none are, members go on.
-func TestTheNextCoordinatorAsksWhoHasTheTopology(t *testing.T) {
+// A new coordinator does not know which client sent the topology. It forces one rejoin, but only if
+// internal topics are missing.
+func TestStreamsTopologyResentAfterFailover(t *testing.T) {
 	s, epoch := newScript(), int32(0)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 2, 0, 0
-	beat := func(want error, missing bool) (topics []kmsg.TopicInfo) {
+	heartbeat := func(want error, missing bool) (topics []kmsg.TopicInfo) {
 		t.Helper()
-		r := joinsStreams("a")
+		r := newStreamsJoinRequest("a")
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology = nil
 		}
-		around := streams.HeartbeatContext{RequestContext: s.surroundings()}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, around, func(out *kmsg.StreamsGroupHeartbeatResponse, toMake []kmsg.TopicInfo) {
-			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toMake) > 0) != missing {
-				t.Errorf("in epoch %d it is told %v, and to make %v", epoch, err, toMake)
+		ctx := streams.HeartbeatContext{RequestContext: s.surroundings()}
+		s.core.Streams.Heartbeat(s.now, member.Client{}, r, ctx, func(out *kmsg.StreamsGroupHeartbeatResponse, toCreate []kmsg.TopicInfo) {
+			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toCreate) > 0) != missing {
+				t.Errorf("epoch %d: unexpected error %v or topics to create %v", epoch, err, toCreate)
 			}
-			epoch, topics = out.MemberEpoch, toMake
+			epoch, topics = out.MemberEpoch, toCreate
 		})
 		s.settle()
 		return topics
 	}
-	beat(nil, true)
+	heartbeat(nil, true)
 	s.restart()
-	beat(kerr.FencedMemberEpoch, false)
-	beat(nil, true)
-	for _, topic := range beat(nil, true) {
+	heartbeat(kerr.FencedMemberEpoch, false)
+	heartbeat(nil, true)
+	for _, topic := range heartbeat(nil, true) {
 		s.sizes[topic.Topic] = int(topic.NumPartitions)
 	}
 	s.version++
 	s.restart()
-	beat(nil, false)
+	heartbeat(nil, false)
 }

@@ -29,19 +29,19 @@ func manyNames(member int) []string {
 // joinsWith has a new member join a group, by its names or else by a regular expression.
 func joinsWith(core *Coordinator, shares bool, nth int, names []string, regex *string) (code int16) {
 	found := manyNames(0)
-	around := member.RequestContext{
+	ctx := member.RequestContext{
 		Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
 		Topics: func(string) ([16]byte, int) { return [16]byte{}, 0 }, AuthorizedTopics: func() []string { return found },
 	}
 	if shares {
 		r := kmsg.NewPtrShareGroupHeartbeatRequest()
 		r.GroupID, r.MemberID, r.SubscribedTopicNames = "g", fmt.Sprint("m", nth), names
-		core.Share.Heartbeat(1, member.Client{}, r, around, func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
+		core.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
 	} else {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.Version, r.RebalanceTimeoutMillis = "g", fmt.Sprint("m", nth), 1, 1
 		r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, names, regex
-		core.Consumer.Heartbeat(1, member.Client{}, r, around, func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		core.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
 	}
 	core.Committed(1, len(core.TakeWrites()))
 	return code
@@ -92,25 +92,25 @@ func TestWhatMembersAreGivenHasToFit(t *testing.T) {
 	config := Config{
 		Share: share.Config{MaxSize: 100}, Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}}, Streams: streams.Config{MaxSize: 100},
 	}
-	around := member.RequestContext{Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 10_000 }}
+	ctx := member.RequestContext{Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 10_000 }}
 	for name, join := range map[string]func(*Coordinator, string, func(code int16)){
 		"consumer": func(core *Coordinator, id string, told func(int16)) {
 			r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			r.Group, r.MemberID, r.Version, r.RebalanceTimeoutMillis = id, "m", 1, 1
 			r.Topics, r.SubscribedTopicNames = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, []string{"t"}
-			core.Consumer.Heartbeat(1, member.Client{}, r, around, func(r kmsg.Response) { told(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode) })
+			core.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { told(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode) })
 		},
 		"share": func(core *Coordinator, id string, told func(int16)) {
 			r := kmsg.NewPtrShareGroupHeartbeatRequest()
 			r.GroupID, r.MemberID, r.SubscribedTopicNames = id, "m", []string{"t"}
-			core.Share.Heartbeat(1, member.Client{}, r, around, func(r kmsg.Response) { told(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
+			core.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { told(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
 		},
 		"streams": func(core *Coordinator, id string, told func(int16)) {
 			r, process := kmsg.NewPtrStreamsGroupHeartbeatRequest(), "p"
 			r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID = id, "m", 1, &process
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 			r.Topology = &topology.Topology{Subtopologies: []topology.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-			core.Streams.Heartbeat(1, member.Client{}, r, streams.HeartbeatContext{RequestContext: around}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
+			core.Streams.Heartbeat(1, member.Client{}, r, streams.HeartbeatContext{RequestContext: ctx}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { told(r.ErrorCode) })
 		},
 	} {
 		left := &purse{left: 4 << 20}

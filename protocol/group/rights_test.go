@@ -13,9 +13,9 @@ import (
 func TestRightsOfOthersAreNoReasonToLook(t *testing.T) {
 	s := newScript()
 	s.sizes["t"], s.rights = 1, member.ACLVersion{All: 1, Own: 1}
-	s.joinBy("a", "t.*")
+	s.joinWithRegex("a", "t.*")
 	s.settle()
-	beat := func() (looked int) {
+	heartbeat := func() (looked int) {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", "a", 1
 		s.looked = 0
@@ -28,11 +28,11 @@ func TestRightsOfOthersAreNoReasonToLook(t *testing.T) {
 		return s.looked
 	}
 	s.rights.All++
-	if n := beat(); n > 0 {
+	if n := heartbeat(); n > 0 {
 		t.Errorf("others may do something else, and topics are looked for %d times", n)
 	}
 	s.rights = member.ACLVersion{All: s.rights.All + 1, Own: 2}
-	if n := beat(); n == 0 {
+	if n := heartbeat(); n == 0 {
 		t.Error("the member may know of other topics, and none are looked for")
 	}
 }
@@ -44,22 +44,22 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, "g", "a", 1000
 	r.SubscribedTopicRegex, r.Topics = &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	around := s.surroundings()
-	around.AuthorizedTopics = func() []string { t.Error("all topics are gone through"); return nil }
-	if seeks := s.core.Consumer.RegexToResolve(s.now, r, around); seeks != regex {
+	ctx := s.surroundings()
+	ctx.AuthorizedTopics = func() []string { t.Error("all topics are gone through"); return nil }
+	if seeks := s.core.Consumer.RegexToResolve(s.now, r, ctx); seeks != regex {
 		t.Errorf("it seeks %q", seeks)
 	}
-	around.RegexResult = &member.RegexResult{Regex: regex, Version: around.Version, ACLVersion: around.ACLVersion, Topics: []string{"t"}}
-	if seeks := s.core.Consumer.RegexToResolve(s.now, r, around); seeks != "" {
+	ctx.RegexResult = &member.RegexResult{Regex: regex, Version: ctx.Version, ACLVersion: ctx.ACLVersion, Topics: []string{"t"}}
+	if seeks := s.core.Consumer.RegexToResolve(s.now, r, ctx); seeks != "" {
 		t.Errorf("it seeks %q again", seeks)
 	}
-	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, around, func(r kmsg.Response) {
+	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, ctx, func(r kmsg.Response) {
 		if out := r.(*kmsg.ConsumerGroupHeartbeatResponse); out.ErrorCode != 0 || len(out.Assignment.Topics) != 1 {
 			t.Errorf("the heartbeat is answered by %+v", out)
 		}
 	})
 	s.settle()
-	if around.RegexResult = nil; s.core.Consumer.RegexToResolve(s.now, r, around) != "" {
+	if ctx.RegexResult = nil; s.core.Consumer.RegexToResolve(s.now, r, ctx) != "" {
 		t.Error("it seeks what the group knows")
 	}
 }
@@ -68,7 +68,7 @@ func TestWhatIsSoughtIsFoundOnce(t *testing.T) {
 func TestNothingIsSoughtForWhoIsRefused(t *testing.T) {
 	s := newScript()
 	s.sizes["t"] = 1
-	s.joinBy("a", "t.*")
+	s.joinWithRegex("a", "t.*")
 	s.settle()
 	for _, at := range []struct {
 		group, member, regex string

@@ -51,11 +51,11 @@ func (s *script) consume(a args, group string) {
 			}
 		}
 	}
-	who, around := a.text("as", "?"), s.surroundings()
+	who, ctx := a.text("as", "?"), s.surroundings()
 	if a.HasArg("sees") {
-		around.AuthorizedTopics = func() []string { return strings.Split(a.text("sees", ""), ",") }
+		ctx.AuthorizedTopics = func() []string { return strings.Split(a.text("sees", ""), ",") }
 	}
-	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, around, func(r kmsg.Response) {
+	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, ctx, func(r kmsg.Response) {
 		s.say("%s: %s", who, consumed(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
 	})
 }

@@ -41,12 +41,12 @@ func (s *sharing) beat(id string, epoch int32) string {
 	if epoch == member.JoinEpoch {
 		r.SubscribedTopicNames = []string{"t"}
 	}
-	around := member.RequestContext{
+	ctx := member.RequestContext{
 		Version: uint64(s.size), SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
 		Topics: s.topics,
 	}
 	said := "nothing"
-	s.core.Share.Heartbeat(s.now, member.Client{ID: "c", Host: "/h"}, r, around, func(r kmsg.Response) {
+	s.core.Share.Heartbeat(s.now, member.Client{ID: "c", Host: "/h"}, r, ctx, func(r kmsg.Response) {
 		out, has := r.(*kmsg.ShareGroupHeartbeatResponse), -1
 		if out.ErrorCode != 0 {
 			said = kerr.ErrorForCode(out.ErrorCode).(*kerr.Error).Message

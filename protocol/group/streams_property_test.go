@@ -389,7 +389,7 @@ func TestTasksFindTheirState(t *testing.T) {
 	s.config.Streams.InitialDelay = member.FixedInterval(3000)
 	s.core = New(s.config, s.newID)
 	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
-	beat := func(id string, epoch int32, has ...int32) *kmsg.StreamsGroupHeartbeatResponse {
+	heartbeat := func(id string, epoch int32, has ...int32) *kmsg.StreamsGroupHeartbeatResponse {
 		q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		q.Group, q.MemberID, q.MemberEpoch, q.RebalanceTimeoutMillis, q.ProcessID = "g", id, epoch, 1000, &id
 		if epoch == 0 {
@@ -403,19 +403,19 @@ func TestTasksFindTheirState(t *testing.T) {
 		s.settle()
 		return out
 	}
-	first := beat("a", 0, 1, 3)
+	first := heartbeat("a", 0, 1, 3)
 	if len(first.ActiveTasks) != 0 || len(first.Status) != 1 || first.Status[0].StatusCode != int8(topology.AssignmentDelayed) || first.MemberEpoch < 1 {
 		t.Fatalf("the first member is told %+v", first)
 	}
-	b := beat("b", 0, 0, 2)
+	b := heartbeat("b", 0, 0, 2)
 	s.wait(3000)
-	a := beat("a", first.MemberEpoch)
-	b = beat("b", b.MemberEpoch)
+	a := heartbeat("a", first.MemberEpoch)
+	b = heartbeat("b", b.MemberEpoch)
 	if got := fmt.Sprint(a.ActiveTasks, b.ActiveTasks); !strings.Contains(got, "{1 [1 3]") || !strings.Contains(got, "{1 [0 2]") {
 		t.Errorf("tasks are given as %s", got)
 	}
-	beat("a", member.LeaveEpoch)
-	beat("b", member.LeaveEpoch)
+	heartbeat("a", member.LeaveEpoch)
+	heartbeat("b", member.LeaveEpoch)
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}

@@ -23,7 +23,7 @@ var staying = map[string]func(s *script, epoch int32, reply func(code int16)){
 		s.core.Share.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) { reply(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
 	},
 	"streams": func(s *script, epoch int32, reply func(int16)) {
-		r := joinsStreams("a")
+		r := newStreamsJoinRequest("a")
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = nil, nil, nil, nil
 		}
@@ -44,7 +44,7 @@ func consumes(s *script, epoch int32, topics []string, regex *string, reply func
 // While the log takes no writes nobody can note that topics have changed: heartbeats do not look
 // through all of them again and again to find that out.
 func TestWhatCannotBeNotedIsLookedForOnce(t *testing.T) {
-	for kind, beat := range staying {
+	for kind, heartbeat := range staying {
 		s := newScript()
 		s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 2, 2, 2, 2
 		is := func(want *kerr.Error) func(int16) {
@@ -54,21 +54,21 @@ func TestWhatCannotBeNotedIsLookedForOnce(t *testing.T) {
 				}
 			}
 		}
-		beat(s, member.JoinEpoch, is(nil))
+		heartbeat(s, member.JoinEpoch, is(nil))
 		s.settle()
 		s.core.SetReadOnly(true)
 		s.sizes["t"], s.sizes["t2"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 3, 1, 3, 3, 3
 		s.version++
-		beat(s, 1, is(kerr.CoordinatorNotAvailable))
+		heartbeat(s, 1, is(kerr.CoordinatorNotAvailable))
 		s.looked = 0
 		for range 10 {
-			beat(s, 1, is(kerr.CoordinatorNotAvailable))
+			heartbeat(s, 1, is(kerr.CoordinatorNotAvailable))
 		}
 		if s.looked > 0 {
 			t.Errorf("%s: 10 heartbeats looked for topics %d times", kind, s.looked)
 		}
 		s.core.SetReadOnly(false)
-		beat(s, 1, is(nil))
+		heartbeat(s, 1, is(nil))
 		if s.settle(); s.looked == 0 {
 			t.Errorf("%s: nobody looks again when the log takes writes", kind)
 		}

@@ -116,7 +116,7 @@ func describeStreamsGroups(ctx context.Context, client *userClient, all []*group
 		g.setDescription("streams", d.State, *cmp.Or(d.AssignorName, new(string)), coordinators[g.Name].NodeID)
 		for i := range d.Members {
 			m, reads := &d.Members[i], kadm.TopicsSet{}
-			topology.Reads(d, m, reads.Add)
+			topology.ForEachAssignedSource(d, m, reads.Add)
 			g.addMember(member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: *cmp.Or(m.InstanceID, new(string))}, reads)
 		}
 	}

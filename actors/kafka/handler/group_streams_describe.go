@@ -76,7 +76,7 @@ func (c *Call) addTopologyDescription(out *kmsg.StreamsGroupDescribeResponseGrou
 		out.TopologyDescriptionStatus = descriptionNotStored
 		return nil
 	}
-	if slices.ContainsFunc(topology.Named(d), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
+	if slices.ContainsFunc(topology.DescriptionTopics(d), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
 		return errTopicDenied
 	}
 	out.TopologyDescriptionStatus = descriptionAvailable

@@ -45,10 +45,10 @@ var Names = []string{"uniform", "range"}
 // Range divides each topic evenly into contiguous ranges among its subscribers.
 func Range(g Group) [][]Partition {
 	all := make([][]Partition, len(g.Members))
-	classes := g.classes()
-	for topic, classIndexes := range g.readers(classes) {
+	classes := g.subscriptionClasses()
+	for topic, classIndexes := range g.classesByTopic(classes) {
 		next, n := int32(0), int(g.Topics[topic])
-		subscribers, count := firstOf(classes, classIndexes, n) // only the first n subscribers receive a partition
+		subscribers, count := firstMembers(classes, classIndexes, n) // only the first n subscribers receive a partition
 		for i, m := range subscribers {
 			for range quota(n, count, i) {
 				all[m] = append(all[m], Partition{topic, next})
@@ -74,7 +74,7 @@ func Uniform(g Group) [][]Partition {
 		return nil
 	}
 	assigned, unassigned := g.retainPrevious()
-	if g.alike() {
+	if g.isHomogeneous() {
 		assigned = g.balanceHomogeneous(assigned, unassigned)
 	} else {
 		assigned = g.balanceHeterogeneous(assigned, unassigned)
@@ -93,7 +93,7 @@ func comparePartitions(a, b Partition) int {
 // subscribed partitions.
 func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition) {
 	taken := make([][]bool, len(g.Topics))
-	for t, classIndexes := range g.readers(g.classes()) {
+	for t, classIndexes := range g.classesByTopic(g.subscriptionClasses()) {
 		if len(classIndexes) > 0 {
 			taken[t] = make([]bool, g.Topics[t])
 		}

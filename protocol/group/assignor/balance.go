@@ -36,7 +36,7 @@ func (g Group) balanceHeterogeneous(assigned [][]Partition, unassigned []Partiti
 type balancer struct {
 	owned          []map[int][]int32 // by topic and member
 	loads          []int             // partition count by member
-	classes        []class
+	classes        []subscriptionClass
 	classOf        []int          // the class of each member
 	queues         []*indexedHeap // members of each class, least loaded first
 	classesByTopic [][]int        // subscribing classes
@@ -45,8 +45,8 @@ type balancer struct {
 }
 
 func newBalancer(g Group, assigned [][]Partition) *balancer {
-	b := &balancer{owned: make([]map[int][]int32, len(g.Topics)), loads: make([]int, len(assigned)), classes: g.classes(), classOf: make([]int, len(assigned)), ownerPositions: make([]int, len(assigned))}
-	b.classesByTopic, b.classPositions = g.readers(b.classes), make([]int, len(b.classes))
+	b := &balancer{owned: make([]map[int][]int32, len(g.Topics)), loads: make([]int, len(assigned)), classes: g.subscriptionClasses(), classOf: make([]int, len(assigned)), ownerPositions: make([]int, len(assigned))}
+	b.classesByTopic, b.classPositions = g.classesByTopic(b.classes), make([]int, len(b.classes))
 	for m, partitions := range assigned {
 		b.loads[m] = len(partitions)
 		for _, p := range partitions {

@@ -6,8 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/assignor"
 )
 
-// Two members share a topic of four partitions and one of two, which only the second one reads. By
-// uniform everybody has as many partitions as the others.
+// Both members subscribe to a four-partition topic, and the second also subscribes to a
+// two-partition topic. The uniform assignor gives each member three partitions.
 func Example() {
 	group := assignor.Group{
 		Topics:  []int32{4, 2},

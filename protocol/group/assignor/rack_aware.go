@@ -11,17 +11,17 @@ const maxTagComparisons = 5_000_000
 
 // assignStandbysByTags places each standby on the worker that shares the fewest tags with the
 // task's holders. Ties prefer existing local state, then the lowest load.
-func (s *sharing) assignStandbysByTags() {
-	tasks := s.tasks(true)
+func (s *taskAssigner) assignStandbysByTags() {
+	tasks := s.listTasks(true)
 	total := len(tasks) * s.Standbys
 	for _, n := range s.loads {
 		total += n
 	}
-	fairLoad := newPart(total, len(s.Workers)).each
+	fairLoad := newTaskQuota(total, len(s.Workers)).perWorker
 	for _, t := range tasks {
 		for range s.Standbys {
 			if w := s.mostDiverseWorker(t, fairLoad); w >= 0 {
-				s.give(w, t, false)
+				s.assignTask(w, t, false)
 			}
 		}
 	}
@@ -29,12 +29,12 @@ func (s *sharing) assignStandbysByTags() {
 
 // mostDiverseWorker returns the best worker for another standby of t, or -1 if no worker is
 // eligible.
-func (s *sharing) mostDiverseWorker(t Partition, fairLoad int) int {
+func (s *taskAssigner) mostDiverseWorker(t Partition, fairLoad int) int {
 	tags := s.holderTags(t)
-	previous := slices.Concat(s.did[s.number(t)], s.knows[s.number(t)])
+	previous := slices.Concat(s.previousOwner[s.taskIndex(t)], s.stateHolders[s.taskIndex(t)])
 	best, bestCost := -1, [3]int{}
 	for w := range s.Workers {
-		if !s.may(w, t) {
+		if !s.canHoldTask(w, t) {
 			continue
 		}
 		moves := 1
@@ -50,8 +50,8 @@ func (s *sharing) mostDiverseWorker(t Partition, fairLoad int) int {
 }
 
 // holderTags returns the tags of each process that holds t.
-func (s *sharing) holderTags(t Partition) (all [][]string) {
-	for _, p := range s.at[s.number(t)] {
+func (s *taskAssigner) holderTags(t Partition) (all [][]string) {
+	for _, p := range s.holderProcesses[s.taskIndex(t)] {
 		all = append(all, s.Workers[slices.Index(s.processes, p)].Tags)
 	}
 	return all
@@ -59,7 +59,7 @@ func (s *sharing) holderTags(t Partition) (all [][]string) {
 
 // countSharedTags returns the total number of tag values that worker w shares with the given tag
 // lists.
-func (s *sharing) countSharedTags(w int, others [][]string) (n int) {
+func (s *taskAssigner) countSharedTags(w int, others [][]string) (n int) {
 	for _, tags := range others {
 		for i, value := range s.Workers[w].Tags {
 			if value == tags[i] {

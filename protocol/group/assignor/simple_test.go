@@ -8,31 +8,30 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Every partition that somebody reads has a member, and everybody has something who may read
-// anything.
-func TestNobodyWhoSharesIsIdle(t *testing.T) {
+// Every subscribed partition and every member with an eligible partition is assigned.
+func TestSimpleCoversAllMembersAndPartitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := anyGroup(t, Simple)
-		got, has := Simple(g), map[Partition]bool{}
-		for i, some := range got {
-			there := false
+		g := drawGroup(t, Simple)
+		got, covered := Simple(g), map[Partition]bool{}
+		for i, assigned := range got {
+			eligible := false
 			for _, topic := range g.Members[i].Topics {
-				there = there || g.Topics[topic] > 0
+				eligible = eligible || g.Topics[topic] > 0
 			}
-			if there != (len(some) > 0) {
-				t.Fatalf("member %d of %+v is given %v", i, g, some)
+			if eligible != (len(assigned) > 0) {
+				t.Fatalf("member %d of %+v: got %v, want partitions exactly if any are eligible", i, g, assigned)
 			}
-			for k, p := range some {
-				if has[p] = true; !g.Members[i].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] || slices.Contains(some[:k], p) {
-					t.Fatalf("member %d of %+v is given %v", i, g, some)
+			for k, p := range assigned {
+				if covered[p] = true; !g.Members[i].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] || slices.Contains(assigned[:k], p) {
+					t.Fatalf("member %d of %+v: invalid or duplicate partition in %v", i, g, assigned)
 				}
 			}
 		}
 		for _, m := range g.Members {
 			for _, topic := range m.Topics {
 				for i := range g.Topics[topic] {
-					if !has[Partition{topic, i}] {
-						t.Fatalf("nobody of %+v has partition %d of topic %d", g, i, topic)
+					if !covered[Partition{topic, i}] {
+						t.Fatalf("group %+v: partition %d of topic %d is unassigned", g, i, topic)
 					}
 				}
 			}
@@ -40,9 +39,8 @@ func TestNobodyWhoSharesIsIdle(t *testing.T) {
 	})
 }
 
-// Who is there keeps what it had when somebody comes, but for what that one gets: as long as the
-// others have not heard of it nobody reads what has moved.
-func TestSharersKeepWhatTheyHad(t *testing.T) {
+// A join moves only the new member's partitions, because each move can pause consumption.
+func TestSimpleIsSticky(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := Group{Topics: []int32{rapid.Int32Range(1, 20).Draw(t, "partitions")}}
 		g.Members = slices.Repeat([]Member{{Topics: []int{0}}}, rapid.IntRange(1, 50).Draw(t, "members"))
@@ -51,19 +49,19 @@ func TestSharersKeepWhatTheyHad(t *testing.T) {
 			g.Members[i].Previous = before[i]
 		}
 		if again := Simple(g); fmt.Sprint(again) != fmt.Sprint(before) {
-			t.Fatalf("%v became %v, though nothing has changed", before, again)
+			t.Fatalf("assignment changed from %v to %v with the same input", before, again)
 		}
 		g.Members = append([]Member{{Topics: []int{0}}}, g.Members...)
 		after, moved := Simple(g), 0
-		for i, had := range before {
-			for _, p := range had {
+		for i, previous := range before {
+			for _, p := range previous {
 				if !slices.Contains(after[i+1], p) {
 					moved++
 				}
 			}
 		}
 		if moved > len(after[0]) {
-			t.Fatalf("%v became %v: %d are taken away", before, after, moved)
+			t.Fatalf("assignment changed from %v to %v: %d moves exceed the new member's share", before, after, moved)
 		}
 	})
 }

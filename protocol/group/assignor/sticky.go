@@ -6,78 +6,78 @@ import (
 	"slices"
 )
 
-// Application is a Kafka Streams application whose members are to share its work: tasks, each of
-// which is named by a Partition, the subtopology's position in place of a topic's.
+// Application is the input to Sticky. Each task is represented by a Partition whose Topic is the
+// subtopology index.
 type Application struct {
 	Subtopologies []Subtopology
 	Workers       []Worker
-	// Standbys is how many copies of a stateful task's state are kept beside it.
+	// Standbys is the number of standby replicas per stateful task.
 	Standbys int
 }
 
-// Subtopology is a part of the application.
+// Subtopology gives a subtopology's task count and whether its tasks have state.
 type Subtopology struct {
 	Tasks    int32
 	Stateful bool
 }
 
-// Worker is a member that does tasks.
+// Worker is the assignor input for one streams group member.
 type Worker struct {
-	// Process is where it runs: workers of one process share its disk, so none of them has a task that
-	// another one has.
+	// Process is the process ID. Workers in one process share a state directory and cannot hold the
+	// same task.
 	Process string
-	// Active are the tasks that it did, and Standby those whose state it has, the best first: of those
-	// that there are.
+	// Active lists the previous active tasks. Standby lists tasks with local state, in order of
+	// preference. Both must contain only existing tasks.
 	Active, Standby []Partition
-	// Tags tell where it is, each in one respect: who has the same state differs in as many as can be.
-	// All workers have as many; none if it does not matter.
+	// Tags holds the worker's value for each rack-aware tag. Replicas of a task differ in as many
+	// tags as possible. All workers must have the same number of tags, which may be zero.
 	Tags []string
 }
 
-// Tasks are what a worker is to have, in order.
+// Tasks holds the sorted task assignment of one worker.
 type Tasks struct{ Active, Standby []Partition }
 
-// Sticky gives every task to one worker, and its copies to workers of other processes, as many as
-// there are. Each worker has as many tasks as any other, or one less. As far as that allows a task
-// stays where it was, or goes where its state is. Copies may need another time to be shared evenly.
+// Sticky assigns each task to one worker and its standbys to other processes, if enough exist.
+// Active task counts differ by at most one. Within that constraint, it prefers the previous owner,
+// then workers with local state. Balancing standbys may take another run.
 func Sticky(a Application) []Tasks {
 	if len(a.Workers) == 0 {
 		return nil
 	}
-	s := newSharing(&a)
-	s.active()
-	s.standby()
-	for i := range s.has {
-		slices.SortFunc(s.has[i].Active, comparePartitions)
-		slices.SortFunc(s.has[i].Standby, comparePartitions)
+	s := newTaskAssigner(&a)
+	s.assignActive()
+	s.assignStandbys()
+	for i := range s.assignments {
+		slices.SortFunc(s.assignments[i].Active, comparePartitions)
+		slices.SortFunc(s.assignments[i].Standby, comparePartitions)
 	}
-	return s.has
+	return s.assignments
 }
 
-// sharing is an assignment of tasks that is being made. There may be a hundred thousand, so they
-// are numbered, and what is known of each is found without a map.
-type sharing struct {
+// taskAssigner holds an assignment in progress. It uses dense task indexes instead of maps because
+// there can be 100,000 tasks.
+type taskAssigner struct {
 	*Application
-	firsts    []int // the number of each subtopology's first task
-	has       []Tasks
-	loads     []int   // tasks of each worker
-	ranks     []int   // who comes first of those with equal loads: processes take turns
-	processes []int   // of each worker
-	at        [][]int // the processes that have a task
-	did       [][]int // the worker that did a task, if one did
-	knows     [][]int // the workers that have its state
-	waiting   *leastFirst[*process]
+	firstTaskIndex  []int // by subtopology
+	assignments     []Tasks
+	loads           []int   // task count by worker
+	ranks           []int   // tie-breaker that alternates between processes
+	processes       []int   // process index by worker
+	holderProcesses [][]int // by task index
+	previousOwner   [][]int // by task index; at most one worker
+	stateHolders    [][]int // workers with local state, by task index
+	processHeap     *minHeap[*process]
 }
 
-func newSharing(a *Application) *sharing {
+func newTaskAssigner(a *Application) *taskAssigner {
 	n := len(a.Workers)
-	s := &sharing{Application: a, has: make([]Tasks, n), loads: make([]int, n), ranks: make([]int, n), processes: make([]int, n)}
+	s := &taskAssigner{Application: a, assignments: make([]Tasks, n), loads: make([]int, n), ranks: make([]int, n), processes: make([]int, n)}
 	tasks := 0
 	for _, sub := range a.Subtopologies {
-		s.firsts = append(s.firsts, tasks)
+		s.firstTaskIndex = append(s.firstTaskIndex, tasks)
 		tasks += int(sub.Tasks)
 	}
-	s.at, s.did, s.knows = make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
+	s.holderProcesses, s.previousOwner, s.stateHolders = make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
 	numbers, threads := make(map[string]int), make(map[string]int)
 	for i, w := range a.Workers {
 		if threads[w.Process] == 0 {
@@ -86,27 +86,27 @@ func newSharing(a *Application) *sharing {
 		s.processes[i], s.ranks[i] = numbers[w.Process], threads[w.Process]*n+i
 		threads[w.Process]++
 		for _, t := range w.Active {
-			s.did[s.number(t)] = []int{i}
+			s.previousOwner[s.taskIndex(t)] = []int{i}
 		}
 		for _, t := range w.Standby {
-			s.knows[s.number(t)] = append(s.knows[s.number(t)], i)
+			s.stateHolders[s.taskIndex(t)] = append(s.stateHolders[s.taskIndex(t)], i)
 		}
 	}
 	return s
 }
 
-func (s *sharing) number(t Partition) int { return s.firsts[t.Topic] + int(t.Index) }
+func (s *taskAssigner) taskIndex(t Partition) int { return s.firstTaskIndex[t.Topic] + int(t.Index) }
 
-// may reports whether nobody in a worker's process has a task.
-func (s *sharing) may(w int, t Partition) bool {
-	return !slices.Contains(s.at[s.number(t)], s.processes[w])
+// canHoldTask reports whether no worker in the process of w holds t.
+func (s *taskAssigner) canHoldTask(w int, t Partition) bool {
+	return !slices.Contains(s.holderProcesses[s.taskIndex(t)], s.processes[w])
 }
 
-// tasks are all tasks, or those that have state.
-func (s *sharing) tasks(stateful bool) (all []Partition) {
+// listTasks returns all tasks, or only the stateful tasks.
+func (s *taskAssigner) listTasks(statefulOnly bool) (all []Partition) {
 	for i, sub := range s.Subtopologies {
 		for t := range sub.Tasks {
-			if sub.Stateful || !stateful {
+			if sub.Stateful || !statefulOnly {
 				all = append(all, Partition{i, t})
 			}
 		}
@@ -114,38 +114,40 @@ func (s *sharing) tasks(stateful bool) (all []Partition) {
 	return all
 }
 
-func (s *sharing) give(w int, t Partition, active bool) {
+func (s *taskAssigner) assignTask(w int, t Partition, active bool) {
 	if s.loads[w]++; active {
-		s.has[w].Active = append(s.has[w].Active, t)
+		s.assignments[w].Active = append(s.assignments[w].Active, t)
 	} else {
-		s.has[w].Standby = append(s.has[w].Standby, t)
+		s.assignments[w].Standby = append(s.assignments[w].Standby, t)
 	}
-	s.at[s.number(t)] = append(s.at[s.number(t)], s.processes[w])
+	s.holderProcesses[s.taskIndex(t)] = append(s.holderProcesses[s.taskIndex(t)], s.processes[w])
 }
 
-// active gives tasks to who did them, then to who has their state, then to who has least.
-func (s *sharing) active() {
-	all := s.tasks(false)
-	part := newPart(len(all), len(s.Workers))
-	keep := func(t Partition, by ...int) bool {
-		w, ok := s.least(t, by, part.each)
+// assignActive assigns tasks to their previous owners, then to workers with local state, then to
+// the least loaded workers.
+func (s *taskAssigner) assignActive() {
+	all := s.listTasks(false)
+	limit := newTaskQuota(len(all), len(s.Workers))
+	tryAssign := func(t Partition, candidates ...int) bool {
+		w, ok := s.leastLoadedCandidate(t, candidates, limit.perWorker)
 		if ok {
-			s.give(w, t, true)
-			part.took(s.loads[w])
+			s.assignTask(w, t, true)
+			limit.recordLoad(s.loads[w])
 		}
 		return ok
 	}
-	all = slices.DeleteFunc(all, func(t Partition) bool { return keep(t, s.did[s.number(t)]...) })
-	all = slices.DeleteFunc(all, func(t Partition) bool { return keep(t, s.knows[s.number(t)]...) })
-	s.queue()
+	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.previousOwner[s.taskIndex(t)]...) })
+	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, s.stateHolders[s.taskIndex(t)]...) })
+	s.buildProcessHeap()
 	for _, t := range all {
-		s.spread(t, true)
+		s.assignToLeastLoaded(t, true)
 	}
 }
 
-// standby gives copies to who did the tasks, or had copies, then to who has least.
-func (s *sharing) standby() {
-	all := s.tasks(true)
+// assignStandbys assigns standbys to workers with local state, then to the least loaded workers.
+// Client tags take precedence if configured.
+func (s *taskAssigner) assignStandbys() {
+	all := s.listTasks(true)
 	if s.Standbys == 0 || len(all) == 0 {
 		return
 	}
@@ -157,114 +159,113 @@ func (s *sharing) standby() {
 	for _, n := range s.loads {
 		total += n
 	}
-	part := newPart(total, len(s.Workers))
+	limit := newTaskQuota(total, len(s.Workers))
 	var rest []Partition
 	for _, t := range all {
-		by := slices.Concat(s.did[s.number(t)], s.knows[s.number(t)])
+		candidates := slices.Concat(s.previousOwner[s.taskIndex(t)], s.stateHolders[s.taskIndex(t)])
 		for range s.Standbys {
-			w, ok := s.least(t, by, part.each)
+			w, ok := s.leastLoadedCandidate(t, candidates, limit.perWorker)
 			if !ok {
 				rest = append(rest, t)
 				continue
 			}
-			s.give(w, t, false)
-			part.took(s.loads[w])
+			s.assignTask(w, t, false)
+			limit.recordLoad(s.loads[w])
 		}
 	}
-	s.queue()
+	s.buildProcessHeap()
 	for _, t := range rest {
-		s.spread(t, false)
+		s.assignToLeastLoaded(t, false)
 	}
 }
 
-// least returns who of some workers has least, of those who have less than their part and may have
-// a task.
-func (s *sharing) least(t Partition, of []int, part int) (least int, ok bool) {
-	for _, w := range of {
-		if s.loads[w] < part && s.may(w, t) && (!ok || s.loads[w] < s.loads[least]) {
-			least, ok = w, true
+// leastLoadedCandidate returns the least loaded candidate that is below limit and can hold t.
+func (s *taskAssigner) leastLoadedCandidate(t Partition, candidates []int, limit int) (best int, ok bool) {
+	for _, w := range candidates {
+		if s.loads[w] < limit && s.canHoldTask(w, t) && (!ok || s.loads[w] < s.loads[best]) {
+			best, ok = w, true
 		}
 	}
-	return least, ok
+	return best, ok
 }
 
-// spread gives a task to who has least of all that may have it, if anybody may. Of the workers of a
-// process one stands for all: a thousand threads of one are not asked one after the other.
-func (s *sharing) spread(t Partition, active bool) {
-	var asked []*process
-	for s.waiting.Len() > 0 {
-		p := heap.Pop(s.waiting).(*process)
-		asked = append(asked, p)
-		if w := p.of[0]; s.may(w, t) {
-			s.give(w, t, active)
+// assignToLeastLoaded assigns t to the least loaded eligible worker, if any. It checks one worker
+// per process, so processes with many threads are cheap to skip.
+func (s *taskAssigner) assignToLeastLoaded(t Partition, active bool) {
+	var popped []*process
+	for s.processHeap.Len() > 0 {
+		p := heap.Pop(s.processHeap).(*process)
+		popped = append(popped, p)
+		if w := p.items[0]; s.canHoldTask(w, t) {
+			s.assignTask(w, t, active)
 			heap.Fix(p, 0)
 			break
 		}
 	}
-	for _, p := range asked {
-		heap.Push(s.waiting, p)
+	for _, p := range popped {
+		heap.Push(s.processHeap, p)
 	}
 }
 
-func (s *sharing) queue() {
-	s.waiting = &leastFirst[*process]{before: func(a, b *process) bool { return s.before(a.of[0], b.of[0]) }}
+func (s *taskAssigner) buildProcessHeap() {
+	s.processHeap = &minHeap[*process]{less: func(a, b *process) bool { return s.isLessLoaded(a.items[0], b.items[0]) }}
 	for w, number := range s.processes {
-		if number == len(s.waiting.of) {
-			s.waiting.of = append(s.waiting.of, &process{before: s.before})
+		if number == len(s.processHeap.items) {
+			s.processHeap.items = append(s.processHeap.items, &process{less: s.isLessLoaded})
 		}
-		s.waiting.of[number].of = append(s.waiting.of[number].of, w)
+		s.processHeap.items[number].items = append(s.processHeap.items[number].items, w)
 	}
-	for _, p := range s.waiting.of {
+	for _, p := range s.processHeap.items {
 		heap.Init(p)
 	}
-	heap.Init(s.waiting)
+	heap.Init(s.processHeap)
 }
 
-// before reports whether a worker has less than another one, or comes first of two with as much.
-func (s *sharing) before(a, b int) bool {
+// isLessLoaded orders workers by task count, then by rank.
+func (s *taskAssigner) isLessLoaded(a, b int) bool {
 	return cmp.Or(cmp.Compare(s.loads[a], s.loads[b]), cmp.Compare(s.ranks[a], s.ranks[b])) < 0
 }
 
-// process are its workers.
-type process = leastFirst[int]
+// process is a heap of the workers in one process.
+type process = minHeap[int]
 
-// leastFirst is a heap.Interface: who has least comes first.
-type leastFirst[T any] struct {
-	of     []T
-	before func(a, b T) bool
+// minHeap implements heap.Interface using less.
+type minHeap[T any] struct {
+	items []T
+	less  func(a, b T) bool
 }
 
-func (h *leastFirst[T]) Len() int           { return len(h.of) }
-func (h *leastFirst[T]) Less(i, j int) bool { return h.before(h.of[i], h.of[j]) }
-func (h *leastFirst[T]) Swap(i, j int)      { h.of[i], h.of[j] = h.of[j], h.of[i] }
-func (h *leastFirst[T]) Push(x any)         { h.of = append(h.of, x.(T)) }
+func (h *minHeap[T]) Len() int           { return len(h.items) }
+func (h *minHeap[T]) Less(i, j int) bool { return h.less(h.items[i], h.items[j]) }
+func (h *minHeap[T]) Swap(i, j int)      { h.items[i], h.items[j] = h.items[j], h.items[i] }
+func (h *minHeap[T]) Push(x any)         { h.items = append(h.items, x.(T)) }
 
-func (h *leastFirst[T]) Pop() any {
-	last := h.of[len(h.of)-1]
-	h.of = h.of[:len(h.of)-1]
+func (h *minHeap[T]) Pop() any {
+	last := h.items[len(h.items)-1]
+	h.items = h.items[:len(h.items)-1]
 	return last
 }
 
-// part is how many tasks a worker may have of those that are left to so many others: all get as
-// many, and the first ones one more if it does not come out even.
-type part struct{ tasks, workers, each int }
+// taskQuota tracks the per-worker limit as the remaining tasks are divided among the remaining
+// workers. Workers that fill first receive the remainder.
+type taskQuota struct{ tasks, workers, perWorker int }
 
-func newPart(tasks, workers int) *part {
-	p := &part{tasks: tasks, workers: workers}
-	p.divide()
+func newTaskQuota(tasks, workers int) *taskQuota {
+	p := &taskQuota{tasks: tasks, workers: workers}
+	p.recompute()
 	return p
 }
 
-func (p *part) divide() {
-	if p.each = 0; p.workers > 0 {
-		p.each = (p.tasks + p.workers - 1) / p.workers
+func (p *taskQuota) recompute() {
+	if p.perWorker = 0; p.workers > 0 {
+		p.perWorker = (p.tasks + p.workers - 1) / p.workers
 	}
 }
 
-// took tells that a worker has so many tasks now.
-func (p *part) took(n int) {
-	if n == p.each {
+// recordLoad updates the quota after a worker's task count reaches n.
+func (p *taskQuota) recordLoad(n int) {
+	if n == p.perWorker {
 		p.tasks, p.workers = p.tasks-n, p.workers-1
-		p.divide()
+		p.recompute()
 	}
 }

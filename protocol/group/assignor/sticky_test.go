@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestTasksAreShared holds Sticky to what it says, over changes of workers, processes and tasks.
-func TestTasksAreShared(t *testing.T) {
+// TestStickyInvariants checks the documented guarantees of Sticky as workers and processes change.
+func TestStickyInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := Application{Standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		for range rapid.IntRange(1, 3).Draw(t, "subtopologies") {
@@ -28,7 +28,7 @@ func TestTasksAreShared(t *testing.T) {
 				a.Workers = append(a.Workers, w)
 			}
 			got := Sticky(a)
-			shared(t, a, got)
+			checkTaskAssignment(t, a, got)
 			for round := 0; ; round++ {
 				for i := range a.Workers {
 					a.Workers[i].Active, a.Workers[i].Standby = got[i].Active, got[i].Standby
@@ -38,8 +38,9 @@ func TestTasksAreShared(t *testing.T) {
 					break
 				}
 				for i := range got {
-					if round == 3 || !slices.Equal(again[i].Active, got[i].Active) { // copies may even out later
-						t.Fatalf("%v became %v, though nothing has changed", got, again)
+					// standbys may take several runs to balance
+					if round == 3 || !slices.Equal(again[i].Active, got[i].Active) {
+						t.Fatalf("assignment changed from %v to %v with the same input", got, again)
 					}
 				}
 				got = again
@@ -48,31 +49,31 @@ func TestTasksAreShared(t *testing.T) {
 	})
 }
 
-func shared(t *rapid.T, a Application, got []Tasks) {
+func checkTaskAssignment(t *rapid.T, a Application, got []Tasks) {
 	active, standby := make(map[Partition]int), make(map[Partition]int)
 	processes := make(map[string]map[Partition]bool)
-	least, most := 1<<30, 0
-	for i, has := range got {
+	minLoad, maxLoad := 1<<30, 0
+	for i, assigned := range got {
 		p := a.Workers[i].Process
 		if processes[p] == nil {
 			processes[p] = make(map[Partition]bool)
 		}
-		for _, task := range slices.Concat(has.Active, has.Standby) {
+		for _, task := range slices.Concat(assigned.Active, assigned.Standby) {
 			if processes[p][task] {
 				t.Fatalf("process %s has task %v twice", p, task)
 			}
 			processes[p][task] = true
 		}
-		for _, task := range has.Active {
+		for _, task := range assigned.Active {
 			active[task]++
 		}
-		for _, task := range has.Standby {
+		for _, task := range assigned.Standby {
 			standby[task]++
 		}
-		least, most = min(least, len(has.Active)), max(most, len(has.Active))
+		minLoad, maxLoad = min(minLoad, len(assigned.Active)), max(maxLoad, len(assigned.Active))
 	}
-	if most-least > 1 {
-		t.Fatalf("somebody does %d tasks, and somebody else %d: %v", most, least, got)
+	if maxLoad-minLoad > 1 {
+		t.Fatalf("unbalanced active tasks: maximum %d, minimum %d: %v", maxLoad, minLoad, got)
 	}
 	for i, s := range a.Subtopologies {
 		for n := range s.Tasks {
@@ -81,15 +82,14 @@ func shared(t *rapid.T, a Application, got []Tasks) {
 				copies = min(a.Standbys, len(processes)-1)
 			}
 			if active[task] != 1 || standby[task] != copies {
-				t.Fatalf("task %v is done %d times and has %d copies, not %d: %v", task, active[task], standby[task], copies, got)
+				t.Fatalf("task %v: got %d active and %d standby replicas, want 1 and %d: %v", task, active[task], standby[task], copies, got)
 			}
 		}
 	}
 }
 
-// TestTasksGoWhereTheirStateIs: one who comes back gets what it has on disk, and takes no more from
-// the others than its part.
-func TestTasksGoWhereTheirStateIs(t *testing.T) {
+// A returning worker receives the tasks for which it has local state, up to its quota.
+func TestStickyPrefersLocalState(t *testing.T) {
 	a := Application{Subtopologies: []Subtopology{{4, true}}, Workers: []Worker{
 		{Process: "a", Active: partitions(0, 0, 1, 2, 3)}, {Process: "b", Standby: partitions(0, 3, 2)},
 	}}
@@ -98,28 +98,28 @@ func TestTasksGoWhereTheirStateIs(t *testing.T) {
 	}
 }
 
-// TestThreadsOfAProcessAreNotAskedInTurn: a copy that one of them cannot have, none can.
-func TestThreadsOfAProcessAreNotAskedInTurn(t *testing.T) {
+// If one worker cannot hold a standby, the rest of its process must be skipped.
+func TestStickyChecksOneWorkerPerProcess(t *testing.T) {
 	const tasks = 100
 	a := Application{Standbys: 1, Subtopologies: []Subtopology{{tasks, true}}, Workers: make([]Worker, 1000)}
-	// each worker that is asked is taken from a heap, which takes memory
+	// Each heap operation allocates, so allocations measure the workers checked.
 	if n := testing.AllocsPerRun(1, func() { Sticky(a) }); n > 100*tasks {
-		t.Errorf("%d tasks take %v pieces of memory", tasks, n)
+		t.Errorf("%d tasks caused %v allocations, want at most 100 each", tasks, n)
 	}
 }
 
-// TestCopiesAreApart: the states of a task are in as many zones as there are, wherever they were.
-func TestCopiesAreApart(t *testing.T) {
+// A task's replicas span all zones, regardless of their previous placement.
+func TestStickySpreadsStandbysAcrossZones(t *testing.T) {
 	a := Application{Subtopologies: []Subtopology{{Tasks: 12, Stateful: true}}, Standbys: 2}
 	for i := range 9 {
 		a.Workers = append(a.Workers, Worker{Process: fmt.Sprint(i), Tags: []string{fmt.Sprint("zone", i%3), "same"}})
 	}
 	a.Workers[3].Standby = []Partition{{0, 0}, {0, 1}, {0, 2}, {0, 3}}
-	has := Sticky(a)
+	assigned := Sticky(a)
 	zones := map[Partition]map[string]bool{}
-	most := 0
-	for i, w := range has {
-		most = max(most, len(w.Active)+len(w.Standby))
+	maxLoad := 0
+	for i, w := range assigned {
+		maxLoad = max(maxLoad, len(w.Active)+len(w.Standby))
 		for _, p := range slices.Concat(w.Active, w.Standby) {
 			if zones[p] == nil {
 				zones[p] = map[string]bool{}
@@ -129,31 +129,30 @@ func TestCopiesAreApart(t *testing.T) {
 	}
 	for p, in := range zones {
 		if len(in) != 3 {
-			t.Errorf("the states of task %v are in %v", p, in)
+			t.Errorf("task %v: got zones %v, want 3", p, in)
 		}
 	}
-	if most > 5 {
-		t.Errorf("somebody has %d of 36: %v", most, has)
+	if maxLoad > 5 {
+		t.Errorf("a worker has %d of 36 tasks, want at most 5: %v", maxLoad, assigned)
 	}
 }
 
-// TestCopiesApartStay: beside tasks without state, and whatever the order of the members, copies
-// stay where the state is.
-func TestCopiesApartStay(t *testing.T) {
+// Rack-aware standbys remain in place despite stateless tasks and reordered members.
+func TestStickyRetainsRackAwareStandbys(t *testing.T) {
 	a := Application{Subtopologies: []Subtopology{{Tasks: 12}, {Tasks: 12, Stateful: true}}, Standbys: 1}
 	for i := range 3 {
 		a.Workers = append(a.Workers, Worker{Process: fmt.Sprint(i), Tags: []string{fmt.Sprint("zone", i)}})
 	}
-	has := Sticky(a)
-	was := make(map[string][]Partition)
+	assigned := Sticky(a)
+	previous := make(map[string][]Partition)
 	for i := range a.Workers {
-		a.Workers[i].Active, a.Workers[i].Standby = has[i].Active, has[i].Standby
-		was[a.Workers[i].Process] = has[i].Standby
+		a.Workers[i].Active, a.Workers[i].Standby = assigned[i].Active, assigned[i].Standby
+		previous[a.Workers[i].Process] = assigned[i].Standby
 	}
 	slices.Reverse(a.Workers)
 	for i, again := range Sticky(a) {
-		if p := a.Workers[i].Process; !slices.Equal(again.Standby, was[p]) {
-			t.Errorf("the copies of process %s were %v and are %v", p, was[p], again.Standby)
+		if p := a.Workers[i].Process; !slices.Equal(again.Standby, previous[p]) {
+			t.Errorf("standbys of process %s changed from %v to %v", p, previous[p], again.Standby)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (g *group) updateMemberAndTopology(m *groupMember, updated *memberMetadata,
 
 // planTopology resolves topo against the current topics. It returns the plan and the matching group
 // metadata, without bumping the epoch.
-func (g *group) planTopology(topo *topology.Topology, changed bool, ctx HeartbeatContext) (plan topology.Planned, next groupEpoch, err *protocol.Error) {
+func (g *group) planTopology(topo *topology.Topology, changed bool, ctx HeartbeatContext) (plan topology.PlanResult, next groupEpoch, err *protocol.Error) {
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return plan, next, err
 	}
@@ -72,7 +72,7 @@ func (g *group) planTopology(topo *topology.Topology, changed bool, ctx Heartbea
 
 // fitsMemoryBudget reports whether the budget can hold a new or updated member and, if the topology
 // changed, its tasks.
-func (g *group) fitsMemoryBudget(m *groupMember, updated *memberMetadata, topo *topology.Topology, plan topology.Planned, standbys int) bool {
+func (g *group) fitsMemoryBudget(m *groupMember, updated *memberMetadata, topo *topology.Topology, plan topology.PlanResult, standbys int) bool {
 	delta := updated.size()
 	if g.members[m.id] != nil || updated.instance != nil && g.static[*updated.instance] != "" {
 		delta -= max(m.memberMetadata.size(), member.GuaranteedMemberBytes)
@@ -86,7 +86,7 @@ func (g *group) fitsMemoryBudget(m *groupMember, updated *memberMetadata, topo *
 	return g.HasCapacity(delta)
 }
 
-func countTasks(p topology.Planned) (n int64) {
+func countTasks(p topology.PlanResult) (n int64) {
 	for _, count := range p.Tasks {
 		n += int64(count)
 	}
@@ -115,7 +115,7 @@ func (g *group) resolveTopology(m *groupMember, updated *topology.Topology) (*to
 	case updated == nil, g.topology != nil && updated.Epoch < g.topology.Epoch:
 		return g.topology, nil
 	}
-	updated = topology.InOrder(updated)
+	updated = topology.Sorted(updated)
 	soleMember := len(g.members) == 0 || len(g.members) == 1 && g.members[m.id] != nil
 	switch {
 	case g.topology != nil && bytes.Equal(topology.Append(nil, updated), topology.Append(nil, g.topology)):

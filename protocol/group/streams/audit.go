@@ -14,7 +14,7 @@ func (g *group) Audit(w io.Writer) error {
 	fmt.Fprintf(w, "epoch=%+v target=%+v owners=%v\n", g.groupEpoch, g.targetEpoch, g.activeOwners)
 	sum := int64(0)
 	if g.topology != nil {
-		fmt.Fprintf(w, "%x\n", topology.AppendDescribed(nil, g.topology, g.description))
+		fmt.Fprintf(w, "%x\n", topology.AppendWithDescription(nil, g.topology, g.description))
 		sum += topology.Size(g.topology) + topology.DescriptionSize(g.description)
 	}
 	for _, m := range g.sortedMembers() {

@@ -13,7 +13,7 @@ import (
 
 // notReadyDetail explains why the group is not ready, without revealing unauthorized topic names.
 func (g *group) notReadyDetail(unauthorized func(topic string) bool) string {
-	if unauthorized != nil && slices.ContainsFunc(g.plan.Named, unauthorized) {
+	if unauthorized != nil && slices.ContainsFunc(g.plan.DetailTopics, unauthorized) {
 		return "The group's topology has topic(s) that the client is not authorized to describe."
 	}
 	return g.plan.Detail

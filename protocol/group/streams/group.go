@@ -37,7 +37,7 @@ type group struct {
 	// The remaining fields are volatile. metadataVersion is the RequestContext.Version for which
 	// plan is valid, or 0 to force a refresh.
 	metadataVersion    uint64
-	plan               topology.Planned
+	plan               topology.PlanResult
 	initialDelayEnd    int64  // end of the initial rebalance delay, or 0
 	shutdownRequester  string // ID of the member that requested application shutdown, or ""
 	endpoints          endpointCache

@@ -170,7 +170,7 @@ type topologyValue struct {
 
 // AppendTo implements member.Value.
 func (v *topologyValue) AppendTo(b []byte) []byte {
-	return topology.AppendDescribed(b, v.Topology, v.description)
+	return topology.AppendWithDescription(b, v.Topology, v.description)
 }
 
 // ReadFrom implements member.Value.

@@ -10,31 +10,33 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// What an application may ask for. Every member sends its topology, which is held against the
-// topics whenever some have changed.
+// Topology limits. Every member sends a topology, and it is resolved again after each topic
+// metadata change.
 const (
-	MaxBytes         = 1 << 20 // as it is kept
+	MaxBytes         = 1 << 20 // encoded size
 	maxSubtopologies = 1000
 	maxTopics        = 10_000
-	MaxTasks         = 100_000 // of all subtopologies; each may read the largest topic there is
-	// of a subtopology's id, which all that is said of tasks repeats; it is a number in Kafka Streams
+	MaxTasks         = 100_000 // total; every subtopology could consume a very large topic
+	// maxIDBytes limits a subtopology ID, which every task list repeats. Kafka Streams uses numeric
+	// IDs.
 	maxIDBytes = 32
-	// Java's clients read no string of more than 32,767 bytes, nor an answer that has one, and those
-	// that describe groups are other people's. A status names several topics; one whose name is only
-	// too long to be made is told of there, as by Kafka.
+	// Java clients cannot parse a response with a string over 32,767 bytes, which would also break
+	// other users' describe requests. A status string can contain several topic names. The limit
+	// exceeds the valid topic name length so that, as in Kafka, invalid names are reported in the
+	// status.
 	maxNameBytes    = 1000
-	maxSettingBytes = math.MaxInt16 // of its name, and of its value
+	maxSettingBytes = math.MaxInt16 // topic config name or value
 )
 
-// Check tells why a topology cannot be one, nil if it can.
+// Check validates the structure and size of t.
 func Check(t *Topology) *protocol.Error {
 	if t.Epoch < 0 || len(t.Subtopologies) == 0 || len(t.Subtopologies) > maxSubtopologies || len(Topics(t)) > maxTopics {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topology has an epoch from 0, 1 to %d subtopologies and at most %d topics.", maxSubtopologies, maxTopics)
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topology must have a non-negative epoch, 1 to %d subtopologies and at most %d topics.", maxSubtopologies, maxTopics)
 	}
 	if len(Append(nil, t)) > MaxBytes {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topology has at most %d bytes.", MaxBytes)
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "The topology exceeds the maximum size of %d bytes.", MaxBytes)
 	}
-	if err := checkWords(t); err != nil {
+	if err := checkStringLengths(t); err != nil {
 		return err
 	}
 	ids, read := make(map[string]bool), make(map[string]bool)
@@ -44,14 +46,14 @@ func Check(t *Topology) *protocol.Error {
 			return protocol.Errorf(kerr.InvalidRequest, "Regular expressions for source topics are not supported yet.")
 		}
 		if ids[s.SubtopologyID] {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "Subtopology %s is there twice.", s.SubtopologyID)
+			return protocol.Errorf(kerr.StreamsInvalidTopology, "Duplicate subtopology ID %s.", s.SubtopologyID)
 		}
 		if ids[s.SubtopologyID] = true; len(s.SubtopologyID) > maxIDBytes {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "The id of a subtopology has at most %d bytes.", maxIDBytes)
+			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.", maxIDBytes)
 		}
 		for _, name := range Sources(s) {
 			if read[name] {
-				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is read twice.", name)
+				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is used as a source more than once.", name)
 			}
 			read[name] = true
 		}
@@ -62,16 +64,16 @@ func Check(t *Topology) *protocol.Error {
 	return nil
 }
 
-// checkWords looks at how long the names and settings of topics are.
-func checkWords(t *Topology) *protocol.Error {
+// checkStringLengths validates the lengths of topic names and configs.
+func checkStringLengths(t *Topology) *protocol.Error {
 	if slices.ContainsFunc(Topics(t), func(name string) bool { return len(name) > maxNameBytes }) {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "The name of a topic in a topology has at most %d bytes.", maxNameBytes)
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topic name in a topology must not exceed %d bytes.", maxNameBytes)
 	}
 	for _, s := range t.Subtopologies {
 		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			for _, c := range topic.Configs {
 				if max(len(c.Key), len(c.Value)) > maxSettingBytes {
-					return protocol.Errorf(kerr.StreamsInvalidTopology, "A setting of topic %s has more than %d bytes.", topic.Topic, maxSettingBytes)
+					return protocol.Errorf(kerr.StreamsInvalidTopology, "A config name or value of topic %s exceeds %d bytes.", topic.Topic, maxSettingBytes)
 				}
 			}
 		}
@@ -79,7 +81,7 @@ func checkWords(t *Topology) *protocol.Error {
 	return nil
 }
 
-// checkTopics looks at the topics of one subtopology.
+// checkTopics validates the internal topics and copartition groups of s.
 func checkTopics(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) *protocol.Error {
 	for _, c := range s.StateChangelogTopics {
 		if c.NumPartitions != 0 {
@@ -92,17 +94,17 @@ func checkTopics(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) *proto
 		}
 	}
 	for _, g := range s.CopartitionGroups {
-		if !within(g.SourceTopics, s.SourceTopics) || !within(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {
+		if !indexesInRange(g.SourceTopics, s.SourceTopics) || !indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "A copartition group of subtopology %s names topics that the subtopology does not read.", s.SubtopologyID)
 		}
 	}
 	return nil
 }
 
-// within reports whether all places are those of something.
-func within[T string | kmsg.TopicInfo](places []int16, of []T) bool {
-	for _, at := range places {
-		if at < 0 || int(at) >= len(of) {
+// indexesInRange reports whether every index is valid for items.
+func indexesInRange[T string | kmsg.TopicInfo](indexes []int16, items []T) bool {
+	for _, i := range indexes {
+		if i < 0 || int(i) >= len(items) {
 			return false
 		}
 	}

@@ -11,23 +11,23 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Description is a topology for people to read (KIP-1331): its sources, processors and sinks, and
-// what follows which. Nothing is decided by it.
+// Description is a human-readable graph of a topology's sources, processors and sinks (KIP-1331).
+// It does not affect assignment.
 type Description = kmsg.TopologyDescription
 
 // Node is a source, a processor or a sink of a description.
 type Node = kmsg.TopologyDescriptionNode
 
-// What a description may have. It is kept in one record with its topology.
+// Limits for a description, which is stored in the same record as its topology.
 const (
 	maxDescriptionBytes = 1 << 20
 	maxNodes            = 20_000
 )
 
-// The types of nodes are 1, a source, 2, a processor, and 3, a sink.
+// Node types are 1 (source), 2 (processor) and 3 (sink).
 const firstNodeType, lastNodeType = 1, 3
 
-// CheckDescription tells why a description is not kept, nil if it is.
+// CheckDescription validates the node types and size of d.
 func CheckDescription(d *Description) *protocol.Error {
 	nodes, topics, known := 0, 0, true
 	eachNode(d, func(n *Node) {
@@ -35,53 +35,53 @@ func CheckDescription(d *Description) *protocol.Error {
 		known = known && n.NodeType >= firstNodeType && n.NodeType <= lastNodeType
 	})
 	if !known { // Kafka's clients could not read it
-		return protocol.Errorf(kerr.InvalidRequest, "A node of a topology is a source, a processor or a sink.")
+		return protocol.Errorf(kerr.InvalidRequest, "A topology node must be a source, a processor or a sink.")
 	}
 	if nodes > maxNodes || topics > maxTopics || len(d.Subtopologies) > maxSubtopologies || len(AppendDescription(nil, d)) > maxDescriptionBytes {
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
-			"The description of a topology has at most %d subtopologies, %d nodes, %d source topics and %d bytes.",
+			"A topology description must not exceed %d subtopologies, %d nodes, %d source topics or %d bytes.",
 			maxSubtopologies, maxNodes, maxTopics, maxDescriptionBytes)
 	}
-	if longestName(d) > math.MaxInt16 { // nor could they an answer that has it
-		return protocol.Errorf(kerr.InvalidRequest, "A name in the description of a topology has at most %d bytes.", math.MaxInt16)
+	if maxStringLength(d) > math.MaxInt16 { // Kafka's clients cannot parse longer strings
+		return protocol.Errorf(kerr.InvalidRequest, "A name in a topology description must not exceed %d bytes.", math.MaxInt16)
 	}
 	return nil
 }
 
-// longestName is how many bytes the longest string of a description has.
-func longestName(d *Description) (most int) {
-	see := func(names ...string) {
+// maxStringLength returns the length in bytes of the longest string in d.
+func maxStringLength(d *Description) (maxLen int) {
+	measure := func(names ...string) {
 		for _, name := range names {
-			most = max(most, len(name))
+			maxLen = max(maxLen, len(name))
 		}
 	}
 	for _, s := range d.Subtopologies {
-		see(s.SubtopologyID)
+		measure(s.SubtopologyID)
 	}
 	eachNode(d, func(n *Node) {
-		see(n.Name)
-		see(n.Stores...)
-		see(n.Successors...)
+		measure(n.Name)
+		measure(n.Stores...)
+		measure(n.Successors...)
 	})
-	see(Named(d)...)
-	return most
+	measure(DescriptionTopics(d)...)
+	return maxLen
 }
 
-func eachNode(d *Description, do func(*Node)) {
+func eachNode(d *Description, visit func(*Node)) {
 	for _, s := range d.Subtopologies {
 		for i := range s.Nodes {
-			do(&s.Nodes[i])
+			visit(&s.Nodes[i])
 		}
 	}
 	for i := range d.GlobalStores {
-		do(&d.GlobalStores[i].Source)
-		do(&d.GlobalStores[i].Processor)
+		visit(&d.GlobalStores[i].Source)
+		visit(&d.GlobalStores[i].Processor)
 	}
 }
 
-// Named are the topics that a description names, each once. A topology has neither those that the
-// application only writes to, nor those of global stores.
-func Named(d *Description) (all []string) {
+// DescriptionTopics returns the sorted, unique topics in d. Unlike a Topology, a description
+// includes output topics and global store topics.
+func DescriptionTopics(d *Description) (all []string) {
 	eachNode(d, func(n *Node) {
 		if all = append(all, n.SourceTopics...); n.SinkTopic != nil {
 			all = append(all, *n.SinkTopic)
@@ -91,35 +91,35 @@ func Named(d *Description) (all []string) {
 	return slices.Compact(all)
 }
 
-// DescriptionSize is about what a description takes in memory; nil takes none.
+// DescriptionSize returns the estimated memory usage of d in bytes, or 0 for nil.
 func DescriptionSize(d *Description) int64 {
 	if d == nil {
 		return 0
 	}
-	// lists have up to twice the room that they need
+	// Slice capacity can be twice the length.
 	size := len(AppendDescription(nil, d)) + 100*len(d.Subtopologies)
 	eachNode(d, func(n *Node) { size += 250 + 40*(len(n.SourceTopics)+len(n.Stores)+len(n.Successors)) })
 	return int64(size)
 }
 
-// AppendDescription appends a description as requests have it.
+// AppendDescription appends the request encoding of d to b.
 func AppendDescription(b []byte, d *Description) []byte {
-	b = appendAll(b, d.Subtopologies, func(b []byte, s kmsg.TopologyDescriptionSubtopology) []byte {
-		return appendAll(kbin.AppendCompactString(b, s.SubtopologyID), s.Nodes, appendNode)
+	b = appendStructs(b, d.Subtopologies, func(b []byte, s kmsg.TopologyDescriptionSubtopology) []byte {
+		return appendStructs(kbin.AppendCompactString(b, s.SubtopologyID), s.Nodes, appendNode)
 	})
-	return noTags(appendAll(b, d.GlobalStores, func(b []byte, s kmsg.TopologyDescriptionGlobalStore) []byte {
-		return noTags(appendNode(noTags(appendNode(b, s.Source)), s.Processor))
+	return appendEmptyTags(appendStructs(b, d.GlobalStores, func(b []byte, s kmsg.TopologyDescriptionGlobalStore) []byte {
+		return appendEmptyTags(appendNode(appendEmptyTags(appendNode(b, s.Source)), s.Processor))
 	}))
 }
 
-// readDescription reads what AppendDescription appended.
+// readDescription decodes the output of AppendDescription.
 func readDescription(b *kbin.Reader) *Description {
 	d := &Description{}
-	d.Subtopologies = readAll(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionSubtopology) {
-		s.SubtopologyID, s.Nodes = b.CompactString(), readAll(b, readNode)
+	d.Subtopologies = readStructs(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionSubtopology) {
+		s.SubtopologyID, s.Nodes = b.CompactString(), readStructs(b, readNode)
 		return s
 	})
-	d.GlobalStores = readAll(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionGlobalStore) {
+	d.GlobalStores = readStructs(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionGlobalStore) {
 		for _, n := range []*Node{&s.Source, &s.Processor} {
 			*n = readNode(b)
 			kmsg.SkipTags(b)

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
-// Status is what members are told of their group beside errors, by Kafka's numbers.
+// Status is a Kafka status code for a non-error condition in a streams heartbeat response.
 type Status int8
 
 // The statuses of a group.
@@ -26,59 +26,59 @@ const (
 	MissingClientTags      Status = 6
 )
 
-// Planned is what a topology comes to with the topics that are there.
-type Planned struct {
-	// Tasks is how many each subtopology has, in the topology's order; nil if nothing can be done yet,
-	// as Status and Detail tell.
+// PlanResult is a topology resolved against the existing topics.
+type PlanResult struct {
+	// Tasks holds the task count of each subtopology. It is nil if the topology is not ready, in
+	// which case Status and Detail give the reason.
 	Tasks  []int32
 	Status Status
 	Detail string
-	// Named are the topics that Detail tells of: not everybody may know of them.
-	Named []string
-	// Missing are the internal topics that are to be made, in order of name; -1 replicas are for the
-	// cluster to choose.
+	// DetailTopics lists the topics mentioned in Detail, for authorization checks.
+	DetailTopics []string
+	// Missing lists the internal topics to create, sorted by name. A replication factor of -1
+	// selects the cluster default.
 	Missing []kmsg.TopicInfo
 }
 
-// Ready reports whether the work can be done.
-func (p *Planned) Ready() bool { return p.Tasks != nil }
+// Ready reports whether tasks can be assigned.
+func (p *PlanResult) Ready() bool { return p.Tasks != nil }
 
-// Plan holds a topology against the topics that are there; sizes tells how many partitions one has,
-// 0 if it is not there. An error tells that no topics would do.
-func Plan(t *Topology, sizes func(topic string) int) (Planned, *protocol.Error) {
-	p := planner{topology: t, there: sizes, decided: make(map[string]int)}
+// Plan computes the task counts and missing internal topics of t. partitionCounts must return 0 for
+// unknown topics. An error means that the topology is invalid, not merely waiting for topics.
+func Plan(t *Topology, partitionCounts func(topic string) int) (PlanResult, *protocol.Error) {
+	p := planner{topology: t, existingCount: partitionCounts, plannedCounts: make(map[string]int)}
 	if missing := p.missingSources(); len(missing) > 0 {
-		return Planned{Status: MissingSourceTopics, Detail: "Source topics " + some(missing) + " are missing.", Named: first(missing)}, nil
+		return PlanResult{Status: MissingSourceTopics, Detail: "Source topics " + summarizeTopics(missing) + " are missing.", DetailTopics: firstTopicNames(missing)}, nil
 	}
-	if err := p.repartition(); err != nil {
-		return Planned{}, err
+	if err := p.planRepartitionTopics(); err != nil {
+		return PlanResult{}, err
 	}
-	if wrong, named := p.copartition(); wrong != "" {
-		return Planned{Status: IncorrectlyPartitioned, Detail: wrong, Named: named}, nil
+	if mismatch, mentioned := p.enforceCopartitioning(); mismatch != "" {
+		return PlanResult{Status: IncorrectlyPartitioned, Detail: mismatch, DetailTopics: mentioned}, nil
 	}
-	return p.result()
+	return p.buildResult()
 }
 
-// planner decides how many partitions internal topics have.
+// planner computes the partition counts of internal topics.
 type planner struct {
-	topology *Topology
-	there    func(topic string) int
-	decided  map[string]int // of internal topics
+	topology      *Topology
+	existingCount func(topic string) int
+	plannedCounts map[string]int // by internal topic name
 }
 
-// size is how many partitions a topic has, or is to have; 0 if that is not known.
-func (p *planner) size(topic string) int {
-	if n := p.there(topic); n > 0 {
+// partitionCount returns the existing or planned partition count of topic, or 0 if unknown.
+func (p *planner) partitionCount(topic string) int {
+	if n := p.existingCount(topic); n > 0 {
 		return n
 	}
-	return p.decided[topic]
+	return p.plannedCounts[topic]
 }
 
 func (p *planner) missingSources() []string {
 	missing := make(map[string]bool)
 	for i := range p.topology.Subtopologies {
 		for _, name := range p.topology.Subtopologies[i].SourceTopics {
-			if p.there(name) == 0 {
+			if p.existingCount(name) == 0 {
 				missing[name] = true
 			}
 		}
@@ -86,24 +86,24 @@ func (p *planner) missingSources() []string {
 	return slices.Sorted(maps.Keys(missing))
 }
 
-// repartition decides for the topics between subtopologies: as many partitions as the application
-// says, or else as the largest topic has that is read by who writes to them.
-func (p *planner) repartition() *protocol.Error {
+// planRepartitionTopics gives each repartition topic its configured partition count, or that of the
+// producing subtopology's largest source.
+func (p *planner) planRepartitionTopics() *protocol.Error {
 	all := p.topology.Subtopologies
 	for i := range all {
 		for _, t := range all[i].RepartitionSourceTopics {
 			if t.NumPartitions > 0 {
-				p.decided[t.Topic] = int(t.NumPartitions)
+				p.plannedCounts[t.Topic] = int(t.NumPartitions)
 			}
 		}
 	}
-	if !p.spread() {
+	if !p.propagatePartitionCounts() {
 		return protocol.Errorf(kerr.StreamsInvalidTopology, "Failed to compute number of partitions for all repartition topics. "+
 			"There may be loops in the topology that cannot be resolved.")
 	}
 	for i := range all {
 		for _, t := range all[i].RepartitionSourceTopics {
-			if p.decided[t.Topic] == 0 {
+			if p.plannedCounts[t.Topic] == 0 {
 				return protocol.Errorf(kerr.StreamsInvalidTopology, "Failed to compute number of partitions for all repartition topics, "+
 					"because a repartition source topic is never used as a sink topic.")
 			}
@@ -112,13 +112,14 @@ func (p *planner) repartition() *protocol.Error {
 	return nil
 }
 
-// spread decides for what subtopologies write to, each as soon as something is known of what it
-// reads, and reports whether that was so of all. A topology may be long: none is looked at in vain.
-func (p *planner) spread() bool {
+// propagatePartitionCounts sizes each subtopology's repartition sinks as soon as one of its source
+// counts is known, and reports whether all were resolved. It tracks readiness to avoid rescanning
+// the sources of a long topology.
+func (p *planner) propagatePartitionCounts() bool {
 	all := p.topology.Subtopologies
-	readers, open, knows := make(map[string][]int), make([]bool, len(all)), make([]bool, len(all))
+	readers, pending, resolvable := make(map[string][]int), make([]bool, len(all)), make([]bool, len(all))
 	for i := range all {
-		open[i], knows[i] = len(all[i].RepartitionSinkTopics) > 0, p.feeds(&all[i]) > 0
+		pending[i], resolvable[i] = len(all[i].RepartitionSinkTopics) > 0, p.maxSourcePartitions(&all[i]) > 0
 		for _, t := range all[i].RepartitionSourceTopics {
 			readers[t.Topic] = append(readers[t.Topic], i)
 		}
@@ -126,94 +127,93 @@ func (p *planner) spread() bool {
 	for progress := true; progress; {
 		progress = false
 		for i := range all {
-			if !open[i] || !knows[i] {
+			if !pending[i] || !resolvable[i] {
 				continue
 			}
-			open[i], progress = false, true
-			n := p.feeds(&all[i])
+			pending[i], progress = false, true
+			n := p.maxSourcePartitions(&all[i])
 			for _, sink := range all[i].RepartitionSinkTopics {
-				if p.decided[sink] > 0 {
+				if p.plannedCounts[sink] > 0 {
 					continue
 				}
-				p.decided[sink] = n
+				p.plannedCounts[sink] = n
 				for _, reader := range readers[sink] {
-					knows[reader] = true
+					resolvable[reader] = true
 				}
 			}
 		}
 	}
-	return !slices.Contains(open, true)
+	return !slices.Contains(pending, true)
 }
 
-// feeds is how many partitions the largest topic has that a subtopology reads, of those it is known
-// of.
-func (p *planner) feeds(s *Subtopology) (most int) {
+// maxSourcePartitions returns the highest known partition count among the sources of s.
+func (p *planner) maxSourcePartitions(s *Subtopology) (maxCount int) {
 	for _, t := range s.RepartitionSourceTopics {
-		most = max(most, p.decided[t.Topic])
+		maxCount = max(maxCount, p.plannedCounts[t.Topic])
 	}
 	for _, name := range s.SourceTopics {
-		most = max(most, p.there(name))
+		maxCount = max(maxCount, p.existingCount(name))
 	}
-	return most
+	return maxCount
 }
 
-// copartition gives topics that are read together as many partitions as one another, or tells why
-// that cannot be, and which topics that names.
-func (p *planner) copartition() (wrong string, named []string) {
+// enforceCopartitioning equalizes the partition counts in each copartition group. On a conflict, it
+// returns a message and the topics that it mentions.
+func (p *planner) enforceCopartitioning() (mismatch string, mentioned []string) {
 	for i := range p.topology.Subtopologies {
 		s := &p.topology.Subtopologies[i]
 		for j := range s.CopartitionGroups {
-			if wrong, named := p.together(s, &s.CopartitionGroups[j]); wrong != "" {
-				return wrong, named
+			if mismatch, mentioned := p.enforceCopartitionGroup(s, &s.CopartitionGroups[j]); mismatch != "" {
+				return mismatch, mentioned
 			}
 		}
 	}
 	return "", nil
 }
 
-func (p *planner) together(s *Subtopology, g *CopartitionGroup) (wrong string, named []string) {
-	// sizes that cannot be chosen, and that can
-	given, own := make(map[string]int), make(map[string]int)
+func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (mismatch string, mentioned []string) {
+	// Only the counts in fixed constrain the group.
+	fixed, internal := make(map[string]int), make(map[string]int)
 	for _, at := range g.SourceTopics {
-		given[s.SourceTopics[at]] = p.size(s.SourceTopics[at])
+		fixed[s.SourceTopics[at]] = p.partitionCount(s.SourceTopics[at])
 	}
 	n := 0
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
-		own[t.Topic] = p.size(t.Topic)
-		n = max(n, own[t.Topic])
+		internal[t.Topic] = p.partitionCount(t.Topic)
+		n = max(n, internal[t.Topic])
 		if t.NumPartitions > 0 && len(g.SourceTopics) == 0 {
-			given[t.Topic] = own[t.Topic]
+			fixed[t.Topic] = internal[t.Topic]
 		}
 	}
-	names := slices.Sorted(maps.Keys(given))
+	names := slices.Sorted(maps.Keys(fixed))
 	for _, name := range names {
-		if n = given[name]; n != given[names[0]] {
-			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]", listed(given)), names
+		if n = fixed[name]; n != fixed[names[0]] {
+			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]", formatPartitionCounts(fixed)), names
 		}
 	}
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
-		if t.NumPartitions > 0 && own[t.Topic] != n {
+		if t.NumPartitions > 0 && internal[t.Topic] != n {
 			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
-				own[t.Topic], t.Topic, n), append(names, t.Topic)
+				internal[t.Topic], t.Topic, n), append(names, t.Topic)
 		}
-		p.decided[t.Topic] = n
+		p.plannedCounts[t.Topic] = n
 	}
 	return "", nil
 }
 
-// listed writes sizes as Kafka does.
-func listed(sizes map[string]int) string {
+// formatPartitionCounts formats the counts as in Kafka's status messages.
+func formatPartitionCounts(partitionCounts map[string]int) string {
 	var all []string
-	for _, name := range slices.Sorted(maps.Keys(sizes)) {
-		all = append(all, fmt.Sprintf("%s=%d", name, sizes[name]))
+	for _, name := range slices.Sorted(maps.Keys(partitionCounts)) {
+		all = append(all, fmt.Sprintf("%s=%d", name, partitionCounts[name]))
 	}
 	return "{" + strings.Join(all, ", ") + "}"
 }
 
-// result counts tasks, and looks for internal topics that are not there, or not as they should be.
-func (p *planner) result() (Planned, *protocol.Error) {
+// buildResult counts tasks and detects missing or incorrectly partitioned internal topics.
+func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 	internal := make(map[string]kmsg.TopicInfo)
 	var tasks []int32
 	total := 0
@@ -221,45 +221,45 @@ func (p *planner) result() (Planned, *protocol.Error) {
 		s := &p.topology.Subtopologies[i]
 		n := 0
 		for _, name := range Sources(s) {
-			n = max(n, p.size(name))
+			n = max(n, p.partitionCount(name))
 		}
 		if n == 0 {
-			return Planned{}, protocol.Errorf(kerr.StreamsInvalidTopology, "No source topics found for subtopology %s", s.SubtopologyID)
+			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology, "No source topics found for subtopology %s", s.SubtopologyID)
 		}
 		if total += n; total > MaxTasks {
-			return Planned{}, protocol.Errorf(kerr.StreamsInvalidTopology, "The topology comes to more than %d tasks.", MaxTasks)
+			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology, "The topology requires more than the maximum of %d tasks.", MaxTasks)
 		}
 		tasks = append(tasks, int32(n))
 		for _, t := range s.RepartitionSourceTopics {
-			internal[t.Topic] = made(t, p.decided[t.Topic])
+			internal[t.Topic] = topicToCreate(t, p.plannedCounts[t.Topic])
 		}
 		for _, t := range s.StateChangelogTopics {
-			internal[t.Topic] = made(t, n)
+			internal[t.Topic] = topicToCreate(t, n)
 		}
 	}
 	var missing []kmsg.TopicInfo
 	for _, name := range slices.Sorted(maps.Keys(internal)) {
-		switch t, n := internal[name], p.there(name); n {
+		switch t, n := internal[name], p.existingCount(name); n {
 		case int(t.NumPartitions):
 		case 0:
 			missing = append(missing, t)
 		default:
-			return Planned{Status: IncorrectlyPartitioned, Named: []string{name},
+			return PlanResult{Status: IncorrectlyPartitioned, DetailTopics: []string{name},
 				Detail: fmt.Sprintf("Existing topic %s has different number of partitions: expected %d, found %d", name, t.NumPartitions, n)}, nil
 		}
 	}
 	if len(missing) == 0 {
-		return Planned{Tasks: tasks}, nil
+		return PlanResult{Tasks: tasks}, nil
 	}
 	names := make([]string, len(missing))
 	for i := range missing {
 		names[i] = missing[i].Topic
 	}
-	return Planned{Missing: missing, Status: MissingInternalTopics, Detail: "Internal topics are missing: " + some(names), Named: first(names)}, nil
+	return PlanResult{Missing: missing, Status: MissingInternalTopics, Detail: "Internal topics are missing: " + summarizeTopics(names), DetailTopics: firstTopicNames(names)}, nil
 }
 
-// made is an internal topic as it is to be made.
-func made(t kmsg.TopicInfo, partitions int) kmsg.TopicInfo {
+// topicToCreate returns t with its partition count and default replication factor filled in.
+func topicToCreate(t kmsg.TopicInfo, partitions int) kmsg.TopicInfo {
 	t.NumPartitions = int32(partitions)
 	if t.ReplicationFactor == 0 {
 		t.ReplicationFactor = -1
@@ -267,14 +267,14 @@ func made(t kmsg.TopicInfo, partitions int) kmsg.TopicInfo {
 	return t
 }
 
-// some names the first of so many topics.
-func some(names []string) string {
-	named := first(names)
-	if len(named) == len(names) {
+// summarizeTopics formats the first few names and the number omitted.
+func summarizeTopics(names []string) string {
+	mentioned := firstTopicNames(names)
+	if len(mentioned) == len(names) {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d additional topics", strings.Join(named, ", "), len(names)-len(named))
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(mentioned, ", "), len(names)-len(mentioned))
 }
 
-// first are the topics that some names.
-func first(names []string) []string { return slices.Clone(names[:min(len(names), 3)]) }
+// firstTopicNames returns the names that summarizeTopics includes.
+func firstTopicNames(names []string) []string { return slices.Clone(names[:min(len(names), 3)]) }

@@ -7,41 +7,41 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 )
 
-// descriptionTag is the tag of a topology's record that has its description. Kafka, which leaves
-// descriptions to a plugin, counts its tags from 0 and passes over those that it does not know; so
-// do earlier builds.
+// descriptionTag is the tagged field that stores the description in a topology record. Kafka
+// delegates descriptions to a plugin and numbers its tags from 0. Both Kafka and older Troupe
+// versions skip this tag.
 const descriptionTag = 10_000
 
-// Append appends a topology by Kafka's schema StreamsGroupTopologyValue.
-func Append(b []byte, t *Topology) []byte { return AppendDescribed(b, t, nil) }
+// Append appends t to b as a StreamsGroupTopologyValue.
+func Append(b []byte, t *Topology) []byte { return AppendWithDescription(b, t, nil) }
 
-// AppendDescribed is Append with a description, unless that is nil.
-func AppendDescribed(b []byte, t *Topology, d *Description) []byte {
-	b = appendAll(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
+// AppendWithDescription is like Append but includes d if it is non-nil.
+func AppendWithDescription(b []byte, t *Topology, d *Description) []byte {
+	b = appendStructs(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
 		b = appendStrings(appendStrings(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics), s.SourceTopicRegex)
-		b = appendStrings(appendAll(b, s.StateChangelogTopics, appendTopic), s.RepartitionSinkTopics)
-		return appendAll(appendAll(b, s.RepartitionSourceTopics, appendTopic), s.CopartitionGroups, func(b []byte, g CopartitionGroup) []byte {
-			return appendPlaces(appendPlaces(appendPlaces(b, g.SourceTopics), g.SourceTopicRegex), g.RepartitionSourceTopics)
+		b = appendStrings(appendStructs(b, s.StateChangelogTopics, appendTopic), s.RepartitionSinkTopics)
+		return appendStructs(appendStructs(b, s.RepartitionSourceTopics, appendTopic), s.CopartitionGroups, func(b []byte, g CopartitionGroup) []byte {
+			return appendIndexes(appendIndexes(appendIndexes(b, g.SourceTopics), g.SourceTopicRegex), g.RepartitionSourceTopics)
 		})
 	})
 	if d == nil {
-		return noTags(b)
+		return appendEmptyTags(b)
 	}
 	tag := AppendDescription(nil, d)
 	b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), descriptionTag)
 	return append(kbin.AppendUvarint(b, uint32(len(tag))), tag...)
 }
 
-// Read reads what AppendDescribed appended. Whether it could is for the reader to say; a
-// description that cannot be read is none, and is asked for again.
+// Read decodes the output of AppendWithDescription. The caller must check b for errors. A malformed
+// description is returned as nil, so it will be requested again.
 func Read(b *kbin.Reader) (t *Topology, d *Description) {
 	t = &Topology{Epoch: b.Int32()}
-	t.Subtopologies = readAll(b, func(b *kbin.Reader) (s Subtopology) {
+	t.Subtopologies = readStructs(b, func(b *kbin.Reader) (s Subtopology) {
 		s.SubtopologyID, s.SourceTopics, s.SourceTopicRegex = b.CompactString(), readStrings(b), readStrings(b)
-		s.StateChangelogTopics, s.RepartitionSinkTopics = readAll(b, readTopic), readStrings(b)
-		s.RepartitionSourceTopics = readAll(b, readTopic)
-		s.CopartitionGroups = readAll(b, func(b *kbin.Reader) (g CopartitionGroup) {
-			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics = readPlaces(b), readPlaces(b), readPlaces(b)
+		s.StateChangelogTopics, s.RepartitionSinkTopics = readStructs(b, readTopic), readStrings(b)
+		s.RepartitionSourceTopics = readStructs(b, readTopic)
+		s.CopartitionGroups = readStructs(b, func(b *kbin.Reader) (g CopartitionGroup) {
+			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics = readIndexes(b), readIndexes(b), readIndexes(b)
 			return g
 		})
 		return s
@@ -61,45 +61,45 @@ func Read(b *kbin.Reader) (t *Topology, d *Description) {
 
 func appendTopic(b []byte, t kmsg.TopicInfo) []byte {
 	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Topic), t.NumPartitions), t.ReplicationFactor)
-	return appendAll(b, t.Configs, func(b []byte, c kmsg.TopicInfoConfig) []byte {
+	return appendStructs(b, t.Configs, func(b []byte, c kmsg.TopicInfoConfig) []byte {
 		return kbin.AppendCompactString(kbin.AppendCompactString(b, c.Key), c.Value)
 	})
 }
 
 func readTopic(b *kbin.Reader) (t kmsg.TopicInfo) {
 	t.Topic, t.NumPartitions, t.ReplicationFactor = b.CompactString(), b.Int32(), b.Int16()
-	t.Configs = readAll(b, func(b *kbin.Reader) (c kmsg.TopicInfoConfig) {
+	t.Configs = readStructs(b, func(b *kbin.Reader) (c kmsg.TopicInfoConfig) {
 		c.Key, c.Value = b.CompactString(), b.CompactString()
 		return c
 	})
 	return t
 }
 
-func noTags(b []byte) []byte { return kbin.AppendUvarint(b, 0) }
+func appendEmptyTags(b []byte) []byte { return kbin.AppendUvarint(b, 0) }
 
-// appendAll appends a list of structs, each with its tags: none.
-func appendAll[T any](b []byte, all []T, one func([]byte, T) []byte) []byte {
-	return coordination.AppendList(b, all, func(b []byte, v T) []byte { return noTags(one(b, v)) })
+// appendStructs appends a compact array of structs without tagged fields.
+func appendStructs[T any](b []byte, items []T, appendItem func([]byte, T) []byte) []byte {
+	return coordination.AppendList(b, items, func(b []byte, v T) []byte { return appendEmptyTags(appendItem(b, v)) })
 }
 
-func readAll[T any](b *kbin.Reader, one func(*kbin.Reader) T) []T {
+func readStructs[T any](b *kbin.Reader, readItem func(*kbin.Reader) T) []T {
 	return coordination.ReadList(b, func(b *kbin.Reader) T {
-		v := one(b)
+		v := readItem(b)
 		kmsg.SkipTags(b)
 		return v
 	})
 }
 
-func appendStrings(b []byte, all []string) []byte {
-	return coordination.AppendList(b, all, kbin.AppendCompactString)
+func appendStrings(b []byte, items []string) []byte {
+	return coordination.AppendList(b, items, kbin.AppendCompactString)
 }
 
 func readStrings(b *kbin.Reader) []string {
 	return coordination.ReadList(b, (*kbin.Reader).CompactString)
 }
 
-func appendPlaces(b []byte, all []int16) []byte {
-	return coordination.AppendList(b, all, kbin.AppendInt16)
+func appendIndexes(b []byte, items []int16) []byte {
+	return coordination.AppendList(b, items, kbin.AppendInt16)
 }
 
-func readPlaces(b *kbin.Reader) []int16 { return coordination.ReadList(b, (*kbin.Reader).Int16) }
+func readIndexes(b *kbin.Reader) []int16 { return coordination.ReadList(b, (*kbin.Reader).Int16) }

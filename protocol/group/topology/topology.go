@@ -1,11 +1,10 @@
-// Package topology says what a Kafka Streams application asks of topics (KIP-1071). The application
-// is divided into subtopologies, each of which is done in as many tasks as its largest topic has
-// partitions. They read source topics, which are their users', and internal ones, which are made
-// for them: repartition topics lie between two subtopologies, changelogs hold what one remembers.
+// Package topology validates and resolves Kafka Streams topologies (KIP-1071). Each subtopology
+// runs one task per partition of its largest source. Users create source topics, and the broker
+// creates internal topics: repartition topics, which connect subtopologies, and changelogs, which
+// back state stores.
 //
-// Plan holds a topology against the topics that are there: how many tasks there are, and which
-// internal topics are missing. Append and Read are its record in __consumer_offsets, which also
-// keeps its Description.
+// Plan computes task counts and missing internal topics. Append and Read encode and decode the
+// __consumer_offsets record, which also stores the Description.
 package topology
 
 import (
@@ -21,11 +20,11 @@ type Topology = kmsg.StreamsGroupHeartbeatRequestTopology
 // Subtopology is one part of a topology.
 type Subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
 
-// CopartitionGroup names topics of a subtopology that have the same number of partitions, by their
-// places in its lists.
+// CopartitionGroup lists, by index, the topics of a subtopology that must have equal partition
+// counts.
 type CopartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 
-// Sources are the topics that a subtopology reads, in its order: its users' and internal ones.
+// Sources returns the source topics of s, followed by its repartition source topics.
 func Sources(s *Subtopology) []string {
 	all := append([]string(nil), s.SourceTopics...)
 	for _, t := range s.RepartitionSourceTopics {
@@ -34,7 +33,7 @@ func Sources(s *Subtopology) []string {
 	return all
 }
 
-// Topics are all topics that a topology names, some perhaps more than once.
+// Topics returns all topic names in t, possibly with duplicates.
 func Topics(t *Topology) (all []string) {
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
@@ -46,8 +45,8 @@ func Topics(t *Topology) (all []string) {
 	return all
 }
 
-// Readers tells which subtopology reads a topic: none is read by two.
-func Readers(t *Topology) map[string]string {
+// SubtopologyBySource maps each source topic to the ID of the single subtopology that consumes it.
+func SubtopologyBySource(t *Topology) map[string]string {
 	all := make(map[string]string)
 	for i := range t.Subtopologies {
 		for _, name := range Sources(&t.Subtopologies[i]) {
@@ -57,19 +56,19 @@ func Readers(t *Topology) map[string]string {
 	return all
 }
 
-// InOrder returns a topology with its subtopologies in order of id, as Kafka's records have it.
-func InOrder(t *Topology) *Topology {
+// Sorted returns a copy of t with its subtopologies sorted by ID, as in Kafka's records.
+func Sorted(t *Topology) *Topology {
 	sorted := *t
 	sorted.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) })
 	return &sorted
 }
 
-// Size is about what a topology takes in memory.
+// Size returns the estimated memory usage of t in bytes.
 func Size(t *Topology) int64 {
 	size := 4 * len(Append(nil, t))
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
-		size += 80 * len(s.CopartitionGroups) // which may be three empty lists
+		size += 80 * len(s.CopartitionGroups) // small when encoded, but three slices in memory
 		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			size += 40 * len(topic.Configs)
 		}

@@ -34,7 +34,7 @@ func describeStreams(ctx context.Context, s *cli.Session, g *GroupDescription) b
 	}
 	for i := range d.Members {
 		m, assigned := &d.Members[i], kadm.TopicsSet{}
-		topology.Reads(d, m, assigned.Add)
+		topology.ForEachAssignedSource(d, m, assigned.Add)
 		g.addMember(memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, nil}, assigned)
 	}
 	return true

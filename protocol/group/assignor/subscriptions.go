@@ -1,0 +1,67 @@
+package assignor
+
+import "slices"
+
+// subscriptionClass lists the indexes of members that share one topic slice. A regex subscription
+// shared by 10,000 members is therefore processed only once.
+type subscriptionClass struct{ topics, members []int }
+
+// subscriptionClasses groups the members by topic slice identity, omitting members without
+// subscriptions.
+func (g Group) subscriptionClasses() (all []subscriptionClass) {
+	type list struct {
+		first *int
+		n     int
+	}
+	known := make(map[list]int)
+	for i := range g.Members {
+		topics := g.Members[i].Topics
+		if len(topics) == 0 {
+			continue
+		}
+		at, ok := known[list{&topics[0], len(topics)}]
+		if !ok {
+			at = len(all)
+			known[list{&topics[0], len(topics)}] = at
+			all = append(all, subscriptionClass{topics: topics})
+		}
+		all[at].members = append(all[at].members, i)
+	}
+	return all
+}
+
+// classesByTopic returns the indexes of the subscribing classes for each topic.
+func (g Group) classesByTopic(classes []subscriptionClass) [][]int {
+	all := make([][]int, len(g.Topics))
+	for i, c := range classes {
+		for _, t := range c.topics {
+			all[t] = append(all[t], i)
+		}
+	}
+	return all
+}
+
+// firstMembers returns the first n members of the selected classes and their total member count.
+func firstMembers(classes []subscriptionClass, indexes []int, n int) (first []int, count int) {
+	for _, c := range indexes {
+		members := classes[c].members
+		count += len(members)
+		if members = members[:min(n, len(members))]; len(indexes) == 1 {
+			return members, count
+		}
+		first = append(first, members...)
+	}
+	slices.Sort(first)
+	return first[:min(n, len(first))], count
+}
+
+// isHomogeneous reports whether all members subscribe to the same topics.
+func (g Group) isHomogeneous() bool {
+	classes := g.subscriptionClasses()
+	for _, c := range classes {
+		if !slices.Equal(c.topics, classes[0].topics) {
+			return false
+		}
+	}
+	return len(classes) == 0 || !slices.ContainsFunc(g.Members, func(m Member) bool { return len(m.Topics) == 0 })
+}
