@@ -1,9 +1,9 @@
-// Command bench measures a real cluster: three processes of bin/troupe on this machine, replication
-// factor 3, acks=all, synced before it is acknowledged, driven by franz-go from this process. It is
-// not a test: it compares nothing with a limit.
+// Command bench benchmarks a local cluster of three bin/troupe processes, using franz-go with
+// replication factor 3, acks=all and fsync before acknowledgement. It reports results without
+// enforcing thresholds.
 //
-// It has flags and commands of its own for each kind of question: package measure measures a
-// cluster by itself, versus beside Kafka, and cases one thing each.
+// Package measure implements the default workloads, compare runs comparisons with Apache Kafka, and
+// cases contains the specialized subcommands.
 package main
 
 import (
@@ -16,8 +16,8 @@ import (
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.DoorsCommand(), cases.DisturbCommand(), cases.StormCommand(), cases.OthersCommand(), cases.DistanceCommand(),
-		cases.HourCommand(), cases.FootprintCommand())
+	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(), cases.InterfereCommand(), cases.RebalanceCommand(), cases.ProbeCommand(), cases.NetworkDelayCommand(),
+		cases.EnduranceCommand(), cases.FootprintCommand())
 	if err := c.Execute(); err != nil {
 		os.Exit(1)
 	}

@@ -25,7 +25,7 @@ func testPerfScripts(s shell) {
 		expect{line: "topic create load packed counted chosen paced -p 1"},
 		expect{line: "topic create cramped -p 1 --set max.message.bytes=1000"},
 		expect{line: write + "load --num-records 1024 --record-size 1024 --warmup-records 24 --producer-props acks=1 compression.type=gzip send.buffer.bytes=1",
-			out: "99.9th. 1000 steady state records sent, ", err: "without effect here: send.buffer.bytes"},
+			out: "99.9th. 1000 steady state records sent, ", err: "ignored properties: send.buffer.bytes"},
 	)
 	// acks=1 does not guarantee that the records are readable yet.
 	s.awaitOutput(expect{line: "kafka-get-offsets --topic load", out: "load:0:1024"})
@@ -39,10 +39,10 @@ func testPerfScripts(s shell) {
 		expect{line: "consume chosen --exit", out: "same same"},
 		expect{line: write + "cramped --num-records 2 --record-size 20000", out: "0 records sent", err: "cramped: after 0 records: MESSAGE_TOO_LARGE", code: 1},
 		expect{line: write + "cramped --num-records 2 --record-size 20000 --transaction-duration-ms 100", err: "MESSAGE_TOO_LARGE", code: 1},
-		expect{line: write + "load --num-records 1 --record-size 1 acks=1", err: "belongs to no flag", code: 2},
-		expect{line: write + "load --num-records 1 --record-size 0", err: "--record-size is 1 to", code: 2},
-		expect{line: write + "load --num-records 1 --record-size 1 --command-property acks=2", err: "acks is one of", code: 2},
-		expect{line: "kafka-producer-perf-test --topic load --num-records 1 --record-size 1", err: "--throughput is", code: 2},
+		expect{line: write + "load --num-records 1 --record-size 1 acks=1", err: "unexpected argument", code: 2},
+		expect{line: write + "load --num-records 1 --record-size 0", err: "--record-size must be between 1 and", code: 2},
+		expect{line: write + "load --num-records 1 --record-size 1 --command-property acks=2", err: "acks must be one of", code: 2},
+		expect{line: "kafka-producer-perf-test --topic load --num-records 1 --record-size 1", err: "--throughput must be", code: 2},
 
 		expect{line: read + "--topic load --num-records 512 --group meter --date-format | --command-property max.partition.fetch.bytes=9 --command-property auto.offset.reset=latest",
 			out: "fetch.nMsg.sec |, |, 0.5000, ", err: "auto.offset.reset (the lack of --from-latest sets it to earliest), max.partition.fetch.bytes (--fetch-size sets it to 1048576)"},
@@ -57,7 +57,7 @@ func testPerfScripts(s shell) {
 		expect{line: "kafka-e2e-latency --topic probe --num-records 5 --producer-acks all --record-size 2 --record-key-size 1 --num-headers 1 --record-header-key-size 1 --record-header-size 3",
 			out: `Topic "probe" does not exist. Will create topic with 1 partition(s) and replication factor = 1 0 `},
 		expect{line: `consume probe --exit --offset -1 --format '%o %k %v %h{%k=%v}'`, out: "4 E EE E=EEE"},
-		expect{line: "kafka-e2e-latency elsewhere:1 probe 3 0 10", err: "--producer-acks 1 or all", code: 2},
+		expect{line: "kafka-e2e-latency elsewhere:1 probe 3 0 10", err: "--producer-acks must be 1 or all", code: 2},
 		expect{line: "kafka-e2e-latency --topic load --num-records 3 --producer-acks 1 --record-size 0 --command-property linger.ms=9", out: " ms Percentiles: 50th = ", err: "linger.ms (the script sets it to 0)"},
 	)
 	start := time.Now()
@@ -86,7 +86,7 @@ func testVerifiableScripts(s shell) {
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id newer --max-messages 1 --group-protocol consumer", out: `"success":true`},
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id later --max-messages 20 --enable-autocommit", out: `"partitions_revoked"`},
 		expect{line: "kafka-verifiable-consumer --topic numbers --group-id none --reset-policy none", out: `"shutdown_complete"`, code: 1},
-		expect{line: "kafka-verifiable-consumer --topic numbers --group-id g --assignment-strategy Mine", err: "partition.assignment.strategy is one of", code: 2},
+		expect{line: "kafka-verifiable-consumer --topic numbers --group-id g --assignment-strategy Mine", err: "partition.assignment.strategy must be one of", code: 2},
 		expect{line: write + "--topic tiny --max-messages 1", out: `"name":"producer_send_error","exception":"MESSAGE_TOO_LARGE"`, err: "1 of 1 records were not", code: 1},
 		expect{line: write + "--topic unheard --max-messages 1 --acks 0", out: `"offset":-1,`},
 		expect{line: write + "--topic unheard --max-messages 1 --value-prefix \u009b\u202e", out: `"value":"\u009b\u202e.0"`},

@@ -17,7 +17,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-topics --list --topic book-.*", out: "book-1"},
 		expect{line: "kafka-topics --describe --topic book-1", out: "PartitionCount: 2 ReplicationFactor: 3 Configs: "},
 		expect{line: "kafka-topics --describe --topic book-1", out: "Topic: book-1 Partition: 1 Leader: "},
-		expect{line: "kafka-topics --describe --topic book-2", err: "there is no topic", code: 1},
+		expect{line: "kafka-topics --describe --topic book-2", err: "no topic matches", code: 1},
 		expect{line: "kafka-topics --describe --topic book-2 --if-exists"},
 		expect{line: "kafka-topics --describe --unavailable-partitions"},
 		expect{line: "kafka-topics --alter --topic book-1 --partitions 3"},
@@ -34,7 +34,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-configs --describe --entity-type groups", out: "Dynamic configs for group readers are: consumer.session.timeout.ms=50000 sensitive=false synonyms={DYNAMIC_GROUP_CONFIG:"},
 		expect{line: "kafka-configs --alter --group readers --delete-config consumer.session.timeout.ms", out: "Completed"},
 		expect{line: "kafka-configs --describe --entity-type broker-loggers --entity-name 1", out: troupeOrKafka(s, "Dynamic configs for broker-logger 1 are: root=", " root=WARN")},
-		expect{line: "kafka-configs --describe --entity-type broker-loggers", err: "--entity-name is needed", code: 2},
+		expect{line: "kafka-configs --describe --entity-type broker-loggers", err: "requires --entity-name", code: 2},
 		expect{line: "kafka-configs --describe --entity-type users --entity-type topics", err: "only users and clients", code: 2},
 		expect{line: "kafka-configs --alter --entity-type users --add-config producer_byte_rate=1", err: "once for each --entity-type", code: 2},
 
@@ -42,24 +42,24 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-topics --describe --topic placed", out: "Topic: placed Partition: 1 Leader: 3 Replicas: 3,1"},
 		expect{line: "kafka-topics --alter --topic placed --partitions 3 --replica-assignment 1:2,3:1,2:3"},
 		expect{line: "kafka-topics --describe --topic placed", out: "Partition: 2 Leader: 2 Replicas: 2,3"},
-		expect{line: "kafka-topics --create --topic nowhere --replica-assignment 1:1", err: "each once", code: 2},
-		expect{line: "kafka-topics --create --topic nowhere --replica-assignment 1:2,3", err: "as many brokers", code: 2},
+		expect{line: "kafka-topics --create --topic nowhere --replica-assignment 1:1", err: "must be distinct broker IDs", code: 2},
+		expect{line: "kafka-topics --create --topic nowhere --replica-assignment 1:2,3", err: "same number of replicas", code: 2},
 
 		expect{line: "kafka-console-producer --topic book-1 --property parse.key=true --property key.separator=:", in: "a:1\nb:2\na:3"},
 		expect{line: "kafka-console-consumer --topic book-1 --from-beginning --max-messages 3 --property print.key=true --group readers", out: "b 2", err: "a total of 3 messages"},
 		expect{line: "kafka-console-producer --topic placed --property parse.headers=true --property parse.key=true --property null.marker=NULL", in: "a:1,b:NULL\tk\tNULL\nNULL\tl\tx y\r\n"},
 		expect{line: "kafka-console-consumer --include plac.* --from-beginning --max-messages 2 --property print.key=true --property print.headers=true", out: "a:1,b:null k null"},
 		expect{line: "kafka-console-consumer --topic placed --from-beginning --max-messages 2 --property print.key=True --property line.separator=|", out: "|"},
-		expect{line: "kafka-console-consumer --topic placed --property print.colour=true", err: "print.colour is not known", code: 2},
-		expect{line: "kafka-console-producer --topic placed --property parse.headers=true", in: "x", err: "there is no headers.delimiter", code: 1},
-		expect{line: "kafka-console-producer --topic placed --property parse.colour=true", in: "x", err: "parse.colour is not known", code: 2},
+		expect{line: "kafka-console-consumer --topic placed --property print.colour=true", err: "print.colour is not supported", code: 2},
+		expect{line: "kafka-console-producer --topic placed --property parse.headers=true", in: "x", err: "missing headers.delimiter", code: 1},
+		expect{line: "kafka-console-producer --topic placed --property parse.colour=true", in: "x", err: "parse.colour is not supported", code: 2},
 		expect{line: "kafka-console-consumer --topic book-1 --timeout-ms 1", err: "a total of 0 messages"},
 		expect{line: "kafka-console-consumer --topic nothing", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
 		expect{line: "kafka-console-producer --topic book-1 --producer-property acks=most", in: "x", err: `not "most"`, code: 2},
 		expect{line: "kafka-console-producer --topic book-1 --producer.config nowhere.properties", in: "x", err: "open nowhere.properties: " + noSuchFile, code: 2},
 		expect{line: "kafka-get-offsets --topic book-1 --time earliest", out: "book-1:0:0 book-1:1:0 book-1:2:0"},
 		expect{line: "kafka-get-offsets --topic-partitions book-1:1-3 --time earliest", out: "book-1:1:0 book-1:2:0"},
-		expect{line: "kafka-get-offsets --topic-partitions book-1:x", err: "is none of TOPIC", code: 2},
+		expect{line: "kafka-get-offsets --topic-partitions book-1:x", err: "invalid filter", code: 2},
 		expect{line: "kafka-get-offsets --topic nothing", err: "no topic", code: 1},
 
 		expect{line: "kafka-consumer-groups --list", out: "readers"},
@@ -71,16 +71,16 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --list --state Empty", out: "readers Empty"},
 		expect{line: "kafka-consumer-groups --list --type classic --state stable,empty", out: "readers Classic Empty"},
 		expect{line: "kafka-consumer-groups --list --state --type=share", out: "GROUP TYPE STATE"},
-		expect{line: "kafka-consumer-groups --list --state asleep", err: "is none of", code: 2},
-		expect{line: "kafka-consumer-groups --list everything", err: "belongs to no flag", code: 2},
+		expect{line: "kafka-consumer-groups --list --state asleep", err: "must be one of", code: 2},
+		expect{line: "kafka-consumer-groups --list everything", err: "unexpected argument", code: 2},
 		expect{line: "kafka-consumer-groups --describe --group readers --state Empty", err: "takes no value", code: 2},
-		expect{line: "kafka-consumer-groups --list --verbose", err: "belong to --describe", code: 2},
+		expect{line: "kafka-consumer-groups --list --verbose", err: "require --describe", code: 2},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-earliest", out: "GROUP TOPIC PARTITION NEW-OFFSET readers book-1 0 0"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics --shift-by -1 --execute", out: "readers book-1"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:0,1,2 --to-offset -1", out: "readers book-1 0 0 readers book-1 1 0 readers book-1 2 0"},
-		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-offset end", err: "is a number", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-offset end", err: "must be a number", code: 2},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1,2 --to-offset 0 --execute", out: "NEW-OFFSET readers book-1 1 0 readers book-1 2 0"},
-		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics", err: "say where to", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group readers --all-topics", err: "specify a reset target", code: 2},
 	)
 	testOffsetExportAndImport(s)
 	testResetWithoutCommittedOffsets(s)
@@ -92,7 +92,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-consumer-groups --describe --group readers", err: "group not found", code: 1},
 
 		expect{line: "kafka-acls --list", err: troupeOrKafka(s, "SECURITY_DISABLED", ""), code: troupeOrKafka(s, 1, 0)},
-		expect{line: "kafka-acls --add --topic book-1", err: "say who", code: 2},
+		expect{line: "kafka-acls --add --topic book-1", err: "specify a principal", code: 2},
 		expect{line: "kafka-topics --delete --topic book-1"},
 	)
 }
@@ -112,7 +112,7 @@ func testOffsetExportAndImport(s shell) {
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1 --to-latest --execute", out: "readers book-1"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --from-file " + file + " --execute", out: "NEW-OFFSET readers book-1 1 0 readers book-1 2"},
 		expect{line: "kafka-consumer-groups --reset-offsets --group readers --topic book-1:1 --to-current", out: "readers book-1 1 0"},
-		expect{line: "kafka-consumer-groups --reset-offsets --group readers --group others --from-file " + file, err: "a line is group,topic,partition,offset", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group readers --group others --from-file " + file, err: "each line must be group,topic,partition,offset", code: 2},
 		expect{line: "group reset readers --offsets " + file + " --dry-run", out: "book-1 1 0 0"},
 		expect{line: "group reset readers --offsets nowhere.csv", err: "open nowhere.csv: " + noSuchFile, code: 2},
 	)
@@ -133,9 +133,9 @@ func testResetWithoutCommittedOffsets(s shell) {
 		}
 	}
 	s.checkCommands(
-		expect{line: reset + "--topic book-1 --shift-by 1 --execute", err: "cannot shift book-1-1: the group has committed nothing there", code: 1},
+		expect{line: reset + "--topic book-1 --shift-by 1 --execute", err: "cannot shift book-1-1: the group has no committed offset", code: 1},
 		expect{line: reset + "--topic book-1:1 --shift-by 1 --execute", err: "cannot shift book-1-1", code: 1},
-		expect{line: reset + "--topic book-1:9 --to-latest --execute", err: "no partition is meant", code: 1},
+		expect{line: reset + "--topic book-1:9 --to-latest --execute", err: "no partitions selected", code: 1},
 		expect{line: reset + "--topic book-1:0 --shift-by 1 --execute", out: "newer book-1 0 1"},
 		expect{line: "group reset newer --shift 1 --topic book-1 --dry-run", err: "skipping book-1-1: no committed offset"},
 	)

@@ -25,7 +25,7 @@ func testApplicationReset(s shell) {
 	// A new Kafka cluster has no group coordinator yet.
 	s.awaitOutput(expect{line: "group reset shop --topic sales,shop-by-user-repartition --to end --yes"})
 	s.checkCommands(
-		expect{line: reset + "shop --input-topics sales", err: "all would be --internal-topics shop-by-user-repartition,shop-totals-changelog,shop-eu-totals-changelog", code: 1},
+		expect{line: reset + "shop --input-topics sales", err: "to delete all, use --internal-topics shop-by-user-repartition,shop-totals-changelog,shop-eu-totals-changelog", code: 1},
 		expect{line: "group reset shop-eu --topic sales --to end --yes"},
 		expect{line: "group list", out: "shop-eu"},
 	)
@@ -39,14 +39,14 @@ func testApplicationReset(s shell) {
 	)
 	s.awaitTopics("shop-", "shop-by-user-repartition shop-eu-totals-changelog shop-out shop-totals-changelog")
 	s.checkCommands(
-		expect{line: reset + "shop --input-topics sales --force", err: "shop-eu-totals-changelog is not deleted: it is named as those of shop-eu are",
+		expect{line: reset + "shop --input-topics sales --force", err: "shop-eu-totals-changelog is not deleted: its name matches the internal topics of shop-eu",
 			out: "Topic: sales Partition: 0 Offset: 0 Done. Deleting inferred internal topics [shop-by-user-repartition, shop-totals-changelog] Done."},
 		expect{line: "group describe shop --section lag", out: "sales 0 0"},
 		expect{line: "group describe shop-eu --section lag", out: "sales 0 3"},
 	)
 	s.awaitTopics("shop-", "shop-eu-totals-changelog shop-out")
 	s.checkCommands(
-		expect{line: reset + "shop-eu", err: "it cannot be told whether", code: 1},
+		expect{line: reset + "shop-eu", err: "these topics may belong to", code: 1},
 		expect{line: reset + "shop-eu --internal-topics shop-eu-totals-changelog", out: "Skipping seek. Deleting specified internal topics [shop-eu-totals-changelog] Done."},
 	)
 	s.awaitTopics("shop-", "shop-out")
@@ -64,20 +64,20 @@ func testResetDryRunsAndErrors(s shell) {
 		expect{line: dry + " --to-datetime 2999-01-01T00:00:00.000", out: "Falling back to latest known offset. Topic: sales Partition: 0 Offset: 3"},
 		expect{line: dry + " --from-file -", in: "sales,0,1\n", out: "Offset: 1"},
 		expect{line: dry + ",shop-totals-changelog", out: "internal topics [shop-by-user-repartition]"},
-		expect{line: dry + ",nowhere", out: "skipping them Topic: nowhere", err: "there is no topic nowhere", code: 1},
+		expect{line: dry + ",nowhere", out: "skipping them Topic: nowhere", err: "topic not found: nowhere", code: 1},
 		expect{line: reset + "shop --dry-run --intermediate-topics sales", out: "reset to end (for consumer group shop) Topic: sales Done."},
 		expect{line: reset + "shop --input-topics sales --from-file -", in: "other,0,1\n", err: "has no line for sales-0", code: 1},
 		expect{line: reset + "shop --input-topics shop-out --shift-by 1", err: "cannot shift shop-out-0", code: 1},
-		expect{line: reset + "shop --input-topics sales --internal-topics shop-out", err: "shop-out is no internal topic of shop", code: 1},
+		expect{line: reset + "shop --input-topics sales --internal-topics shop-out", err: "shop-out is not an internal topic of shop", code: 1},
 		expect{line: reset + "shop --internal-topics shop-totals-changelog,shop-eu-totals-changelog", err: "nothing was changed", code: 1},
-		expect{line: reset + "shop --internal-topics=", err: "names no topic", code: 2},
-		expect{line: reset + "shop --input-topics=", err: "--input-topics names no topic", code: 2},
-		expect{line: reset + "shop --intermediate-topics sales,", err: "--intermediate-topics names no topic", code: 2},
+		expect{line: reset + "shop --internal-topics=", err: "contains an empty topic name", code: 2},
+		expect{line: reset + "shop --input-topics=", err: "--input-topics contains an empty topic name", code: 2},
+		expect{line: reset + "shop --intermediate-topics sales,", err: "--intermediate-topics contains an empty topic name", code: 2},
 		expect{line: dry + " --config-file=", err: "--config-file is empty", code: 2},
-		expect{line: dry + " --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
-		expect{line: "kafka-consumer-groups --reset-offsets --group shop --topic sales --to-datetime 20260131", err: "write 2026-01-31T", code: 2},
-		expect{line: dry + " --by-duration P99999999999999999999D", err: "at most", code: 2},
-		expect{line: dry + " --by-duration 1h", err: "write P1D or PT1H30M", code: 2},
+		expect{line: dry + " --to-datetime 20260131", err: "use the format 2026-01-31T", code: 2},
+		expect{line: "kafka-consumer-groups --reset-offsets --group shop --topic sales --to-datetime 20260131", err: "use the format 2026-01-31T", code: 2},
+		expect{line: dry + " --by-duration P99999999999999999999D", err: "must not exceed", code: 2},
+		expect{line: dry + " --by-duration 1h", err: "such as P1D or PT1H30M", code: 2},
 		expect{line: "kafka-streams-application-reset --input-topics sales", err: "--application-id is needed", code: 2},
 	)
 }

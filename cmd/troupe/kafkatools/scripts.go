@@ -32,7 +32,7 @@ func Commands(version string) []*cobra.Command {
 	for _, newCommand := range []func(*script) *cobra.Command{
 		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand, newConsoleProducerCommand, newConsoleConsumerCommand,
 		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand), adaptCommand(perftest.NewConsumerCommand), adaptCommand(perftest.NewShareConsumerCommand), adaptCommand(perftest.NewLatencyCommand),
-		adaptCommand(verifiable.Producer), adaptCommand(verifiable.NewConsumerCommand),
+		adaptCommand(verifiable.NewProducerCommand), adaptCommand(verifiable.NewConsumerCommand),
 	} {
 		s := &script{Client: javacompat.Client{Version: version}}
 		c := newCommand(s)

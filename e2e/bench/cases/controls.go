@@ -19,17 +19,17 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// The disturbances here are parts of the crowd's and the greedy tenant's: they tell how little
-// others could notice of those at best.
+// These control workloads isolate the unavoidable cost of the handshake and tenant workloads,
+// giving a lower bound on their interference.
 
-// crowdAside is the crowd at a listener of its own process, and asks no node: as if nodes made
-// their handshakes in time that nobody else wants.
-func crowdAside(ctx context.Context, _ target, counts func()) (string, error) {
+// runLocalHandshakes runs the handshake workload against an in-process listener instead of a
+// broker. It models a broker that uses only idle CPU time for handshakes.
+func runLocalHandshakes(ctx context.Context, _ targetCluster, onStarted func()) (string, error) {
 	authority, err := certs.NewAuthority("bench")
 	if err != nil {
 		return "", err
 	}
-	l, err := listenBy(authority)
+	l, err := listenTLS(authority)
 	if err != nil {
 		return "", err
 	}
@@ -38,17 +38,17 @@ func crowdAside(ctx context.Context, _ target, counts func()) (string, error) {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go func() {
 				defer c.Close()
-				_, _ = io.Copy(io.Discard, c) // the client tells of a handshake that fails
+				_, _ = io.Copy(io.Discard, c) // the client reports handshake errors
 			}()
 		}
 	}()
-	trusts := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
-	trusts.RootCAs.AddCert(authority.Certificate)
-	return crowd(ctx, target{seeds: []string{l.Addr().String()}, trusts: trusts}, counts)
+	tlsConfig := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	tlsConfig.RootCAs.AddCert(authority.Certificate)
+	return runHandshakes(ctx, targetCluster{seeds: []string{l.Addr().String()}, tlsConfig: tlsConfig}, onStarted)
 }
 
-// listenBy listens on this machine, with a certificate like those of the nodes.
-func listenBy(a *certs.Authority) (net.Listener, error) {
+// listenTLS starts a loopback listener with a certificate similar to a broker's.
+func listenTLS(a *certs.Authority) (net.Listener, error) {
 	chain, key, err := a.Issue(certs.Request{Name: "aside", Hosts: []string{"127.0.0.1"}})
 	if err != nil {
 		return nil, err
@@ -60,63 +60,64 @@ func listenBy(a *certs.Authority) (net.Listener, error) {
 	return tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13})
 }
 
-// pieceBytes is what they write at a time.
-const pieceBytes = 64 << 10
+// chunkBytes is the write size of the control workloads.
+const chunkBytes = 64 << 10
 
-// evenly writes pieces, so many bytes a second, until ctx is done or one fails.
-func evenly(ctx context.Context, rate int, write func() error) (string, error) {
+// writeAtRate calls write once per chunk at rate bytes per second, until ctx is done or a write
+// fails.
+func writeAtRate(ctx context.Context, rate int, write func() error) (string, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	begin, written := time.Now(), 0
 	var err error
-	// until it is cancelled
-	_ = measure.Pace(ctx, rate/pieceBytes, time.Hour, func(time.Time) {
-		written += pieceBytes
+	// Cancellation is the expected result.
+	_ = measure.Pace(ctx, rate/chunkBytes, time.Hour, func(time.Time) {
+		written += chunkBytes
 		if err = write(); err != nil {
 			stop()
 		}
 	})
-	return fmt.Sprintf("%.1f MiB/s in even pieces", float64(written)/measure.MiB/time.Since(begin).Seconds()), err
+	return fmt.Sprintf("%.1f MiB/s in evenly paced chunks", float64(written)/measure.MiB/time.Since(begin).Seconds()), err
 }
 
-// modesty is a tenant that writes what the greedy one may, in small pieces and evenly: as if nodes
-// cut its batches up, at no cost.
-func modesty(ctx context.Context, t target, counts func()) (string, error) {
-	client, err := t.producer(kgo.RoundRobinPartitioner(), kgo.ProducerLinger(0))
+// runPacedTenant produces at the throttled tenant's quota in small, evenly paced records. It models
+// a broker that splits large batches at no cost.
+func runPacedTenant(ctx context.Context, t targetCluster, onStarted func()) (string, error) {
+	client, err := t.newProducer(kgo.RoundRobinPartitioner(), kgo.ProducerLinger(0))
 	if err != nil {
 		return "", err
 	}
 	defer client.Close()
-	value := make([]byte, pieceBytes)
+	value := make([]byte, chunkBytes)
 	_, _ = rand.Read(value) // never fails
-	counts()
-	return evenly(ctx, len(t.seeds)*greedyRate, func() error {
+	onStarted()
+	return writeAtRate(ctx, len(t.seeds)*tenantQuota, func() error {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		return client.ProduceSync(last, &kgo.Record{Value: value}).FirstErr()
 	})
 }
 
-// bareDisk makes the bytes of all replicas of the greedy tenant durable, once, and asks no node:
-// what any broker that syncs has to do.
-func bareDisk(ctx context.Context, t target, counts func()) (string, error) {
-	const pieces = 128 // of the file, which is written round and round
-	f, err := writtenFile(t.dir, pieces*pieceBytes)
+// runDiskWrites durably writes the throttled tenant's replicated byte rate directly to disk. This
+// is the minimum I/O for any broker that fsyncs.
+func runDiskWrites(ctx context.Context, t targetCluster, onStarted func()) (string, error) {
+	const pieces = 128 // chunks in the circular file
+	f, err := createPreallocatedFile(t.dir, pieces*chunkBytes)
 	if err != nil {
 		return "", err
 	}
-	piece, next := alignedPiece(), 0
-	counts()
-	what, err := evenly(ctx, len(t.seeds)*len(t.seeds)*greedyRate, func() error {
+	piece, next := newAlignedChunk(), 0
+	onStarted()
+	summary, err := writeAtRate(ctx, len(t.seeds)*len(t.seeds)*tenantQuota, func() error {
 		next++
-		_, err := f.WriteAt(piece, int64(next%pieces*pieceBytes))
+		_, err := f.WriteAt(piece, int64(next%pieces*chunkBytes))
 		return err
 	})
-	return what, errors.Join(err, f.Close(), os.Remove(f.Name()))
+	return summary, errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
-// writtenFile is a new file whose blocks are there, and whose writes are durable when they return.
-func writtenFile(dir string, size int) (*os.File, error) {
+// createPreallocatedFile creates a zero-filled file and opens it for synchronous writes.
+func createPreallocatedFile(dir string, size int) (*os.File, error) {
 	f, err := os.CreateTemp(dir, "disk")
 	if err != nil {
 		return nil, err
@@ -125,12 +126,12 @@ func writtenFile(dir string, size int) (*os.File, error) {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return nil, err
 	}
-	return os.OpenFile(f.Name(), os.O_WRONLY|durably, 0)
+	return os.OpenFile(f.Name(), os.O_WRONLY|syncWriteFlags, 0)
 }
 
-// alignedPiece is random, and begins where a block may, as writes past the kernel's pages must.
-func alignedPiece() []byte {
-	b := make([]byte, 2*pieceBytes)
+// newAlignedChunk returns random data aligned for direct I/O.
+func newAlignedChunk() []byte {
+	b := make([]byte, 2*chunkBytes)
 	_, _ = rand.Read(b) // never fails
-	return b[-int(uintptr(unsafe.Pointer(unsafe.SliceData(b))))&(pieceBytes-1):][:pieceBytes]
+	return b[-int(uintptr(unsafe.Pointer(unsafe.SliceData(b))))&(chunkBytes-1):][:chunkBytes]
 }

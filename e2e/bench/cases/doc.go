@@ -1,3 +1,3 @@
-// Package cases measures one thing each: how long a restart takes, what many partitions cost, what
-// it costs that clients prove who they are, and a storm of rebalances.
+// Package cases implements specialized benchmarks: restart time, partition scaling, security
+// overhead, client isolation, rebalances, network delay, endurance and footprint.
 package cases

@@ -20,38 +20,38 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-const footprintHelp = `What Troupe takes before it is given anything to do: the size of the binary, and for clusters of one and of three on empty directories
+const footprintHelp = `Measure the binary size and the following for new one-node and three-node clusters:
 
-  ready     from the start of the processes until every node says at /readyz that it takes clients
-  resident  the memory of the largest node after it was left alone (--for), with the pages of the binary
-  used      the same after a topic was made, a record written to it and read by a group
+  ready     time from process start until /readyz succeeds on every node
+  resident  maximum node RSS after idling for --for, including the binary's pages
+  used      maximum node RSS after creating a topic, producing a record and consuming it in a group
 
-Goals: 0.3 s, 45 MiB idle. The container image is the binary and 0.2 MB of authorities; registries keep it compressed.`
+Goals: 0.3 s and 45 MiB idle. The container image adds 0.2 MB of CA certificates and is stored compressed.`
 
-// footprint is what the nodes of one start took.
+// footprint holds the startup time and memory use of one cluster.
 type footprint struct {
 	ready      time.Duration
-	idle, used measure.Usage // of the node with most resident memory
+	idle, used measure.Usage // for the node with the highest RSS
 }
 
-// FootprintCommand is the command that measures the binary, its start, and an idle node.
+// FootprintCommand returns the command that measures binary size, startup time and idle memory.
 func FootprintCommand() *cobra.Command {
 	o := measure.Options{}
 	c := &cobra.Command{
-		Use: "footprint", Short: "The size of the binary, how long it takes to start, and the memory of an idle node", Long: footprintHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use: "footprint", Short: "Measure binary size, startup time and idle memory", Long: footprintHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		Example: "  task bench:footprint\n  task bench:footprint -- --runs 1 --for 2m",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			return footprints(ctx, &o, c.OutOrStdout())
+			return runFootprint(ctx, &o, c.OutOrStdout())
 		},
 	}
 	o.AddTo(c)
-	c.Flags().IntVar(&o.Runs, "runs", 5, "how often each cluster is started")
+	c.Flags().IntVar(&o.Runs, "runs", 5, "number of starts per cluster size")
 	return c
 }
 
-func footprints(ctx context.Context, o *measure.Options, out io.Writer) error {
+func runFootprint(ctx context.Context, o *measure.Options, out io.Writer) error {
 	if err := o.ValidateCommon(); err != nil {
 		return err
 	}
@@ -94,31 +94,32 @@ func printFootprints(out io.Writer, nodes int, all []footprint) {
 	mib := func(of func(footprint) int64) float64 {
 		return measure.Median(all, func(f footprint) float64 { return float64(of(f)) / measure.MiB })
 	}
-	fmt.Fprintf(out, "%d of them  ready after %.2f s (goal 0.3); resident %.1f MiB (goal 45), %.1f of them anonymous; used %.1f MiB\n", nodes,
+	fmt.Fprintf(out, "%d node(s)  ready after %.2f s (goal 0.3); resident %.1f MiB (goal 45), %.1f MiB "+
+		"anonymous; used %.1f MiB\n", nodes,
 		measure.Median(all, func(f footprint) float64 { return f.ready.Seconds() }), mib(func(f footprint) int64 { return f.idle.Resident }),
 		mib(func(f footprint) int64 { return f.idle.Anonymous }), mib(func(f footprint) int64 { return f.used.Resident }))
 }
 
-// measure starts the nodes of a cluster, and looks at them after they were alone for a while.
-func (f *footprint) measure(ctx context.Context, c *cluster.Cluster, alone time.Duration) (err error) {
+// measure starts c and samples its idle memory before and after the first record.
+func (f *footprint) measure(ctx context.Context, c *cluster.Cluster, idleTime time.Duration) (err error) {
 	began := time.Now()
 	for _, n := range c.Nodes {
 		n.Start()
 	}
 	c.WaitReady()
 	f.ready = time.Since(began)
-	if f.idle, err = largestAfter(ctx, c, alone); err != nil {
+	if f.idle, err = maxUsageAfter(ctx, c, idleTime); err != nil {
 		return err
 	}
-	if err := firstMessage(ctx, c); err != nil {
+	if err := produceAndConsumeOne(ctx, c); err != nil {
 		return err
 	}
-	f.used, err = largestAfter(ctx, c, alone)
+	f.used, err = maxUsageAfter(ctx, c, idleTime)
 	return err
 }
 
-// firstMessage makes a topic, writes a record and reads it in a group.
-func firstMessage(ctx context.Context, c *cluster.Cluster) error {
+// produceAndConsumeOne creates a topic, produces one record and consumes it in a group.
+func produceAndConsumeOne(ctx context.Context, c *cluster.Cluster) error {
 	const topic = "greetings"
 	c.CreateTopic(topic, 1, int16(len(c.Nodes)))
 	client := c.Client(kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic))
@@ -131,8 +132,8 @@ func firstMessage(ctx context.Context, c *cluster.Cluster) error {
 	return client.PollFetches(ctx).Err()
 }
 
-// largestAfter waits, and tells of the node that has most resident memory then.
-func largestAfter(ctx context.Context, c *cluster.Cluster, wait time.Duration) (measure.Usage, error) {
+// maxUsageAfter waits and then returns the usage of the node with the highest RSS.
+func maxUsageAfter(ctx context.Context, c *cluster.Cluster, wait time.Duration) (measure.Usage, error) {
 	select {
 	case <-ctx.Done():
 		return measure.Usage{}, ctx.Err()

@@ -8,32 +8,35 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// pair is the p99 of others, in ms, in two runs one after the other.
-type pair struct {
-	alone, beside float64
-	stolen        float64 // share of the processors' time that the host took during both, 0 to 1
-	idle          float64 // share of it that was left over in the run without the disturbance
+// runPair holds the probe's p99 latency, in milliseconds, in consecutive runs without and with
+// interference.
+type runPair struct {
+	baseline, loaded float64
+	stolen           float64 // CPU steal fraction across both runs
+	idle             float64 // idle CPU fraction in the baseline run
 }
 
-// pairs are those of one disturbance, at least one.
-type pairs []pair
+// runPairs holds the results for one interference workload. It must not be empty.
+type runPairs []runPair
 
-// littleStolen is the share below which a pair counts as quiet. What the host takes makes both of
-// its runs longer, and hides what the disturbance does.
-const littleStolen = 0.02
+// maxStealFraction is the threshold for withLowSteal. CPU steal slows both runs and masks
+// interference.
+const maxStealFraction = 0.02
 
-func (all pairs) quiet() pairs {
-	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return p.stolen >= littleStolen })
+func (all runPairs) withLowSteal() runPairs {
+	return slices.DeleteFunc(slices.Clone(all), func(p runPair) bool { return p.stolen >= maxStealFraction })
 }
 
-// idle is the median of what the others left over of the processors: where that is little, whatever
-// else the machine does holds them up.
-func (all pairs) idle() float64 { return measure.Median(all, func(p pair) float64 { return p.idle }) }
+// medianIdle returns the median idle CPU fraction of the baselines. If it is low, any additional
+// load delays the probe.
+func (all runPairs) medianIdle() float64 {
+	return measure.Median(all, func(p runPair) float64 { return p.idle })
+}
 
-func (p pair) ratio() float64 { return p.beside / p.alone }
+func (p runPair) ratio() float64 { return p.loaded / p.baseline }
 
-// ratios are those of all pairs, in order of size.
-func (all pairs) ratios() []float64 {
+// ratios returns the loaded-to-baseline ratios in ascending order.
+func (all runPairs) ratios() []float64 {
 	values := make([]float64, len(all))
 	for i, p := range all {
 		values[i] = p.ratio()
@@ -42,17 +45,18 @@ func (all pairs) ratios() []float64 {
 	return values
 }
 
-// aroundMedian returns between which of some values the median of all that could be drawn lies, in
-// nine cases of ten or more (the sign test's interval); of fewer than five values, all of them.
-func aroundMedian(sorted []float64) (least, most float64) {
+// medianConfidenceInterval returns the sign test's 90% confidence interval for the median. For
+// fewer than five values, it returns the full range.
+func medianConfidenceInterval(sorted []float64) (lower, upper float64) {
 	n := float64(len(sorted))
 	outside := max(int((n-1.645*math.Sqrt(n)-1)/2), 0) // on each side
 	return sorted[outside], sorted[len(sorted)-1-outside]
 }
 
-// String tells the ratio of the medians and the median of the ratios, with how sure that is.
-func (all pairs) String() string {
-	was, is := measure.Median(all, func(p pair) float64 { return p.alone }), measure.Median(all, func(p pair) float64 { return p.beside })
-	least, most := aroundMedian(all.ratios())
-	return fmt.Sprintf("p99 of others %.2f ms, without %.2f ms: %.2f×; the median of %d pairs %.2f×, likely %.2f to %.2f", is, was, is/was, len(all), measure.Median(all, pair.ratio), least, most)
+// String reports the ratio of medians, and the median ratio with its confidence interval.
+func (all runPairs) String() string {
+	baseline, loaded := measure.Median(all, func(p runPair) float64 { return p.baseline }), measure.Median(all, func(p runPair) float64 { return p.loaded })
+	lower, upper := medianConfidenceInterval(all.ratios())
+	return fmt.Sprintf("probe p99 %.2f ms, baseline %.2f ms: %.2f×; median of %d pairs %.2f×, confidence "+
+		"interval %.2f to %.2f", loaded, baseline, loaded/baseline, len(all), measure.Median(all, runPair.ratio), lower, upper)
 }

@@ -21,30 +21,31 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-const restartHelp = `Fills a cluster of one node, or of several that all hold everything, kills all nodes at once (SIGKILL) as soon as the last record is acknowledged,
-starts them again, and measures from the start of the processes until they serve clients that were there before and look for them:
+const restartHelp = `Fill a fully replicated cluster, SIGKILL all nodes after the last acknowledgement, and restart them.
+Measure the time from process start until:
 
-  ready         every node says at /readyz that it takes clients
-  acknowledged  a record is acknowledged; all partitions: a record of every partition is
-  fetched       a consumer has the first of what was written before
+  ready           /readyz succeeds on every node
+  acknowledged    the first record is acknowledged
+  all partitions  a record is acknowledged on every partition
+  fetched         a consumer receives its first record
 
-then once more with the kernel's page cache emptied before the start (as root). The goal is 3 s for 10 GB in 1,000 partitions. What was written is
-deleted behind it.`
+When run as root, repeat with a cold page cache. The goal is 3 s for 10 GB in 1,000 partitions.
+The data is deleted afterward.`
 
-// Restart is what was measured of a cluster that was killed.
-type Restart struct {
-	Machine    measure.Machine  `json:"machine"`
-	Versions   measure.Versions `json:"versions"`
-	Nodes      int              `json:"nodes"`
-	Partitions int32            `json:"partitions"`
-	Bytes      int64            `json:"bytes"`        // of values, on every node
-	Filling    float64          `json:"fill_seconds"` // it took to write them
-	Starts     []*restartFrom   `json:"starts"`
+// RestartReport holds the results of the crash recovery benchmark.
+type RestartReport struct {
+	Machine     measure.Machine  `json:"machine"`
+	Versions    measure.Versions `json:"versions"`
+	Nodes       int              `json:"nodes"`
+	Partitions  int32            `json:"partitions"`
+	Bytes       int64            `json:"bytes"`        // record value bytes per node
+	FillSeconds float64          `json:"fill_seconds"` // time to produce the data
+	Starts      []*restartTimes  `json:"starts"`
 }
 
-// restartFrom are the seconds from a start until something was so.
-type restartFrom struct {
-	Pages        string  `json:"pages"` // kept or forgotten by the kernel
+// restartTimes holds the seconds from process start to each recovery milestone.
+type restartTimes struct {
+	Pages        string  `json:"pages"` // page cache state: "warm" or "cold"
 	Ready        float64 `json:"ready_seconds"`
 	Acknowledged float64 `json:"acknowledged_seconds"`
 	All          float64 `json:"all_partitions_acknowledged_seconds"`
@@ -52,20 +53,20 @@ type restartFrom struct {
 	Resident     float64 `json:"resident_mib"`
 }
 
-func (s *restartFrom) serving() float64 { return max(s.Ready, s.Acknowledged, s.Fetched) }
+func (s *restartTimes) timeToServe() float64 { return max(s.Ready, s.Acknowledged, s.Fetched) }
 
-// RestartCommand is the command that measures how long nodes are away that start again.
+// RestartCommand returns the command that measures crash recovery time.
 func RestartCommand() *cobra.Command {
 	o := measure.Options{}
 	var gibs float64
 	var nodes int
 	c := &cobra.Command{
-		Use: "restart", Short: "How long nodes that were killed with much on disk take until they serve again", Long: restartHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use: "restart", Short: "Measure crash recovery time with a large data set", Long: restartHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		Example: "  task bench:restart\n  task bench:restart -- --gib 2 --nodes 3",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			r, err := restart(ctx, &o, nodes, int64(gibs*measure.GiB))
+			r, err := runRestart(ctx, &o, nodes, int64(gibs*measure.GiB))
 			if err != nil {
 				return err
 			}
@@ -77,29 +78,29 @@ func RestartCommand() *cobra.Command {
 	o.AddTo(c)
 	o.Partitions, f.Lookup("partitions").DefValue = 1000, "1000"
 	f.Float64Var(&gibs, "gib", 10e9/measure.GiB, "GiB of values on every node; the default is 10 GB")
-	f.IntVar(&nodes, "nodes", 1, "nodes, each of which holds everything: replication factor 1 or 3")
-	f.IntVar(&o.Runs, "runs", 1, "how often they are killed and started in each way")
-	f.StringVar(&o.JSON, "json", "", "also write the figures to this file")
+	f.IntVar(&nodes, "nodes", 1, "number of nodes and replication factor: 1 or 3")
+	f.IntVar(&o.Runs, "runs", 1, "number of restarts per page cache state")
+	f.StringVar(&o.JSON, "json", "", "write the results to this JSON file")
 	return c
 }
 
-// restartLinger lets batches grow while the nodes are filled: what a client may hold back is shared
-// by many partitions.
+// restartLinger produces larger batches during the fill, when many partitions share the client
+// buffer.
 const restartLinger = 20 * time.Millisecond
 
-func restart(ctx context.Context, o *measure.Options, nodes int, bytes int64) (*Restart, error) {
+func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64) (*RestartReport, error) {
 	if err := o.ValidateCommon(); err != nil {
 		return nil, err
 	}
 	if nodes != 1 && nodes != 3 || bytes < 1 || o.Runs < 1 {
-		return nil, fmt.Errorf("--nodes is 1 or 3, and --gib and --runs are more than 0")
+		return nil, fmt.Errorf("--nodes must be 1 or 3, and --gib and --runs must be positive")
 	}
-	if err := room(o.Dir, int64(nodes)*bytes); err != nil {
+	if err := checkFreeSpace(o.Dir, int64(nodes)*bytes); err != nil {
 		return nil, err
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	r := &Restart{Machine: measure.ThisMachine(o.Dir), Nodes: nodes, Partitions: o.Partitions}
+	r := &RestartReport{Machine: measure.ThisMachine(o.Dir), Nodes: nodes, Partitions: o.Partitions}
 	var err error
 	if r.Versions, err = measure.VersionsOf(o.Binary); err != nil {
 		return nil, err
@@ -107,61 +108,60 @@ func restart(ctx context.Context, o *measure.Options, nodes int, bytes int64) (*
 	err = measure.Guarded(func(h *measure.Host) error {
 		err := r.measure(ctx, measure.NewBench(o, cluster.New(h, nodes, cluster.NoVerify())), bytes)
 		if ctx.Err() != nil {
-			return nil // of what failed the data is kept, and this is nobody's failure
+			return nil // an error would retain the data directories
 		}
 		return err
 	})
 	return r, errors.Join(err, ctx.Err())
 }
 
-func (r *Restart) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
+func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
 	compare.Start(b)
 	measure.Say("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
 	s, err := measure.Floods(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.Record) < bytes })
 	if err != nil {
 		return err
 	}
-	r.Bytes, r.Filling = s.Bytes, s.Seconds
+	r.Bytes, r.FillSeconds = s.Bytes, s.Seconds
 	measure.Say("%.0f s, %.0f MiB/s", s.Seconds, s.MiBPerSec())
 	starts := []bool{false, true}
 	if os.Geteuid() != 0 {
-		measure.Say("only root can empty the page cache: there is no start without it")
+		measure.Say("skipping cold restart: dropping the page cache requires root")
 		starts = starts[:1]
 	}
-	for _, forget := range slices.Repeat(starts, b.Runs) {
-		start, err := restartAll(ctx, b, forget)
+	for _, dropCache := range slices.Repeat(starts, b.Runs) {
+		start, err := restartAll(ctx, b, dropCache)
 		if err != nil {
 			return err
 		}
 		r.Starts = append(r.Starts, start)
-		measure.Say("pages %s: serving after %.2f s", start.Pages, start.serving())
+		measure.Say("%s page cache: serving after %.2f s", start.Pages, start.timeToServe())
 	}
 	return nil
 }
 
-// room returns an error if a directory has none for so many bytes of values and what the nodes
-// write beside them.
-func room(dir string, bytes int64) error {
+// checkFreeSpace returns an error if dir cannot hold the given value bytes plus storage overhead.
+func checkFreeSpace(dir string, bytes int64) error {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
 		return err
 	}
 	free, need := int64(s.Bavail)*int64(s.Bsize), bytes+bytes/8+2*measure.GiB
 	if free < need {
-		return fmt.Errorf("%s has %.1f GiB free, and this writes up to %.1f: make room, choose a directory on a larger disk (--dir), or write less (--gib, --nodes)",
+		return fmt.Errorf("%s has %.1f GiB free, need %.1f GiB: free disk space, change --dir, or reduce --gib or --nodes",
 			dir, float64(free)/measure.GiB, float64(need)/measure.GiB)
 	}
 	return nil
 }
 
-// restartAll kills all nodes and starts them again, with clients that wait for them.
-func restartAll(ctx context.Context, b *measure.Bench, forget bool) (*restartFrom, error) {
-	s := &restartFrom{Pages: "kept"}
+// restartAll kills and restarts all nodes and measures their recovery as seen by clients.
+func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restartTimes, error) {
+	s := &restartTimes{Pages: "warm"}
 	for _, n := range b.Cluster.Nodes {
 		n.Kill()
 	}
-	if forget {
-		s.Pages = "forgotten"
+	if dropCache {
+		s.Pages = "cold"
 		if err := measure.ForgetPages(); err != nil {
 			return nil, err
 		}
@@ -184,9 +184,9 @@ func restartAll(ctx context.Context, b *measure.Bench, forget bool) (*restartFro
 		n.Start()
 	}
 	acked := make(chan error, 1)
-	go func() { acked <- acknowledged(ctx, b, producer, s, begin) }()
+	go func() { acked <- timeFirstAcks(ctx, b, producer, s, begin) }()
 	fetched := make(chan error, 1)
-	go func() { fetched <- firstFetched(ctx, consumer, s, begin) }()
+	go func() { fetched <- timeFirstFetch(ctx, consumer, s, begin) }()
 	b.Cluster.WaitReady()
 	s.Ready = time.Since(begin).Seconds()
 	for _, c := range []chan error{acked, fetched} {
@@ -201,10 +201,10 @@ func restartAll(ctx context.Context, b *measure.Bench, forget bool) (*restartFro
 	return s, err
 }
 
-// acknowledged produces a record to every partition and notes when the first and the last of them
-// was acknowledged.
-func acknowledged(ctx context.Context, b *measure.Bench, cl *kgo.Client, s *restartFrom, begin time.Time) error {
-	took := make(chan time.Duration, b.Partitions)
+// timeFirstAcks produces one record per partition and records the first and last acknowledgement
+// times.
+func timeFirstAcks(ctx context.Context, b *measure.Bench, cl *kgo.Client, s *restartTimes, begin time.Time) error {
+	elapsed := make(chan time.Duration, b.Partitions)
 	first := measure.FirstError{}
 	for p := range b.Partitions {
 		cl.Produce(ctx, &kgo.Record{Partition: p, Value: b.Payload.Next()}, func(_ *kgo.Record, err error) {
@@ -212,7 +212,7 @@ func acknowledged(ctx context.Context, b *measure.Bench, cl *kgo.Client, s *rest
 				first.Set(err)
 				return
 			}
-			took <- time.Since(begin)
+			elapsed <- time.Since(begin)
 		})
 	}
 	if err := cl.Flush(ctx); err != nil {
@@ -221,17 +221,17 @@ func acknowledged(ctx context.Context, b *measure.Bench, cl *kgo.Client, s *rest
 	if err := first.Get(); err != nil {
 		return err
 	}
-	close(took)
+	close(elapsed)
 	var all []time.Duration
-	for t := range took {
+	for t := range elapsed {
 		all = append(all, t)
 	}
 	s.Acknowledged, s.All = slices.Min(all).Seconds(), slices.Max(all).Seconds()
 	return nil
 }
 
-// firstFetched notes when a consumer has a record.
-func firstFetched(ctx context.Context, cl *kgo.Client, s *restartFrom, begin time.Time) error {
+// timeFirstFetch records the time at which the consumer receives its first record.
+func timeFirstFetch(ctx context.Context, cl *kgo.Client, s *restartTimes, begin time.Time) error {
 	for {
 		fetches := cl.PollFetches(ctx)
 		if fetches.NumRecords() > 0 {
@@ -247,15 +247,15 @@ func firstFetched(ctx context.Context, cl *kgo.Client, s *restartFrom, begin tim
 const restartGoal = 3.0 // seconds, for 10 GB in 1,000 partitions
 
 // print writes a line for each start.
-func (r *Restart) print(w io.Writer) {
+func (r *RestartReport) print(w io.Writer) {
 	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n", r.Versions.Troupe, r.Versions.Go, r.Machine.CPU, r.Machine.Cores,
 		r.Machine.Memory, r.Machine.Kernel, r.Machine.FileSystem, r.Machine.Load)
 	fmt.Fprintf(w, "kill -9 of %d of %d nodes with %.1f GiB in %d partitions each (written in %.0f s), seconds from the start; goal: serving within %g\n\n",
-		r.Nodes, r.Nodes, float64(r.Bytes)/measure.GiB, r.Partitions, r.Filling, restartGoal)
+		r.Nodes, r.Nodes, float64(r.Bytes)/measure.GiB, r.Partitions, r.FillSeconds, restartGoal)
 	t := measure.Table(w)
 	fmt.Fprintln(t, strings.Join([]string{"pages", "ready", "acknowledged", "all partitions", "fetched", "serving", "resident MiB", ""}, "\t"))
 	for _, s := range r.Starts {
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t\n", s.Pages, s.Ready, s.Acknowledged, s.All, s.Fetched, s.serving(), s.Resident)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t\n", s.Pages, s.Ready, s.Acknowledged, s.All, s.Fetched, s.timeToServe(), s.Resident)
 	}
 	t.Flush()
 }

@@ -17,33 +17,33 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-const scaleHelp = `For each number of partitions, starts three nodes on empty directories, creates a topic of that many at replication factor 3, and measures how
-long that takes, what the idle nodes use, the latency of 1,000 records a second over all of them, the gaps when a node that leads a third of them
-is killed, and how long it takes to come back.`
+const scaleHelp = `For each partition count, start a new three-node cluster and create a topic with replication factor 3.
+Measure creation time, idle resource use, latency at 1,000 records/s, unavailability after killing
+one node, and that node's recovery time.`
 
-// Scale is what was measured for some numbers of partitions.
-type Scale struct {
+// ScaleReport holds the results of the partition scaling benchmark.
+type ScaleReport struct {
 	Machine  measure.Machine  `json:"machine"`
 	Versions measure.Versions `json:"versions"`
 	Sizes    []*ScaleSample   `json:"sizes"`
 }
 
-// ScaleSample are the figures of one number of partitions.
+// ScaleSample holds the metrics for one partition count.
 type ScaleSample struct {
 	Partitions int                `json:"partitions"`
 	Figures    map[string]float64 `json:"figures"`
 }
 
-// ScaleCommand is the command that measures clusters of many partitions.
+// ScaleCommand returns the partition scaling benchmark command.
 func ScaleCommand() *cobra.Command {
 	o := measure.Options{}
 	var sizes []int
 	c := &cobra.Command{
-		Use: "scale", Short: "Many partitions: creation, idle cost, latency, the loss of a node, restart", Long: scaleHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use: "scale", Short: "Measure topic creation, idle cost, latency, failover and restart with many partitions", Long: scaleHelp, Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			s, err := scale(ctx, &o, sizes)
+			s, err := runScale(ctx, &o, sizes)
 			if s == nil || len(s.Sizes) == 0 {
 				return err
 			}
@@ -52,18 +52,18 @@ func ScaleCommand() *cobra.Command {
 		},
 	}
 	o.AddTo(c)
-	c.Flags().IntSliceVar(&sizes, "sizes", []int{1000, 3000, 10000}, "numbers of partitions")
-	c.Flags().StringVar(&o.JSON, "json", "", "also write the figures to this file")
+	c.Flags().IntSliceVar(&sizes, "sizes", []int{1000, 3000, 10000}, "partition counts to measure")
+	c.Flags().StringVar(&o.JSON, "json", "", "write the results to this JSON file")
 	return c
 }
 
-func scale(ctx context.Context, o *measure.Options, sizes []int) (*Scale, error) {
+func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleReport, error) {
 	if err := o.ValidateCommon(); err != nil {
 		return nil, err
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	s := &Scale{Machine: measure.ThisMachine(o.Dir)}
+	s := &ScaleReport{Machine: measure.ThisMachine(o.Dir)}
 	var err error
 	if s.Versions, err = measure.VersionsOf(o.Binary); err != nil {
 		return nil, err
@@ -87,14 +87,14 @@ func scale(ctx context.Context, o *measure.Options, sizes []int) (*Scale, error)
 			return nil
 		})
 		if err != nil {
-			return s, fmt.Errorf("%d partitions: %w", n, err) // what was measured before counts
+			return s, fmt.Errorf("%d partitions: %w", n, err) // return partial results
 		}
 	}
 	return s, nil
 }
 
 // print writes one column for each number of partitions.
-func (s *Scale) print(w io.Writer) {
+func (s *ScaleReport) print(w io.Writer) {
 	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n\n", s.Versions.Troupe, s.Versions.Go, s.Machine.CPU, s.Machine.Cores,
 		s.Machine.Memory, s.Machine.Kernel, s.Machine.FileSystem, s.Machine.Load)
 	t := measure.Table(w)

@@ -1,3 +1,3 @@
-// Package compare measures Troupe beside Kafka, in heats: both do the same, one after the other, on
-// the same disk, and their samples stand in rows beside each other.
+// Package compare runs the same workloads against Troupe and Apache Kafka, sequentially on the same
+// disk, and reports the results side by side.
 package compare

@@ -189,6 +189,6 @@ func Start(b *measure.Bench) {
 type Setup func(*measure.Host, *cluster.Cluster) error
 
 // setups are those of the groups that have one, by their names.
-var setups = map[string]Setup{"10ms": Apart(10 * time.Millisecond), "50ms": Apart(50 * time.Millisecond), "confined": confined(512)}
+var setups = map[string]Setup{"10ms": WithPeerDelay(10 * time.Millisecond), "50ms": WithPeerDelay(50 * time.Millisecond), "confined": confined(512)}
 
 func isKafka(c *cluster.Cluster) bool { return c.Flavor() == cluster.Kafka{}.Name() }

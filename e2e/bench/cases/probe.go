@@ -18,22 +18,22 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-const othersName = "others"
+const probeCommandName = "probe"
 
-// others are a process that writes at a steady rate beside a crowd. It is not the crowd's, which
-// would hold up what is measured here without any node's doing, and comes before it if it may.
-type others struct {
+// latencyProbe is a fixed-rate producer in a child process. It runs separately, at higher priority
+// if permitted, so that the load generator does not distort its latencies.
+type latencyProbe struct {
 	process *exec.Cmd
 	in      io.WriteCloser
 	out     *bufio.Scanner
 }
 
-func startOthers(ctx context.Context, b *measure.Bench, rate int) (*others, error) {
+func startProbe(ctx context.Context, b *measure.Bench, rate int) (*latencyProbe, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	o := &others{process: exec.CommandContext(ctx, "nice", "-n", "-10", self, othersName,
+	o := &latencyProbe{process: exec.CommandContext(ctx, "nice", "-n", "-10", self, probeCommandName,
 		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--topic", b.Topic(b.Partitions), "--rate", strconv.Itoa(rate))}
 	o.process.Stderr = os.Stderr
 	if o.in, err = o.process.StdinPipe(); err != nil {
@@ -47,26 +47,26 @@ func startOthers(ctx context.Context, b *measure.Bench, rate int) (*others, erro
 	return o, o.process.Start()
 }
 
-// since tells how long writes took since it was asked last.
-func (o *others) since() (string, error) {
+// readLatency returns a summary of produce latencies since the previous call.
+func (o *latencyProbe) readLatency() (string, error) {
 	if _, err := fmt.Fprintln(o.in); err != nil {
 		return "", err
 	}
 	if !o.out.Scan() {
-		return "", errors.Join(errors.New("the others have ended"), o.out.Err())
+		return "", errors.Join(errors.New("latency probe exited"), o.out.Err())
 	}
 	return o.out.Text(), nil
 }
 
-func (o *others) end() error { return errors.Join(o.in.Close(), o.process.Wait()) }
+func (o *latencyProbe) stop() error { return errors.Join(o.in.Close(), o.process.Wait()) }
 
-// OthersCommand is that process: it answers a line with what its writes took since the one before.
-// StormCommand starts it.
-func OthersCommand() *cobra.Command {
+// ProbeCommand returns the hidden child command that RebalanceCommand starts. For each input line,
+// it prints the produce latencies since the previous line.
+func ProbeCommand() *cobra.Command {
 	var seeds []string
 	var topic string
 	var rate int
-	c := &cobra.Command{Use: othersName, Hidden: true, Args: cobra.NoArgs, SilenceUsage: true, RunE: func(c *cobra.Command, _ []string) error {
+	c := &cobra.Command{Use: probeCommandName, Hidden: true, Args: cobra.NoArgs, SilenceUsage: true, RunE: func(c *cobra.Command, _ []string) error {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
 			kgo.MaxBufferedRecords(1<<20))
 		if err != nil {
@@ -75,21 +75,21 @@ func OthersCommand() *cobra.Command {
 		defer cl.Close()
 		ctx, stop := context.WithCancel(c.Context())
 		defer stop()
-		var writes latencies
+		var writes latencyRecorder
 		go func() {
 			value := make([]byte, 1<<10)
 			_ = measure.Pace(ctx, rate, 24*time.Hour, func(due time.Time) { // until it is stopped
 				cl.Produce(ctx, &kgo.Record{Value: value}, func(*kgo.Record, error) { writes.add(time.Since(due)) })
 			})
 		}()
-		for asked := bufio.NewScanner(c.InOrStdin()); asked.Scan(); {
-			took := writes.take()
-			fmt.Fprintf(c.OutOrStdout(), "p99 %.0f, longest %.0f ms\n", took.P99, took.Max)
+		for input := bufio.NewScanner(c.InOrStdin()); input.Scan(); {
+			elapsed := writes.drain()
+			fmt.Fprintf(c.OutOrStdout(), "p99 %.0f, max %.0f ms\n", elapsed.P99, elapsed.Max)
 		}
 		return nil
 	}}
 	c.Flags().StringSliceVar(&seeds, "seeds", nil, "addresses of brokers")
-	c.Flags().StringVar(&topic, "topic", "", "where to write")
-	c.Flags().IntVar(&rate, "rate", 0, "records a second")
+	c.Flags().StringVar(&topic, "topic", "", "topic to produce to")
+	c.Flags().IntVar(&rate, "rate", 0, "records produced per second")
 	return c
 }
