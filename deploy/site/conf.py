@@ -32,12 +32,13 @@ html_show_copyright = False
 # What the menu has below a page, with and without a heading. New documents come last.
 menus = {
     'README': {
-        'Operate': ['docs/operate/' + page for page in (
-            'installing', 'running', 'security', 'observability', 'from-kafka', 'cli', 'console',
-            'testing', 'configuration', 'sharing', 'durability', '*')],
-        'Background': [
-            'docs/compatibility', 'docs/bench/README', 'ARCHITECTURE', 'docs/internals/README',
-            'docs/adr/README'],
+        'Overview': ['docs/README', 'docs/getting-started'],
+        'Guides': ['docs/guides/' + page for page in (
+            'installation', 'deployment', 'sizing', 'security', 'monitoring', 'console', 'upgrades',
+            'scaling', 'backup', 'troubleshooting', 'migration', '*')],
+        'Concepts': ['docs/concepts/*'],
+        'Reference': ['docs/reference/*', 'docs/bench/README'],
+        'Internals': ['ARCHITECTURE', 'docs/internals/README', 'docs/adr/README'],
         'Project': ['CONTRIBUTING', 'SECURITY', 'CHANGELOG'],
     },
     'docs/internals/README': {'': ['docs/internals/*']},
