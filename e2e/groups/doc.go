@@ -1,4 +1,4 @@
-// Package groups holds tests of consumer groups with unchanged clients, against clusters in the
-// test's process: members that come, go and are cut off while brokers are killed. What a group
-// promises is that every record is read, and that nobody commits what somebody else reads by then.
+// Package groups tests groups with unmodified clients against in-process clusters. Members join,
+// leave and disconnect while brokers are killed. Every record must be consumed, and a member must
+// not commit offsets for a partition that has been reassigned.
 package groups

@@ -1,3 +1,3 @@
-// Package topics has Kafka's tools for topics, settings and the cluster say the same of Troupe as
-// of Apache Kafka. Its test needs Java, and runs by `task e2e:topics`.
+// Package topics checks that Kafka's topic, configuration and cluster tools print the same output
+// for Troupe and Apache Kafka. It requires Java; run it with `task e2e:topics`.
 package topics

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// commands are what an operator types at Kafka's tools, in this order. A word that ends with .json
-// is one of the files below.
+// commands lists the Kafka tool invocations in order. Arguments that end in .json refer to entries
+// in files.
 const commands = `
 topics --list
 topics
@@ -185,7 +185,7 @@ topics --delete
 topics --list
 `
 
-// files are those that commands name.
+// files holds the input files for commands.
 var files = map[string]string{
 	"trim.json":     `{"partitions": [{"topic": "orders", "partition": 0, "offset": 2}, {"topic": "orders", "partition": 1, "offset": -1}], "version": 1}`,
 	"far.json":      `{"partitions": [{"topic": "orders", "partition": 0, "offset": 2000}, {"topic": "orders", "partition": 1, "offset": -5}], "version": 1}`,
@@ -196,66 +196,66 @@ var files = map[string]string{
 	"away.json":     `{"version": 1, "partitions": [{"topic": "plain", "partition": 0, "replicas": [7]}]}`,
 }
 
-// unlike are what Kafka is first told: a new one sets min.insync.replicas for every topic, for the
-// sake of its elections.
-var unlike = []string{
+// kafkaSetupCommands remove the cluster-wide min.insync.replicas override that a new Kafka cluster
+// sets for eligible leader replicas.
+var kafkaSetupCommands = []string{
 	"features downgrade --feature eligible.leader.replicas.version=0",
 	"configs --alter --entity-type brokers --entity-default --delete-config min.insync.replicas",
 }
 
-// masks cover what differs from run to run, and from one program to the other by design.
+// masks hide values that vary between runs, and intentional differences between the brokers.
 var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}\b`), Replacement: "ID"},
 	{Pattern: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Replacement: `"${1}DIR`},
 	{Pattern: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Replacement: "ADDRESS"},
-	// what each says more than the other
+	// Error details that only one broker includes.
 	{Pattern: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`), Replacement: ""},
 }
 
-// learns is how long what the tools see may take to be the same.
-const learns = 5 * time.Second
+// propagationTimeout bounds the wait for both brokers to report the same state.
+const propagationTimeout = 5 * time.Second
 
-// looks is a command that changes nothing.
-var looks = regexp.MustCompile(`--(describe|list|verify)\b|get-offsets| (list|describe)`)
+// readOnlyCommand matches commands that are safe to retry.
+var readOnlyCommand = regexp.MustCompile(`--(describe|list|verify)\b|get-offsets| (list|describe)`)
 
-// Kafka's tools for topics, settings and the cluster say the same of Troupe as of Kafka.
-func TestToolsSayTheSame(t *testing.T) {
+// Kafka's topic, configuration and cluster tools print the same output for Troupe and Kafka.
+func TestToolOutputMatchesKafka(t *testing.T) {
 	process := javatools.Start(t)
-	there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify())
-	here := troupetest.Start(t, troupetest.Setting("replication.factor.clamp.enable", "false"),
-		troupetest.Setting("min.insync.replicas", "1")) // as the other is started
-	kafka := javatools.Operator{Java: process, Server: there.Seeds()[0]}
-	troupe := javatools.Operator{Java: process, Server: here.Address(1)}
+	kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify())
+	troupeCluster := troupetest.Start(t, troupetest.Setting("replication.factor.clamp.enable", "false"),
+		troupetest.Setting("min.insync.replicas", "1")) // Match the Kafka broker's configuration.
+	kafka := javatools.Operator{Java: process, Server: kafkaCluster.Seeds()[0]}
+	troupe := javatools.Operator{Java: process, Server: troupeCluster.Address(1)}
 	dir := t.TempDir()
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	says := func(o javatools.Operator, line string) string {
+	run := func(o javatools.Operator, line string) string {
 		out, code := o.Run(line)
 		return javatools.NormalizeOutput(out, code, masks...)
 	}
-	for _, line := range unlike {
+	for _, line := range kafkaSetupCommands {
 		if out, code := kafka.Run(line); code != 0 {
 			t.Fatalf("%s: %s", line, out)
 		}
 	}
-	typed, different := 0, 0
+	total, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
 		line = regexp.MustCompile(`\S+\.json\b`).ReplaceAllStringFunc(line, func(name string) string { return filepath.Join(dir, name) })
-		typed++
-		got, want := says(troupe, line), says(kafka, line)
-		for began := time.Now(); got != want && looks.MatchString(line) && time.Since(began) < learns; {
-			got, want = says(troupe, line), says(kafka, line)
+		total++
+		got, want := run(troupe, line), run(kafka, line)
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+			got, want = run(troupe, line), run(kafka, line)
 		}
 		if got != want {
 			different++
 			t.Errorf("%s\n--- troupe\n%s\n--- kafka\n%s", line, got, want)
 		}
 	}
-	t.Logf("%d differences in %d commands", different, typed)
+	t.Logf("%d differences in %d commands", different, total)
 }

@@ -17,22 +17,22 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// spoken are the versions of transactions that clients speak: the second came with KIP-890.
-var spoken = map[string][]kgo.Opt{"version 1": {kgo.MaxVersions(kversion.V3_7_0())}, "version 2": nil}
+// txnProtocolVersions holds the client options for transaction versions 1 and 2 (KIP-890).
+var txnProtocolVersions = map[string][]kgo.Opt{"version 1": {kgo.MaxVersions(kversion.V3_7_0())}, "version 2": nil}
 
-// producer is a client with a transactional id.
-func producer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Client {
-	return c.Client(transactional(id, opts...)...)
+// newTxnProducer returns a client with the given transactional ID.
+func newTxnProducer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Client {
+	return c.Client(txnProducerOpts(id, opts...)...)
 }
 
-// transactional are the options of a producer.
-func transactional(id string, opts ...kgo.Opt) []kgo.Opt {
+// txnProducerOpts returns the options for a transactional producer.
+func txnProducerOpts(id string, opts ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
 		kgo.TransactionalID(id), kgo.TransactionTimeout(30 * time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
 	}, opts...)
 }
 
-// transact sends a record to each of so many partitions, in one transaction.
+// transact writes one record per partition in a transaction, then commits or aborts it.
 func transact(ctx context.Context, p *kgo.Client, topic string, partitions int, value string, end kgo.TransactionEndTry) error {
 	if err := p.BeginTransaction(); err != nil {
 		return fmt.Errorf("begin: %w", err)
@@ -47,27 +47,26 @@ func transact(ctx context.Context, p *kgo.Client, topic string, partitions int, 
 	return p.EndTransaction(ctx, end)
 }
 
-// committed reads, of each partition, what committed readers see until a value that ends with
-// "last".
-func committed(ctx context.Context, t *testing.T, c *troupetest.Cluster, topic string, partitions int) [][]string {
+// readCommitted returns each partition's committed values through the first that ends in "last".
+func readCommitted(ctx context.Context, t *testing.T, c *troupetest.Cluster, topic string, partitions int) [][]string {
 	t.Helper()
 	from := make(map[int32]kgo.Offset)
 	for i := range partitions {
 		from[int32(i)] = kgo.NewOffset().AtStart()
 	}
 	reader := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	return untilLast(ctx, t, reader, partitions)
+	return readUntilLast(ctx, t, reader, partitions)
 }
 
-// untilLast is committed by a reader, which it closes.
-func untilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partitions int) [][]string {
+// readUntilLast reads until each partition yields a value that ends in "last", then closes reader.
+func readUntilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partitions int) [][]string {
 	t.Helper()
 	defer reader.Close()
 	got, open := make([][]string, partitions), partitions
 	for open > 0 {
 		fetched := reader.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatalf("%d partitions do not come to their end: %v", open, got)
+			t.Fatalf("timed out waiting for the last record of %d partitions; got %v", open, got)
 		}
 		fetched.EachRecord(func(r *kgo.Record) {
 			if got[r.Partition] = append(got[r.Partition], string(r.Value)); strings.HasSuffix(string(r.Value), "last") {
@@ -78,18 +77,18 @@ func untilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partitions
 	return got
 }
 
-// Each transaction is seen whole or not at all, by both versions, while the coordinator's node and
-// those of the partitions are killed.
-func TestTransactionsAreWhole(t *testing.T) {
+// Transactions are atomic in both protocol versions while coordinators and partition leaders are
+// killed.
+func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 	const partitions, count = 5, 60
-	for name, opts := range spoken {
+	for name, opts := range txnProtocolVersions {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", partitions))
-			p := producer(c, "whole", opts...)
-			var want, unsure []string
+			p := newTxnProducer(c, "whole", opts...)
+			var want, indeterminate []string
 			for i := range count {
 				if i%20 == 10 {
 					c.Kill(1 + i/20)
@@ -104,8 +103,8 @@ func TestTransactionsAreWhole(t *testing.T) {
 				case err != nil:
 					t.Logf("transaction %d: %v", i, err)
 					p.Close()
-					p = producer(c, "whole", opts...)
-					unsure = append(unsure, value)
+					p = newTxnProducer(c, "whole", opts...)
+					indeterminate = append(indeterminate, value)
 				case end == kgo.TryCommit:
 					want = append(want, value)
 				}
@@ -114,26 +113,26 @@ func TestTransactionsAreWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 			want = append(want, "last")
-			got := committed(ctx, t, c, "t", partitions)
+			got := readCommitted(ctx, t, c, "t", partitions)
 			for i := range got {
 				if !slices.Equal(got[i], got[0]) {
 					t.Errorf("partition %d has %v, partition 0 %v", i, got[i], got[0])
 				}
 			}
-			if seen := slices.DeleteFunc(got[0], func(v string) bool { return slices.Contains(unsure, v) }); !slices.Equal(seen, want) {
-				t.Errorf("got %v, want %v, and perhaps %v", seen, want, unsure)
+			if seen := slices.DeleteFunc(got[0], func(v string) bool { return slices.Contains(indeterminate, v) }); !slices.Equal(seen, want) {
+				t.Errorf("got %v, want %v (ignoring indeterminate transactions %v)", seen, want, indeterminate)
 			}
 		})
 	}
 }
 
-// A transaction whose producer is gone ends when its time is up, though its coordinator is killed
-// before and nobody asks for anything; and so does one whose topic is deleted.
-func TestNobodyNeedsToEndATransaction(t *testing.T) {
+// An abandoned transaction times out without further requests, even if its coordinator is killed
+// and one of its topics is deleted.
+func TestAbandonedTransactionTimesOut(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Topic("gone", 1))
-	p := producer(c, "left", kgo.TransactionTimeout(3*time.Second))
+	p := newTxnProducer(c, "left", kgo.TransactionTimeout(3*time.Second))
 	if err := p.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -148,27 +147,27 @@ func TestNobodyNeedsToEndATransaction(t *testing.T) {
 	if _, err := kadm.NewClient(c.Client()).DeleteTopics(ctx, "gone"); err != nil {
 		t.Fatal(err)
 	}
-	if d := described(ctx, t, c, "left"); d.State != "Ongoing" || d.Topics.Lookup("t", 0) == false {
-		t.Errorf("described as %+v", d)
+	if d := describeTransaction(ctx, t, c, "left"); d.State != "Ongoing" || d.Topics.Lookup("t", 0) == false {
+		t.Errorf("got %+v, want an ongoing transaction on t-0", d)
 	}
-	c.Kill(int(described(ctx, t, c, "left").Coordinator))
-	if got := committed(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
-		t.Errorf("committed readers are given %v", got)
+	c.Kill(int(describeTransaction(ctx, t, c, "left").Coordinator))
+	if got := readCommitted(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
+		t.Errorf("got committed records %v, want only last", got)
 	}
-	for d := described(ctx, t, c, "left"); d.State != "CompleteAbort"; d = described(ctx, t, c, "left") {
+	for d := describeTransaction(ctx, t, c, "left"); d.State != "CompleteAbort"; d = describeTransaction(ctx, t, c, "left") {
 		if ctx.Err() != nil {
-			t.Fatalf("it is still %+v", d)
+			t.Fatalf("got %+v, want state CompleteAbort", d)
 		}
 	}
-	// its producer learns of it, and goes on
+	// The producer must be notified of the abort.
 	if err := p.EndTransaction(ctx, kgo.TryCommit); err == nil {
-		t.Error("what was aborted is said to be committed")
+		t.Error("commit of an aborted transaction succeeded")
 	}
 }
 
-// described asks by a client of its own: one that is there goes on asking a coordinator that was
-// killed.
-func described(ctx context.Context, t *testing.T, c *troupetest.Cluster, id string) kadm.DescribedTransaction {
+// describeTransaction retries with new clients, because an existing client may continue to contact
+// a dead coordinator.
+func describeTransaction(ctx context.Context, t *testing.T, c *troupetest.Cluster, id string) kadm.DescribedTransaction {
 	t.Helper()
 	for {
 		client := c.Client()
@@ -184,12 +183,13 @@ func described(ctx context.Context, t *testing.T, c *troupetest.Cluster, id stri
 	}
 }
 
-// Whoever takes a transactional id ends what the one before it had open, and shuts it out.
-func TestASuccessorShutsOut(t *testing.T) {
+// A new producer with the same transactional ID aborts the open transaction and fences its
+// predecessor.
+func TestInitProducerIDFencesPreviousProducer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
-	before, after := producer(c, "one"), producer(c, "one")
+	before, after := newTxnProducer(c, "one"), newTxnProducer(c, "one")
 	if err := before.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,9 +200,9 @@ func TestASuccessorShutsOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := before.EndTransaction(ctx, kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
-		t.Errorf("the one before is told %v", err)
+		t.Errorf("previous producer: got %v, want a fencing error", err)
 	}
-	if got := committed(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
-		t.Errorf("committed readers are given %v", got)
+	if got := readCommitted(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
+		t.Errorf("got committed records %v, want only last", got)
 	}
 }

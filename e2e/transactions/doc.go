@@ -1,4 +1,4 @@
-// Package transactions has real clients consume, transform and produce in transactions, against a
-// cluster whose nodes are killed and whose coordinators move meanwhile: whatever happens, of each
-// record of the input committed readers are given one in the output.
+// Package transactions tests transactions with real clients during node failures and coordinator
+// changes. In a consume-transform-produce workload, read_committed consumers must see exactly one
+// output record per input record.
 package transactions

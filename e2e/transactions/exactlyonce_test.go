@@ -21,14 +21,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// versions of transactions that a client speaks: the second came with KIP-890.
+// versions holds the client options for transaction versions 1 and 2 (KIP-890).
 var versions = map[string][]kgo.Opt{
 	"version 1": {kgo.MaxVersions(kversion.V3_7_0())},
 	"version 2": nil,
 }
 
-// TestExactlyOnce copies a topic with two programs of one group, while each node of the cluster is
-// killed in turn.
+// TestExactlyOnce copies a topic with two transactional group members while each node is killed and
+// restarted.
 func TestExactlyOnce(t *testing.T) {
 	longtest.Require(t)
 	const records, partitions = 2000, 3
@@ -38,8 +38,8 @@ func TestExactlyOnce(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
 			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions), troupetest.Topic("out", partitions))
-			fill(ctx, t, c, records)
-			copying, enough := context.WithCancel(ctx)
+			produceInput(ctx, t, c, records)
+			copying, stopCopying := context.WithCancel(ctx)
 			var copiers sync.WaitGroup
 			for i := range 2 {
 				copiers.Go(func() {
@@ -48,27 +48,27 @@ func TestExactlyOnce(t *testing.T) {
 			}
 			for id := 1; id <= 3; id++ {
 				c.Kill(id)
-				awaitCopies(ctx, t, c, records*id/4) // it goes on without the node
+				awaitCopies(ctx, t, c, records*id/4) // Copying must continue while the node is down.
 				c.Restart(id)
 			}
 			got := awaitCopies(ctx, t, c, records)
-			enough()
+			stopCopying()
 			copiers.Wait()
 			if len(got) != records {
-				t.Fatalf("%d records became %d", records, len(got))
+				t.Fatalf("want %d output records, got %d", records, len(got))
 			}
 			slices.Sort(got)
 			for i, n := range got {
 				if n != i {
-					t.Fatalf("the copy of record %d is %d", i, n)
+					t.Fatalf("sorted output record %d has value %d", i, n)
 				}
 			}
 		})
 	}
 }
 
-// fill writes numbers into the input.
-func fill(ctx context.Context, t *testing.T, c *troupetest.Cluster, n int) {
+// produceInput writes the numbers 0 to n-1 to the input topic.
+func produceInput(ctx context.Context, t *testing.T, c *troupetest.Cluster, n int) {
 	t.Helper()
 	var records []*kgo.Record
 	for i := range n {
@@ -79,29 +79,29 @@ func fill(ctx context.Context, t *testing.T, c *troupetest.Cluster, n int) {
 	}
 }
 
-func copier(c *troupetest.Cluster, i int, opts []kgo.Opt) (*kgo.GroupTransactSession, error) {
+func newCopierSession(c *troupetest.Cluster, i int, opts []kgo.Opt) (*kgo.GroupTransactSession, error) {
 	return kgo.NewGroupTransactSession(append([]kgo.Opt{
 		kgo.SeedBrokers(c.Addresses()...), kgo.TransactionalID(copierID(i)), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
 		kgo.TransactionTimeout(10 * time.Second), kgo.FetchMaxBytes(4 << 10), kgo.FetchMaxPartitionBytes(2 << 10),
 	}, opts...)...)
 }
 
-// aborted is in the error of a session that had to abort, as no node took its offsets in time. It
-// reads the same records again.
-const aborted = "unable to commit transaction offsets"
+// offsetCommitFailure is franz-go's error text for a transaction aborted by a failed offset commit.
+// The session then rereads the records.
+const offsetCommitFailure = "unable to commit transaction offsets"
 
-// copyAll copies in transactions until ctx ends. A program whose client has given up over nodes
-// that it did not reach ends, and is started again: if it was right to give up, the test fails.
+// copyAll copies records until ctx is done. It restarts a session that fails with connection
+// errors, and fails the test if no coordinator becomes reachable.
 func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, opts []kgo.Opt) {
 	for ctx.Err() == nil {
-		s, err := copier(c, i, opts)
+		s, err := newCopierSession(c, i, opts)
 		if err == nil {
-			err = copySome(ctx, s, i == 0)
+			err = runCopierSession(ctx, s, i == 0)
 			s.Close()
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			t.Logf("copier %d gave up: %v", i, err)
-			err = reachable(ctx, c, copierID(i))
+			err = waitCoordinatorReachable(ctx, c, copierID(i))
 		}
 		if err != nil && ctx.Err() == nil {
 			t.Error(err)
@@ -112,9 +112,9 @@ func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, op
 
 func copierID(i int) string { return fmt.Sprintf("copier-%d", i) }
 
-// reachable returns an error unless a coordinator that can be reached is named for a transactional
-// id, within a few elections.
-func reachable(ctx context.Context, c *troupetest.Cluster, id string) error {
+// waitCoordinatorReachable waits up to ten seconds for FindCoordinator to return a broker that
+// accepts connections.
+func waitCoordinatorReachable(ctx context.Context, c *troupetest.Cluster, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))
@@ -141,32 +141,31 @@ func reachable(ctx context.Context, c *troupetest.Cluster, id string) error {
 	}
 }
 
-// copySome copies until ctx ends or the client gives up. One that is wavering aborts every fifth
-// transaction.
-func copySome(ctx context.Context, s *kgo.GroupTransactSession, wavering bool) error {
+// runCopierSession copies until ctx is done or the client fails. If abortSome is set, it aborts
+// every fifth transaction.
+func runCopierSession(ctx context.Context, s *kgo.GroupTransactSession, abortSome bool) error {
 	for n := 0; ctx.Err() == nil; n++ {
 		fetched := s.PollFetches(ctx)
 		if fetched.Empty() || ctx.Err() != nil {
 			continue
 		}
 		if err := s.Begin(); err != nil {
-			return fmt.Errorf("a transaction did not begin: %w", err)
+			return fmt.Errorf("begin transaction: %w", err)
 		}
 		promise := kgo.AbortingFirstErrPromise(s.Client())
 		fetched.EachRecord(func(r *kgo.Record) {
 			s.Produce(ctx, &kgo.Record{Topic: "out", Key: r.Key, Value: r.Value}, promise.Promise())
 		})
-		commit := promise.Err() == nil && !(wavering && n%5 == 4)
+		commit := promise.Err() == nil && !(abortSome && n%5 == 4)
 		_, err := s.End(ctx, kgo.TransactionEndTry(commit))
-		if err != nil && !errors.Is(err, context.Canceled) && !strings.Contains(err.Error(), aborted) {
-			return fmt.Errorf("a transaction did not end: %w", err)
+		if err != nil && !errors.Is(err, context.Canceled) && !strings.Contains(err.Error(), offsetCommitFailure) {
+			return fmt.Errorf("end transaction: %w", err)
 		}
 	}
 	return nil
 }
 
-// awaitCopies reads what is committed of the output until it has at least n records, and returns
-// their numbers.
+// awaitCopies reads at least n committed output records and returns their values.
 func awaitCopies(ctx context.Context, t *testing.T, c *troupetest.Cluster, n int) (got []int) {
 	t.Helper()
 	reader := c.Client(kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// The status of a cluster names a transaction that no coordinator will end, and who waits for it.
-func TestAHangingTransactionIsNamed(t *testing.T) {
+// The cluster status reports a hanging transaction and the groups that it blocks.
+func TestStatusReportsHangingTransaction(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
@@ -22,20 +22,20 @@ func TestAHangingTransactionIsNamed(t *testing.T) {
 	if err := kadm.NewClient(c.Client()).CommitAllOffsets(ctx, "waits", offsets); err != nil {
 		t.Fatal(err)
 	}
-	if err := transact(ctx, producer(c, "known"), "t", 1, "v", true); err != nil {
+	if err := transact(ctx, newTxnProducer(c, "known"), "t", 1, "v", true); err != nil {
 		t.Fatal(err)
 	}
 	c.InjectHangingTransaction("t", 0, 4711)
-	for { // who leads is told from node to node
-		var told []string
+	for { // Leadership information propagates asynchronously.
+		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" && strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
 				return
 			}
-			told = append(told, x.Reason)
+			reasons = append(reasons, x.Reason)
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("the status tells of %q", told)
+			t.Fatalf("got problems %q, want the hanging transaction", reasons)
 		}
 		<-time.After(10 * time.Millisecond)
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// BenchmarkTransactions is one producer with one record a transaction, by version 2.
+// BenchmarkTransactions measures sequential single-record transactions with protocol version 2.
 func BenchmarkTransactions(b *testing.B) {
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 	c := troupetest.Start(b, troupetest.Nodes(3), troupetest.Topic("t", 1))
-	p := producer(c, "fast")
+	p := newTxnProducer(c, "fast")
 	if err := transact(ctx, p, "t", 1, "first", kgo.TryCommit); err != nil {
 		b.Fatal(err)
 	}

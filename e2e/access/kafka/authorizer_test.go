@@ -22,11 +22,11 @@ func TestAuthorizerMatchesKafka(t *testing.T) {
 	t.Logf("seed %d (-seed repeats it)", *seed)
 	kafka, d := startJavaAuthorizer(t), generator{rand.New(rand.NewPCG(*seed, 0))}
 	different, allowedCount, total := 0, 0, 0
-	var saved []judged
+	var saved []recordedCase
 	for at := range *sets {
-		tc := judged{Set: d.set()}
+		tc := recordedCase{Set: d.set()}
 		tc.Verdict = kafka.evaluate(tc.Set)
-		if different += tc.differences(t, at); different > 20 {
+		if different += tc.reportDifferences(t, at); different > 20 {
 			t.Fatal("too many differences")
 		}
 		for _, allowed := range tc.Verdict.Allowed {
@@ -49,7 +49,7 @@ func TestAuthorizerMatchesKafka(t *testing.T) {
 }
 
 // writeRecordedCases saves the cases and Kafka's results as JSON lines.
-func writeRecordedCases(t *testing.T, all []judged) {
+func writeRecordedCases(t *testing.T, all []recordedCase) {
 	t.Helper()
 	var out []byte
 	for _, tc := range all {
@@ -59,7 +59,7 @@ func writeRecordedCases(t *testing.T, all []judged) {
 		}
 		out = append(append(out, line...), '\n')
 	}
-	if err := os.WriteFile(recorded, out, 0o644); err != nil {
+	if err := os.WriteFile(recordedCasesFile, out, 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

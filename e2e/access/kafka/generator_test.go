@@ -78,8 +78,8 @@ func (d generator) acl() acl {
 }
 
 // query returns a random authorization query that usually matches or nearly matches an ACL.
-func (d generator) query(acls []acl) question {
-	q := question{Principal: pick(d, queryPrincipals), Host: pick(d, sourceAddresses), Operation: d.operation(), Kind: d.kind(), Name: d.name(), Any: d.IntN(8) == 0}
+func (d generator) query(acls []acl) authzQuery {
+	q := authzQuery{Principal: pick(d, queryPrincipals), Host: pick(d, sourceAddresses), Operation: d.operation(), Kind: d.kind(), Name: d.name(), Any: d.IntN(8) == 0}
 	if len(acls) > 0 && d.IntN(3) > 0 {
 		base := pick(d, acls)
 		if base.Kind >= int8(authz.Topic) && base.Kind <= int8(authz.User) && base.Name != "" {
@@ -118,13 +118,13 @@ func (d generator) filter(acls []acl) filter {
 	return f
 }
 
-func (d generator) set() set {
-	s := set{Super: pick(d, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}), Open: d.IntN(3) == 0, ACLs: []acl{}, Filters: []filter{}}
+func (d generator) set() aclScenario {
+	s := aclScenario{Super: pick(d, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}), AllowEveryone: d.IntN(3) == 0, ACLs: []acl{}, Filters: []filter{}}
 	for range d.IntN(12) {
 		s.ACLs = append(s.ACLs, d.acl())
 	}
 	for range 20 {
-		s.Questions = append(s.Questions, d.query(s.ACLs))
+		s.Queries = append(s.Queries, d.query(s.ACLs))
 	}
 	for range 3 {
 		s.Filters = append(s.Filters, d.filter(s.ACLs))

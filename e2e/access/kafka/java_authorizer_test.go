@@ -18,7 +18,7 @@ func startJavaAuthorizer(t *testing.T) javaAuthorizer {
 	return javaAuthorizer{javatools.StartJava(t, filepath.Join("testdata", "Judge.java"))}
 }
 
-func (j javaAuthorizer) evaluate(s set) (v verdict) {
+func (j javaAuthorizer) evaluate(s aclScenario) (v verdict) {
 	j.Call(s, &v)
 	return v
 }

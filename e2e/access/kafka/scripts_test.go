@@ -34,7 +34,7 @@ func runTroupeScript(t *testing.T, server, login, line string) (out string, fail
 // Troupe's and Kafka's scripts print the same output for the same commands on identical clusters.
 // Error messages may differ.
 func TestScriptOutputMatchesKafka(t *testing.T) {
-	login, users := loginOfAlice(t)
+	login, users := writeAliceCredentials(t)
 	start := func() string {
 		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
 			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
@@ -50,9 +50,9 @@ func TestScriptOutputMatchesKafka(t *testing.T) {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "tokens") {
 			continue
 		}
-		want := kafka.types(line)
+		want := kafka.runNormalized(line)
 		out, failed := runTroupeScript(t, troupeAddr, login, line)
-		got := wording(out, 0)
+		got := normalizeOutput(out, 0)
 		if fails := !strings.HasSuffix(want, "(ends with 0)"); failed != fails || !failed && got != want {
 			t.Errorf("%s\n--- troupe (failed: %t)\n%s\n--- kafka\n%s", line, failed, got, want)
 		}

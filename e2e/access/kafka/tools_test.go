@@ -16,9 +16,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// commands are what an operator types at Kafka's tools, in this order. HMAC is the secret of the
-// token that was made last. One that sets a user's passwords for both mechanisms is not among them:
-// Kafka's documentation has it, and its controllers refuse it.
+// commands lists the Kafka tool invocations in order. HMAC is replaced with the latest token's
+// secret. Setting both SCRAM mechanisms in one command is omitted: Kafka documents it, but its
+// controller rejects it.
 const commands = `
 acls --add --allow-principal User:bob --operation Read --operation Describe --topic orders --group billing
 acls --add --deny-principal User:eve --deny-host 10.0.0.1 --operation All --topic ord --resource-pattern-type prefixed
@@ -103,12 +103,12 @@ tokens --describe
 tokens --renew --renew-time-period -1 --hmac HMAC
 `
 
-// secrets are those of tokens.
-var secrets = regexp.MustCompile(`[A-Za-z0-9+/]{86}==`)
+// hmacPattern matches a delegation token secret.
+var hmacPattern = regexp.MustCompile(`[A-Za-z0-9+/]{86}==`)
 
-// masks cover what differs from run to run: secrets and ids of tokens, and times.
+// masks hide values that vary between runs: secrets, token IDs and timestamps.
 var masks = []javatools.Mask{
-	{Pattern: secrets, Replacement: "SECRET"},
+	{Pattern: hmacPattern, Replacement: "SECRET"},
 	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9_-]{22}(\s|$)`), Replacement: "ID "},
 	{Pattern: regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d|1[78]\d{11}`), Replacement: "TIME"},
 	{Pattern: regexp.MustCompile(`(salt|stored_key|server_key)=[^,]*`), Replacement: "$1"},
@@ -116,32 +116,34 @@ var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)`), Replacement: "$2, $1"},
 }
 
-// looks is a command that changes nothing. A broker of Kafka learns only after the answer what its
-// controller has changed, and is given a time for that.
-var looks = regexp.MustCompile(` --(describe|list)\b`)
+// readOnlyCommand matches commands that are safe to retry. A Kafka broker applies controller
+// changes asynchronously, so these are retried for up to propagationTimeout.
+var readOnlyCommand = regexp.MustCompile(` --(describe|list)\b`)
 
-const learns = 10 * time.Second
+const propagationTimeout = 10 * time.Second
 
-// operator types at one server, and knows the secret of the token that was made last.
+// operator runs tools against one broker and remembers the latest token's secret.
 type operator struct {
 	javatools.Operator
 	hmac string
 }
 
-// types returns what a command says, its lines in order, and how it ends.
-func (o *operator) types(line string) string {
+// runNormalized returns a command's masked, sorted output and its exit code.
+func (o *operator) runNormalized(line string) string {
 	out, code := o.Run(strings.ReplaceAll(line, "HMAC", o.hmac))
-	if made := secrets.FindString(out); made != "" && strings.Contains(line, "--create") {
-		o.hmac = made
+	if hmac := hmacPattern.FindString(out); hmac != "" && strings.Contains(line, "--create") {
+		o.hmac = hmac
 	}
-	return wording(out, code)
+	return normalizeOutput(out, code)
 }
 
-func wording(out string, code int) string { return javatools.NormalizeOutput(out, code, masks...) }
+func normalizeOutput(out string, code int) string {
+	return javatools.NormalizeOutput(out, code, masks...)
+}
 
-// loginOfAlice returns the file by which Kafka's tools log in as her, and the one by which a node
-// knows her.
-func loginOfAlice(t *testing.T) (login, users string) {
+// writeAliceCredentials writes a client properties file and a broker users file for alice, and
+// returns their paths.
+func writeAliceCredentials(t *testing.T) (login, users string) {
 	t.Helper()
 	dir := t.TempDir()
 	login, users = filepath.Join(dir, "alice.properties"), filepath.Join(dir, "users")
@@ -154,35 +156,35 @@ func loginOfAlice(t *testing.T) (login, users string) {
 	return login, users
 }
 
-// Kafka's tools for rights, users, quotas and tokens say the same of Troupe as of Kafka.
-func TestToolsSayTheSame(t *testing.T) {
-	login, users := loginOfAlice(t)
+// Kafka's ACL, user, quota and token tools print the same output for Troupe and Kafka.
+func TestToolOutputMatchesKafka(t *testing.T) {
+	login, users := writeAliceCredentials(t)
 	settings := map[string]string{
 		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice", configdef.TokenSecret: "secret", "sasl.enabled.mechanisms": "PLAIN",
 	}
-	here := []troupetest.Option{troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users)}
-	real := cluster.Kafka{Jars: javatools.Jars(t), Users: map[string]string{"alice": "a"}}
-	there := []cluster.Option{cluster.WithFlavor(real), cluster.NoVerify()}
+	troupeOpts := []troupetest.Option{troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users)}
+	flavor := cluster.Kafka{Jars: javatools.Jars(t), Users: map[string]string{"alice": "a"}}
+	kafkaOpts := []cluster.Option{cluster.WithFlavor(flavor), cluster.NoVerify()}
 	for name, value := range settings {
-		here, there = append(here, troupetest.Setting(name, value)), append(there, cluster.Set(name, value))
+		troupeOpts, kafkaOpts = append(troupeOpts, troupetest.Setting(name, value)), append(kafkaOpts, cluster.Set(name, value))
 	}
 	process := javatools.Start(t)
-	kafka := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: real.SASLAddr(cluster.Start(t, 1, there...).Nodes[0])}}
-	troupe := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: troupetest.Start(t, here...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
-	typed, different := 0, 0
+	kafka := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: flavor.SASLAddr(cluster.Start(t, 1, kafkaOpts...).Nodes[0])}}
+	troupe := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: troupetest.Start(t, troupeOpts...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
+	total, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		typed++
-		got, want := troupe.types(line), kafka.types(line)
-		for began := time.Now(); got != want && looks.MatchString(line) && time.Since(began) < learns; {
-			want = kafka.types(line)
+		total++
+		got, want := troupe.runNormalized(line), kafka.runNormalized(line)
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+			want = kafka.runNormalized(line)
 		}
 		if got != want {
 			different++
 			t.Errorf("%s\n--- troupe\n%s\n--- kafka\n%s", line, got, want)
 		}
 	}
-	t.Logf("%d differences in %d commands", different, typed)
+	t.Logf("%d differences in %d commands", different, total)
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// set is some ACLs, and what is asked about them.
-type set struct {
-	Super     string     `json:"super"`
-	Open      bool       `json:"open"` // allow.everyone.if.no.acl.found
-	ACLs      []acl      `json:"acls"`
-	Questions []question `json:"questions"`
-	Filters   []filter   `json:"filters"`
+// aclScenario is a set of ACLs with the queries and filters to evaluate against it.
+type aclScenario struct {
+	Super         string       `json:"super"`
+	AllowEveryone bool         `json:"open"` // allow.everyone.if.no.acl.found
+	ACLs          []acl        `json:"acls"`
+	Queries       []authzQuery `json:"questions"`
+	Filters       []filter     `json:"filters"`
 }
 
 type acl struct {
@@ -41,58 +41,58 @@ type filter struct {
 	Permission int8    `json:"permission"`
 }
 
-type question struct {
+type authzQuery struct {
 	Principal string `json:"principal"`
 	Host      string `json:"host"`
 	Operation int8   `json:"operation"`
 	Kind      int8   `json:"kind"`
 	Name      string `json:"name"`
-	Any       bool   `json:"any"` // whether there may be a resource of the kind, Name or not
+	Any       bool   `json:"any"` // authorize by resource type, ignoring Name
 }
 
-// verdict is what the authorizer says of a set: which of its ACLs can be created, which questions
-// are answered by yes, and which ACLs each filter matches.
+// verdict holds an authorizer's results: the validity of each ACL, the decision for each query and
+// the ACLs that each filter matches.
 type verdict struct {
 	Valid, Allowed []bool
 	Matched        [][]bool
 }
 
-// judged is a set with what Kafka says of it.
-type judged struct {
-	Set     set     `json:"set"`
-	Verdict verdict `json:"verdict"`
+// recordedCase is a scenario with Kafka's results.
+type recordedCase struct {
+	Set     aclScenario `json:"set"`
+	Verdict verdict     `json:"verdict"`
 }
 
-// recorded are sets with what Kafka 4.4 said of them, one a line.
-const recorded = "testdata/verdicts.json"
+// recordedCasesFile contains results from Kafka 4.4, one case per line.
+const recordedCasesFile = "testdata/verdicts.json"
 
-// Troupe decides as Kafka did when it was asked last.
-func TestDecisionsAreThoseRecorded(t *testing.T) {
-	data, err := os.ReadFile(recorded)
+// Troupe's decisions match the recorded Kafka results.
+func TestAuthorizerMatchesRecordedResults(t *testing.T) {
+	data, err := os.ReadFile(recordedCasesFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at, line := range bytes.Split(bytes.TrimSpace(data), []byte("\n")) {
-		var one judged
+	for index, line := range bytes.Split(bytes.TrimSpace(data), []byte("\n")) {
+		var one recordedCase
 		if err := json.Unmarshal(line, &one); err != nil {
 			t.Fatal(err)
 		}
-		one.differences(t, at)
+		one.reportDifferences(t, index)
 	}
 }
 
-// differences tells what Troupe decides otherwise than Kafka, and counts it.
-func (j judged) differences(t *testing.T, at int) (n int) {
+// reportDifferences reports and counts the results in which Troupe differs from Kafka.
+func (j recordedCase) reportDifferences(t *testing.T, index int) (n int) {
 	t.Helper()
-	s, want, got := j.Set, j.Verdict, decide(t, j.Set)
+	s, want, got := j.Set, j.Verdict, evaluateWithTroupe(t, j.Set)
 	differ := func(format string, args ...any) {
 		t.Helper()
 		n++
-		t.Errorf("set %d: "+format, append([]any{at}, args...)...)
+		t.Errorf("set %d: "+format, append([]any{index}, args...)...)
 	}
 	for i := range s.ACLs {
 		if got.Valid[i] != want.Valid[i] {
-			differ("can %s be created? %v, and Kafka says %v", text(s.ACLs[i]), got.Valid[i], want.Valid[i])
+			differ("validity of ACL %s: got %v, want %v", toJSON(s.ACLs[i]), got.Valid[i], want.Valid[i])
 		}
 	}
 	if n > 0 {
@@ -100,24 +100,24 @@ func (j judged) differences(t *testing.T, at int) (n int) {
 	}
 	for i, allowed := range want.Allowed {
 		if got.Allowed[i] != allowed {
-			differ("%s is %v, and Kafka says %v, with %s", text(s.Questions[i]), got.Allowed[i], allowed, text(s.ACLs))
+			differ("query %s: got %v, want %v, with ACLs %s", toJSON(s.Queries[i]), got.Allowed[i], allowed, toJSON(s.ACLs))
 		}
 	}
 	for i := range s.Filters {
 		if !slices.Equal(got.Matched[i], want.Matched[i]) {
-			differ("%s matches %v of %s, in Kafka %v", text(s.Filters[i]), got.Matched[i], text(s.ACLs), want.Matched[i])
+			differ("%s matches %v of %s, in Kafka %v", toJSON(s.Filters[i]), got.Matched[i], toJSON(s.ACLs), want.Matched[i])
 		}
 	}
 	return n
 }
 
-func text(v any) string {
+func toJSON(v any) string {
 	s, _ := json.Marshal(v)
 	return string(s)
 }
 
-// decide is what Troupe says of a set.
-func decide(t *testing.T, s set) (v verdict) {
+// evaluateWithTroupe returns Troupe's results for a scenario.
+func evaluateWithTroupe(t *testing.T, s aclScenario) (v verdict) {
 	t.Helper()
 	var valid []metadata.ACL
 	for _, a := range s.ACLs {
@@ -132,13 +132,13 @@ func decide(t *testing.T, s set) (v verdict) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.Open}).WithACLs(kept(t, valid))
-	for _, q := range s.Questions {
-		who, err := authz.ParsePrincipal(q.Principal)
+	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.AllowEveryone}).WithACLs(applyACLs(t, valid))
+	for _, q := range s.Queries {
+		principal, err := authz.ParsePrincipal(q.Principal)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, o, k := authz.Client{Principal: who, Host: netip.MustParseAddr(q.Host)}, authz.Operation(q.Operation), authz.Kind(q.Kind)
+		c, o, k := authz.Client{Principal: principal, Host: netip.MustParseAddr(q.Host)}, authz.Operation(q.Operation), authz.Kind(q.Kind)
 		if q.Any {
 			v.Allowed = append(v.Allowed, rules.AllowsAny(c, o, k))
 		} else {
@@ -155,8 +155,8 @@ func decide(t *testing.T, s set) (v verdict) {
 	return v
 }
 
-// kept returns ACLs as the metadata of a cluster have them.
-func kept(t *testing.T, acls []metadata.ACL) *metadata.ACLs {
+// applyACLs applies acls to a new metadata state machine and returns the stored ACLs.
+func applyACLs(t *testing.T, acls []metadata.ACL) *metadata.ACLs {
 	t.Helper()
 	m := metadata.NewMachine()
 	for i, c := range []metadata.Command{

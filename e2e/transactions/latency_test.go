@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// Where every majority is 80 ms away, there and back, transactions take longer, and end.
-func TestTransactionsOverLongLines(t *testing.T) {
+// Transactions complete with an 80 ms round-trip time between all nodes.
+func TestTransactionsWithHighPeerLatency(t *testing.T) {
 	longtest.Require(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	for _, pair := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
@@ -20,7 +20,7 @@ func TestTransactionsOverLongLines(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	p := producer(c, "far")
+	p := newTxnProducer(c, "far")
 	for _, value := range []string{"first", "last"} {
 		if err := transact(ctx, p, "t", 1, value, kgo.TryCommit); err != nil {
 			t.Fatalf("%s: %v", value, err)

@@ -11,36 +11,37 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/health"
 )
 
-// The status of a cluster names the member that keeps others of its group waiting, and its client.
-func TestAMemberThatDoesNotGiveUpIsNamed(t *testing.T) {
+// The cluster status identifies the member and client that block a rebalance by not revoking
+// partitions.
+func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c := start(t)
-	given, wakes := make(chan struct{}, 1), make(chan struct{})
-	defer close(wakes)
+	assigned, unblock := make(chan struct{}, 1), make(chan struct{})
+	defer close(unblock)
 	c.Client(kgo.ClientID("dozer"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
 			if len(all) > 0 {
-				given <- struct{}{}
+				assigned <- struct{}{}
 			}
 		}),
-		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { <-wakes }))
+		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { <-unblock }))
 	select {
-	case <-given:
+	case <-assigned:
 	case <-ctx.Done():
-		t.Fatal("the first member is given nothing")
+		t.Fatal("first member received no assignment")
 	}
 	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer())
 	for {
-		var told []string
+		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked && strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, has yet to revoke work-`) {
 				return
 			}
-			told = append(told, x.Reason)
+			reasons = append(reasons, x.Reason)
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("the status tells of %q", told)
+			t.Fatalf("got problems %q, want the blocking member", reasons)
 		}
 		<-time.After(100 * time.Millisecond)
 	}
