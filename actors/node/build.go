@@ -48,7 +48,7 @@ func newNode(w Env, c Config) (*Node, error) {
 	}
 	n.config.Fatal = n.nodeCtx.ReportFatal
 	n.metaSync = metasync.New(n.nodeCtx)
-	n.clientMetrics = clientmetrics.NewKeeper(c.ClientMetrics, &n.counters)
+	n.clientMetrics = clientmetrics.NewManager(c.ClientMetrics, &n.counters)
 	for _, step := range []func() error{n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer, n.openServer} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, n.close())

@@ -127,7 +127,7 @@ func (n *Node) Security() *authn.Security { return n.security }
 func (n *Node) Quotas() *quota.Manager { return n.quotas }
 
 // ClientMetrics implements handler.ClientServices.
-func (n *Node) ClientMetrics() *clientmetrics.Keeper { return n.clientMetrics }
+func (n *Node) ClientMetrics() *clientmetrics.Manager { return n.clientMetrics }
 
 // admitConnection reports whether the connection quota allows a new connection from the address.
 func (n *Node) admitConnection(from netip.Addr) bool {

@@ -51,7 +51,7 @@ type Node struct {
 	guard         *authz.RulesCache // nil if authorization is disabled
 	security      *authn.Security   // client authentication
 	quotas        *quota.Manager
-	clientMetrics *clientmetrics.Keeper // KIP-714 client telemetry
+	clientMetrics *clientmetrics.Manager // KIP-714 client telemetry
 
 	leaders    *leadership.Manager
 	rpcs       *rpc.Registry

@@ -45,7 +45,7 @@ type actor struct {
 	timer       actors.Timer            // nil if nothing is due
 	due         int64
 	expired     int64                                  // until when that was done which was due
-	shown       atomic.Pointer[sharedelivery.Standing] // nil while nothing is known
+	shown       atomic.Pointer[sharedelivery.Progress] // nil while nothing is known
 	stamp       atomic.Pointer[stamp]                  // of the oldest record that was looked at last
 	wakeWaiters bool                                   // records may have become available during the current Turn
 	traces      traces
@@ -118,7 +118,7 @@ func (p *actor) HandleBatch(messages []any) {
 	if p.loaded() {
 		p.post()
 		p.save(now)
-		standing := p.core.Standing()
+		standing := p.core.Progress()
 		p.shown.Store(&standing)
 	}
 	p.wakeAt(now)
@@ -223,7 +223,7 @@ func (p *actor) answered(k *kept) {
 	p.state = k.is
 	switch {
 	case p.loaded():
-		p.core.Kept()
+		p.core.OnSaved()
 		p.phase = phaseActive
 	case p.seeks():
 		p.seek(p.group.Ago)
@@ -252,7 +252,7 @@ const crowdedMS = 1000
 // state grows with what is done out of order, and shrinks again. Who reported is told that it is
 // not kept.
 func (p *actor) crowded() {
-	p.core.Unkept()
+	p.core.OnSaveFailed()
 	p.rests = p.host.now() + crowdedMS
 	done := p.writing
 	p.writing = nil
@@ -269,7 +269,7 @@ func (p *actor) begin(first int64) {
 	case p.state.Start == sharestate.Unset:
 		p.core.Trim(first)
 		p.phase = phaseInitializing
-	case p.state.Done != sharestate.Untouched && p.core.Cut(p.place.Replica.View().HighWatermark):
+	case p.state.Done != sharestate.Untouched && p.core.Truncate(p.place.Replica.View().HighWatermark):
 		// The state extended beyond the log, so committed records were lost. A start offset set by an
 		// administrator (Untouched) is allowed to be beyond the log.
 		p.phase = phaseInitializing
@@ -279,7 +279,9 @@ func (p *actor) begin(first int64) {
 }
 
 // clock tells the core the time of day.
-func (p *actor) clock(now int64) { p.core.Clock(p.host.options.Runtime.Now().UnixMilli() - now) }
+func (p *actor) clock(now int64) {
+	p.core.SetClockOffset(p.host.options.Runtime.Now().UnixMilli() - now)
+}
 
 // unkept is what members are told if it is not known what is kept of their reports.
 func unkept(err *kerr.Error) *protocol.Error {
@@ -325,7 +327,7 @@ const longestMS = 24 * 60 * 60 * 1000
 func (p *actor) wakeAt(now int64) {
 	due := int64(0)
 	if p.loaded() {
-		if due = p.core.Due(); !p.stateWriteInFlight && p.rests > now && (due == 0 || p.rests < due) {
+		if due = p.core.NextDeadline(); !p.stateWriteInFlight && p.rests > now && (due == 0 || p.rests < due) {
 			due = p.rests
 		}
 	}

@@ -54,6 +54,6 @@ func (p *actor) confirmRenewal(r *Report) {
 	}
 }
 
-func renews(j sharedelivery.Judged) bool {
-	return slices.Contains(j.Verdicts, int8(sharedelivery.Renew))
+func renews(j sharedelivery.AckBatch) bool {
+	return slices.Contains(j.Types, int8(sharedelivery.Renew))
 }

@@ -70,7 +70,7 @@ func TestADeposedLeaderRenewsNothing(t *testing.T) {
 	if err := d.judge("a", sharedelivery.Renew, 0, 3); err != kerr.NotLeaderForPartition {
 		t.Errorf("a renews: %v", err)
 	}
-	both := []sharedelivery.Judged{{First: 0, Last: 1, Verdicts: []int8{int8(sharedelivery.Accept), int8(sharedelivery.Renew)}}}
+	both := []sharedelivery.AckBatch{{First: 0, Last: 1, Types: []int8{int8(sharedelivery.Accept), int8(sharedelivery.Renew)}}}
 	if err := d.report("a", both); err != kerr.NotLeaderForPartition {
 		t.Errorf("a accepts one and renews another: %v", err)
 	}

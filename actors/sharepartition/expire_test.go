@@ -25,11 +25,11 @@ func TestALateTurnTakesReportsThatCameInTime(t *testing.T) {
 		<-free // the actor is held up: it answers by itself that there is nothing
 	}})
 	<-held
-	says := func(v sharedelivery.Verdict, offset int64) <-chan *protocol.Error {
+	says := func(v sharedelivery.AckType, offset int64) <-chan *protocol.Error {
 		told := make(chan *protocol.Error, 1)
 		d.Report(d.at, &Report{
 			Member: "a", Settings: d.settings(), Done: func(err *protocol.Error) { told <- err },
-			Verdicts: []sharedelivery.Judged{{First: offset, Last: offset, Verdicts: []int8{int8(v)}}},
+			Verdicts: []sharedelivery.AckBatch{{First: offset, Last: offset, Types: []int8{int8(v)}}},
 		})
 		return told
 	}

@@ -17,10 +17,10 @@ const mostTimes = 4096
 // times has a partition know when the records of a batch are to be handed out, from an offset on.
 // It returns up to which one the partition does.
 func times(now int64, core *sharedelivery.Partition, b batch.Batch, from int64) (upto int64) {
-	if upto = b.NextOffset(); !core.Unread(from, upto-1) {
+	if upto = b.NextOffset(); !core.NeedsScan(from, upto-1) {
 		return upto
 	}
-	var all []sharedelivery.Time
+	var all []sharedelivery.DeliveryTime
 	err := b.Headers(TimeHeader, func(offset int64, value []byte) bool {
 		at := timeOf(value)
 		if at == 0 || offset < from {
@@ -30,14 +30,14 @@ func times(now int64, core *sharedelivery.Partition, b batch.Batch, from int64) 
 			upto = offset
 			return false
 		}
-		all = append(all, sharedelivery.Time{Offset: offset, At: at})
+		all = append(all, sharedelivery.DeliveryTime{Offset: offset, At: at})
 		return true
 	})
 	if err != nil { // what cannot be read waits for nothing
-		core.Unreadable(from, upto-1)
+		core.MarkUnreadable(from, upto-1)
 		return upto
 	}
-	core.Read(now, from, upto, all)
+	core.SetDeliveryTimes(now, from, upto, all)
 	return upto
 }
 

@@ -14,7 +14,7 @@ import (
 // written.
 type posted struct {
 	core    *sharedelivery.Partition
-	letters []sharedelivery.Letter
+	letters []sharedelivery.DeadLetter
 	upto    int64
 	lost    error // nil if those were written
 }
@@ -24,10 +24,10 @@ func (p *actor) post() {
 	if p.deadLettersInFlight || !p.ready() {
 		return
 	}
-	owed := p.core.Post()
+	owed := p.core.BeginDeadLetters()
 	if m := p.before; m != nil && len(owed) > 0 {
-		p.core.Posted(m.covers(owed))
-		owed = p.core.Post()
+		p.core.CompleteDeadLetters(m.covers(owed))
+		owed = p.core.BeginDeadLetters()
 	}
 	if p.before = nil; len(owed) == 0 {
 		return
@@ -68,20 +68,20 @@ func (h *Host) order(by *actor, core *sharedelivery.Partition, o deadletter.Orde
 // are still to be written.
 func (p *actor) posted(m *posted) {
 	if p.deadLettersInFlight = false; m.core == p.core {
-		p.core.Posted(m.upto)
+		p.core.CompleteDeadLetters(m.upto)
 		p.traces.posted(m)
 		return
 	}
 	if p.before = m; p.loaded() {
-		p.core.Posted(0) // nothing of its own was written: it waited
+		p.core.CompleteDeadLetters(0) // nothing of its own was written: it waited
 	}
 }
 
 // covers returns the offset up to which letters that are owed were written.
-func (m *posted) covers(owed []sharedelivery.Letter) int64 {
+func (m *posted) covers(owed []sharedelivery.DeadLetter) int64 {
 	for _, l := range owed {
 		for offset := l.First; offset <= l.Last; {
-			i := slices.IndexFunc(m.letters, func(w sharedelivery.Letter) bool { return w.First <= offset && offset <= w.Last })
+			i := slices.IndexFunc(m.letters, func(w sharedelivery.DeadLetter) bool { return w.First <= offset && offset <= w.Last })
 			if i < 0 || offset >= m.upto {
 				return offset
 			}

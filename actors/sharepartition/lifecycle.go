@@ -47,7 +47,7 @@ func (p *actor) stopIfUnused(now int64) {
 	switch {
 	case p.demand == demandClosing:
 		p.host.ended(p)
-	case p.demand == demandIdle && (!p.loaded() || p.core.Standing().Locked == 0):
+	case p.demand == demandIdle && (!p.loaded() || p.core.Progress().Locked == 0):
 		p.demand = demandInUse // vacate keeps the actor running if a member has returned
 		p.host.vacate(p)
 	}

@@ -132,7 +132,7 @@ func TestTimesAreFoundInLittleMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, Deliveries: 5, Timed: true}, sharedelivery.Saved{})
+	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5, DelayedDelivery: true}, sharedelivery.Saved{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	times(1, core, b, 0)

@@ -172,7 +172,7 @@ func (d *desk) append(records []batch.Record, done func(replica.AppendResult)) {
 }
 
 func (d *desk) settings() Settings {
-	return Settings{Config: sharedelivery.Config{LockMS: d.lock, MaxRecords: 100, Deliveries: 5, Letters: true, Timed: true}, Earliest: d.ago == 0, Ago: d.ago, Dead: deadletter.Destination{Topic: "dlq"}}
+	return Settings{Config: sharedelivery.Config{LockMS: d.lock, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true, DelayedDelivery: true}, Earliest: d.ago == 0, Ago: d.ago, Dead: deadletter.Destination{Topic: "dlq"}}
 }
 
 // admit has a member take records, once there may be some.
@@ -211,11 +211,11 @@ func (d *desk) accept(member string, first, last int64) error {
 	return d.judge(member, sharedelivery.Accept, first, last)
 }
 
-func (d *desk) judge(member string, v sharedelivery.Verdict, first, last int64) error {
-	return d.report(member, []sharedelivery.Judged{{First: first, Last: last, Verdicts: []int8{int8(v)}}})
+func (d *desk) judge(member string, v sharedelivery.AckType, first, last int64) error {
+	return d.report(member, []sharedelivery.AckBatch{{First: first, Last: last, Types: []int8{int8(v)}}})
 }
 
-func (d *desk) report(member string, all []sharedelivery.Judged) error {
+func (d *desk) report(member string, all []sharedelivery.AckBatch) error {
 	got := make(chan *protocol.Error, 1)
 	d.Report(d.at, &Report{Member: member, Settings: d.settings(), Verdicts: all, Done: func(err *protocol.Error) { got <- err }})
 	if err := <-got; err != nil {
@@ -518,7 +518,7 @@ func TestWhoComesAtTheEndIsRefused(t *testing.T) {
 
 // Markers are not handed out, nor is to who wants what was committed what was aborted.
 func TestWhatIsNoRecordIsPassedOver(t *testing.T) {
-	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, Deliveries: 5}, sharedelivery.Saved{})
+	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5}, sharedelivery.Saved{})
 	take, out := &Take{Member: "a", MaxRecords: 100}, Taken{}
 	from := int64(0)
 	for _, b := range []batch.Batch{sent(7), sent(8), batch.Marker{ProducerID: 7}.Batch(1), batch.Marker{ProducerID: 8, Commit: true}.Batch(1), sent(7)} {

@@ -56,7 +56,7 @@ type Taken struct {
 type Report struct {
 	Member string
 	Settings
-	Verdicts []sharedelivery.Judged
+	Verdicts []sharedelivery.AckBatch
 	// Done is called once. It must not block.
 	Done func(*protocol.Error)
 

@@ -94,13 +94,13 @@ func (h *holds) take(which func(*hold) bool) (out []hold) {
 
 // judged calls f with what is said of the records behind the first that is held. Of those before it
 // a report may speak however much it likes: they are done with.
-func (h holds) judged(all []sharedelivery.Judged, f func(first, last int64, v sharedelivery.Verdict)) {
+func (h holds) judged(all []sharedelivery.AckBatch, f func(first, last int64, v sharedelivery.AckType)) {
 	from := int64(math.MaxInt64)
 	for i := range h {
 		from = min(from, h[i].first)
 	}
 	for _, j := range all {
-		j.Each(from, f)
+		j.ForEachRange(from, f)
 	}
 }
 
@@ -190,7 +190,7 @@ func (t *traces) reported(now int64, r *Report) {
 
 func (t *traces) follow(now int64, r *Report) {
 	e, at := &ended{traces: t, kind: tracing.Server}, latency.Now()
-	t.held.judged(r.Verdicts, func(first, last int64, v sharedelivery.Verdict) {
+	t.held.judged(r.Verdicts, func(first, last int64, v sharedelivery.AckType) {
 		for _, h := range t.held.cut(first, last) {
 			had := h.since
 			h.since = at
@@ -222,14 +222,14 @@ func (t *traces) follow(now int64, r *Report) {
 
 // back is told of records that are delivered again, unless that was done often enough.
 func (t *traces) back(h hold, s *Settings) {
-	if h.count >= s.Deliveries {
+	if h.count >= s.MaxDeliveries {
 		t.owe(h, s)
 	}
 }
 
 // owe follows records that are given up until their dead letters are written.
 func (t *traces) owe(h hold, s *Settings) {
-	if s.Letters {
+	if s.DeadLetters {
 		h.since = latency.Now()
 		t.owed.keep(h)
 	}

@@ -94,7 +94,7 @@ func TestATracedRecordIsShared(t *testing.T) {
 	d.admit("a")
 	d.admit("b")
 	know(d.acquire("a"), "1-5")
-	if err := d.report("a", []sharedelivery.Judged{{First: 0, Last: 5, Verdicts: []int8{1, 1, 2, 3, 4, 2}}}); err != nil {
+	if err := d.report("a", []sharedelivery.AckBatch{{First: 0, Last: 5, Types: []int8{1, 1, 2, 3, 4, 2}}}); err != nil {
 		t.Fatal(err)
 	}
 	said("acquire 1 accept: a has 1 of 1-1", "acquire 1 release: a has 2 of 2-5", "acquire 1 reject: a has 1 of 3-3", "acquire 1 renew: a has 1 of 4-4")
@@ -127,12 +127,12 @@ func TestATracedRecordIsShared(t *testing.T) {
 func TestADeadLetterIsTraced(t *testing.T) {
 	r := &trail{}
 	at := traces{tracer: tracing.NewTracer(0, r.record)}
-	s := &Settings{Config: sharedelivery.Config{Deliveries: 2, Letters: true}}
+	s := &Settings{Config: sharedelivery.Config{MaxDeliveries: 2, DeadLetters: true}}
 	for i := range int64(3) {
 		at.held.keep(hold{first: i, last: i, member: "a", count: int16(i + 1)})
 	}
 	at.left("a", s)
-	order := []sharedelivery.Letter{{Batch: sharedelivery.Batch{First: 1, Last: 2}}}
+	order := []sharedelivery.DeadLetter{{Batch: sharedelivery.Batch{First: 1, Last: 2}}}
 	r.shared(nil)
 	at.posted(&posted{letters: order, upto: 1})
 	at.posted(&posted{letters: order, upto: 2})
@@ -193,7 +193,7 @@ func TestTracesAreCheap(t *testing.T) {
 	}
 	var none traces
 	view, take, out := &replica.View{}, &Take{Member: "a"}, &Taken{Acquired: []sharedelivery.Batch{acquired(0, 9, 1)}}
-	report := &Report{Member: "a", Verdicts: []sharedelivery.Judged{{Last: 9, Verdicts: []int8{1}}}}
+	report := &Report{Member: "a", Verdicts: []sharedelivery.AckBatch{{Last: 9, Types: []int8{1}}}}
 	if n := testing.AllocsPerRun(100, func() {
 		none.trim(5)
 		none.acquired(1, take, view, out)
@@ -216,7 +216,7 @@ func TestWhatIsDoneWithIsNotFollowed(t *testing.T) {
 	all := holds{{first: 7000, last: 7010}, {first: 5000, last: 5001}}
 	for first, want := range map[int64]int{0: 0, 4000: 0, 4001: 1, 4002: 2, 5000: 1000} {
 		n := 0
-		all.judged([]sharedelivery.Judged{{First: first, Last: first + 999, Verdicts: said}}, func(int64, int64, sharedelivery.Verdict) { n++ })
+		all.judged([]sharedelivery.AckBatch{{First: first, Last: first + 999, Types: said}}, func(int64, int64, sharedelivery.AckType) { n++ })
 		if n != want {
 			t.Errorf("%d parts of a report from %d on are followed, want %d", n, first, want)
 		}

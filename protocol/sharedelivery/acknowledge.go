@@ -2,38 +2,39 @@ package sharedelivery
 
 import "github.com/twmb/franz-go/pkg/kerr"
 
-// Verdict is what a member says of a record that it had, by Kafka's numbers.
-type Verdict int8
+// AckType is a Kafka share acknowledgement type.
+type AckType int8
 
-// The verdicts. Gap is of an offset without a record.
+// Acknowledgement types. Gap marks an offset without a record.
 const (
-	Gap     Verdict = 0
-	Accept  Verdict = 1
-	Release Verdict = 2
-	Reject  Verdict = 3
-	Renew   Verdict = 4
+	Gap     AckType = 0
+	Accept  AckType = 1
+	Release AckType = 2
+	Reject  AckType = 3
+	Renew   AckType = 4
 )
 
-// Judged are offsets with what a member says of them: one verdict for all, or one for each.
-type Judged struct {
+// AckBatch acknowledges the offsets in [First, Last]. Types has either one entry for the range or
+// one per offset.
+type AckBatch struct {
 	First, Last int64
-	Verdicts    []int8
+	Types       []int8
 }
 
-// of returns what is said of an offset.
-func (j Judged) of(offset int64) Verdict {
-	if len(j.Verdicts) == 1 {
-		return Verdict(j.Verdicts[0])
+// typeAt returns the acknowledgement type of offset.
+func (j AckBatch) typeAt(offset int64) AckType {
+	if len(j.Types) == 1 {
+		return AckType(j.Types[0])
 	}
-	return Verdict(j.Verdicts[offset-j.First])
+	return AckType(j.Types[offset-j.First])
 }
 
-// Each calls f with the parts, from an offset on, of which one thing is said.
-func (j Judged) Each(from int64, f func(first, last int64, v Verdict)) {
+// ForEachRange calls f for each maximal range with a single type, skipping offsets below from.
+func (j AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType)) {
 	for first := max(j.First, from); first <= j.Last; {
-		last, v := j.Last, j.of(first)
-		if len(j.Verdicts) > 1 {
-			for last = first; last < j.Last && j.of(last+1) == v; last++ {
+		last, v := j.Last, j.typeAt(first)
+		if len(j.Types) > 1 {
+			for last = first; last < j.Last && j.typeAt(last+1) == v; last++ {
 			}
 		}
 		f(first, last, v)
@@ -41,17 +42,18 @@ func (j Judged) Each(from int64, f func(first, last int64, v Verdict)) {
 	}
 }
 
-// Check tells why a member's verdicts cannot be ones, nil if they can.
-func Check(all []Judged, renewal bool) *kerr.Error {
+// ValidateAcks returns INVALID_REQUEST unless the batches are ordered, disjoint and have valid
+// types.
+func ValidateAcks(acks []AckBatch, allowRenew bool) *kerr.Error {
 	next := int64(0)
-	for _, j := range all {
-		n := int64(len(j.Verdicts))
+	for _, j := range acks {
+		n := int64(len(j.Types))
 		if j.First < next || j.Last < j.First || n == 0 || n != 1 && n != j.Last-j.First+1 {
 			return kerr.InvalidRequest
 		}
 		next = j.Last + 1
-		for _, v := range j.Verdicts {
-			if v < int8(Gap) || v > int8(Renew) || Verdict(v) == Renew && !renewal {
+		for _, v := range j.Types {
+			if v < int8(Gap) || v > int8(Renew) || AckType(v) == Renew && !allowRenew {
 				return kerr.InvalidRequest
 			}
 		}
@@ -59,15 +61,15 @@ func Check(all []Judged, renewal bool) *kerr.Error {
 	return nil
 }
 
-// Acknowledge takes what a member says of records that it has, all of it or nothing: it may have
-// kept some of them for too long. What lies before the start is done with already.
-func (p *Partition) Acknowledge(now int64, member string, all []Judged) *kerr.Error {
-	for _, j := range all {
+// Acknowledge applies a member's acknowledgements atomically. It fails if the member does not hold
+// a record, for example because its lock expired. Offsets below the start offset are ignored.
+func (p *Partition) Acknowledge(now int64, member string, acks []AckBatch) *kerr.Error {
+	for _, j := range acks {
 		if j.Last >= p.end {
 			return kerr.InvalidRequest
 		}
 		if j.Last < p.start {
-			continue // of those there may be any number
+			continue // skip the scan, since a request can contain any number of these
 		}
 		for _, r := range p.runs {
 			if r.First <= j.Last && r.Last >= j.First && (r.State != Acquired || r.member != member) {
@@ -75,28 +77,28 @@ func (p *Partition) Acknowledge(now int64, member string, all []Judged) *kerr.Er
 			}
 		}
 	}
-	for _, j := range all {
-		j.Each(p.start, func(first, last int64, v Verdict) { p.judge(now, first, last, v) })
+	for _, j := range acks {
+		j.ForEachRange(p.start, func(first, last int64, v AckType) { p.applyAck(now, first, last, v) })
 	}
 	return nil
 }
 
-func (p *Partition) judge(now, first, last int64, v Verdict) {
-	p.each(first, last, func(*run) bool { return true }, func(r *run) {
+func (p *Partition) applyAck(now, first, last int64, v AckType) {
+	p.updateRuns(first, last, func(*run) bool { return true }, func(r *run) {
 		switch v {
 		case Renew:
-			r.until = now + p.config.LockMS
+			r.deadline = now + p.config.LockMS
 			return
 		case Release:
-			p.giveBack(now, r)
+			p.releaseRun(now, r)
 			return
 		case Accept:
 			r.State = Acknowledged
 		case Reject:
-			p.giveUp(r, true)
+			p.archive(r, true)
 		default:
 			r.State = Archived
 		}
-		r.member, r.until, p.changed = "", 0, true
+		r.member, r.deadline, p.changed = "", 0, true
 	})
 }

@@ -1,32 +1,31 @@
-// Package sharedelivery decides who gets which records of a partition in a share group (KIP-932): each
-// record goes to one member at a time, and comes again until it is done with.
+// Package sharedelivery is the share-partition state machine (KIP-932). It delivers each record to
+// one member at a time until the record is complete, meaning acknowledged or archived.
 //
-// # Nouns
+// # Concepts
 //
-//   - A Partition is what one share group has done with one partition of a topic: what lies before
-//     its start is done with, and of what lies from there to its end it knows the State.
-//   - A Batch is a range of offsets in one state; a run is one with who has it, until when.
-//   - State is all that the next leader must know. It is written after it changed, and nobody is
-//     told that his acknowledgement counts before it is durable.
-//   - What is to be delivered later is a run of its own if that is soon. Else it is put off: a run
-//     of many records of which those are left that are due at a time or later, and the log says
-//     which those are. So there may be any number of them.
+//   - A Partition is one share group's progress on one topic partition. Records below its start
+//     offset are complete. It tracks the State of each record from there to its end offset.
+//   - A Batch is an offset range with one state. A run adds the lock owner and deadline.
+//   - A Snapshot is the state that the next leader needs. Acknowledgements are confirmed only after
+//     it is durable.
+//   - A delayed record that is due soon has its own run. Other delayed records share deferred runs,
+//     which store only the earliest due time and are rescanned from the log. The number of delayed
+//     records is therefore unlimited.
 //
 // # Invariants
 //
-//   - The runs lie side by side from start to end, and the first of them is not done with.
-//   - A record is acquired by one member at most, and by none once it is done with.
-//   - A record that is done with stays so.
-//   - Its count grows by one with every delivery, and with nothing else.
+//   - The runs are contiguous from start to end, and the first run is incomplete.
+//   - A record is acquired by at most one member, and never after it is complete.
+//   - A complete record stays complete.
+//   - The delivery count increases by one per delivery and never otherwise.
 //   - With a delivery limit above 2, a record on its final attempt is the only record of its Fetch.
-//   - What a request is refused has changed nothing.
-//   - Between two runs that are not done with lies one at most that is. Of the others there are no
-//     more than records that are delivered or due soon, and some thousands of those that are put
-//     off: which bounds their number.
-//   - What is done with in a run that is put off was due before the time of that run.
+//   - A rejected request changes nothing.
+//   - Complete runs are never adjacent. Incomplete runs are limited to the number of records in
+//     flight or due soon, plus a few thousand deferred runs.
+//   - Every complete record in a deferred run was due before the run's due time.
 //
-// A Partition is owned by one goroutine and knows no clock: now is in ms, of one that does not go
-// back, and larger than 0.
+// A Partition is not safe for concurrent use and reads no clock. Callers pass now as positive,
+// monotonic milliseconds.
 package sharedelivery
 
 import (
@@ -35,32 +34,32 @@ import (
 	"slices"
 )
 
-// Config bounds what a share partition does, by Kafka's settings.
+// Config holds the share group settings that apply to a partition.
 type Config struct {
-	LockMS     int64 // how long a member has a record
-	MaxRecords int64 // that were delivered, and are not done with
-	Deliveries int16 // after so many a record is given up
-	Letters    bool  // a dead letter is written of what is given up, or rejected
-	// A record that comes back waits for PauseMS before it is delivered again, after each delivery for
-	// twice as long as before, and for LongestMS at most.
-	PauseMS, LongestMS int64
-	Timed              bool // records say when they are to be delivered; see Read
+	LockMS        int64 // acquisition lock duration
+	MaxRecords    int64 // maximum delivered but incomplete records
+	MaxDeliveries int16 // delivery attempts before a record is archived
+	DeadLetters   bool  // write rejected and exhausted records to a dead-letter topic
+	// BackoffMS is the delay before the first redelivery. It doubles with each delivery, up to
+	// MaxBackoffMS.
+	BackoffMS, MaxBackoffMS int64
+	DelayedDelivery         bool // honor per-record delivery times; see SetDeliveryTimes
 }
 
-// pause is how long a record waits that was delivered so often.
-func (c Config) pause(count int16) int64 {
-	ms := c.PauseMS
-	for ; count > 1 && ms < c.LongestMS; count-- {
+// retryBackoff returns the redelivery delay in milliseconds after count deliveries.
+func (c Config) retryBackoff(count int16) int64 {
+	ms := c.BackoffMS
+	for ; count > 1 && ms < c.MaxBackoffMS; count-- {
 		ms *= 2
 	}
-	return min(ms, max(c.PauseMS, c.LongestMS))
+	return min(ms, max(c.BackoffMS, c.MaxBackoffMS))
 }
 
-// State is how far a record is, by Kafka's numbers.
+// State is a record's delivery state, using Kafka's codes.
 type State int8
 
-// The states of a record. Acquired is never written: the next leader does not know by whom. A
-// record that is Archiving is given up, and its dead letter is not known to be written (KIP-1191).
+// Record states. Acquired is never persisted, because lock owners do not survive a leader change.
+// Archiving means that delivery has stopped but the dead-letter write is unconfirmed (KIP-1191).
 const (
 	Available    State = 0
 	Acquired     State = 1
@@ -69,54 +68,54 @@ const (
 	Archived     State = 4
 )
 
-// done reports whether there is nothing left to do about a record.
-func (s State) done() bool { return s == Acknowledged || s == Archived }
+// isComplete reports whether s is a terminal state.
+func (s State) isComplete() bool { return s == Acknowledged || s == Archived }
 
-// Batch is a range of offsets that are in one state.
+// Batch is an inclusive offset range with one state and delivery count.
 type Batch struct {
 	First int64 `json:"First"`
 	Last  int64 `json:"Last"`
 	State State `json:"State"`
-	Count int16 `json:"Count"` // how often it was delivered
+	Count int16 `json:"Count"` // delivery count
 }
 
-// Saved is what is durable of a share partition.
+// Snapshot is the persisted state of a share partition.
 type Saved struct {
-	Start   int64   `json:"Start"`
-	Batches []Batch `json:"Batches"`         // in order
-	Done    int32   `json:"Done"`            // records behind the start that are done with
-	Later   *Later  `json:"Later,omitempty"` // nil of a group for which records do not say when
+	Start   int64       `json:"Start"`
+	Batches []Batch     `json:"Batches"`         // in order
+	Done    int32       `json:"Done"`            // completed records after Start
+	Delay   *DelayState `json:"Later,omitempty"` // nil without delayed delivery
 }
 
-// run is a batch with whose it is.
+// run is a Batch with its lock and scheduling state.
 type run struct {
 	Batch
-	member string
-	until  int64 // it is acquired, or waits if it is Available; 0 if it does not
-	letter letter
+	member     string
+	deadline   int64 // lock expiry if Acquired, end of the wait if Available, or 0
+	deadLetter deadLetterState
 	// batchSize is the length of the longest contiguous range in which these records were delivered.
 	// It is not persisted; a new leader uses the length of the stored range. See Config.fetchLimit.
 	batchSize int64
-	times
+	schedule
 }
 
-// Partition is a partition as a share group has it.
+// Partition is the delivery state of one topic partition for one share group.
 type Partition struct {
 	config     Config
 	start, end int64
 	runs       []run
 	changed    bool // since Save
-	clock
+	wallClock
 }
 
-// New makes a partition of what was saved of it.
+// New restores a Partition from a snapshot.
 func New(c Config, s Saved) *Partition {
 	p := &Partition{config: c, start: s.Start, end: s.Start}
 	for _, b := range s.Batches {
 		if b.First = max(b.First, p.end); b.Last < b.First {
 			continue
 		}
-		p.reach(b.First - 1)
+		p.extendTo(b.First - 1)
 		if b.State == Acquired {
 			b.State = Available
 		}
@@ -125,86 +124,87 @@ func New(c Config, s Saved) *Partition {
 			r.batchSize = b.Last - b.First + 1
 		}
 		if b.State == Archiving {
-			r.letter = letter{step: owed, rejected: b.Count < c.Deliveries}
+			r.deadLetter = deadLetterState{stage: stageReady, rejected: b.Count < c.MaxDeliveries}
 		}
 		p.runs, p.end = append(p.runs, r), b.Last+1
 	}
-	p.load(s.Later)
-	p.settle()
+	p.loadDelayState(s.Delay)
+	p.normalize()
 	p.changed = false
 	return p
 }
 
-// reach has the partition know of all offsets up to one: nobody had them yet.
-func (p *Partition) reach(last int64) {
+// extendTo tracks all offsets through last, adding new offsets as available.
+func (p *Partition) extendTo(last int64) {
 	if last >= p.end {
 		p.runs = append(p.runs, run{Batch: Batch{First: p.end, Last: last}})
 		p.end = last + 1
 	}
 }
 
-// room is how many records may be delivered for the first time.
-func (p *Partition) room() int64 {
+// inFlightCapacity returns the number of additional records that may be delivered for the first
+// time.
+func (p *Partition) inFlightCapacity() int64 {
 	n := p.config.MaxRecords
 	for i := range p.runs {
-		if r := &p.runs[i]; r.Count > 0 && !r.State.done() {
+		if r := &p.runs[i]; r.Count > 0 && !r.State.isComplete() {
 			n -= r.Last - r.First + 1
 		}
 	}
 	return max(n, 0)
 }
 
-// Next returns the first offset that may be delivered; false if none may be before something is
-// done with, or due.
+// Next returns the first offset to fetch. It returns false if delivery must wait until records
+// complete or become due.
 func (p *Partition) Next() (offset int64, ok bool) {
-	room := p.room()
+	capacity := p.inFlightCapacity()
 	for i := range p.runs {
-		if r := &p.runs[i]; (p.free(r) || p.unread(r)) && (r.Count > 0 || room > 0) {
+		if r := &p.runs[i]; (p.isDeliverable(r) || p.needsScan(r)) && (r.Count > 0 || capacity > 0) {
 			return r.First, true
 		}
 	}
-	return p.end, room > 0 && !p.crowded()
+	return p.end, capacity > 0 && !p.atDelayedRunLimit()
 }
 
 // Acquire locks available records with offsets in [first, last] for f.Member and returns their
-// ranges. It acquires up to most records, and fewer if they are close to the delivery limit.
-func (p *Partition) Acquire(now int64, f *Fetch, first, last, most int64) (got []Batch) {
-	room := p.room()
+// ranges. It acquires up to maxRecords records, and fewer if they are close to the delivery limit.
+func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) (got []Batch) {
+	capacity := p.inFlightCapacity()
 	if last >= p.end && first <= p.end {
-		p.reach(min(last, p.end+min(most, room)-1))
+		p.extendTo(min(last, p.end+min(maxRecords, capacity)-1))
 	}
 	admit := func(r *run) bool {
-		return p.free(r) && most > 0 && (r.Count > 0 || room > 0) && f.admit(p.config.fetchLimit(r))
+		return p.isDeliverable(r) && maxRecords > 0 && (r.Count > 0 || capacity > 0) && f.admit(p.config.fetchLimit(r))
 	}
-	p.each(first, last, admit, func(r *run) {
-		n := min(most, r.Last-r.First+1, f.limit-f.acquired)
+	p.updateRuns(first, last, admit, func(r *run) {
+		n := min(maxRecords, r.Last-r.First+1, f.limit-f.acquired)
 		if r.Count == 0 {
-			n = min(n, room)
-			room -= n
+			n = min(n, capacity)
+			capacity -= n
 		}
 		r.Last = r.First + n - 1
-		most -= n
+		maxRecords -= n
 		f.acquired += n
 		r.batchSize = max(r.batchSize, n)
-		r.State, r.Count, r.member, r.until, r.times = Acquired, r.Count+1, f.Member, now+p.config.LockMS, times{}
+		r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1, f.Member, now+p.config.LockMS, schedule{}
 		got = append(got, r.Batch)
 	})
 	return got
 }
 
-// Skip gives up what there is nothing to deliver of: offsets that are not in the log any more,
-// markers, and what was aborted. Somebody may have them still; then they go when he is done.
+// Skip archives the available offsets in [first, last], such as deleted records, control markers
+// and aborted records. Acquired offsets stay with their member.
 func (p *Partition) Skip(first, last int64) {
 	if last >= p.end && first <= p.end {
-		p.reach(last)
+		p.extendTo(last)
 	}
-	p.each(first, last, func(r *run) bool { return r.State == Available }, func(r *run) {
-		r.State, r.until, r.times, p.changed = Archived, 0, times{}, true
+	p.updateRuns(first, last, func(r *run) bool { return r.State == Available }, func(r *run) {
+		r.State, r.deadline, r.schedule, p.changed = Archived, 0, schedule{}, true
 	})
 }
 
-// Trim gives up everything before an offset: the log begins there. What a dead letter is owed of
-// stays until that is written.
+// Trim discards the state below the log start offset. Records that await a dead-letter write are
+// retained until it completes.
 func (p *Partition) Trim(start int64) {
 	if start <= p.start {
 		return
@@ -218,89 +218,88 @@ func (p *Partition) Trim(start int64) {
 		p.runs = p.runs[1:]
 	}
 	if len(p.runs) > 0 {
-		p.runs[0] = p.runs[0].part(max(p.runs[0].First, start), p.runs[0].Last)
+		p.runs[0] = p.runs[0].slice(max(p.runs[0].First, start), p.runs[0].Last)
 	}
 	p.start = start
-	p.settle()
+	p.normalize()
 }
 
-// Cut forgets everything from the end of the log on, if there is something. That was lost, and
-// other records come in its place: nobody had those.
-func (p *Partition) Cut(end int64) (some bool) {
+// Truncate discards the state at and after the log end offset, and reports whether any existed.
+// After log data is lost, new undelivered records reuse those offsets.
+func (p *Partition) Truncate(end int64) (changed bool) {
 	if p.end <= end {
 		return false
 	}
-	at := p.at(end)
+	at := p.runIndex(end)
 	if at < len(p.runs) && p.runs[at].First < end {
-		p.runs[at] = p.runs[at].part(p.runs[at].First, end-1)
+		p.runs[at] = p.runs[at].slice(p.runs[at].First, end-1)
 		at++
 	}
 	p.runs, p.changed = p.runs[:at], true
-	p.start, p.end, p.exact = min(p.start, end), end, min(p.exact, end)
-	p.settle()
+	p.start, p.end, p.enforcedFrom = min(p.start, end), end, min(p.enforcedFrom, end)
+	p.normalize()
 	return true
 }
 
-// Release takes from a member all that it has: it is gone.
+// Release releases all records acquired by a departed member.
 func (p *Partition) Release(now int64, member string) {
-	p.each(p.start, p.end, func(r *run) bool { return r.State == Acquired && r.member == member }, func(r *run) { p.giveBack(now, r) })
+	p.updateRuns(p.start, p.end, func(r *run) bool { return r.State == Acquired && r.member == member }, func(r *run) { p.releaseRun(now, r) })
 }
 
-// Expire takes back what was not acknowledged in time, and ends the pauses that are over. It
-// reports whether there was anything.
-func (p *Partition) Expire(now int64) (some bool) {
-	p.each(p.start, p.end, func(r *run) bool { return r.until > 0 && r.until <= now }, func(r *run) {
-		if some = true; r.State == Acquired {
-			p.giveBack(now, r)
+// Expire releases expired locks and ends elapsed waits. It reports whether any run changed.
+func (p *Partition) Expire(now int64) (changed bool) {
+	p.updateRuns(p.start, p.end, func(r *run) bool { return r.deadline > 0 && r.deadline <= now }, func(r *run) {
+		if changed = true; r.State == Acquired {
+			p.releaseRun(now, r)
 		} else {
-			p.arrive(r)
+			p.endWait(r)
 		}
 	})
-	return some
+	return changed
 }
 
-// giveBack has a run delivered again after a pause, unless that was done often enough.
-func (p *Partition) giveBack(now int64, r *run) {
-	r.State, r.member, r.until, p.changed = Available, "", 0, true
-	if r.Count >= p.config.Deliveries {
-		p.giveUp(r, false)
-	} else if ms := p.config.pause(r.Count); ms > 0 {
-		r.until = now + ms
+// releaseRun makes r available after the retry backoff, or archives it at the delivery limit.
+func (p *Partition) releaseRun(now int64, r *run) {
+	r.State, r.member, r.deadline, p.changed = Available, "", 0, true
+	if r.Count >= p.config.MaxDeliveries {
+		p.archive(r, false)
+	} else if ms := p.config.retryBackoff(r.Count); ms > 0 {
+		r.deadline = now + ms
 	}
 }
 
-// Due returns when Expire has something to do, 0 if never.
-func (p *Partition) Due() (at int64) {
+// NextDeadline returns the next time at which Expire must be called, or 0.
+func (p *Partition) NextDeadline() (at int64) {
 	for _, r := range p.runs {
-		if r.until > 0 && (at == 0 || r.until < at) {
-			at = r.until
+		if r.deadline > 0 && (at == 0 || r.deadline < at) {
+			at = r.deadline
 		}
 	}
 	return at
 }
 
-// Standing is how far a partition is.
-type Standing struct {
-	Locked int64 // records that members have
-	Oldest int64 // offset of the first that is not done with and does not wait for its time
+// Progress summarizes a partition's delivery state.
+type Progress struct {
+	Locked int64 // number of acquired records
+	Oldest int64 // first offset that is neither complete nor delayed
 }
 
-// Standing tells how far the partition is.
-func (p *Partition) Standing() Standing {
-	s := Standing{Oldest: p.end}
+// Progress returns the current delivery progress.
+func (p *Partition) Progress() Progress {
+	s := Progress{Oldest: p.end}
 	for i := range p.runs {
 		r := &p.runs[i]
 		if r.State == Acquired {
 			s.Locked += r.Last - r.First + 1
 		}
-		if !r.State.done() && r.due == 0 {
+		if !r.State.isComplete() && r.due == 0 {
 			s.Oldest = min(s.Oldest, r.First)
 		}
 	}
 	return s
 }
 
-// Save returns what is to be made durable, if something has changed since the last call.
+// Save returns a snapshot to persist if the state has changed since the last call.
 func (p *Partition) Save() (s Saved, changed bool) {
 	if !p.changed {
 		return Saved{}, false
@@ -308,73 +307,73 @@ func (p *Partition) Save() (s Saved, changed bool) {
 	p.changed = false
 	var all []run
 	for i := range p.runs {
-		p.runs[i].save()
-		if r := p.runs[i].kept(); len(all) == 0 || !p.join(&all[len(all)-1], &r) {
+		p.runs[i].markSaving()
+		if r := p.runs[i].persistentForm(); len(all) == 0 || !p.tryMerge(&all[len(all)-1], &r) {
 			all = append(all, r)
 		}
 	}
-	s = Saved{Start: p.start, Later: p.later(all)}
+	s = Saved{Start: p.start, Delay: p.saveDelayState(all)}
 	var done int64
 	for i := range all {
 		s.Batches = append(s.Batches, all[i].Batch)
-		done += all[i].finished()
+		done += all[i].completedCount()
 	}
 	s.Done = int32(min(done, math.MaxInt32))
 	return s, true
 }
 
-// kept is what is written of a run.
-func (r run) kept() run {
+// persistentForm returns r without its volatile state.
+func (r run) persistentForm() run {
 	if r.State == Acquired {
 		r.State = Available
 	}
-	r.times.read = false
-	return run{Batch: r.Batch, times: r.times}
+	r.schedule.scanned = false
+	return run{Batch: r.Batch, schedule: r.schedule}
 }
 
-// each changes the runs between two offsets that a condition holds for, which is asked before each
-// of them: those that reach beyond are divided. change may shorten a run, whose rest stays as it
-// was.
-func (p *Partition) each(first, last int64, holds func(*run) bool, change func(*run)) {
+// updateRuns applies change to the part of each run within [first, last], splitting runs at the
+// boundaries. It calls matches just before each run and skips the run on false. change may shorten
+// a run, in which case the remainder retains its state.
+func (p *Partition) updateRuns(first, last int64, matches func(*run) bool, change func(*run)) {
 	var changed bool
-	for at := p.at(first); at < len(p.runs) && p.runs[at].First <= last; at++ {
-		whole := p.runs[at]
-		if !holds(&whole) {
+	for at := p.runIndex(first); at < len(p.runs) && p.runs[at].First <= last; at++ {
+		original := p.runs[at]
+		if !matches(&original) {
 			continue
 		}
-		part := whole.part(max(whole.First, first), min(whole.Last, last))
+		part := original.slice(max(original.First, first), min(original.Last, last))
 		change(&part)
 		changed = true
 		pieces := []run{part}
-		if whole.First < part.First {
-			pieces = []run{whole.part(whole.First, part.First-1), part}
+		if original.First < part.First {
+			pieces = []run{original.slice(original.First, part.First-1), part}
 		}
-		if whole.Last > part.Last {
-			pieces = append(pieces, whole.part(part.Last+1, whole.Last))
+		if original.Last > part.Last {
+			pieces = append(pieces, original.slice(part.Last+1, original.Last))
 		}
 		if len(pieces) == 1 {
 			p.runs[at] = part
 			continue
 		}
 		p.runs = slices.Replace(p.runs, at, at+1, pieces...)
-		if at += len(pieces) - 1; whole.Last > part.Last {
-			at-- // the rest is looked at next
+		if at += len(pieces) - 1; original.Last > part.Last {
+			at-- // visit the remainder next
 		}
 	}
 	if changed {
-		p.settle()
+		p.normalize()
 	}
 }
 
-// at returns which run has an offset: the first that does not end before it.
-func (p *Partition) at(offset int64) int {
+// runIndex returns the index of the first run that ends at or after offset.
+func (p *Partition) runIndex(offset int64) int {
 	at, _ := slices.BinarySearchFunc(p.runs, offset, func(r run, offset int64) int { return cmp.Compare(r.Last, offset) })
 	return at
 }
 
-// settle joins runs that are alike, and moves the start to the first record that is not done with.
-func (p *Partition) settle() {
-	for len(p.runs) > 0 && p.runs[0].State.done() {
+// normalize merges adjacent runs and advances the start offset to the first incomplete record.
+func (p *Partition) normalize() {
+	for len(p.runs) > 0 && p.runs[0].State.isComplete() {
 		p.start, p.changed = p.runs[0].Last+1, true
 		p.runs = p.runs[1:]
 	}
@@ -385,19 +384,19 @@ func (p *Partition) settle() {
 	}
 	joined := p.runs[:1]
 	for _, r := range p.runs[1:] {
-		if !p.join(&joined[len(joined)-1], &r) {
+		if !p.tryMerge(&joined[len(joined)-1], &r) {
 			joined = append(joined, r)
 		}
 	}
 	p.runs = joined
 }
 
-// join has a run be one with the next, if that is possible.
-func (p *Partition) join(r, next *run) bool {
-	if !r.like(next) {
-		return p.putOffWith(r, next)
+// tryMerge merges next into r if possible and reports whether it did.
+func (p *Partition) tryMerge(r, next *run) bool {
+	if !r.isEquivalent(next) {
+		return p.mergeDeferred(r, next)
 	}
-	r.Last, r.over = next.Last, r.over+next.over
+	r.Last, r.completed = next.Last, r.completed+next.completed
 	r.batchSize = max(r.batchSize, next.batchSize)
 	if r.State == Acquired { // one fetch acquired several log batches
 		r.batchSize = max(r.batchSize, r.Last-r.First+1)
@@ -405,10 +404,10 @@ func (p *Partition) join(r, next *run) bool {
 	return true
 }
 
-// like reports whether two runs that lie side by side can be one. How a record was done with does
-// not count any more: so there is at most one run of those between two others.
-func (r *run) like(o *run) bool {
-	return r.State.done() && o.State.done() ||
-		r.State == o.State && r.Count == o.Count && r.member == o.member && r.until == o.until && r.letter == o.letter &&
-			r.due == o.due && r.read == o.read
+// isEquivalent reports whether two adjacent runs have the same state. All complete states are
+// equivalent, so complete runs always merge.
+func (r *run) isEquivalent(o *run) bool {
+	return r.State.isComplete() && o.State.isComplete() ||
+		r.State == o.State && r.Count == o.Count && r.member == o.member && r.deadline == o.deadline && r.deadLetter == o.deadLetter &&
+			r.due == o.due && r.scanned == o.scanned
 }

@@ -26,7 +26,7 @@ const locked, deliveries, most = 100, 3, 40
 func newModel(letters, timed bool, pause int64) *model {
 	return &model{
 		now:       1,
-		Partition: New(Config{LockMS: locked, MaxRecords: most, Deliveries: deliveries, Letters: letters, PauseMS: pause, LongestMS: 3 * pause, Timed: timed}, Saved{}),
+		Partition: New(Config{LockMS: locked, MaxRecords: most, MaxDeliveries: deliveries, DeadLetters: letters, BackoffMS: pause, MaxBackoffMS: 3 * pause, DelayedDelivery: timed}, Saved{}),
 		holder:    map[int64]string{}, until: map[int64]int64{}, count: map[int64]int16{}, over: map[int64]bool{}, owes: map[int64]bool{},
 	}
 }
@@ -36,7 +36,7 @@ func (m *model) free(o int64) {
 	delete(m.until, o)
 	if m.count[o] >= deliveries {
 		m.giveUp(o)
-	} else if ms := m.config.PauseMS; ms > 0 {
+	} else if ms := m.config.BackoffMS; ms > 0 {
 		m.until[o] = m.now + []int64{ms, 2 * ms}[m.count[o]-1]
 	}
 }
@@ -44,7 +44,7 @@ func (m *model) free(o int64) {
 func (m *model) giveUp(o int64) {
 	delete(m.holder, o)
 	delete(m.until, o)
-	if m.config.Letters {
+	if m.config.DeadLetters {
 		m.owes[o] = true
 	} else {
 		m.over[o] = true
@@ -55,14 +55,14 @@ func (m *model) giveUp(o int64) {
 func (m *model) save() {
 	if s, changed := m.Save(); changed {
 		m.durable = s
-		m.Kept()
+		m.OnSaved()
 	}
 }
 
 // post has the letters written that are below some offset.
 func (m *model) post(t *rapid.T) {
-	letters := m.Post()
-	if len(m.Post()) > 0 {
+	letters := m.BeginDeadLetters()
+	if len(m.BeginDeadLetters()) > 0 {
 		t.Fatal("letters are given out twice")
 	}
 	upto := rapid.Int64Range(m.start, m.end).Draw(t, "upto")
@@ -80,13 +80,13 @@ func (m *model) post(t *rapid.T) {
 			}
 		}
 	}
-	m.Posted(upto)
+	m.CompleteDeadLetters(upto)
 }
 
 // read returns the times of records, as they are in the log.
-func (m *model) read(t *rapid.T, first, upto int64) (all []Time) {
+func (m *model) read(t *rapid.T, first, upto int64) (all []DeliveryTime) {
 	for int64(len(m.log)) < upto {
-		at := rapid.SampledFrom([]int64{0, 0, 1, locked, 2 * soonMS, 3 * soonMS}).Draw(t, "in ms")
+		at := rapid.SampledFrom([]int64{0, 0, 1, locked, 2 * nearHorizonMS, 3 * nearHorizonMS}).Draw(t, "in ms")
 		if at > 0 {
 			at += m.now
 		}
@@ -94,7 +94,7 @@ func (m *model) read(t *rapid.T, first, upto int64) (all []Time) {
 	}
 	for o := first; o < upto; o++ {
 		if m.log[o] > 0 {
-			all = append(all, Time{o, m.log[o]})
+			all = append(all, DeliveryTime{o, m.log[o]})
 		}
 	}
 	return all
@@ -109,16 +109,16 @@ func (m *model) acquire(t *rapid.T, member string) {
 	last := first + rapid.Int64Range(0, 15).Draw(t, "more")
 	limit := rapid.Int64Range(1, 20).Draw(t, "limit")
 	taken, finalAttempt := int64(0), false
-	times, unread := m.read(t, first, last+1), m.Unread(first, last)
+	times, unread := m.read(t, first, last+1), m.NeedsScan(first, last)
 	if unread {
-		m.Read(m.now, first, last+1, times)
+		m.SetDeliveryTimes(m.now, first, last+1, times)
 	}
 	m.check(t)
 	for _, b := range m.Acquire(m.now, &Fetch{Member: member}, first, last, limit) {
 		for o := b.First; o <= b.Last; o++ {
 			taken++
 			finalAttempt = finalAttempt || b.Count == deliveries
-			if m.config.Timed && b.Count == 1 && m.log[o] > m.now {
+			if m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
 				t.Fatalf("at %d offset %d is delivered, which is due at %d", m.now, o, m.log[o])
 			}
 			if m.count[o]++; m.over[o] || m.owes[o] || m.until[o] != 0 || b.Count != m.count[o] || o < first || o > last {
@@ -140,23 +140,23 @@ func (m *model) acknowledge(t *rapid.T, member string) {
 		return
 	}
 	first := rapid.Int64Range(max(0, m.start-3), m.end-1).Draw(t, "first")
-	j := Judged{First: first, Last: min(m.end-1, first+rapid.Int64Range(0, 9).Draw(t, "length"))}
+	j := AckBatch{First: first, Last: min(m.end-1, first+rapid.Int64Range(0, 9).Draw(t, "length"))}
 	n := 1
 	if rapid.Bool().Draw(t, "each") {
 		n = int(j.Last - j.First + 1)
 	}
-	j.Verdicts = rapid.SliceOfN(rapid.Int8Range(0, 4), n, n).Draw(t, "verdicts")
+	j.Types = rapid.SliceOfN(rapid.Int8Range(0, 4), n, n).Draw(t, "verdicts")
 	may := true
 	for o := max(j.First, m.start); o <= j.Last; o++ {
 		may = may && m.holder[o] == member
 	}
 	start := m.start
-	err := m.Acknowledge(m.now, member, []Judged{j})
+	err := m.Acknowledge(m.now, member, []AckBatch{j})
 	if may != (err == nil) || err != nil && err != kerr.InvalidRecordState {
-		t.Fatalf("%s says %v of %d-%d: %v, and may: %v", member, j.Verdicts, j.First, j.Last, err, may)
+		t.Fatalf("%s says %v of %d-%d: %v, and may: %v", member, j.Types, j.First, j.Last, err, may)
 	}
 	for o := max(j.First, start); o <= j.Last && may; o++ {
-		switch j.of(o) {
+		switch j.typeAt(o) {
 		case Renew:
 			m.until[o] = m.now + locked
 		case Release:
@@ -174,12 +174,12 @@ func (m *model) acknowledge(t *rapid.T, member string) {
 // drain has all records delivered that there are, and done with.
 func (m *model) drain(t *rapid.T) {
 	for range 100 * (len(m.log) + 1) {
-		m.now += soonMS
+		m.now += nearHorizonMS
 		for m.Expire(m.now) {
 		}
 		m.save()
-		m.Post()
-		m.Posted(m.end)
+		m.BeginDeadLetters()
+		m.CompleteDeadLetters(m.end)
 		first, ok := m.Next()
 		if !ok || first >= int64(len(m.log)) {
 			if m.start >= int64(len(m.log)) {
@@ -188,17 +188,17 @@ func (m *model) drain(t *rapid.T) {
 			continue
 		}
 		last := min(first+9, int64(len(m.log))-1)
-		if m.Unread(first, last) {
-			m.Read(m.now, first, last+1, m.read(t, first, last+1))
+		if m.NeedsScan(first, last) {
+			m.SetDeliveryTimes(m.now, first, last+1, m.read(t, first, last+1))
 		}
 		for _, b := range m.Acquire(m.now, &Fetch{Member: "last"}, first, last, 10) {
 			for o := b.First; o <= b.Last; o++ {
-				if m.over[o] || m.config.Timed && b.Count == 1 && m.log[o] > m.now {
+				if m.over[o] || m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
 					t.Fatalf("at %d offset %d is delivered, due at %d, over %v", m.now, o, m.log[o], m.over[o])
 				}
 				m.over[o] = true
 			}
-			if err := m.Acknowledge(m.now, "last", []Judged{{b.First, b.Last, []int8{int8(Accept)}}}); err != nil {
+			if err := m.Acknowledge(m.now, "last", []AckBatch{{b.First, b.Last, []int8{int8(Accept)}}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -210,11 +210,11 @@ func (m *model) drain(t *rapid.T) {
 func (m *model) check(t *rapid.T) {
 	at, open := m.start, 0
 	for i, r := range m.runs {
-		if r.First != at || r.Last < r.First || i == 0 && r.State.done() {
+		if r.First != at || r.Last < r.First || i == 0 && r.State.isComplete() {
 			t.Fatalf("the runs are %+v from %d on", m.runs, m.start)
 		}
 		for ; at <= r.Last; at++ {
-			if r.putOff() {
+			if r.isDeferred() {
 				if m.over[at] != (m.log[at] < r.due) || m.count[at] > 0 && !m.over[at] || m.owes[at] {
 					t.Fatalf("offset %d is due at %d, over %v, and put off by %+v", at, m.log[at], m.over[at], r)
 				}
@@ -222,12 +222,12 @@ func (m *model) check(t *rapid.T) {
 			}
 			until := m.until[at]
 			if r.due > 0 {
-				until = m.log[at] + slackMS
+				until = m.log[at] + clockToleranceMS
 			}
 			if m.holder[at] != "" || m.count[at] > 0 && !m.over[at] {
 				open++
 			}
-			if r.State.done() != m.over[at] || (r.State == Archiving) != m.owes[at] || r.member != m.holder[at] || r.Count != m.count[at] && !m.over[at] || r.until != until {
+			if r.State.isComplete() != m.over[at] || (r.State == Archiving) != m.owes[at] || r.member != m.holder[at] || r.Count != m.count[at] && !m.over[at] || r.deadline != until {
 				t.Fatalf("offset %d: %+v, want %q until %d, over %v, after %d", at, r, m.holder[at], until, m.over[at], m.count[at])
 			}
 		}
@@ -261,8 +261,8 @@ func TestRecordsAreDelivered(t *testing.T) {
 				}
 			},
 			"pass": func(t *rapid.T) {
-				m.now += rapid.OneOf(rapid.Int64Range(1, locked), rapid.Int64Range(soonMS, 3*soonMS)).Draw(t, "ms")
-				due := m.Due()
+				m.now += rapid.OneOf(rapid.Int64Range(1, locked), rapid.Int64Range(nearHorizonMS, 3*nearHorizonMS)).Draw(t, "ms")
+				due := m.NextDeadline()
 				some := m.Expire(m.now)
 				for o, until := range m.until {
 					if due == 0 || due > until {
@@ -298,7 +298,7 @@ func TestRecordsAreDelivered(t *testing.T) {
 			"move": func(*rapid.T) {
 				if s, changed := m.Save(); changed {
 					m.durable = s
-					m.Kept()
+					m.OnSaved()
 				} else if s := m.saved(); s.Start != m.durable.Start {
 					t.Fatalf("%+v was not saved, but %+v", s, m.durable)
 				}
@@ -308,7 +308,7 @@ func TestRecordsAreDelivered(t *testing.T) {
 						done++
 					}
 				}
-				exact := m.durable.Later == nil || len(m.durable.Later.PutOff) == 0
+				exact := m.durable.Delay == nil || len(m.durable.Delay.Deferred) == 0
 				if m.durable.Start == m.start && exact && m.durable.Done != done {
 					t.Fatalf("%d are said to be done with, and %d are", m.durable.Done, done)
 				}
@@ -327,7 +327,7 @@ func TestRecordsAreDelivered(t *testing.T) {
 			},
 			"toggle": func(*rapid.T) {
 				c := m.config
-				c.Timed = !c.Timed
+				c.DelayedDelivery = !c.DelayedDelivery
 				m.Configure(c)
 			},
 			"save": func(*rapid.T) { m.save() },
@@ -347,15 +347,15 @@ func (m *model) saved() Saved {
 
 // A record that comes back waits, each time longer, and comes then.
 func TestRecordsWait(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 9, PauseMS: 100, LongestMS: 300}, Saved{})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 9, BackoffMS: 100, MaxBackoffMS: 300}, Saved{})
 	now := int64(1)
 	for _, ms := range []int64{100, 200, 300, 300} {
 		if got := p.Acquire(now, &Fetch{Member: "a"}, 0, 0, 1); len(got) != 1 {
 			t.Fatalf("at %d a gets %+v", now, got)
 		}
 		p.Release(now, "a")
-		if next, _ := p.Next(); next != 1 || p.Due() != now+ms || p.Expire(now+ms-1) {
-			t.Errorf("at %d: next is %d, due %d", now, next, p.Due())
+		if next, _ := p.Next(); next != 1 || p.NextDeadline() != now+ms || p.Expire(now+ms-1) {
+			t.Errorf("at %d: next is %d, due %d", now, next, p.NextDeadline())
 		}
 		if now += ms; !p.Expire(now) {
 			t.Errorf("the pause has no end at %d", now)
@@ -366,29 +366,29 @@ func TestRecordsWait(t *testing.T) {
 // A dead letter is owed once the decision to write it is durable, and until it is written, whoever
 // leads.
 func TestLettersAreOwed(t *testing.T) {
-	c := Config{LockMS: 10, MaxRecords: 100, Deliveries: 1, Letters: true}
+	c := Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 1, DeadLetters: true}
 	p := New(c, Saved{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 3, 4)
-	if err := p.Acknowledge(1, "a", []Judged{{0, 1, []int8{3}}, {2, 2, []int8{2}}, {3, 3, []int8{1}}}); err != nil {
+	if err := p.Acknowledge(1, "a", []AckBatch{{0, 1, []int8{3}}, {2, 2, []int8{2}}, {3, 3, []int8{1}}}); err != nil {
 		t.Fatal(err)
 	}
-	letters := func(what string, p *Partition, want ...Letter) {
+	letters := func(what string, p *Partition, want ...DeadLetter) {
 		t.Helper()
-		if got := p.Post(); !slices.Equal(got, want) {
+		if got := p.BeginDeadLetters(); !slices.Equal(got, want) {
 			t.Errorf("%s: %+v, want %+v", what, got, want)
 		}
 	}
 	letters("nothing is written", p)
 	s, _ := p.Save()
 	letters("it is being written", p)
-	p.Kept()
-	rejected, tooOften := Letter{Batch{0, 1, Archiving, 1}, true}, Letter{Batch{2, 2, Archiving, 1}, false}
+	p.OnSaved()
+	rejected, tooOften := DeadLetter{Batch{0, 1, Archiving, 1}, true}, DeadLetter{Batch{2, 2, Archiving, 1}, false}
 	letters("it is written", p, rejected, tooOften)
 	letters("they are under way", p)
-	p.Posted(1)
-	letters("some are written", p, Letter{Batch{1, 1, Archiving, 1}, true}, tooOften)
-	letters("another leads", New(c, s), Letter{Batch{0, 2, Archiving, 1}, false})
-	p.Posted(3)
+	p.CompleteDeadLetters(1)
+	letters("some are written", p, DeadLetter{Batch{1, 1, Archiving, 1}, true}, tooOften)
+	letters("another leads", New(c, s), DeadLetter{Batch{0, 2, Archiving, 1}, false})
+	p.CompleteDeadLetters(3)
 	if s, _ := p.Save(); s.Start != 4 || len(s.Batches) > 0 {
 		t.Errorf("all is done with, and saved is %+v", s)
 	}
@@ -396,10 +396,10 @@ func TestLettersAreOwed(t *testing.T) {
 
 // The log may begin behind what was acquired: that is given up, whoever has it.
 func TestWhatIsNotInTheLogIsGivenUp(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 5}, Saved{Start: 10})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{Start: 10})
 	p.Acquire(0, &Fetch{Member: "a"}, 10, 19, 100)
 	p.Trim(15)
-	if err := p.Acknowledge(1, "a", []Judged{{10, 19, []int8{1}}}); err != nil || p.start != 20 {
+	if err := p.Acknowledge(1, "a", []AckBatch{{10, 19, []int8{1}}}); err != nil || p.start != 20 {
 		t.Errorf("%v, from %d on", err, p.start)
 	}
 	p.Trim(40)
@@ -423,13 +423,13 @@ func TestWhatWasLostIsForgotten(t *testing.T) {
 		{Saved{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}}, Saved{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
 		{Saved{Start: 5, Batches: []Batch{{5, 30, Archiving, 1}}}, Saved{Start: 5, Batches: []Batch{{5, 9, Archiving, 1}}}},
 	} {
-		p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 5, Letters: true}, c.saved)
-		some := p.Cut(10)
+		p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true}, c.saved)
+		some := p.Truncate(10)
 		got, changed := p.Save()
 		if !some || !changed || got.Start != c.want.Start || got.Done != c.want.Done || !slices.Equal(got.Batches, c.want.Batches) {
 			t.Errorf("%+v: saved %+v", c.saved, got)
 		}
-		if p.Cut(10) || p.changed {
+		if p.Truncate(10) || p.changed {
 			t.Errorf("%+v: it is cut twice", c.saved)
 		}
 		all := p.Acquire(1, &Fetch{Member: "a"}, 10, 12, 10)
@@ -440,28 +440,28 @@ func TestWhatWasLostIsForgotten(t *testing.T) {
 }
 
 func TestVerdictsAreChecked(t *testing.T) {
-	for _, all := range [][]Judged{
+	for _, all := range [][]AckBatch{
 		{{5, 4, []int8{1}}}, {{-1, 4, []int8{1}}}, {{0, 4, nil}}, {{0, 4, []int8{1, 1}}}, {{0, 4, []int8{5}}}, {{0, 4, []int8{-1}}}, {{0, 4, []int8{4}}},
 		{{0, 4, []int8{1}}, {4, 5, []int8{1}}},
 	} {
-		if err := Check(all, false); err != kerr.InvalidRequest {
+		if err := ValidateAcks(all, false); err != kerr.InvalidRequest {
 			t.Errorf("%v: %v", all, err)
 		}
 	}
-	if err := Check([]Judged{{0, 4, []int8{4}}, {5, 6, []int8{0, 3}}}, true); err != nil {
+	if err := ValidateAcks([]AckBatch{{0, 4, []int8{4}}, {5, 6, []int8{0, 3}}}, true); err != nil {
 		t.Error(err)
 	}
 }
 
 // What is written says nothing of who has a record, and as little as possible.
 func TestSavedIsShort(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, Deliveries: 5}, Saved{})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 9, 5)
 	p.Acquire(0, &Fetch{Member: "b"}, 5, 9, 5)
 	if _, changed := p.Save(); changed {
 		t.Error("a delivery alone is written")
 	}
-	if err := p.Acknowledge(1, "b", []Judged{{7, 7, []int8{1}}}); err != nil {
+	if err := p.Acknowledge(1, "b", []AckBatch{{7, 7, []int8{1}}}); err != nil {
 		t.Fatal(err)
 	}
 	s, _ := p.Save()
@@ -473,22 +473,22 @@ func TestSavedIsShort(t *testing.T) {
 
 // A record that is given up has its letter written even if the log does not have it any more.
 func TestTheLogIsCutBeforeTheLettersAreWritten(t *testing.T) {
-	p := New(Config{LockMS: locked, MaxRecords: most, Deliveries: deliveries, Letters: true}, Saved{})
+	p := New(Config{LockMS: locked, MaxRecords: most, MaxDeliveries: deliveries, DeadLetters: true}, Saved{})
 	p.Acquire(1, &Fetch{Member: "a"}, 0, 9, 10)
-	if err := p.Acknowledge(1, "a", []Judged{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
+	if err := p.Acknowledge(1, "a", []AckBatch{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
 		t.Fatal(err)
 	}
 	p.Save()
 	p.Trim(8)
-	p.Kept()
-	letters := p.Post()
+	p.OnSaved()
+	letters := p.BeginDeadLetters()
 	if len(letters) != 1 || letters[0].First != 2 || letters[0].Last != 3 {
 		t.Fatalf("letters of %+v", letters)
 	}
 	if next, _ := p.Next(); next < 8 {
 		t.Errorf("offset %d is to be delivered, which is not in the log", next)
 	}
-	p.Posted(4)
+	p.CompleteDeadLetters(4)
 	if p.Release(1, "a"); p.start < 8 {
 		p.Trim(8)
 	}

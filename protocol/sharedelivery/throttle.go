@@ -15,11 +15,11 @@ const (
 // it. As in Kafka's SharePartition, the batch size therefore halves with every attempt once half of
 // the attempts are used, and each record is delivered alone on its final attempt.
 func (c Config) fetchLimit(r *run) int64 {
-	threshold := max(minThrottledCount, (c.Deliveries+1)/2)
+	threshold := max(minThrottledCount, (c.MaxDeliveries+1)/2)
 	switch {
 	case r.Count < threshold:
 		return unthrottled
-	case r.Count >= c.Deliveries-1:
+	case r.Count >= c.MaxDeliveries-1:
 		return 1
 	}
 	return max(1, r.batchSize>>(r.Count-threshold+1))

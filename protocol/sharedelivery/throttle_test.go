@@ -25,7 +25,7 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 		"limit 2":           {2, 100, 30, false, []int64{100, 100}, 0}, // not throttled, as in Kafka
 	} {
 		t.Run(name, func(t *testing.T) {
-			config := Config{LockMS: 100, MaxRecords: records, Deliveries: tc.limit}
+			config := Config{LockMS: 100, MaxRecords: records, MaxDeliveries: tc.limit}
 			p := New(config, Saved{})
 			var failed []int64
 			var accepted int64
@@ -44,7 +44,7 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 				} else {
 					accepted += last - first + 1
 				}
-				if err := p.Acknowledge(1, "a", []Judged{{first, last, []int8{int8(verdict)}}}); err != nil {
+				if err := p.Acknowledge(1, "a", []AckBatch{{first, last, []int8{int8(verdict)}}}); err != nil {
 					t.Fatal(err)
 				}
 				if tc.reload {
@@ -60,7 +60,7 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 }
 
 func TestThrottleSeparatesRecordsByDeliveryCount(t *testing.T) {
-	p := New(Config{LockMS: 100, MaxRecords: 100, Deliveries: 5}, Saved{Batches: []Batch{
+	p := New(Config{LockMS: 100, MaxRecords: 100, MaxDeliveries: 5}, Saved{Batches: []Batch{
 		{0, 1, Available, 1}, {2, 6, Available, 3}, {7, 7, Available, 4}, {8, 12, Available, 3},
 	}})
 	for i, want := range []Batch{

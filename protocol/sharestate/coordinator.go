@@ -210,8 +210,8 @@ func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
 // size is about what a state takes in memory.
 func (s *State) size(k Key) int64 {
 	n := 2*len(k.Group) + 32*len(s.Batches) + 256
-	if s.Later != nil {
-		n += 32 * len(s.Later.PutOff)
+	if s.Delay != nil {
+		n += 32 * len(s.Delay.Deferred)
 	}
 	return int64(n)
 }

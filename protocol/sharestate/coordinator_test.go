@@ -181,7 +181,7 @@ func TestStatesGoAfterTheirTopics(t *testing.T) {
 
 // What records wait for later is kept in a tag of Troupe's own, which Kafka's tools pass over.
 func TestWhatWaitsIsKept(t *testing.T) {
-	s := &State{Saved: sharedelivery.Saved{Start: 4, Later: &sharedelivery.Later{Past: 1, Exact: 2, PutOff: []sharedelivery.PutOff{{First: 3, Last: 4, Due: 5, Done: 6}}}}}
+	s := &State{Saved: sharedelivery.Saved{Start: 4, Delay: &sharedelivery.DelayState{DueWatermark: 1, EnforcedFrom: 2, Deferred: []sharedelivery.DeferredRange{{First: 3, Last: 4, Due: 5, Done: 6}}}}}
 	r := key.is(s)
 	const want = "02000400000000e80731" + "0000000000000001" + "0000000000000002" + "02" + "0000000000000003" + "0000000000000004" + "0000000000000005" + "0000000000000006"
 	if got := hex.EncodeToString(r.Value); !strings.HasSuffix(got, want) {

@@ -53,12 +53,12 @@ func (k Key) is(s *State) coordination.Record {
 		b = append(kbin.AppendInt16(kbin.AppendInt8(b, int8(batch.State)), batch.Count), 0)
 	}
 	tags := byte(1)
-	if s.Later != nil {
+	if s.Delay != nil {
 		tags++
 	}
 	r.Value = kbin.AppendInt32(append(b, tags, doneTag, 4), s.Done)
-	if s.Later != nil {
-		later := appendLater(nil, s.Later)
+	if s.Delay != nil {
+		later := appendLater(nil, s.Delay)
 		r.Value = append(kbin.AppendUvarint(kbin.AppendUvarint(r.Value, laterTag), uint32(len(later))), later...)
 	}
 	return r
@@ -69,18 +69,18 @@ const (
 	laterTag = 1000 // Troupe's own, of records that are to be delivered later
 )
 
-func appendLater(b []byte, l *sharedelivery.Later) []byte {
-	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.Past), l.Exact), len(l.PutOff))
-	for _, p := range l.PutOff {
+func appendLater(b []byte, l *sharedelivery.DelayState) []byte {
+	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.DueWatermark), l.EnforcedFrom), len(l.Deferred))
+	for _, p := range l.Deferred {
 		b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(b, p.First), p.Last), p.Due), p.Done)
 	}
 	return b
 }
 
-func readLater(b *kbin.Reader) *sharedelivery.Later {
-	l := &sharedelivery.Later{Past: b.Int64(), Exact: b.Int64()}
+func readLater(b *kbin.Reader) *sharedelivery.DelayState {
+	l := &sharedelivery.DelayState{DueWatermark: b.Int64(), EnforcedFrom: b.Int64()}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		l.PutOff = append(l.PutOff, sharedelivery.PutOff{First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64()})
+		l.Deferred = append(l.Deferred, sharedelivery.DeferredRange{First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64()})
 	}
 	return l
 }
@@ -122,7 +122,7 @@ func readState(value []byte) (*State, error) {
 		case doneTag:
 			s.Done = in.Int32()
 		case laterTag:
-			s.Later = readLater(in)
+			s.Delay = readLater(in)
 		default:
 			return
 		}

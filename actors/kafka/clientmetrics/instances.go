@@ -10,173 +10,175 @@ import (
 )
 
 const (
-	// mostInstances are remembered. Of more those that were used least recently are forgotten, and
-	// begin anew.
-	mostInstances = 16_384
-	// leastMemory is for how long an instance is remembered at least that is not heard of.
-	leastMemory = time.Minute
-	// instanceBytes is about what one takes in memory.
+	// maxInstances limits the tracked instances. The least recently used are evicted and lose their
+	// state.
+	maxInstances = 16_384
+	// minInstanceTTL is the minimum inactivity before an instance expires.
+	minInstanceTTL = time.Minute
+	// instanceBytes is the estimated memory per instance.
 	instanceBytes = 640
 )
 
-// Instances are what a node remembers of the clients that send metrics. Not safe for several
-// goroutines.
+// Instances is an LRU cache of telemetry state per client instance. It is not safe for concurrent
+// use.
 type Instances struct {
-	by   map[InstanceID]*list.Element
-	used list.List // of *instance, the one used last in front
-	// of are those of each connection, as InstanceIDs: many connections may end at a time. They are
-	// in lists, since a map would stay as large as it has ever been.
-	of map[<-chan struct{}]*list.List
+	byID map[InstanceID]*list.Element
+	lru  list.List // *instance values, most recently used first
+	// byConnection lists each connection's InstanceIDs, which makes mass disconnects cheap. It uses
+	// lists because maps never shrink.
+	byConnection map[<-chan struct{}]*list.List
 }
 
-// NewInstances remembers nobody yet.
+// NewInstances returns an empty cache.
 func NewInstances() *Instances {
-	return &Instances{by: make(map[InstanceID]*list.Element), of: make(map[<-chan struct{}]*list.List)}
+	return &Instances{byID: make(map[InstanceID]*list.Element), byConnection: make(map[<-chan struct{}]*list.List)}
 }
 
-// Caller is who asks or pushes.
+// Caller identifies the sender of a telemetry request.
 type Caller struct {
-	Instance InstanceID
-	Choice   Choice          // of the subscriptions that count
-	Owner    <-chan struct{} // the end of the connection
+	Instance  InstanceID
+	Selection Selection       // matching subscriptions
+	Owner     <-chan struct{} // the connection's close channel, which identifies it
 }
 
-// instance is what is remembered of one. It is forgotten with the connection that it used last.
+// instance is the state of one client instance. It is deleted when its most recent connection
+// closes.
 type instance struct {
 	Caller
-	owned *list.Element // among those of its connection
-	last  time.Time     // when it was last told something else than to wait
-	asked bool          // since then it has asked what is wanted, and pushed nothing
-	anew  bool          // it was told to ask anew
-	over  bool          // it said that it ends
+	connElement     *list.Element // position in byConnection
+	lastAccepted    time.Time     // time of the last unthrottled request
+	mayPushNow      bool          // fetched its subscription and has not pushed since
+	mustResubscribe bool          // the last push failed with an error that requires a new subscription
+	terminated      bool          // sent a terminating push
 }
 
-// Len is how many instances are remembered.
-func (i *Instances) Len() int { return len(i.by) }
+// Len returns the number of tracked instances.
+func (i *Instances) Len() int { return len(i.byID) }
 
-// Choice is what is known to concern a client; false if it has to be found out.
-func (i *Instances) Choice(of InstanceID, s *Subscriptions) (Choice, bool) {
-	if e := i.by[of]; e != nil && e.Value.(*instance).Choice.version == s.version {
-		return e.Value.(*instance).Choice, true
+// CachedSelection returns the instance's Selection, or false if none is cached for the version of
+// s.
+func (i *Instances) CachedSelection(id InstanceID, s *Subscriptions) (Selection, bool) {
+	if e := i.byID[id]; e != nil && e.Value.(*instance).Selection.version == s.version {
+		return e.Value.(*instance).Selection, true
 	}
-	return Choice{}, false
+	return Selection{}, false
 }
 
-// Get decides whether a client is told what is wanted of it. It may ask as often as it may push.
+// Get admits a GetTelemetrySubscriptions request, at most once per push interval unless the client
+// must resubscribe.
 func (i *Instances) Get(now time.Time, c Caller) *protocol.Error {
-	one := i.find(now, c)
-	if !one.anew && !one.due(now) {
-		return tooEarly(c.Instance)
+	inst := i.getOrCreate(now, c)
+	if !inst.mustResubscribe && !inst.intervalElapsed(now) {
+		return throttledError(c.Instance)
 	}
-	one.last, one.asked, one.anew = now, true, false
+	inst.lastAccepted, inst.mayPushNow, inst.mustResubscribe = now, true, false
 	return nil
 }
 
-// Push is what a client sends.
+// Push is the content of a PushTelemetry request.
 type Push struct {
-	Wanted  int32 // Wanted.ID
-	Codec   int8
-	Last    bool // the client ends
-	Metrics []byte
+	SubscriptionID int32 // ClientSubscription.ID
+	Codec          int8
+	Terminating    bool // the client is shutting down
+	Metrics        []byte
 }
 
-// codecs is how many codecs Kafka has, none among them.
-const codecs = 5
+// numCodecs is the number of Kafka compression types, including none.
+const numCodecs = 5
 
-// Push decides whether metrics of at most so many bytes are taken from a client. It may have asked
-// another node what is wanted.
-func (i *Instances) Push(now time.Time, c Caller, p Push, most int) *protocol.Error {
-	one := i.find(now, c)
-	if one.over {
-		return protocol.Errorf(kerr.InvalidRequest, "Client [%s] has said that it ends, and cannot push any more", c.Instance)
+// Push validates the timing, subscription ID, codec and size of a push. The client may have
+// obtained its subscription from another node.
+func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protocol.Error {
+	inst := i.getOrCreate(now, c)
+	if inst.terminated {
+		return protocol.Errorf(kerr.InvalidRequest, "Client [%s] already sent a terminating push and cannot push again", c.Instance)
 	}
-	one.over, one.anew = p.Last, false
-	if !one.asked && !one.due(now) && !p.Last {
-		return tooEarly(c.Instance)
+	inst.terminated, inst.mustResubscribe = p.Terminating, false
+	if !inst.mayPushNow && !inst.intervalElapsed(now) && !p.Terminating {
+		return throttledError(c.Instance)
 	}
-	one.last, one.asked = now, false
+	inst.lastAccepted, inst.mayPushNow = now, false
 	switch {
-	case p.Wanted != one.Choice.wanted:
-		one.anew = true
+	case p.SubscriptionID != inst.Selection.subscriptionID:
+		inst.mustResubscribe = true
 		return protocol.Errorf(kerr.UnknownSubscriptionID, "Unknown client subscription id for the client [%s]", c.Instance)
-	case p.Codec < 0 || p.Codec >= codecs:
-		one.anew = true
+	case p.Codec < 0 || p.Codec >= numCodecs:
+		inst.mustResubscribe = true
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "Unknown compression type [%d] of the client [%s]", p.Codec, c.Instance)
-	case len(p.Metrics) > most:
-		return tooLarge(c.Instance, most)
+	case len(p.Metrics) > maxBytes:
+		return tooLargeError(c.Instance, maxBytes)
 	}
 	return nil
 }
 
-func tooEarly(id InstanceID) *protocol.Error {
+func throttledError(id InstanceID) *protocol.Error {
 	return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "Request from the client [%s] arrived before the next push interval time", id)
 }
 
-func tooLarge(id InstanceID, most int) *protocol.Error {
-	return protocol.Errorf(kerr.TelemetryTooLarge, "Telemetry request from [%s] is larger than the maximum allowed size [%d]", id, most)
+func tooLargeError(id InstanceID, maxBytes int) *protocol.Error {
+	return protocol.Errorf(kerr.TelemetryTooLarge, "Telemetry request from [%s] is larger than the maximum allowed size [%d]", id, maxBytes)
 }
 
-func (o *instance) due(now time.Time) bool {
-	return o.last.IsZero() || now.Sub(o.last) >= o.Choice.interval
+func (o *instance) intervalElapsed(now time.Time) bool {
+	return o.lastAccepted.IsZero() || now.Sub(o.lastAccepted) >= o.Selection.interval
 }
 
-// expired reports whether an instance was not heard of for so long that it begins anew.
+// expired reports whether the instance has been inactive long enough to reset its state.
 func (o *instance) expired(now time.Time) bool {
-	return now.Sub(o.last) >= max(leastMemory, 3*o.Choice.interval)
+	return now.Sub(o.lastAccepted) >= max(minInstanceTTL, 3*o.Selection.interval)
 }
 
-// find returns what is remembered of a client. Who is not known begins anew, and so does everybody
-// when there are other subscriptions.
-func (i *Instances) find(now time.Time, c Caller) *instance {
-	e := i.by[c.Instance]
+// getOrCreate returns c's instance and attaches it to c's connection. It resets the state if the
+// instance expired or the subscriptions changed.
+func (i *Instances) getOrCreate(now time.Time, c Caller) *instance {
+	e := i.byID[c.Instance]
 	if e == nil {
-		i.makeRoom(now)
-		e = i.used.PushFront(&instance{Caller: c})
-		i.by[c.Instance] = e
+		i.evict(now)
+		e = i.lru.PushFront(&instance{Caller: c})
+		i.byID[c.Instance] = e
 	}
-	i.used.MoveToFront(e)
-	one := e.Value.(*instance)
-	i.disown(one)
-	if one.Choice.version != c.Choice.version || one.expired(now) {
-		*one = instance{}
+	i.lru.MoveToFront(e)
+	inst := e.Value.(*instance)
+	i.detachFromConnection(inst)
+	if inst.Selection.version != c.Selection.version || inst.expired(now) {
+		*inst = instance{}
 	}
-	one.Caller = c
-	if i.of[c.Owner] == nil {
-		i.of[c.Owner] = list.New()
+	inst.Caller = c
+	if i.byConnection[c.Owner] == nil {
+		i.byConnection[c.Owner] = list.New()
 	}
-	one.owned = i.of[c.Owner].PushBack(c.Instance)
-	return one
+	inst.connElement = i.byConnection[c.Owner].PushBack(c.Instance)
+	return inst
 }
 
-// disown takes an instance from the connection that it used last.
-func (i *Instances) disown(one *instance) {
-	if one.owned == nil {
+// detachFromConnection removes inst from its connection's list.
+func (i *Instances) detachFromConnection(inst *instance) {
+	if inst.connElement == nil {
 		return
 	}
-	all := i.of[one.Owner]
-	if all.Remove(one.owned); all.Len() == 0 {
-		delete(i.of, one.Owner)
+	all := i.byConnection[inst.Owner]
+	if all.Remove(inst.connElement); all.Len() == 0 {
+		delete(i.byConnection, inst.Owner)
 	}
 }
 
-// makeRoom forgets who has not been heard of for long, and if there are too many whoever was so the
-// longest.
-func (i *Instances) makeRoom(now time.Time) {
-	for e := i.used.Back(); e != nil && (len(i.by) >= mostInstances || e.Value.(*instance).expired(now)); e = i.used.Back() {
-		i.drop(e)
+// evict removes least recently used instances while they are expired or the cache is full.
+func (i *Instances) evict(now time.Time) {
+	for e := i.lru.Back(); e != nil && (len(i.byID) >= maxInstances || e.Value.(*instance).expired(now)); e = i.lru.Back() {
+		i.remove(e)
 	}
 }
 
-func (i *Instances) drop(e *list.Element) {
-	one := e.Value.(*instance)
-	i.disown(one)
-	delete(i.by, one.Instance)
-	i.used.Remove(e)
+func (i *Instances) remove(e *list.Element) {
+	inst := e.Value.(*instance)
+	i.detachFromConnection(inst)
+	delete(i.byID, inst.Instance)
+	i.lru.Remove(e)
 }
 
-// Leave forgets the instances of a connection that has ended.
-func (i *Instances) Leave(owner <-chan struct{}) {
-	for i.of[owner] != nil {
-		i.drop(i.by[i.of[owner].Front().Value.(InstanceID)])
+// RemoveConnection deletes the instances of a closed connection.
+func (i *Instances) RemoveConnection(owner <-chan struct{}) {
+	for i.byConnection[owner] != nil {
+		i.remove(i.byID[i.byConnection[owner].Front().Value.(InstanceID)])
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// step is one request, so long after the first.
+// step is a request at a time offset from the first request.
 type step struct {
 	after time.Duration
 	get   bool
@@ -23,182 +23,180 @@ type step struct {
 	want  *kerr.Error
 }
 
-// everySecond are subscriptions to x. with that interval.
-func everySecond(version int) *Subscriptions {
-	return Subscribe(map[string]map[string]string{"a": {"metrics": "x.", "interval.ms": "1000"}}, version)
+// oneSecondSubscriptions subscribes to the prefix "x." with a one-second interval.
+func oneSecondSubscriptions(version int) *Subscriptions {
+	return NewSubscriptions(map[string]map[string]string{"a": {"metrics": "x.", "interval.ms": "1000"}}, version)
 }
 
-func TestWhenAClientMayAskAndPush(t *testing.T) {
-	s := everySecond(1)
-	choice := s.Choose(java())
-	id, ms := choice.wanted, time.Millisecond
-	good, last := Push{Wanted: id}, Push{Wanted: id, Last: true}
-	for what, steps := range map[string][]step{
-		"it asks and pushes":                         {{0, true, Push{}, nil}, {500 * ms, false, good, nil}, {1500 * ms, false, good, nil}},
-		"the first push after it asked is in time":   {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, good, kerr.ThrottlingQuotaExceeded}},
-		"it asked another node":                      {{0, false, good, nil}, {999 * ms, false, good, kerr.ThrottlingQuotaExceeded}, {1000 * ms, false, good, nil}},
-		"it asks too often":                          {{0, true, Push{}, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}, {1000 * ms, true, Push{}, nil}},
-		"it asks too soon after a push":              {{0, false, good, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
-		"it is told to ask anew":                     {{0, false, Push{Wanted: id + 1}, kerr.UnknownSubscriptionID}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
-		"it is told to compress otherwise":           {{0, false, Push{Wanted: id, Codec: 9}, kerr.UnsupportedCompressionType}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
-		"no codec has a number below zero":           {{0, false, Push{Wanted: id, Codec: -1}, kerr.UnsupportedCompressionType}},
-		"it sends too much":                          {{0, false, Push{Wanted: id, Metrics: make([]byte, 101)}, kerr.TelemetryTooLarge}, {1 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
-		"it ends whenever it likes, and that is all": {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, last, nil}, {1100 * ms, false, good, kerr.InvalidRequest}, {1200 * ms, false, last, kerr.InvalidRequest}},
-		"it is forgotten after a minute":             {{0, false, last, nil}, {time.Minute, false, good, nil}},
+func TestRequestSequences(t *testing.T) {
+	s := oneSecondSubscriptions(1)
+	selection := s.Select(javaClient())
+	id, ms := selection.subscriptionID, time.Millisecond
+	good, last := Push{SubscriptionID: id}, Push{SubscriptionID: id, Terminating: true}
+	for name, steps := range map[string][]step{
+		"get then push":                             {{0, true, Push{}, nil}, {500 * ms, false, good, nil}, {1500 * ms, false, good, nil}},
+		"immediate first push":                      {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, good, kerr.ThrottlingQuotaExceeded}},
+		"subscription from another node":            {{0, false, good, nil}, {999 * ms, false, good, kerr.ThrottlingQuotaExceeded}, {1000 * ms, false, good, nil}},
+		"get too frequent":                          {{0, true, Push{}, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}, {1000 * ms, true, Push{}, nil}},
+		"get too soon after push":                   {{0, false, good, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
+		"unknown subscription ID":                   {{0, false, Push{SubscriptionID: id + 1}, kerr.UnknownSubscriptionID}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
+		"unsupported codec":                         {{0, false, Push{SubscriptionID: id, Codec: 9}, kerr.UnsupportedCompressionType}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
+		"negative codec":                            {{0, false, Push{SubscriptionID: id, Codec: -1}, kerr.UnsupportedCompressionType}},
+		"payload too large":                         {{0, false, Push{SubscriptionID: id, Metrics: make([]byte, 101)}, kerr.TelemetryTooLarge}, {1 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
+		"terminating push is unthrottled and final": {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, last, nil}, {1100 * ms, false, good, kerr.InvalidRequest}, {1200 * ms, false, last, kerr.InvalidRequest}},
+		"instance expires after a minute":           {{0, false, last, nil}, {time.Minute, false, good, nil}},
 	} {
 		i, began := NewInstances(), time.Unix(1e9, 0)
-		for n, one := range steps {
-			caller, now := Caller{Instance: java().Instance, Choice: choice}, began.Add(one.after)
+		for n, tc := range steps {
+			caller, now := Caller{Instance: javaClient().Instance, Selection: selection}, began.Add(tc.after)
 			got := (*protocol.Error)(nil)
-			if one.get {
+			if tc.get {
 				got = i.Get(now, caller)
 			} else {
-				got = i.Push(now, caller, one.push, 100)
+				got = i.Push(now, caller, tc.push, 100)
 			}
-			if (got == nil) != (one.want == nil) || got != nil && got.Kafka != one.want {
-				t.Errorf("%s: request %d is told %v, want %v", what, n+1, got, one.want)
+			if (got == nil) != (tc.want == nil) || got != nil && got.Kafka != tc.want {
+				t.Errorf("%s: request %d: got %v, want %v", name, n+1, got, tc.want)
 			}
 		}
 	}
 }
 
-// Whatever is sent by whomever in whatever order, no more instances are remembered than there may
-// be, one that does not ask in between is heard once in an interval, and nothing is left of
-// connections that have ended.
+// For any request sequence, an instance can push once per interval unless it fetches its
+// subscription in between, and closed connections leave no state.
 func TestInstancesAreBounded(t *testing.T) {
-	s := everySecond(1)
+	s := oneSecondSubscriptions(1)
 	rapid.Check(t, func(t *rapid.T) {
-		i, now, taken := NewInstances(), time.Unix(1e9, 0), make(map[InstanceID]time.Time)
+		i, now, lastPush := NewInstances(), time.Unix(1e9, 0), make(map[InstanceID]time.Time)
 		owners := []chan struct{}{make(chan struct{}), make(chan struct{})}
 		for range rapid.IntRange(1, 60).Draw(t, "requests") {
 			now = now.Add(time.Duration(rapid.IntRange(0, 700).Draw(t, "ms")) * time.Millisecond)
 			c := Caller{Instance: InstanceID{rapid.Byte().Draw(t, "id") % 3}, Owner: owners[rapid.IntRange(0, 1).Draw(t, "connection")]}
-			w := s.Choose(&Client{Instance: c.Instance})
-			c.Choice = w
+			w := s.Select(&Client{Instance: c.Instance})
+			c.Selection = w
 			if rapid.Bool().Draw(t, "asks") {
 				if i.Get(now, c) == nil {
-					delete(taken, c.Instance)
+					delete(lastPush, c.Instance)
 				}
 				continue
 			}
-			if i.Push(now, c, Push{Wanted: w.wanted}, 100) != nil {
+			if i.Push(now, c, Push{SubscriptionID: w.subscriptionID}, 100) != nil {
 				continue
 			}
-			if before, ok := taken[c.Instance]; ok && now.Sub(before) < time.Second {
-				t.Fatalf("%v pushes again after %v", c.Instance, now.Sub(before))
+			if before, ok := lastPush[c.Instance]; ok && now.Sub(before) < time.Second {
+				t.Fatalf("%v pushed again after %v, want at least 1s", c.Instance, now.Sub(before))
 			}
-			taken[c.Instance] = now
+			lastPush[c.Instance] = now
 		}
 		for _, o := range owners {
-			i.Leave(o)
+			i.RemoveConnection(o)
 		}
-		if i.Len() != 0 || i.used.Len() != 0 {
-			t.Fatalf("%d and %d are left", i.Len(), i.used.Len())
+		if i.Len() != 0 || i.lru.Len() != 0 {
+			t.Fatalf("got %d instances and %d LRU entries, want 0", i.Len(), i.lru.Len())
 		}
 	})
 }
 
-// discard takes metrics that are not "bad".
-type discard struct{ taken [][]byte }
+// recordingReceiver records every payload except "bad", which it rejects.
+type recordingReceiver struct{ received [][]byte }
 
-func (d *discard) Take(_ *Client, metrics []byte) error {
+func (d *recordingReceiver) Receive(_ *Client, metrics []byte) error {
 	if string(metrics) == "bad" {
 		return errors.New("bad")
 	}
-	d.taken = append(d.taken, metrics)
+	d.received = append(d.received, metrics)
 	return nil
 }
 
-// A client may make up as many ids as it likes: what is remembered of them is bounded, counted, and
-// goes with its connection.
-func TestInventedInstancesHarmNobody(t *testing.T) {
-	books := &inflight.Counters{}
-	k, closed, now := NewKeeper(&discard{}, books), make(chan struct{}), time.Unix(1e9, 0)
-	for n := range mostInstances + 1000 {
-		c := java()
+// State for arbitrary instance IDs is bounded, accounted for and released with the connection.
+func TestInstanceMemoryBounded(t *testing.T) {
+	counters := &inflight.Counters{}
+	k, closed, now := NewManager(&recordingReceiver{}, counters), make(chan struct{}), time.Unix(1e9, 0)
+	for n := range maxInstances + 1000 {
+		c := javaClient()
 		binary.BigEndian.PutUint32(c.Instance[:], uint32(n))
 		if _, err := k.Get(now, &metadata.Image{}, c, closed); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := k.Read().Instances; n != mostInstances || books.Read()["instance_bytes"] != int64(n*instanceBytes) {
-		t.Errorf("%d instances, in flight %s", n, books.Read().Outstanding())
+	if n := k.Stats().Instances; n != maxInstances || counters.Read()["instance_bytes"] != int64(n*instanceBytes) {
+		t.Errorf("got %d instances and counters %s, want maxInstances with matching bytes", n, counters.Read().Outstanding())
 	}
-	if k.Leave(closed); books.Read().Outstanding() != "" {
-		t.Errorf("left: %s", books.Read().Outstanding())
+	if k.RemoveConnection(closed); counters.Read().Outstanding() != "" {
+		t.Errorf("leaked %s", counters.Read().Outstanding())
 	}
 }
 
-func TestSubscriptionsThatChangeCountAtOnce(t *testing.T) {
-	k, now := NewKeeper(&discard{}, nil), time.Unix(1e9, 0)
+func TestSubscriptionChangeAppliesImmediately(t *testing.T) {
+	k, now := NewManager(&recordingReceiver{}, nil), time.Unix(1e9, 0)
 	image := func(index uint64, metrics string) *metadata.Image {
 		return &metadata.Image{Index: index, ClientMetrics: map[string]map[string]string{"a": {"metrics": metrics}}}
 	}
-	get := func(i *metadata.Image) (Wanted, *protocol.Error) { return k.Get(now, i, java(), nil) }
+	get := func(i *metadata.Image) (ClientSubscription, *protocol.Error) { return k.Get(now, i, javaClient(), nil) }
 	first, err := get(image(1, "x."))
 	if err != nil || len(first.Metrics) != 1 {
 		t.Fatal(first, err)
 	}
 	if _, err := get(image(2, "x.")); err == nil {
-		t.Error("it may ask again though only something else has changed")
+		t.Error("unrelated metadata change reset the throttle")
 	}
 	second, err := get(image(3, "y."))
 	if err != nil || second.ID == first.ID {
 		t.Errorf("%v, %v", second, err)
 	}
-	if err := k.Push(now, image(3, "y."), java(), Push{Wanted: first.ID}, 100, nil); err == nil || err.Kafka != kerr.UnknownSubscriptionID {
-		t.Errorf("a push by what was wanted before: %v", err)
+	if err := k.Push(now, image(3, "y."), javaClient(), Push{SubscriptionID: first.ID}, 100, nil); err == nil || err.Kafka != kerr.UnknownSubscriptionID {
+		t.Errorf("push with old subscription ID: got %v, want UNKNOWN_SUBSCRIPTION_ID", err)
 	}
 }
 
-func TestWhatIsPushed(t *testing.T) {
-	bomb := []byte{0xff, 0x7f, 0} // snappy that says it has 16,383 bytes
-	for what, one := range map[string]struct {
+func TestPushPayloadValidation(t *testing.T) {
+	bomb := []byte{0xff, 0x7f, 0} // snappy header declaring 16,383 bytes
+	for name, tc := range map[string]struct {
 		push Push
 		want *kerr.Error
 		n    int
 	}{
-		"metrics":       {Push{Metrics: []byte("good")}, nil, 1},
-		"nothing":       {Push{Last: true}, nil, 0},
-		"no metrics":    {Push{Metrics: []byte("bad")}, kerr.InvalidRecord, 0},
-		"no gzip":       {Push{Codec: 1, Metrics: []byte("good")}, kerr.InvalidRecord, 0},
-		"too much":      {Push{Metrics: make([]byte, 1001)}, kerr.TelemetryTooLarge, 0},
-		"more inflated": {Push{Codec: 2, Metrics: append(bomb, make([]byte, 997)...)}, kerr.TelemetryTooLarge, 0},
+		"metrics":                {Push{Metrics: []byte("good")}, nil, 1},
+		"nothing":                {Push{Terminating: true}, nil, 0},
+		"invalid metrics":        {Push{Metrics: []byte("bad")}, kerr.InvalidRecord, 0},
+		"invalid gzip":           {Push{Codec: 1, Metrics: []byte("good")}, kerr.InvalidRecord, 0},
+		"too large":              {Push{Metrics: make([]byte, 1001)}, kerr.TelemetryTooLarge, 0},
+		"too large decompressed": {Push{Codec: 2, Metrics: append(bomb, make([]byte, 997)...)}, kerr.TelemetryTooLarge, 0},
 	} {
-		to := &discard{}
-		k := NewKeeper(to, nil)
-		s := Subscribe(nil, 1)
-		one.push.Wanted = s.Choose(java()).wanted
-		err := k.Push(time.Unix(1e9, 0), &metadata.Image{}, java(), one.push, 1000, nil)
-		if (err == nil) != (one.want == nil) || err != nil && err.Kafka != one.want || len(to.taken) != one.n {
-			t.Errorf("%s: %v, %d taken", what, err, len(to.taken))
+		to := &recordingReceiver{}
+		k := NewManager(to, nil)
+		s := NewSubscriptions(nil, 1)
+		tc.push.SubscriptionID = s.Select(javaClient()).subscriptionID
+		err := k.Push(time.Unix(1e9, 0), &metadata.Image{}, javaClient(), tc.push, 1000, nil)
+		if (err == nil) != (tc.want == nil) || err != nil && err.Kafka != tc.want || len(to.received) != tc.n {
+			t.Errorf("%s: unexpected result: error %v, %d payloads received", name, err, len(to.received))
 		}
 	}
 }
 
-// An instance is forgotten with the connection that it used last, and nothing is kept of either.
+// An instance is deleted when its most recent connection closes.
 func TestInstancesEndWithTheirConnection(t *testing.T) {
 	i, now, a, b := NewInstances(), time.Unix(1000, 0), make(chan struct{}), make(chan struct{})
 	for n := range 3 {
 		_ = i.Get(now, Caller{Instance: InstanceID{byte(n + 1)}, Owner: a})
 	}
-	_ = i.Get(now, Caller{Instance: InstanceID{1}, Owner: b}) // has gone over to another one
-	if i.Leave(a); i.Len() != 1 {
-		t.Errorf("%d are remembered, one has another connection", i.Len())
+	_ = i.Get(now, Caller{Instance: InstanceID{1}, Owner: b}) // moves to connection b
+	if i.RemoveConnection(a); i.Len() != 1 {
+		t.Errorf("got %d instances, want 1", i.Len())
 	}
-	if i.Leave(b); i.Len() != 0 || i.used.Len() != 0 || len(i.of) != 0 {
-		t.Errorf("%d are remembered, %d in order, of %d connections", i.Len(), i.used.Len(), len(i.of))
+	if i.RemoveConnection(b); i.Len() != 0 || i.lru.Len() != 0 || len(i.byConnection) != 0 {
+		t.Errorf("got %d instances, %d LRU entries and %d connections, want 0", i.Len(), i.lru.Len(), len(i.byConnection))
 	}
 }
 
-// A connection that had many instances once takes no more memory than those that it has now.
-func TestConnectionsKeepNothingOfInstancesThatAreGone(t *testing.T) {
+// A connection's memory depends on its current instance count, not its peak.
+func TestEvictedInstancesFreeConnectionMemory(t *testing.T) {
 	const connections = 32
-	i, now, before := NewInstances(), time.Unix(1000, 0), heap()
+	i, now, before := NewInstances(), time.Unix(1000, 0), heapBytes()
 	var kept []Caller
 	for n := range connections {
 		c := Caller{Instance: InstanceID{15: byte(n)}, Owner: make(chan struct{})}
-		for id := range uint32(mostInstances - 2*connections) {
+		for id := range uint32(maxInstances - 2*connections) {
 			binary.BigEndian.PutUint32(c.Instance[:], id)
 			if _ = i.Get(now, c); id < 2 {
 				kept = append(kept, c)
@@ -208,12 +206,12 @@ func TestConnectionsKeepNothingOfInstancesThatAreGone(t *testing.T) {
 			_ = i.Get(now, c)
 		}
 	}
-	if took, counted := heap()-before, int64(i.Len()*instanceBytes); took > counted {
-		t.Errorf("%d instances of %d connections take %d bytes, and %d are counted", i.Len(), len(i.of), took, counted)
+	if took, counted := heapBytes()-before, int64(i.Len()*instanceBytes); took > counted {
+		t.Errorf("%d instances on %d connections use %d bytes, want at most %d", i.Len(), len(i.byConnection), took, counted)
 	}
 }
 
-func heap() int64 {
+func heapBytes() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&m)

@@ -1,8 +1,9 @@
-// Package clientmetrics decides what clients tell of themselves, and when (KIP-714). Operators make
-// subscriptions: which metrics, how often, of which clients. A client asks which concern it, and
-// pushes these metrics. Each client program gives itself an instance id, and by that an instance is
-// remembered here. Decisions are functions of what is remembered, a request and a time (Instances).
-// The Keeper has them for the many connections of a node, and gives what was pushed to a Receiver.
+// Package clientmetrics implements client telemetry (KIP-714). Operators configure subscriptions
+// that select metrics, a push interval and clients. Each client instance fetches its effective
+// subscription and pushes those metrics.
+//
+// Instances holds the per-instance state and validates requests deterministically. Manager
+// synchronizes it across connections and forwards pushes to a Receiver.
 package clientmetrics
 
 import (
@@ -24,13 +25,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/consumer"
 )
 
-// InstanceID is the id of a client program, which it was given or has made up.
+// InstanceID identifies a client instance. The broker assigns it or the client chooses it.
 type InstanceID [16]byte
 
-// String writes the id as Kafka does.
+// String returns the ID in Kafka's base64 format.
 func (i InstanceID) String() string { return base64.RawURLEncoding.EncodeToString(i[:]) }
 
-// Client is who sends metrics, in the words that subscriptions and receivers have for it.
+// Client holds the client properties used by subscriptions and receivers.
 type Client struct {
 	Instance                      InstanceID
 	ID                            string
@@ -39,10 +40,10 @@ type Client struct {
 	Principal                     string
 }
 
-// Attribute is something known of a client.
+// Attribute is a named client property.
 type Attribute struct{ Name, Value string }
 
-// Attributes are what is known of a client, by the names of KIP-714.
+// Attributes returns the client's properties under their KIP-714 names.
 func (c *Client) Attributes() []Attribute {
 	return []Attribute{
 		{"client_instance_id", c.Instance.String()}, {"client_id", c.ID},
@@ -52,8 +53,8 @@ func (c *Client) Attributes() []Attribute {
 	}
 }
 
-// matchable are the attributes by which subscriptions choose clients, by their places.
-var matchable = func() map[string]int {
+// matchableAttributes maps the names allowed in match patterns to their indexes in Attributes.
+var matchableAttributes = func() map[string]int {
 	all := make(map[string]int)
 	for i, a := range (&Client{}).Attributes() {
 		if a.Name != "principal" {
@@ -63,11 +64,11 @@ var matchable = func() map[string]int {
 	return all
 }()
 
-// subscription is what an operator wants to know of some clients.
+// subscription is a parsed client metrics configuration.
 type subscription struct {
 	metrics  []string
 	interval time.Duration
-	match    map[int]*regexp.Regexp // whole values, by the place of the attribute
+	match    map[int]*regexp.Regexp // anchored patterns by attribute index
 }
 
 func (s *subscription) matches(attributes []Attribute) bool {
@@ -79,10 +80,10 @@ func (s *subscription) matches(attributes []Attribute) bool {
 	return true
 }
 
-// everything is the name that stands for all metrics.
-const everything = "*"
+// allMetrics is the wildcard that selects every metric.
+const allMetrics = "*"
 
-// Check tells why a subscription may not have some settings; nil if it may.
+// Check validates the settings of a subscription.
 func Check(set map[string]string) *protocol.Error {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		d := configdef.ClientMetrics(name)
@@ -93,114 +94,117 @@ func Check(set map[string]string) *protocol.Error {
 			return err
 		}
 	}
-	_, err := patterns(set[configdef.SubscribedMatch])
+	_, err := parseMatchPatterns(set[configdef.SubscribedMatch])
 	return err
 }
 
-// patterns reads which clients are meant: name=pattern,name=pattern.
-func patterns(text string) (map[int]*regexp.Regexp, *protocol.Error) {
+// parseMatchPatterns parses a list of the form name=pattern,name=pattern.
+func parseMatchPatterns(text string) (map[int]*regexp.Regexp, *protocol.Error) {
 	match := make(map[int]*regexp.Regexp)
 	for _, item := range configdef.List(text) {
 		name, pattern, _ := strings.Cut(item, "=")
 		pattern = strings.TrimSpace(pattern)
-		at, known := matchable[strings.TrimSpace(name)]
-		whole, err := consumer.CompileAnchoredRegex(pattern)
+		at, known := matchableAttributes[strings.TrimSpace(name)]
+		anchored, err := consumer.CompileAnchoredRegex(pattern)
 		if !known || pattern == "" || strings.Contains(pattern, "=") || err != nil {
 			return nil, protocol.Errorf(kerr.InvalidConfig, "Illegal client matching pattern: %s", item)
 		}
-		match[at] = whole
+		match[at] = anchored
 	}
 	return match, nil
 }
 
-// read makes a subscription of its settings. They were checked when they were set; one that this
-// build cannot read is for nobody.
-func read(set map[string]string) (s subscription, ok bool) {
-	match, err := patterns(set[configdef.SubscribedMatch])
+// parseSubscription parses stored settings, which were validated when set. It returns false if this
+// build cannot parse them.
+func parseSubscription(set map[string]string) (s subscription, ok bool) {
+	match, err := parseMatchPatterns(set[configdef.SubscribedMatch])
 	d := configdef.ClientMetrics(configdef.SubscribedInterval)
-	interval, bad := d.ParseStored(cmp.Or(set[d.Name], d.Default))
-	if err != nil || bad != nil {
+	interval, parseErr := d.ParseStored(cmp.Or(set[d.Name], d.Default))
+	if err != nil || parseErr != nil {
 		return subscription{}, false
 	}
 	return subscription{configdef.List(set[configdef.SubscribedMetrics]), interval.Millis(), match}, true
 }
 
-// Wanted is what a client is asked for.
-type Wanted struct {
-	ID       int32    // the same on every node, for as long as the same is asked for
-	Metrics  []string // how their names begin, in order; just * for all
+// ClientSubscription is the merged result of all subscriptions that match a client.
+type ClientSubscription struct {
+	ID       int32    // equal on all nodes while Metrics and Interval are unchanged
+	Metrics  []string // sorted name prefixes, or only "*"
 	Interval time.Duration
 }
 
-// mostSubscriptions count; the metadata has fewer.
-const mostSubscriptions = 128
+// maxSubscriptions limits the active subscriptions. The metadata limit is lower.
+const maxSubscriptions = 128
 
-// chosen are some of the subscriptions, a bit for each: no list of metrics is kept for a client.
-type chosen [mostSubscriptions / 64]uint64
+// subscriptionSet is a bit set of subscription indexes, which avoids storing a metric list per
+// client.
+type subscriptionSet [maxSubscriptions / 64]uint64
 
-// Subscriptions are all that there are at a time. Not to be changed.
+// Subscriptions is an immutable snapshot of all subscriptions.
 type Subscriptions struct {
 	all     []subscription // in order of name
 	version int
 }
 
-// Choice is what of some Subscriptions concerns a client.
-type Choice struct {
-	version  int
-	which    chosen
-	wanted   int32 // Wanted.ID
-	interval time.Duration
+// Selection records the subscriptions that match a client in one version of Subscriptions.
+type Selection struct {
+	version        int
+	matched        subscriptionSet
+	subscriptionID int32 // ClientSubscription.ID
+	interval       time.Duration
 }
 
-// Subscribe makes subscriptions of their settings by name. Each version has a number of its own.
-func Subscribe(configs map[string]map[string]string, version int) *Subscriptions {
+// NewSubscriptions parses subscription settings keyed by name. Each snapshot needs a distinct
+// version.
+func NewSubscriptions(configs map[string]map[string]string, version int) *Subscriptions {
 	s := &Subscriptions{version: version}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if one, ok := read(configs[name]); ok && len(s.all) < mostSubscriptions {
-			s.all = append(s.all, one)
+		if sub, ok := parseSubscription(configs[name]); ok && len(s.all) < maxSubscriptions {
+			s.all = append(s.all, sub)
 		}
 	}
 	return s
 }
 
-// Choose holds a client against all patterns.
-func (s *Subscriptions) Choose(c *Client) Choice {
-	o, attributes := Choice{version: s.version}, c.Attributes()
+// Select matches c against all subscriptions.
+func (s *Subscriptions) Select(c *Client) Selection {
+	o, attributes := Selection{version: s.version}, c.Attributes()
 	for i := range s.all {
 		if s.all[i].matches(attributes) {
-			o.which[i/64] |= 1 << (i % 64)
+			o.matched[i/64] |= 1 << (i % 64)
 		}
 	}
-	w := s.Wanted(o, c.Instance)
-	o.wanted, o.interval = w.ID, w.Interval
+	w := s.Merge(o, c.Instance)
+	o.subscriptionID, o.interval = w.ID, w.Interval
 	return o
 }
 
-// Wanted puts together what is wanted of a client.
-func (s *Subscriptions) Wanted(o Choice, of InstanceID) Wanted {
-	w := Wanted{}
+// Merge combines the selected subscriptions into the union of their metrics and their shortest
+// interval.
+func (s *Subscriptions) Merge(o Selection, instanceID InstanceID) ClientSubscription {
+	w := ClientSubscription{}
 	for i := range s.all {
-		if o.which[i/64]&(1<<(i%64)) == 0 {
+		if o.matched[i/64]&(1<<(i%64)) == 0 {
 			continue
 		}
 		if w.Metrics = append(w.Metrics, s.all[i].metrics...); w.Interval == 0 || s.all[i].interval < w.Interval {
 			w.Interval = s.all[i].interval
 		}
 	}
-	if slices.Contains(w.Metrics, everything) {
-		w.Metrics = []string{everything}
+	if slices.Contains(w.Metrics, allMetrics) {
+		w.Metrics = []string{allMetrics}
 	}
 	slices.Sort(w.Metrics)
 	w.Metrics, w.Interval = slices.Compact(w.Metrics), cmp.Or(w.Interval, configdef.DefaultInterval*time.Millisecond)
-	w.ID = w.id(of)
+	w.ID = w.computeID(instanceID)
 	return w
 }
 
-// id is a checksum of what is wanted, and of whom.
-func (w *Wanted) id(of InstanceID) int32 {
+// computeID returns a checksum of the metrics, interval and instance ID.
+func (w *ClientSubscription) computeID(instanceID InstanceID) int32 {
 	text := strings.Join(w.Metrics, ",") + " " + strconv.FormatInt(w.Interval.Milliseconds(), 10)
 	folded := uint32(0)
-	for part := range slices.Chunk(of[:], 4) {
+	for part := range slices.Chunk(instanceID[:], 4) {
 		folded ^= binary.BigEndian.Uint32(part)
 	}
 	return int32(crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)) ^ folded)

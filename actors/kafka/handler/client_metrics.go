@@ -50,7 +50,7 @@ func pushTelemetry(c *Call) {
 		c.Respond(r)
 		return
 	}
-	push := clientmetrics.Push{Wanted: request.SubscriptionID, Codec: request.CompressionType, Last: request.Terminating, Metrics: request.Metrics}
+	push := clientmetrics.Push{SubscriptionID: request.SubscriptionID, Codec: request.CompressionType, Terminating: request.Terminating, Metrics: request.Metrics}
 	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(request.ClientInstanceID), push,
 		int(intSetting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
@@ -79,7 +79,7 @@ const telemetryCleanupKey = "client metrics"
 func (c *Call) removeTelemetryClientOnClose() {
 	closed, receiver := c.Connection.Closed, c.Cluster.ClientMetrics()
 	if isClosed(closed) {
-		receiver.Leave(closed)
+		receiver.RemoveConnection(closed)
 		return
 	}
 	if c.Connection.Values[telemetryCleanupKey] != nil {
@@ -88,6 +88,6 @@ func (c *Call) removeTelemetryClientOnClose() {
 	c.Connection.Values[telemetryCleanupKey] = true
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)
-		receiver.Leave(closed)
+		receiver.RemoveConnection(closed)
 	})
 }

@@ -101,8 +101,8 @@ func TestClientMetricsRequireClusterACL(t *testing.T) {
 // noTelemetryCluster is a cluster without a client metrics receiver.
 type noTelemetryCluster struct{ *fakeCluster }
 
-func (u noTelemetryCluster) ClientMetrics() *clientmetrics.Keeper {
-	return clientmetrics.NewKeeper(nil, nil)
+func (u noTelemetryCluster) ClientMetrics() *clientmetrics.Manager {
+	return clientmetrics.NewManager(nil, nil)
 }
 
 // This matches a Kafka broker without a client telemetry plugin.

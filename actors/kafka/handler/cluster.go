@@ -56,7 +56,7 @@ type ClientServices interface {
 	// Quotas returns the tracker of client quota usage on this node.
 	Quotas() *quota.Manager
 	// ClientMetrics returns the receiver for client telemetry (KIP-714).
-	ClientMetrics() *clientmetrics.Keeper
+	ClientMetrics() *clientmetrics.Manager
 }
 
 // MetadataStore reads and updates the cluster metadata, which the __meta Raft group replicates.

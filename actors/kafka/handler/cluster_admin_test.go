@@ -59,13 +59,13 @@ func (o *fakeCluster) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR
 
 // ClientMetrics returns a receiver that discards all metrics, so that the telemetry APIs are
 // advertised.
-func (o *fakeCluster) ClientMetrics() *clientmetrics.Keeper {
-	return clientmetrics.NewKeeper(discardMetrics{}, &o.counters)
+func (o *fakeCluster) ClientMetrics() *clientmetrics.Manager {
+	return clientmetrics.NewManager(discardMetrics{}, &o.counters)
 }
 
 type discardMetrics struct{}
 
-func (discardMetrics) Take(*clientmetrics.Client, []byte) error { return nil }
+func (discardMetrics) Receive(*clientmetrics.Client, []byte) error { return nil }
 
 func (o *fakeCluster) InFlight() *inflight.Counters { return &o.counters }
 

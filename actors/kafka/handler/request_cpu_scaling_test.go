@@ -86,10 +86,10 @@ func acknowledgeOldRecords(t *testing.T, names []string) {
 	for offset := n; offset < n+n/10; offset += 2 {
 		saved.Batches = append(saved.Batches, sharedelivery.Batch{First: offset, Last: offset}, sharedelivery.Batch{First: offset + 1, Last: offset + 1, State: sharedelivery.Acknowledged})
 	}
-	p := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: n, Deliveries: 1}, saved)
-	old := make([]sharedelivery.Judged, n)
+	p := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: n, MaxDeliveries: 1}, saved)
+	old := make([]sharedelivery.AckBatch, n)
 	for i := range old {
-		old[i] = sharedelivery.Judged{First: int64(i), Last: int64(i), Verdicts: []int8{int8(sharedelivery.Accept)}}
+		old[i] = sharedelivery.AckBatch{First: int64(i), Last: int64(i), Types: []int8{int8(sharedelivery.Accept)}}
 	}
 	if err := p.Acknowledge(1, "m", old); err != nil {
 		t.Fatal(err)

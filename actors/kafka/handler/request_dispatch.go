@@ -45,7 +45,7 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 	for i := range apis {
 		a := &apis[i]
 		t.handlers[int16(a.Key)] = boundAPI{a, a.bind(t)}
-		if a.RequiresMetricsReceiver && !c.ClientMetrics().Receives() {
+		if a.RequiresMetricsReceiver && !c.ClientMetrics().HasReceiver() {
 			continue
 		}
 		advertised := kmsg.NewApiVersionsResponseApiKey()

@@ -26,7 +26,7 @@ type shareAckState struct {
 // partitionAcks holds the acknowledgements for one partition and their result.
 type partitionAcks struct {
 	key     topicIDPartition
-	batches []sharedelivery.Judged
+	batches []sharedelivery.AckBatch
 	err     *protocol.Error
 }
 
@@ -46,7 +46,7 @@ func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 	}
 	ack := &partitionAcks{key: key}
 	for _, b := range batches {
-		ack.batches = append(ack.batches, sharedelivery.Judged{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes})
+		ack.batches = append(ack.batches, sharedelivery.AckBatch{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
 	}
 	r.acks = append(r.acks, ack)
 }
@@ -68,7 +68,7 @@ func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	r.member, r.settings = shareMember{*group, *id}, shareGroupSettings(r.call.Cluster, *group)
 	allowRenew = allowRenew && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 	for _, ack := range r.acks {
-		if err := sharedelivery.Check(ack.batches, allowRenew); err != nil {
+		if err := sharedelivery.ValidateAcks(ack.batches, allowRenew); err != nil {
 			ack.err = protocol.Errorf(err, "invalid acknowledgement batches")
 		}
 	}

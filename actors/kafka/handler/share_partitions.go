@@ -45,13 +45,13 @@ func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
 	}
 	return sharepartition.Settings{
 		Config: sharedelivery.Config{
-			LockMS:     GroupSetting(c, group, "share.record.lock.duration.ms"),
-			MaxRecords: GroupSetting(c, group, "share.partition.max.record.locks"),
-			Deliveries: int16(GroupSetting(c, group, "share.delivery.count.limit")),
-			Letters:    deadLetter.Topic != "",
-			PauseMS:    GroupSetting(c, group, "troupe.share.retry.backoff.ms"),
-			LongestMS:  GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
-			Timed:      groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
+			LockMS:          GroupSetting(c, group, "share.record.lock.duration.ms"),
+			MaxRecords:      GroupSetting(c, group, "share.partition.max.record.locks"),
+			MaxDeliveries:   int16(GroupSetting(c, group, "share.delivery.count.limit")),
+			DeadLetters:     deadLetter.Topic != "",
+			BackoffMS:       GroupSetting(c, group, "troupe.share.retry.backoff.ms"),
+			MaxBackoffMS:    GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
+			DelayedDelivery: groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
 		},
 		Dead:      deadLetter,
 		Earliest:  earliest,

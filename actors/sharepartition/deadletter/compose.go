@@ -62,7 +62,7 @@ type sheet struct {
 
 // add writes a letter with what is known of its record; false if there is no room, or the record
 // was a letter too often. The first one always has room.
-func (s *sheet) add(l sharedelivery.Letter, offset int64, of batch.Record) bool {
+func (s *sheet) add(l sharedelivery.DeadLetter, offset int64, of batch.Record) bool {
 	headers := s.headers(l, offset)
 	if s.again {
 		times := timesOf(of) + 1
@@ -87,7 +87,7 @@ func (s *sheet) add(l sharedelivery.Letter, offset int64, of batch.Record) bool 
 	return true
 }
 
-func (s *sheet) headers(l sharedelivery.Letter, offset int64) []batch.Header {
+func (s *sheet) headers(l sharedelivery.DeadLetter, offset int64) []batch.Header {
 	why := tooOften
 	if l.Rejected {
 		why = rejected
@@ -122,7 +122,7 @@ func size(r batch.Record) int {
 
 // compose writes the first letters, as many as there is room for, and returns the offset up to
 // which: there are none if the first may have none. Without read they have no more than headers.
-func (s *sheet) compose(letters []sharedelivery.Letter, read Read) (upto int64) {
+func (s *sheet) compose(letters []sharedelivery.DeadLetter, read Read) (upto int64) {
 	upto = letters[len(letters)-1].Last + 1
 	var of map[int64]batch.Record
 	if read != nil {

@@ -89,15 +89,15 @@ func (d *desk) read(offset int64) (batch.Batch, error) {
 }
 
 // write returns up to where the letters of an order are done with.
-func (d *desk) write(to Destination, all ...sharedelivery.Letter) int64 {
+func (d *desk) write(to Destination, all ...sharedelivery.DeadLetter) int64 {
 	d.Helper()
 	done := make(chan int64, 2)
 	d.w.Write(Order{Key: sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5}, Leads: func() bool { return d.leads }, Read: d.read, To: to, Letters: all, Lost: func(err error) { d.lost = err }}, func(upto int64) { done <- upto })
 	return <-done
 }
 
-func letter(first, last int64) sharedelivery.Letter {
-	return sharedelivery.Letter{Batch: sharedelivery.Batch{First: first, Last: last, State: sharedelivery.Archiving, Count: 3}, Rejected: true}
+func letter(first, last int64) sharedelivery.DeadLetter {
+	return sharedelivery.DeadLetter{Batch: sharedelivery.Batch{First: first, Last: last, State: sharedelivery.Archiving, Count: 3}, Rejected: true}
 }
 
 // written are the offsets and values of the letters.
@@ -118,7 +118,7 @@ func (d *desk) written() (all []string) {
 // one batch is left for the next.
 func TestLettersAreComposed(t *testing.T) {
 	d := newDesk(t)
-	all := []sharedelivery.Letter{letter(1, 1), letter(3, 6), letter(9, 9)}
+	all := []sharedelivery.DeadLetter{letter(1, 1), letter(3, 6), letter(9, 9)}
 	if upto := d.write(Destination{target, true}, all...); upto != 10 || d.partition != 1 {
 		t.Errorf("done up to %d, in partition %d", upto, d.partition)
 	}
@@ -197,7 +197,7 @@ func TestATopicThatIsStuckHoldsUpNoOther(t *testing.T) {
 	}
 	done := make(chan string, 100)
 	order := func(to string) {
-		d.w.Write(Order{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, Leads: func() bool { return true }, To: Destination{Topic: to}, Letters: []sharedelivery.Letter{letter(0, 0)}}, func(int64) { done <- to })
+		d.w.Write(Order{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, Leads: func() bool { return true }, To: Destination{Topic: to}, Letters: []sharedelivery.DeadLetter{letter(0, 0)}}, func(int64) { done <- to })
 	}
 	for range 20 {
 		order(target)
@@ -232,7 +232,7 @@ func TestLettersDoNotGoRoundForEver(t *testing.T) {
 	var ends []int64
 	for first := int64(0); first < 5; first = ends[len(ends)-1] {
 		done := make(chan int64, 1)
-		d.w.Write(Order{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, Leads: func() bool { return true }, Read: read, To: Destination{Topic: target}, Letters: []sharedelivery.Letter{letter(first, 4)}},
+		d.w.Write(Order{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, Leads: func() bool { return true }, Read: read, To: Destination{Topic: target}, Letters: []sharedelivery.DeadLetter{letter(first, 4)}},
 			func(upto int64) { done <- upto })
 		ends = append(ends, <-done)
 	}
@@ -257,7 +257,7 @@ func TestHeadersAreBounded(t *testing.T) {
 	b := batch.Build([]batch.Record{{Headers: make([]batch.Header, headers)}, {Value: []byte("x")}})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	found, upto := originals([]sharedelivery.Letter{letter(0, 1)}, func(int64) (batch.Batch, error) { return b, nil }, largest, largest)
+	found, upto := originals([]sharedelivery.DeadLetter{letter(0, 1)}, func(int64) (batch.Batch, error) { return b, nil }, largest, largest)
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > headers {
 		t.Errorf("it took %d bytes", took)

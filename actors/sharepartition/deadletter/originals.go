@@ -15,7 +15,7 @@ type Read func(offset int64) (batch.Batch, error)
 // originals reads the records that letters are of, up to most bytes or a single one, and returns
 // the offset up to which it has looked for them. Of those that cannot be read, or are larger than
 // largest, there is none.
-func originals(letters []sharedelivery.Letter, read Read, most, largest int) (found map[int64]batch.Record, upto int64) {
+func originals(letters []sharedelivery.DeadLetter, read Read, most, largest int) (found map[int64]batch.Record, upto int64) {
 	found = make(map[int64]batch.Record)
 	end := letters[len(letters)-1].Last + 1
 	for next, room := letters[0].First, most; next < end; {
@@ -46,8 +46,8 @@ func originals(letters []sharedelivery.Letter, read Read, most, largest int) (fo
 
 // following is the first offset from one on that a letter is of, one behind the last if there is
 // none.
-func following(letters []sharedelivery.Letter, offset int64) int64 {
-	i, _ := slices.BinarySearchFunc(letters, offset, func(l sharedelivery.Letter, o int64) int { return cmp.Compare(l.Last, o) })
+func following(letters []sharedelivery.DeadLetter, offset int64) int64 {
+	i, _ := slices.BinarySearchFunc(letters, offset, func(l sharedelivery.DeadLetter, o int64) int { return cmp.Compare(l.Last, o) })
 	if i == len(letters) {
 		return letters[i-1].Last + 1
 	}

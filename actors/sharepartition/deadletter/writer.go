@@ -45,7 +45,7 @@ type Order struct {
 	Leads   func() bool
 	Read    Read // of that partition
 	To      Destination
-	Letters []sharedelivery.Letter // in order, one at least
+	Letters []sharedelivery.DeadLetter // in order, one at least
 	// Lost, unless it is nil, is told why letters are given up, before done is called.
 	Lost func(error)
 }
@@ -157,7 +157,7 @@ func (w *Writer) giveUp(t *task, upto int64, err error) {
 }
 
 // count is how many letters are of offsets below one.
-func count(letters []sharedelivery.Letter, upto int64) (n int64) {
+func count(letters []sharedelivery.DeadLetter, upto int64) (n int64) {
 	for _, l := range letters {
 		n += max(0, min(l.Last+1, upto)-l.First)
 	}

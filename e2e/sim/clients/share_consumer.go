@@ -173,7 +173,7 @@ func (s *shareConsumer) recordDeliveries(p Partition, sentAt world.Instant, part
 }
 
 // randomAckType selects Accept, Release or Reject.
-func (s *shareConsumer) randomAckType() sharedelivery.Verdict {
+func (s *shareConsumer) randomAckType() sharedelivery.AckType {
 	switch n := s.World.RandIntN(8); {
 	case s.acceptAll || n > 1:
 		return sharedelivery.Accept
@@ -195,7 +195,7 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 	t.TopicID = s.TopicIDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	part.Partition = p.Number
-	var ackTypes []sharedelivery.Verdict
+	var ackTypes []sharedelivery.AckType
 	var acked []delivery
 	for _, d := range all {
 		if d.partition != p {

@@ -99,7 +99,7 @@ func (j *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
 }
 
 // recordAckSent records that a member is about to acknowledge a record.
-func (j *shareGroupModel) recordAckSent(t delivery, v sharedelivery.Verdict) {
+func (j *shareGroupModel) recordAckSent(t delivery, v sharedelivery.AckType) {
 	if v != sharedelivery.Release {
 		j.recordState(t.partition, t.offset).terminalAcks[t.memberID] = true
 	}
@@ -107,7 +107,7 @@ func (j *shareGroupModel) recordAckSent(t delivery, v sharedelivery.Verdict) {
 
 // recordAckSucceeded records a successful acknowledgement and checks for overlapping acquisitions.
 // After lock expiry, success may only mean that another member completed the record.
-func (j *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.Verdict, sentAt world.Instant) {
+func (j *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.AckType, sentAt world.Instant) {
 	state := j.recordState(t.partition, t.offset)
 	if v == sharedelivery.Release {
 		j.recordRelease(w, t)

@@ -75,8 +75,8 @@ func startForwarder(client *collectorClient, o Options) *Forwarder {
 // export failed.
 func (f *Forwarder) LostPushes() (dropped, failed uint64) { return f.dropped.Load(), f.failed.Load() }
 
-// Take implements clientmetrics.Receiver. It drops and counts the push if the queue is full.
-func (f *Forwarder) Take(from *clientmetrics.Client, metrics []byte) error {
+// Receive implements clientmetrics.Receiver. It drops and counts the push if the queue is full.
+func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 	// Collectors use these two attributes to distinguish client instances.
 	attrs := []clientmetrics.Attribute{{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()}}
 	annotated, err := addClientAttributes(metrics, append(append(attrs, from.Attributes()...), f.nodeAttributes...))

@@ -79,7 +79,7 @@ func TestForwarderExportsMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.Take(&clientmetrics.Client{ID: "shop"}, javaClientMetrics(t, "a", "b")); err != nil {
+		if err := f.Receive(&clientmetrics.Client{ID: "shop"}, javaClientMetrics(t, "a", "b")); err != nil {
 			t.Error(err)
 		}
 		select {
@@ -107,7 +107,7 @@ func TestForwarderDropsWhenQueueFull(t *testing.T) {
 	}, Options{Logger: slog.New(slog.DiscardHandler)})
 	large := javaClientMetrics(t, string(make([]byte, 512<<10))) // the name is encoded twice
 	for range 30 {
-		if err := f.Take(&clientmetrics.Client{}, large); err != nil {
+		if err := f.Receive(&clientmetrics.Client{}, large); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +137,7 @@ func TestForwarderRetriesTransientFailure(t *testing.T) {
 		},
 		close: func() error { return nil },
 	}, Options{Logger: slog.New(slog.DiscardHandler)})
-	if err := f.Take(&clientmetrics.Client{}, javaClientMetrics(t, "a")); err != nil {
+	if err := f.Receive(&clientmetrics.Client{}, javaClientMetrics(t, "a")); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -47,7 +47,7 @@ type Observation struct {
 	DeadLetters  deadletter.Written     // dead-letter records for locally led partitions
 	Shares       sharepartition.Reading // locally led share-partitions
 
-	ClientMetrics clientmetrics.Reading // KIP-714 telemetry received by this node
+	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node
 
 	// Quotas lists the most throttled clients, at most MaxQuotaClients per quota type.
 	Quotas []quota.Usage
@@ -102,7 +102,7 @@ func (o *Observer) observe() *Observation {
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.DeadLetters = o.DeadLetterStats()
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
-	obs.ClientMetrics = o.ClientMetrics.Read()
+	obs.ClientMetrics = o.ClientMetrics.Stats()
 	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()
 	for id := range obs.Image.Nodes {
 		if o.nodeCtx.Alive(id) {

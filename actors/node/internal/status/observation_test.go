@@ -89,7 +89,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 	return New(nodeCtx, Options{
 		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowTxnManager{},
 		DeadLetterStats: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Reading { return sharepartition.Reading{} },
-		Quotas: quota.NewManager(), ClientMetrics: clientmetrics.NewKeeper(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
+		Quotas: quota.NewManager(), ClientMetrics: clientmetrics.NewManager(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
 	})
 }
 

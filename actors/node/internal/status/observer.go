@@ -89,7 +89,7 @@ type Options struct {
 	Shares          func(context.Context) sharepartition.Reading
 	Quotas          *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.
-	ClientMetrics *clientmetrics.Keeper
+	ClientMetrics *clientmetrics.Manager
 	Disk          storage.Store
 	InFlight      *inflight.Counters
 	Meters        *replica.Metrics
