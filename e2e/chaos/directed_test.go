@@ -77,7 +77,7 @@ var setAside = regexp.MustCompile("quarantined corrupt store")
 func TestPowerLossOfDisksThatLie(t *testing.T) {
 	hosts.Require(t)
 	const topic, records = "lied", 200
-	r := Start(t, Config{lie: true})
+	r := Start(t, Config{disableSync: true})
 	r.Cluster.CreateTopic(topic, 1, replicas)
 	producer := r.Cluster.Client(kgo.DefaultProduceTopic(topic))
 	for i := range records {
@@ -86,8 +86,8 @@ func TestPowerLossOfDisksThatLie(t *testing.T) {
 		}
 	}
 	f := Fault{Kind: "power", Nodes: []int{1, 2, 3}}
-	r.effect(&f, begin)
-	r.effect(&f, end)
+	r.applyFault(&f, begin)
+	r.applyFault(&f, end)
 	for _, n := range r.Cluster.Nodes {
 		n.ExpectCrash() // whoever finds out that its disk forgot may say so and end
 	}

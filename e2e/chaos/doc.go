@@ -1,14 +1,13 @@
-// Package chaos breaks a cluster of real processes under load, by a schedule that a seed repeats,
-// and checks what clients did and saw.
+// Package chaos injects faults into a cluster of real processes under load and verifies the client
+// history.
 //
-// A Run is a cluster whose nodes are hosts with networks and disks of their own (see e2e/internal/hosts). It
-// goes through episodes. An episode has topics of its own and a load on them: idempotent and plain
-// producers, a consumer group, programs that copy in transactions, and probers that ask every node,
-// leader or not. It is a list of rounds. A Round is some Faults that overlap; when all of them are
-// over, everything must go on without help. At the end of an episode the history is checked
-// (e2e/internal/history: lost, reordered, duplicated, reused, minority, committed offsets, linearizability,
-// transactions), and all replicas must hold the same bytes.
+// A Run places each node on a host with its own network and disk (see e2e/internal/hosts) and
+// executes a series of episodes. Each episode creates topics and runs producers, a consumer group,
+// transactional copiers and per-node probes. It consists of Rounds of overlapping Faults, and the
+// cluster must recover unaided after each round. At the end of an episode, e2e/internal/history
+// checks durability, ordering, linearizability and transactions, and all replicas must be
+// identical.
 //
-// The schedule says when what happens to whom. That the same happens within the processes cannot be
-// repeated: that is what the simulator is for.
+// A seed reproduces the fault schedule, but not the execution within the processes. Use e2e/sim for
+// deterministic runs.
 package chaos

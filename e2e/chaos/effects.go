@@ -4,31 +4,31 @@ package chaos
 
 import "fmt"
 
-// effect begins, changes or ends a fault. Faults that overlap must not undo each other: a node is
-// started when the last that holds it down is over.
-func (r *Run) effect(f *Fault, w what) {
+// applyFault starts, toggles or ends a fault. Overlapping faults are reference counted, so a node
+// restarts only after the last fault that stopped it.
+func (r *Run) applyFault(f *Fault, w what) {
 	r.t.Helper()
 	switch f.Kind {
 	case "kill":
-		r.kill(f, w)
+		r.applyKill(f, w)
 	case "pause":
-		r.pause(f, w)
+		r.applyPause(f, w)
 	case "slow-disk", "stuck-disk":
-		r.disk(f, w)
+		r.applyDiskStall(f, w)
 	case "full-disk":
-		r.fill(f, w)
+		r.applyDiskFull(f, w)
 	case "power":
 		r.powerLoss(f, w)
 	default:
-		r.net(f, w)
+		r.applyNetworkFault(f, w)
 	}
 }
 
-func (r *Run) kill(f *Fault, w what) {
+func (r *Run) applyKill(f *Fault, w what) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
 		if w == end {
-			r.start(n)
+			r.releaseNode(n)
 			continue
 		}
 		r.thaw(n) // a process that waits for its disk cannot be killed
@@ -38,17 +38,17 @@ func (r *Run) kill(f *Fault, w what) {
 	}
 }
 
-// start lets go of a node, and starts it if nobody else holds it down.
-func (r *Run) start(n int) {
+// releaseNode decrements a node's down count and starts it at zero.
+func (r *Run) releaseNode(n int) {
 	r.t.Helper()
 	if r.held[n]--; r.held[n] == 0 {
 		r.node(n).Start()
 	}
 }
 
-// pause stops processes where they stand. Who is held down has none; who was killed and started
-// meanwhile has one that never was stopped.
-func (r *Run) pause(f *Fault, w what) {
+// applyPause sends SIGSTOP or SIGCONT to running nodes. SIGCONT is harmless if the node was
+// restarted during the pause.
+func (r *Run) applyPause(f *Fault, w what) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
 		switch {
@@ -61,8 +61,8 @@ func (r *Run) pause(f *Fault, w what) {
 	}
 }
 
-// disk freezes at the start and at every other change.
-func (r *Run) disk(f *Fault, w what) {
+// applyDiskStall freezes the disks when the fault starts and toggles them on each change.
+func (r *Run) applyDiskStall(f *Fault, w what) {
 	r.t.Helper()
 	f.on = w == begin || w == change && !f.on
 	for _, n := range f.Nodes {
@@ -75,15 +75,15 @@ func (r *Run) disk(f *Fault, w what) {
 	}
 }
 
-// leastFree is what nodes are told to keep free of their disks, and spared what no fault takes.
+// minFreeBytes is the nodes' free space threshold. Faults always leave reservedBytes free.
 const (
-	leastFree = 1 << 30
-	spared    = 128 << 20
+	minFreeBytes  = 1 << 30
+	reservedBytes = 128 << 20
 )
 
-// fill leaves something between what a node wants to keep and hardly anything. A disk without power
-// is emptied when it is back.
-func (r *Run) fill(f *Fault, w what) {
+// applyDiskFull reduces free space to between reservedBytes and minFreeBytes. A powered-off disk is
+// cleaned up when its power returns.
+func (r *Run) applyDiskFull(f *Fault, w what) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
 		if w == begin {
@@ -94,11 +94,11 @@ func (r *Run) fill(f *Fault, w what) {
 		if r.dark[n] > 0 {
 			continue
 		}
-		r.thaw(n) // or this waits for the disk as well
+		r.thaw(n) // filling a frozen disk would block
 		if disk := r.lab.Host(n).Disk; w == begin {
-			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(spared+int64(f.Strength*(leastFree-spared))))
+			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
 		} else if r.full[n] == 0 {
-			r.must(fmt.Sprintf("give back space of node %d", n), disk.RemoveFiller())
+			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
 	}
 }
@@ -111,8 +111,8 @@ func (r *Run) thaw(n int) {
 	r.must(fmt.Sprintf("thaw the disk of node %d", n), r.lab.Host(n).Disk.Thaw())
 }
 
-// net changes what one fault does to the network.
-func (r *Run) net(f *Fault, w what) {
+// applyNetworkFault updates the network configuration for one fault.
+func (r *Run) applyNetworkFault(f *Fault, w what) {
 	f.on = w == begin || w == change && !f.on
 	if f.on {
 		r.links[f] = f.links(r.nodes())

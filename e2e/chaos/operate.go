@@ -109,11 +109,11 @@ func (r *Run) maintenance(node int) {
 func (r *Run) during(f Fault, do func()) {
 	r.t.Helper()
 	r.healing()
-	r.effect(&f, begin)
+	r.applyFault(&f, begin)
 	r.broken()
 	do()
 	r.healing()
-	r.effect(&f, end)
+	r.applyFault(&f, end)
 	r.broken()
 }
 

@@ -47,7 +47,7 @@ func (r *Run) powerLoss(f *Fault, w what) {
 			r.must(fmt.Sprintf("control files of node %d", n), writeControls(r.lab.Host(n).Disk.Dir))
 		}
 	}
-	r.net(f, begin)
+	r.applyNetworkFault(f, begin)
 	for _, n := range f.Nodes {
 		if r.dark[n]++; r.dark[n] == 1 {
 			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
@@ -78,9 +78,9 @@ func (r *Run) powerBack(f *Fault) {
 			r.power.lost++
 		}
 	}
-	r.net(f, end)
+	r.applyNetworkFault(f, end)
 	for _, n := range f.Nodes {
-		r.start(n)
+		r.releaseNode(n)
 	}
 }
 

@@ -54,12 +54,12 @@ func Start(t testing.TB, cfg Config) *Run {
 	}
 	r.lab = hosts.New(t, hosts.Options{Hosts: cfg.Nodes, Disk: cfg.Disk, FS: cfg.FS, Dir: cfg.Dir})
 	for _, h := range r.lab.Hosts {
-		if cfg.lie {
+		if cfg.disableSync {
 			r.must("make the disk lie", h.DisableSync())
 		}
 	}
 	options = append(options, cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
-	if cfg.lie {
+	if cfg.disableSync {
 		options = append(options, cluster.NoVerify())
 	}
 	r.Cluster = cluster.New(t, cfg.Nodes, options...)
@@ -74,7 +74,7 @@ func Start(t testing.TB, cfg Config) *Run {
 // launch starts a node for the first time.
 func (r *Run) launch(n *cluster.Node) {
 	r.t.Helper()
-	n.Args(fmt.Sprintf("--disk.free.min.bytes=%d", leastFree))
+	n.Args(fmt.Sprintf("--disk.free.min.bytes=%d", minFreeBytes))
 	n.Start()
 }
 
@@ -114,7 +114,7 @@ func (r *Run) round(round Round) {
 			<-time.After(wait)
 		}
 		r.healing()
-		r.effect(&round[e.fault], e.what)
+		r.applyFault(&round[e.fault], e.what)
 		r.broken()
 	}
 	r.healing()

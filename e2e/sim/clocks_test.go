@@ -8,13 +8,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
-// TestAClockAheadDeletesNothing: the clock of one node of three is ten years ahead, longer than
-// retention.ms, while it leads its share of the partitions. Nothing is deleted that clients have
-// not asked to be deleted.
-func TestAClockAheadDeletesNothing(t *testing.T) {
-	r := run(world.Options{Seed: 1, Scenario: "plain"}, func(w *scene) []Fault {
+// A leader whose clock is ten years ahead of its two peers must not delete records by age.
+func TestRetentionIgnoresSingleFastClock(t *testing.T) {
+	r := run(world.Options{Seed: 1, Scenario: "plain"}, func(w *simulation) []Fault {
 		w.Settings = map[string]string{"log.retention.check.interval.ms": "500"}
-		w.begun()
+		w.startCluster()
 		w.TimeScale = 1
 		w.Run(world.Instant(5 * time.Second))
 		w.Machines[0].Skew = 10 * 365 * 24 * time.Hour
@@ -22,11 +20,11 @@ func TestAClockAheadDeletesNothing(t *testing.T) {
 		for at := world.Instant(6 * time.Second); at <= world.Instant(30*time.Second); at = at.Plus(time.Second) {
 			w.Run(at)
 			for _, m := range w.Machines {
-				led += w.startsOf(t, m)
+				led += w.checkLogStarts(t, m)
 			}
 		}
 		if led == 0 {
-			t.Error("no log was looked at that the node with the wrong clock leads")
+			t.Error("the node with the skewed clock never led a non-empty partition")
 		}
 		return nil
 	})
@@ -35,11 +33,10 @@ func TestAClockAheadDeletesNothing(t *testing.T) {
 	}
 }
 
-// TestJobsWaitForAClockThatIsBehind: whatever the clocks of nodes show when everything is healed,
-// jobs that are for later are done once they are due by them.
-func TestJobsWaitForAClockThatIsBehind(t *testing.T) {
-	r := run(world.Options{Seed: 1, Scenario: "plain+shares"}, func(w *scene) []Fault {
-		w.begun()
+// Delayed share-group records are delivered when they become due according to the node clocks.
+func TestDelayedDeliveryWithLaggingClocks(t *testing.T) {
+	r := run(world.Options{Seed: 1, Scenario: "plain+shares"}, func(w *simulation) []Fault {
+		w.startCluster()
 		w.Run(world.Instant(15 * time.Second))
 		for _, m := range w.Machines {
 			m.Skew = -10 * time.Minute
@@ -54,9 +51,9 @@ func TestJobsWaitForAClockThatIsBehind(t *testing.T) {
 	}
 }
 
-// startsOf looks where the logs on a machine begin, and returns how many of those with records the
-// first machine leads.
-func (w *scene) startsOf(t *testing.T, m *world.Machine) (led int) {
+// checkLogStarts verifies that m's logs were trimmed only on request. For node 0, it returns the
+// number of non-empty partitions led.
+func (w *simulation) checkLogStarts(t *testing.T, m *world.Machine) (led int) {
 	t.Helper()
 	for name, topic := range m.Process.Node.Image().Topics {
 		for i, part := range topic.Partitions {
@@ -67,7 +64,7 @@ func (w *scene) startsOf(t *testing.T, m *world.Machine) (led int) {
 			}
 			v := ref.View()
 			if v.LogStart > w.Trimmed[p] {
-				t.Fatalf("%s-%d begins at %d on %s, clients had it trimmed to %d at most", p.Topic, p.Number, v.LogStart, m.Name(), w.Trimmed[p])
+				t.Fatalf("%s-%d: got log start %d on %s, want at most %d", p.Topic, p.Number, v.LogStart, m.Name(), w.Trimmed[p])
 			}
 			if m == w.Machines[0] && v.HighWatermark > 0 && v.InSync != nil {
 				led++

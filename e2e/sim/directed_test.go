@@ -7,32 +7,32 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
-// admin is the client who creates topics, for those who do without: see everyday.
-const admin = -5
+// adminClientIndex is the plan index of the admin client in defaultWorkloads.
+const adminClientIndex = -5
 
-// direct runs a world in which only what a story says goes wrong. Some clients can be left out.
-func direct(t *testing.T, story func(*scene), without ...int) {
+// runScripted runs a simulation with only the faults that script injects and without the excluded
+// clients.
+func runScripted(t *testing.T, script func(*simulation), exclude ...int) {
 	t.Helper()
-	r := run(world.Options{Seed: 1, Scenario: "plain", Trace: true, Exclude: without}, func(w *scene) []Fault {
-		w.begun()
-		story(w)
+	r := run(world.Options{Seed: 1, Scenario: "plain", Trace: true, Exclude: exclude}, func(w *simulation) []Fault {
+		w.startCluster()
+		script(w)
 		return nil
 	})
 	for _, v := range r.Violations {
 		t.Error(v)
 	}
 	if t.Failed() {
-		for _, line := range r.Story[max(0, len(r.Story)-40):] {
+		for _, line := range r.Trace[max(0, len(r.Trace)-40):] {
 			t.Log(line)
 		}
 	}
 }
 
-// TestASetClockEndsNoSessionAndKeepsNone: members of a group are killed while the clocks are half
-// an hour ahead, and when the group waits for them to come back the clocks are set back. It waits
-// for as long as it would have waited otherwise, and not for half an hour more.
-func TestASetClockEndsNoSessionAndKeepsNone(t *testing.T) {
-	direct(t, func(w *scene) {
+// Group members crash while the clocks are 30 minutes ahead, and the clocks are then corrected. The
+// jump must not extend their session timeouts.
+func TestSessionTimeoutIgnoresClockJumps(t *testing.T) {
+	runScripted(t, func(w *simulation) {
 		set := func(skew time.Duration) {
 			for _, m := range w.Members() {
 				m.Skew = skew
@@ -52,47 +52,46 @@ func TestASetClockEndsNoSessionAndKeepsNone(t *testing.T) {
 		set(0)
 		w.Run(world.Instant(70 * time.Second))
 		if w.LastAssignedAt < world.Instant(42*time.Second) {
-			t.Errorf("the group was last assigned at %s: it still waits for who is gone", time.Duration(w.LastAssignedAt))
+			t.Errorf("last assignment was at %s; the group is still waiting for crashed members", time.Duration(w.LastAssignedAt))
 		}
 	})
 }
 
-// TestAFoundingReplicaBeginsOnce: a disk loses the newest part of what it held, and with it whole
-// replicas that founded their shards. Nothing on it tells of them, and the metadata still has them
-// as founders: if they began anew they would vote a second time, for a log without what they had
-// acknowledged.
-func TestAFoundingReplicaBeginsOnce(t *testing.T) {
-	direct(t, func(w *scene) {
+// A disk loses entire replicas that the metadata lists as initial members. Recreating them would
+// let them vote twice, with logs that lack acknowledged entries.
+func TestLostInitialReplicaIsNotRecreated(t *testing.T) {
+	runScripted(t, func(w *simulation) {
 		w.TimeScale = 1
 		w.Run(world.Instant(20 * time.Second))
-		forgets(t, w, w.Machines[0])
+		loseReplicasAndExpectReplacement(t, w, w.Machines[0])
 	})
 }
 
-// TestAFoundingReplicaBeginsOnceThoughNobodyNotedIt: a disk has replicas that founded their shards,
-// and its note of them is gone. It must be there again when the disk forgets them.
-func TestAFoundingReplicaBeginsOnceThoughNobodyNotedIt(t *testing.T) {
-	direct(t, func(w *scene) {
+// A disk loses its record of the highest created replica ID. The node must rebuild it, so that a
+// later replica loss is detected.
+func TestLostInitialReplicaIsNotRecreatedAfterMarkerLoss(t *testing.T) {
+	runScripted(t, func(w *simulation) {
 		w.TimeScale = 1
 		m := w.Machines[0]
 		w.Run(world.Instant(20 * time.Second))
-		w.Crash(m, world.KeepUnsyncedPrefix, "its disk loses the note of which replicas began")
+		w.Crash(m, world.KeepUnsyncedPrefix, "highest created replica ID lost")
 		m.Disk.Store.Reopen()
 		if err := m.Disk.Store.SetMaxCreatedReplica(0); err != nil {
 			t.Fatal(err)
 		}
 		w.Start(m)
 		w.Run(w.Now.Plus(10 * time.Second))
-		forgets(t, w, m)
-	}, admin)
+		loseReplicasAndExpectReplacement(t, w, m)
+	}, adminClientIndex)
 }
 
-// forgets has a disk lose all replicas of partitions, and expects that others take their place.
-func forgets(t *testing.T, w *scene, m *world.Machine) {
+// loseReplicasAndExpectReplacement erases m's partition replicas and verifies that they are
+// replaced.
+func loseReplicasAndExpectReplacement(t *testing.T, w *simulation, m *world.Machine) {
 	t.Helper()
-	w.Crash(m, world.KeepUnsyncedPrefix, "its disk loses what was written last")
+	w.Crash(m, world.KeepUnsyncedPrefix, "partition replicas erased")
 	if n := w.LosePartitionReplicas(m); n == 0 {
-		t.Fatal("there was no replica to be forgotten")
+		t.Fatal("setup: the node has no partition replicas")
 	}
 	w.Start(m)
 	w.Run(w.Now.Plus(40 * time.Second))
@@ -101,45 +100,44 @@ func forgets(t *testing.T, w *scene, m *world.Machine) {
 	}
 }
 
-// TestADiskThatWentBackIsGivenUpOnce: a founder that is told to join, no longer who the founders
-// are, gets a copy of its disk that holds no checkpoint of the metadata. So it knows nobody who
-// could look at its disk when it starts, and hears only later that it went back in time. It must
-// not come to the same end again and again.
-func TestADiskThatWentBackIsGivenUpOnce(t *testing.T) {
-	direct(t, func(w *scene) {
+// An initial member in join mode is restored from a backup without a metadata checkpoint. It knows
+// no peer that can validate its disk at startup, so it detects the rollback only later. It must not
+// exit repeatedly for the same rollback.
+func TestDiskRollbackDoesNotCauseRestartLoop(t *testing.T) {
+	runScripted(t, func(w *simulation) {
 		w.TimeScale = 1
 		m := w.Machines[0]
 		for w.Checks.ClusterID == "" {
 			w.Run(w.Now.Plus(100 * time.Millisecond))
 		}
-		copied := m.Disk.Store.Backup()
+		backup := m.Disk.Store.Backup()
 		w.Run(world.Instant(40 * time.Second))
 		w.Crash(m, world.KeepUnsyncedPrefix, "its disk is replaced by an older copy")
 		before := m.Disk.Store.Backup()
-		m.Disk.Store.RestoreBackup(copied)
+		m.Disk.Store.RestoreBackup(backup)
 		w.RecordStateLoss(m, before, "its disk is an older copy")
 		m.MayExit, m.UseJoin = true, true
-		lives := m.StartCount
+		startsBefore := m.StartCount
 		w.Start(m)
 		w.Run(world.Instant(70 * time.Second))
-		if again := m.StartCount - lives; again > 3 || m.Process == nil || !m.Process.Serving {
-			t.Errorf("it was started %d times", again)
+		if restarts := m.StartCount - startsBefore; restarts > 3 || m.Process == nil || !m.Process.Serving {
+			t.Errorf("node started %d times, want it serving after at most 3 starts", restarts)
 		}
 	})
 }
 
-// A node that still hands its leaderships over when its time off has passed is not off for ever.
-func TestANodeThatIsSlowToShutDownIsStartedAgain(t *testing.T) {
-	direct(t, func(w *scene) {
+// A node that is still transferring leadership when the shutdown fault ends must be restarted.
+func TestShutdownFaultRestartsSlowNode(t *testing.T) {
+	runScripted(t, func(w *simulation) {
 		w.TimeScale = 1
 		w.Run(world.Instant(20 * time.Second))
-		m, f := w.Machines[0], shutdown(0, 0)
-		lives := m.StartCount
+		m, f := w.Machines[0], shutdownFault(0, 0)
+		startsBefore := m.StartCount
 		f.begin(w)
 		f.end(w)
 		w.Run(w.Now.Plus(10 * time.Second))
-		if m.Process == nil || m.StartCount != lives+1 {
-			t.Errorf("it runs: %v, and was started %d times", m.Process != nil, m.StartCount-lives)
+		if m.Process == nil || m.StartCount != startsBefore+1 {
+			t.Errorf("got running=%v after %d starts, want true after 1", m.Process != nil, m.StartCount-startsBefore)
 		}
 	})
 }

@@ -20,8 +20,8 @@ type Fault struct {
 	Duration     time.Duration
 	Description  string
 	afterHealing bool // injected after all other faults are healed
-	begin        func(*scene)
-	end          func(*scene)
+	begin        func(*simulation)
+	end          func(*simulation)
 
 	operation *opsplan.Operation // set for an operator action
 }
@@ -42,7 +42,7 @@ func (f Fault) String() string {
 
 // buildPlan generates all faults and operations before the run, so that minimization can exclude
 // some.
-func (w *scene) buildPlan() []Fault {
+func (w *simulation) buildPlan() []Fault {
 	plan := w.planOperations()
 	if w.Options.Operations == 0 {
 		plan = append(plan, w.planFaults(plan)...)
@@ -55,7 +55,7 @@ func (w *scene) buildPlan() []Fault {
 }
 
 // planFaults generates random faults, accounting for nodes that the operations add.
-func (w *scene) planFaults(operations []Fault) (plan []Fault) {
+func (w *simulation) planFaults(operations []Fault) (plan []Fault) {
 	// Fault frequency varies by seed.
 	gap := (1500*time.Millisecond + w.RandDuration(9*time.Second)) * time.Duration(w.TimeScale)
 	for at := 4*time.Second + w.RandDuration(gap); at < w.Options.Duration; at += w.RandDuration(2 * gap) {
@@ -77,27 +77,27 @@ func (w *scene) planFaults(operations []Fault) (plan []Fault) {
 }
 
 // randomFault selects one of the scenario's fault types and targets the given nodes.
-func (w *scene) randomFault(nodes []metadata.NodeID) Fault {
+func (w *simulation) randomFault(nodes []metadata.NodeID) Fault {
 	n := nodes[w.RandIntN(len(nodes))]
 	other := nodes[w.RandIntN(len(nodes))]
 	duration := 200*time.Millisecond + w.RandDuration(12*time.Second)
-	faultTypes := w.kind.faults
+	faultTypes := w.scenario.faults
 	if faultTypes == nil {
-		faultTypes = everyFault
+		faultTypes = defaultFaults
 	}
-	if w.kind.transactional && w.OneIn(6) {
+	if w.scenario.transactional && w.OneIn(6) {
 		return txnCrashFault(w)
 	}
 	switch t := faultTypes[w.RandIntN(len(faultTypes))]; {
-	case t == powerLoss, t.tampers() && !w.toleratesDiskLoss():
+	case t == faultPowerLoss, t.losesDurableData() && !w.toleratesDiskLoss():
 		return crashFault(n, world.LoseUnsynced, duration)
-	case t == killing:
+	case t == faultKill:
 		return crashFault(n, world.KeepUnsyncedPrefix, duration)
-	case t == splitting:
+	case t == faultPartition:
 		return partitionFault(w, nodes, duration)
-	case t == cutOneWay:
+	case t == faultOneWayPartition:
 		return oneWayPartitionFault(n, other, duration)
-	case t == settingClocks && !w.kind.noClockJumps:
+	case t == faultClockJump && !w.scenario.noClockJumps:
 		return clockJumpFault(w, n, duration)
 	default:
 		return w.newSimpleFault(t, n, duration)
@@ -105,41 +105,41 @@ func (w *scene) randomFault(nodes []metadata.NodeID) Fault {
 }
 
 // newSimpleFault builds a single-node or cluster-wide fault.
-func (w *scene) newSimpleFault(t trouble, n metadata.NodeID, duration time.Duration) Fault {
+func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration time.Duration) Fault {
 	switch t {
-	case blackingOut:
+	case faultClusterPowerLoss:
 		return clusterPowerLossFault(duration)
-	case flappingLinks:
+	case faultFlapping:
 		return flappingFault(n, duration)
-	case badNetwork:
+	case faultUnreliableNetwork:
 		return unreliableNetworkFault(world.Noise{Loss: w.RandIntN(60), Repeat: w.RandIntN(40), Reorder: w.RandIntN(100), Delay: w.RandDuration(30 * time.Millisecond)}, duration)
-	case slowingDisk:
+	case faultSlowDisk:
 		return slowDiskFault(n, duration)
-	case fillingDisk:
+	case faultFullDisk:
 		return fullDiskFault(n, duration)
-	case losingAnswers:
+	case faultResponseLoss:
 		return responseLossFault(20+w.RandIntN(300), duration)
-	case rotting:
+	case faultCorruption:
 		return corruptionFault(w, duration)
-	case stumblingNodes:
+	case faultCrashLoop:
 		return crashLoopFault(w, duration)
-	case intruding:
+	case faultMisconfiguredNode:
 		return misconfiguredNodeFault(w, duration)
-	case pausing:
-		return pause(n, duration)
-	case tearing:
+	case faultPause:
+		return pauseFault(n, duration)
+	case faultCrashOnWrite:
 		return crashOnWriteFault(n, world.KeepUnsyncedPrefix, duration)
-	case lyingDisk:
+	case faultTornWrite:
 		return crashOnWriteFault(w.diskFaultNode(), world.TornWrite, duration)
-	case shuttingDown:
-		return shutdown(n, duration)
+	case faultShutdown:
+		return shutdownFault(n, duration)
 	default:
 		return leaderTransferFault(duration)
 	}
 }
 
 // schedulePlan schedules the start and end of each timed fault that is not excluded.
-func (w *scene) schedulePlan(plan []Fault) {
+func (w *simulation) schedulePlan(plan []Fault) {
 	for _, f := range plan {
 		if w.IsExcluded(f.Number) || f.afterHealing || f.At == unscheduled {
 			continue
@@ -171,19 +171,19 @@ func crashFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
 		description = fmt.Sprintf("n%d is killed", n)
 	}
 	return Fault{Description: description, Duration: d,
-		begin: func(w *scene) { w.Crash(w.Machines[n], l, description) },
-		end:   func(w *scene) { w.Start(w.Machines[n]) },
+		begin: func(w *simulation) { w.Crash(w.Machines[n], l, description) },
+		end:   func(w *simulation) { w.Start(w.Machines[n]) },
 	}
 }
 
 func clusterPowerLossFault(d time.Duration) Fault {
 	return Fault{Description: "power failure on all nodes", Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			for _, n := range w.NodeIDs {
 				w.Crash(w.Machines[n], world.LoseUnsynced, "blackout")
 			}
 		},
-		end: func(w *scene) {
+		end: func(w *simulation) {
 			for _, n := range w.NodeIDs {
 				w.After(w.RandDuration(2*time.Second), func() { w.Start(w.Machines[n]) })
 			}
@@ -192,12 +192,12 @@ func clusterPowerLossFault(d time.Duration) Fault {
 }
 
 // partitionFault splits the nodes into two random, disconnected groups.
-func partitionFault(w *scene, nodes []metadata.NodeID, d time.Duration) Fault {
+func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fault {
 	side := make(map[metadata.NodeID]bool)
 	for _, n := range nodes {
 		side[n] = w.OneIn(2)
 	}
-	each := func(w *scene, delta int) {
+	each := func(w *simulation, delta int) {
 		for _, a := range nodes {
 			for _, b := range nodes {
 				if a != b && side[a] != side[b] {
@@ -206,18 +206,18 @@ func partitionFault(w *scene, nodes []metadata.NodeID, d time.Duration) Fault {
 			}
 		}
 	}
-	return Fault{Description: fmt.Sprintf("network partition: %v", side), Duration: d, begin: func(w *scene) { each(w, 1) }, end: func(w *scene) { each(w, -1) }}
+	return Fault{Description: fmt.Sprintf("network partition: %v", side), Duration: d, begin: func(w *simulation) { each(w, 1) }, end: func(w *simulation) { each(w, -1) }}
 }
 
 func oneWayPartitionFault(a, b metadata.NodeID, d time.Duration) Fault {
 	return Fault{Description: fmt.Sprintf("traffic from n%d to n%d is blocked", a, b), Duration: d,
-		begin: func(w *scene) { w.AdjustBlockCount(a, b, 1) }, end: func(w *scene) { w.AdjustBlockCount(a, b, -1) }}
+		begin: func(w *simulation) { w.AdjustBlockCount(a, b, 1) }, end: func(w *simulation) { w.AdjustBlockCount(a, b, -1) }}
 }
 
 // flappingFault repeatedly isolates and reconnects a node.
 func flappingFault(n metadata.NodeID, d time.Duration) Fault {
 	const times = 6
-	return Fault{Description: fmt.Sprintf("the network of n%d flaps", n), begin: func(w *scene) {
+	return Fault{Description: fmt.Sprintf("the network of n%d flaps", n), begin: func(w *simulation) {
 		for i := range times {
 			begin := d * time.Duration(i) / times
 			end := begin + w.RandDuration(d/times)
@@ -232,8 +232,8 @@ func flappingFault(n metadata.NodeID, d time.Duration) Fault {
 
 func unreliableNetworkFault(n world.Noise, d time.Duration) Fault {
 	return Fault{Description: fmt.Sprintf("unreliable network: %+v", n), Duration: d,
-		begin: func(w *scene) { w.Network.Noise = append(w.Network.Noise, n) },
-		end: func(w *scene) {
+		begin: func(w *simulation) { w.Network.Noise = append(w.Network.Noise, n) },
+		end: func(w *simulation) {
 			for i, other := range w.Network.Noise {
 				if other == n {
 					w.Network.Noise = append(w.Network.Noise[:i:i], w.Network.Noise[i+1:]...)
@@ -246,17 +246,17 @@ func unreliableNetworkFault(n world.Noise, d time.Duration) Fault {
 
 func slowDiskFault(n metadata.NodeID, d time.Duration) Fault {
 	return Fault{Description: fmt.Sprintf("the disk of n%d is slow", n), Duration: d,
-		begin: func(w *scene) { w.Machines[n].Disk.Slow = true }, end: func(w *scene) { w.Machines[n].Disk.Slow = false }}
+		begin: func(w *simulation) { w.Machines[n].Disk.Slow = true }, end: func(w *simulation) { w.Machines[n].Disk.Slow = false }}
 }
 
 // fullDiskFault fails all writes, which terminates the process until space is available.
 func fullDiskFault(n metadata.NodeID, d time.Duration) Fault {
 	return Fault{Description: fmt.Sprintf("the disk of n%d is full", n), Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			w.Machines[n].MayExit = true
 			w.Machines[n].Disk.SetFull(true)
 		},
-		end: func(w *scene) {
+		end: func(w *simulation) {
 			w.Machines[n].Disk.SetFull(false)
 			w.Start(w.Machines[n])
 		},
@@ -264,9 +264,9 @@ func fullDiskFault(n metadata.NodeID, d time.Duration) Fault {
 }
 
 // crashLoopFault crashes and restarts nodes in quick succession to interrupt elections.
-func crashLoopFault(w *scene, d time.Duration) Fault {
+func crashLoopFault(w *simulation, d time.Duration) Fault {
 	times := 4 + w.RandIntN(8)
-	return Fault{Description: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *scene) {
+	return Fault{Description: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *simulation) {
 		for range times {
 			at, n := w.RandDuration(d/2), w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
 			w.After(at, func() {
@@ -282,7 +282,7 @@ func crashLoopFault(w *scene, d time.Duration) Fault {
 
 // leaderTransferFault triggers repeated leadership transfers.
 func leaderTransferFault(d time.Duration) Fault {
-	return Fault{Description: "repeated leadership transfers", begin: func(w *scene) {
+	return Fault{Description: "repeated leadership transfers", begin: func(w *simulation) {
 		for range 6 {
 			w.After(w.RandDuration(d), func() {
 				m := w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
@@ -309,12 +309,12 @@ func leaderTransferFault(d time.Duration) Fault {
 // responseLossFault closes client connections and drops their in-flight responses.
 func responseLossFault(permille int, d time.Duration) Fault {
 	return Fault{Description: fmt.Sprintf("%d in 1000 client responses are lost", permille), Duration: d,
-		begin: func(w *scene) { w.ResponseLossPermille = permille }, end: func(w *scene) { w.ResponseLossPermille = 0 }}
+		begin: func(w *simulation) { w.ResponseLossPermille = permille }, end: func(w *simulation) { w.ResponseLossPermille = 0 }}
 }
 
 // corruptionFault cuts a node's power and corrupts or removes partition log entries. A run always
 // targets the same node, so every Raft group retains an intact quorum.
-func corruptionFault(w *scene, d time.Duration) Fault {
+func corruptionFault(w *simulation, d time.Duration) Fault {
 	n := w.diskFaultNode()
 	remove, nearTail := w.OneIn(2), w.OneIn(2)
 	description := fmt.Sprintf("bits flip on the disk of n%d", n)
@@ -322,11 +322,11 @@ func corruptionFault(w *scene, d time.Duration) Fault {
 		description = fmt.Sprintf("log entries are removed from the disk of n%d", n)
 	}
 	return Fault{Description: description, Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			w.Crash(w.Machines[n], world.LoseUnsynced, description)
 			w.CorruptEntries(w.Machines[n], remove, nearTail)
 		},
-		end: func(w *scene) { w.Start(w.Machines[n]) },
+		end: func(w *simulation) { w.Start(w.Machines[n]) },
 	}
 }
 
@@ -337,11 +337,11 @@ func crashOnWriteFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fa
 		description += ", which is torn"
 	}
 	return Fault{Description: description, Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			d := w.Machines[n].Disk
 			d.CrashOnWrite, d.CrashMode = true, l
 		},
-		end: func(w *scene) {
+		end: func(w *simulation) {
 			w.Machines[n].Disk.CrashOnWrite = false
 			// The stored membership may be torn, and the configured peers may have been retired.
 			w.UseJoinIfPeersRetired(w.Machines[n])
@@ -351,7 +351,7 @@ func crashOnWriteFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fa
 }
 
 // txnCrashFault crashes or isolates brokers while they handle transactional requests.
-func txnCrashFault(w *scene) Fault {
+func txnCrashFault(w *simulation) Fault {
 	times := 2 + w.RandIntN(6)
-	return Fault{Description: fmt.Sprintf("%d crashes or partitions during transactional requests", times), begin: func(w *scene) { w.PendingTxnCrashes += times }}
+	return Fault{Description: fmt.Sprintf("%d crashes or partitions during transactional requests", times), begin: func(w *simulation) { w.PendingTxnCrashes += times }}
 }

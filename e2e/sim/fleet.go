@@ -43,8 +43,8 @@ type Result struct {
 }
 
 func resultOf(r Report) Result {
-	out := Result{Seed: r.Seed, Scenario: r.World, Hash: fmt.Sprintf("%016x", r.Hash), Simulated: r.Simulated, Events: r.Events, Acked: r.Acked}
-	for _, n := range r.Ends {
+	out := Result{Seed: r.Seed, Scenario: r.Scenario, Hash: fmt.Sprintf("%016x", r.Hash), Simulated: r.Simulated, Events: r.Events, Acked: r.Acked}
+	for _, n := range r.TxnOutcomes {
 		out.Transactions += n
 	}
 	for _, v := range r.Violations {
@@ -198,7 +198,7 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	}
 	fmt.Fprintf(out, "seed %d failed: %v\nminimizing the failure (up to %d runs)\n", o.Seed, r.Violations[0], tries)
 	minimal, report := Minimize(o, r, tries)
-	for _, line := range report.Story {
+	for _, line := range report.Trace {
 		fmt.Fprintln(out, line)
 	}
 	fmt.Fprintf(out, "remaining faults and clients (of %d):\n", len(r.planIndexes()))
@@ -212,7 +212,7 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 			fmt.Fprintf(out, "  #%d client %s\n", -1-i, name)
 		}
 	}
-	flags := fmt.Sprintf("--scenario %s --duration %s", report.World, report.For)
+	flags := fmt.Sprintf("--scenario %s --duration %s", report.Scenario, report.Duration)
 	if o.Operations > 0 {
 		flags = fmt.Sprintf("--operations %d", o.Operations)
 	}

@@ -12,14 +12,14 @@ import (
 // idleReassignmentFault reassigns idle partitions during leadership transfers on slow disks. No
 // later activity can unblock a stalled membership change.
 func idleReassignmentFault() Fault {
-	return Fault{Description: "concurrent reassignment and leadership transfer of idle partitions on slow disks", afterHealing: true, begin: func(w *scene) {
+	return Fault{Description: "concurrent reassignment and leadership transfer of idle partitions on slow disks", afterHealing: true, begin: func(w *simulation) {
 		w.setAllDisksSlow(true)
 		w.After(6*time.Second, func() { w.setAllDisksSlow(false) })
 		for range 8 {
 			w.After(w.RandDuration(5*time.Second), func() {
-				at := clients.Partition{Topic: w.kind.topics[0].Name, Number: int32(w.RandIntN(int(w.kind.topics[0].Partitions)))}
+				at := clients.Partition{Topic: w.scenario.topics[0].Name, Number: int32(w.RandIntN(int(w.scenario.topics[0].Partitions)))}
 				w.Spawn("operator", func(c *clients.Client) {
-					o := &operator{Client: c, world: w, patience: briefly}
+					o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
 					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.randomAssignment()})
 				})
 				for range 3 {
@@ -30,14 +30,14 @@ func idleReassignmentFault() Fault {
 	}}
 }
 
-func (w *scene) setAllDisksSlow(slow bool) {
+func (w *simulation) setAllDisksSlow(slow bool) {
 	for _, m := range w.Members() {
 		m.Disk.Slow = slow
 	}
 }
 
 // randomAssignment selects eligible nodes for one partition's replicas.
-func (w *scene) randomAssignment() (nodes []int) {
+func (w *simulation) randomAssignment() (nodes []int) {
 	var eligible []metadata.NodeID
 	image := w.LatestImage()
 	for _, id := range w.NodeIDs {
@@ -52,7 +52,7 @@ func (w *scene) randomAssignment() (nodes []int) {
 }
 
 // transferLeadership requests a leadership transfer from the partition's leader.
-func (w *scene) transferLeadership(at clients.Partition) {
+func (w *simulation) transferLeadership(at clients.Partition) {
 	for _, m := range w.RunningMachines() {
 		p := m.Process
 		if p.Node == nil || p.Paused {

@@ -12,10 +12,10 @@ import (
 
 // randomFinalFault optionally selects a fault to inject after healing. Whole-disk faults run only
 // then, because a concurrent node failure could destroy the quorum.
-func (w *scene) randomFinalFault() (Fault, bool) {
+func (w *simulation) randomFinalFault() (Fault, bool) {
 	n := w.diskFaultNode()
 	switch {
-	case w.kind.frequentReassignment:
+	case w.scenario.frequentReassignment:
 		return idleReassignmentFault(), true
 	case !w.toleratesDiskLoss():
 		return Fault{}, false
@@ -28,7 +28,9 @@ func (w *scene) randomFinalFault() (Fault, bool) {
 }
 
 // diskFaultNode returns the only node whose disk may be corrupted in this run.
-func (w *scene) diskFaultNode() metadata.NodeID { return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)] }
+func (w *simulation) diskFaultNode() metadata.NodeID {
+	return w.NodeIDs[int(w.Options.Seed)%len(w.NodeIDs)]
+}
 
 // witnessPeriod is the time that a peer needs to persist a node's store progress (see the ADR on
 // disk rollback detection).
@@ -39,7 +41,7 @@ const witnessChecks = 12
 
 // afterWitnessed calls f after period if m and at least one peer stayed running and connected.
 // Rollback detection is not guaranteed if every peer crashed before persisting m's progress.
-func (w *scene) afterWitnessed(m *world.Machine, period time.Duration, f func()) {
+func (w *simulation) afterWitnessed(m *world.Machine, period time.Duration, f func()) {
 	p := m.Process
 	witnesses := make(map[metadata.NodeID]*world.Process)
 	for _, other := range w.RunningMachines() {
@@ -63,7 +65,7 @@ func (w *scene) afterWitnessed(m *world.Machine, period time.Duration, f func())
 
 // diskRollbackFault restores an older backup of a disk, provided that a peer witnessed the node's
 // later progress.
-func diskRollbackFault(w *scene, n metadata.NodeID) Fault {
+func diskRollbackFault(w *simulation, n metadata.NodeID) Fault {
 	var backup *memory.Backup
 	var disk *world.Disk
 	at := w.RandDuration(w.Options.Duration)
@@ -73,7 +75,7 @@ func diskRollbackFault(w *scene, n metadata.NodeID) Fault {
 		w.afterWitnessed(w.Machines[n], witnessPeriod, func() { backup = &b })
 	})
 	description := fmt.Sprintf("disk of n%d is restored from a backup taken at %s", n, at.Round(time.Millisecond))
-	return Fault{Description: description, afterHealing: true, begin: func(w *scene) {
+	return Fault{Description: description, afterHealing: true, begin: func(w *simulation) {
 		m := w.Machines[n]
 		// A backup of a disk that has since been replaced would be permanently rejected.
 		if m.Retired || backup == nil || m.Disk != disk {
@@ -95,7 +97,7 @@ func diskRollbackFault(w *scene, n metadata.NodeID) Fault {
 // diskWipeFault replaces a disk with an empty disk.
 func diskWipeFault(n metadata.NodeID) Fault {
 	description := fmt.Sprintf("disk of n%d is wiped", n)
-	return Fault{Description: description, afterHealing: true, begin: func(w *scene) {
+	return Fault{Description: description, afterHealing: true, begin: func(w *simulation) {
 		m := w.Machines[n]
 		if m.Retired {
 			return
@@ -110,7 +112,7 @@ func diskWipeFault(n metadata.NodeID) Fault {
 
 // declareDiskLost performs "troupe cluster replace" so that the node can rejoin with its new disk,
 // unless it already has.
-func (w *scene) declareDiskLost(m *world.Machine) {
+func (w *simulation) declareDiskLost(m *world.Machine) {
 	p := w.mostCurrentPeer(m)
 	if p == nil {
 		return
@@ -134,7 +136,7 @@ func (w *scene) declareDiskLost(m *world.Machine) {
 
 // mostCurrentPeer returns the serving process with the newest metadata on a machine other than
 // exclude, or nil.
-func (w *scene) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
+func (w *simulation) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
 	for _, other := range w.RunningMachines() {
 		q := other.Process
 		if other != exclude && q.Node != nil && q.Serving && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
@@ -146,11 +148,11 @@ func (w *scene) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
 
 // misconfiguredNodeFault starts a node with a mismatched peer list. It must never join or bootstrap
 // a cluster.
-func misconfiguredNodeFault(w *scene, d time.Duration) Fault {
+func misconfiguredNodeFault(w *simulation, d time.Duration) Fault {
 	const id metadata.NodeID = 90
 	other := w.NodeIDs[w.RandIntN(len(w.NodeIDs))]
 	return Fault{Description: fmt.Sprintf("misconfigured node n%d starts with n%d as its only peer", id, other), Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			if w.Machines[id] != nil {
 				return
 			}
@@ -160,7 +162,7 @@ func misconfiguredNodeFault(w *scene, d time.Duration) Fault {
 			w.Machines[id] = m
 			w.Start(m)
 		},
-		end: func(w *scene) {
+		end: func(w *simulation) {
 			if m := w.Machines[id]; m != nil {
 				m.Retired = true
 				w.Crash(m, world.LoseUnsynced, "misconfigured node stopped")
@@ -171,15 +173,15 @@ func misconfiguredNodeFault(w *scene, d time.Duration) Fault {
 
 // clockJumpFault shifts a running node's wall clock and later approximately restores it. The
 // maximum shift of 30 minutes is below message.timestamp.after.max.ms, so no record is rejected.
-func clockJumpFault(w *scene, n metadata.NodeID, d time.Duration) Fault {
+func clockJumpFault(w *simulation, n metadata.NodeID, d time.Duration) Fault {
 	span := 20 * time.Second
 	if w.OneIn(2) {
 		span = time.Hour
 	}
 	skew := w.RandDuration(span) - span/2
 	return Fault{Description: fmt.Sprintf("clock of n%d is skewed by %s", n, skew.Round(time.Millisecond)), Duration: d,
-		begin: func(w *scene) {
+		begin: func(w *simulation) {
 			w.Machines[n].Skew = skew
 			w.OnClockSkew(skew)
-		}, end: func(w *scene) { w.Machines[n].Skew = skew / 1000 }}
+		}, end: func(w *simulation) { w.Machines[n].Skew = skew / 1000 }}
 }

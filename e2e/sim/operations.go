@@ -14,7 +14,7 @@ import (
 
 // planOperations generates operator actions and creates the machines that they add. If
 // Options.Operations is set, they form the entire plan.
-func (w *scene) planOperations() []Fault {
+func (w *simulation) planOperations() []Fault {
 	if w.Options.Nodes < opsplan.MinNodes || w.Options.Nodes > opsplan.MaxNodes {
 		return nil
 	}
@@ -25,13 +25,13 @@ func (w *scene) planOperations() []Fault {
 	if n := w.Options.Operations; n > 0 {
 		return w.operationsToFaults(opsplan.Plan(w.Random, c, n, opsplan.Names()))
 	}
-	if w.OneIn(3) && !w.kind.frequentReassignment {
+	if w.OneIn(3) && !w.scenario.frequentReassignment {
 		return nil
 	}
 	gap := (10*time.Second + w.RandDuration(30*time.Second)) * time.Duration(w.TimeScale)
 	// Faults cover the other operation types.
 	kinds := []string{"join", "decommission", "cancel", "maintenance", "reassign", "readers"}
-	if w.kind.frequentReassignment {
+	if w.scenario.frequentReassignment {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
@@ -43,16 +43,16 @@ func (w *scene) planOperations() []Fault {
 }
 
 // operationsToFaults converts operations to unscheduled plan entries.
-func (w *scene) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
+func (w *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
 	for _, op := range ops {
-		w.operated = true
+		w.hasOperations = true
 		id := metadata.NodeID(op.Node)
 		if op.Kind == "join" {
 			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
-		plan = append(plan, Fault{At: unscheduled, Description: "operator: " + op.String(), operation: &op, begin: func(w *scene) {
+		plan = append(plan, Fault{At: unscheduled, Description: "operator: " + op.String(), operation: &op, begin: func(w *simulation) {
 			w.Spawn("operator", func(c *clients.Client) {
-				o := &operator{Client: c, world: w, patience: briefly}
+				o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
 				err := o.perform(op)
 				w.Tracef(w.Clients, "operator: %s: %v", op, err)
 			})
@@ -63,10 +63,10 @@ func (w *scene) operationsToFaults(ops []opsplan.Operation) (plan []Fault) {
 
 // runOperations runs the plan sequentially and waits for the cluster to stabilize after each step.
 // It must be balanced at the end.
-func (w *scene) runOperations(plan []Fault) {
+func (w *simulation) runOperations(plan []Fault) {
 	done := false
 	w.Spawn("operator", func(c *clients.Client) {
-		o := &operator{Client: c, world: w, thorough: true, patience: thoroughly}
+		o := &operator{Client: c, world: w, waitForCompletion: true, retryTimeout: longRetryTimeout}
 		for c.TopicIDs[clients.MainTopic] == [16]byte{} {
 			c.RefreshMetadata()
 			c.Wait(time.Second)
@@ -79,13 +79,13 @@ func (w *scene) runOperations(plan []Fault) {
 				o.requireSuccess(f.Description, o.perform(*f.operation))
 				// A random delay lets some operations overlap the effects of their predecessors.
 				o.SleepUpTo(2 * time.Second)
-				o.requireSuccess("wait for stable cluster after "+f.String(), o.until(o.checkStable))
+				o.requireSuccess("wait for stable cluster after "+f.String(), o.retry(o.checkStable))
 			}
 		}
-		if w.resting != nil {
-			o.requireSuccess("end maintenance", o.maintain(w.resting))
+		if w.maintenanceNode != nil {
+			o.requireSuccess("end maintenance", o.toggleMaintenance(w.maintenanceNode))
 		}
-		o.requireSuccess("wait for balanced cluster", o.until(o.checkBalanced))
+		o.requireSuccess("wait for balanced cluster", o.retry(o.checkBalanced))
 		done = true
 	})
 	for !done && !w.Stopped {
@@ -96,8 +96,8 @@ func (w *scene) runOperations(plan []Fault) {
 // requireSuccess reports err as a violation. Rejections are allowed during minimization, which can
 // invalidate operations.
 func (o *operator) requireSuccess(description string, err error) {
-	if w := o.world; err != nil && !(refused(err) && len(w.Options.Exclude) > 0) {
-		w.survey()
+	if w := o.world; err != nil && !(isPermanentError(err) && len(w.Options.Exclude) > 0) {
+		w.traceReplicaStates()
 		w.ReportViolation(world.Converges, "%s: %v", description, err)
 	}
 }
@@ -106,14 +106,14 @@ func (o *operator) requireSuccess(description string, err error) {
 // reassignments.
 func (o *operator) checkStable() error {
 	for _, m := range o.world.Members() {
-		if err := o.serves(m); err != nil {
+		if err := o.checkServing(m); err != nil {
 			return err
 		}
 		if err := m.Process.Node.CheckReady(); err != nil {
 			return fmt.Errorf("%s: %w", m.Name(), err)
 		}
 	}
-	return o.healthy(func(h health.Cluster) error {
+	return o.checkHealth(func(h health.Cluster) error {
 		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
@@ -127,7 +127,7 @@ func (o *operator) checkBalanced() error {
 	if err := o.checkStable(); err != nil {
 		return err
 	}
-	return o.healthy(func(h health.Cluster) error {
+	return o.checkHealth(func(h health.Cluster) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
 			replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)

@@ -19,26 +19,26 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// operator is a client that operates the cluster by what is behind `troupe cluster` and by Kafka's
-// API.
+// operator is a client that administers the cluster through the node methods used by "troupe
+// cluster" and through the Kafka API.
 type operator struct {
 	*clients.Client
-	world    *scene
-	thorough bool // waits until what it asked for has come about
-	patience time.Duration
+	world             *simulation
+	waitForCompletion bool // wait until each operation takes effect
+	retryTimeout      time.Duration
 }
 
-// How long an operator tries. Thorough ones have a cluster without other troubles: what takes
-// longer is stuck.
+// Retry timeouts. The long timeout applies to fault-free runs, where exceeding it indicates a
+// stall.
 const (
-	thoroughly = 3 * time.Minute
-	briefly    = 20 * time.Second
-	orderTime  = 10 * time.Second // for one answer
+	longRetryTimeout  = 3 * time.Minute
+	shortRetryTimeout = 20 * time.Second
+	adminCallTimeout  = 10 * time.Second // per call
 )
 
-// until tries until f has no error any more, or patience ends.
-func (o *operator) until(f func() error) error {
-	for end := o.world.Now.Plus(o.patience); ; {
+// retry calls f until it succeeds, the timeout expires or the workload stops.
+func (o *operator) retry(f func() error) error {
+	for end := o.world.Now.Plus(o.retryTimeout); ; {
 		err := f()
 		if err == nil || o.world.Stopping || o.world.Now >= end {
 			return err
@@ -47,67 +47,67 @@ func (o *operator) until(f func() error) error {
 	}
 }
 
-// finally is until for those who are thorough.
-func (o *operator) finally(f func() error) error {
-	if !o.thorough {
+// awaitCompletion retries f if waitForCompletion is set, and otherwise returns nil.
+func (o *operator) awaitCompletion(f func() error) error {
+	if !o.waitForCompletion {
 		return nil
 	}
-	return o.until(f)
+	return o.retry(f)
 }
 
-// order has another node than one do something, as its endpoint for operators does.
-func (o *operator) order(but metadata.NodeID, f func(context.Context, *node.Node) error) error {
+// callAdmin runs f on a random serving node other than exclude, as the admin endpoint would.
+func (o *operator) callAdmin(exclude metadata.NodeID, f func(context.Context, *node.Node) error) error {
 	w := o.world
-	up := slices.DeleteFunc(w.RunningMachines(), func(m *world.Machine) bool { return m.ID == but || m.Process.Node == nil || !m.Process.Serving })
+	up := slices.DeleteFunc(w.RunningMachines(), func(m *world.Machine) bool { return m.ID == exclude || m.Process.Node == nil || !m.Process.Serving })
 	if len(up) == 0 {
 		return clients.ErrRefused
 	}
 	p := up[w.RandIntN(len(up))].Process
 	done := make(chan struct{})
-	var answer error
+	var result error
 	p.After(world.MinLatency+w.RandDuration(world.MaxJitter), func() {
 		(world.Runtime{Process: p}).Go(func() {
-			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, orderTime)
+			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, adminCallTimeout)
 			defer cancel()
 			err := f(ctx, p.Node)
 			w.After(world.MinLatency+w.RandDuration(world.MaxJitter), func() {
-				answer = err
+				result = err
 				close(done)
 			})
 		})
 	})
-	if o.Wait(orderTime+time.Second, done) < 0 {
+	if o.Wait(adminCallTimeout+time.Second, done) < 0 {
 		return clients.ErrTimeout
 	}
-	return answer
+	return result
 }
 
-// command gives the metadata a command, until it is taken.
-func (o *operator) command(but metadata.NodeID, c metadata.Command) error {
-	return o.until(func() error {
-		return o.order(but, func(ctx context.Context, n *node.Node) error { return n.SubmitAdminCommand(ctx, c) })
+// submitCommand submits a metadata command, with retries.
+func (o *operator) submitCommand(exclude metadata.NodeID, c metadata.Command) error {
+	return o.retry(func() error {
+		return o.callAdmin(exclude, func(ctx context.Context, n *node.Node) error { return n.SubmitAdminCommand(ctx, c) })
 	})
 }
 
-// nobody is no node.
-const nobody metadata.NodeID = -1
+// noNode is an ID that matches no node.
+const noNode metadata.NodeID = -1
 
-// perform does one operation.
+// perform executes one operation.
 func (o *operator) perform(op opsplan.Operation) error {
 	m := o.world.Machines[metadata.NodeID(op.Node)]
 	switch op.Kind {
 	case "join":
 		o.world.AddMachine(m)
-		return o.finally(func() error { return o.serves(m) })
+		return o.awaitCompletion(func() error { return o.checkServing(m) })
 	case "decommission":
 		return o.decommission(m)
 	case "cancel":
-		return o.cancel(m, op.Duration)
+		return o.drainAndCancel(m, op.Duration)
 	case "lose":
-		o.world.Retire(m, "it dies for good")
+		o.world.Retire(m, "permanent failure")
 		return o.decommission(m)
 	case "replace":
-		return o.replace(m)
+		return o.replaceDisk(m)
 	case "kill":
 		o.world.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
 		o.Wait(op.Duration)
@@ -116,93 +116,94 @@ func (o *operator) perform(op opsplan.Operation) error {
 	case "restart":
 		return o.restart(m)
 	case "partition":
-		mend := o.world.Isolate(m.ID)
+		heal := o.world.Isolate(m.ID)
 		o.Wait(op.Duration)
-		mend()
+		heal()
 		return nil
 	case "maintenance":
-		return o.maintain(m)
+		return o.toggleMaintenance(m)
 	case "reassign":
-		return o.until(func() error { return o.reassign(op) })
+		return o.retry(func() error { return o.reassign(op) })
 	case "readers":
-		return o.until(func() error {
-			return o.order(nobody, func(ctx context.Context, n *node.Node) error {
+		return o.retry(func() error {
+			return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
 				return n.SetReadOnlyReplicas(ctx, clients.MainTopic, op.Readers)
 			})
 		})
 	}
-	panic("sim: no such operation: " + op.Kind)
+	panic("sim: unknown operation: " + op.Kind)
 }
 
-func (o *operator) serves(m *world.Machine) error {
+func (o *operator) checkServing(m *world.Machine) error {
 	if m.Process == nil || !m.Process.Serving {
 		return fmt.Errorf("%s does not serve clients", m.Name())
 	}
 	return nil
 }
 
-// decommission has a node, dead or alive, emptied and removed. A live one ends then.
+// decommission drains and removes a live or failed node. A live node then exits.
 func (o *operator) decommission(m *world.Machine) error {
 	m.Decommissioning = true
-	if err := o.command(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
+	if err := o.submitCommand(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
-	return o.finally(func() error {
+	return o.awaitCompletion(func() error {
 		if !m.Retired {
-			return fmt.Errorf("%s was to be emptied, and is still there", m.Name())
+			return fmt.Errorf("%s has not finished draining", m.Name())
 		}
-		return o.order(m.ID, func(_ context.Context, n *node.Node) error {
+		return o.callAdmin(m.ID, func(_ context.Context, n *node.Node) error {
 			if n.Image().Nodes[m.ID] != nil {
-				return fmt.Errorf("%s is dead and was to leave, and is still a member", m.Name())
+				return fmt.Errorf("%s is still a member after decommissioning", m.Name())
 			}
 			return nil
 		})
 	})
 }
 
-// cancel has a node stay that was told to leave. If it has left already, it joins anew.
-func (o *operator) cancel(m *world.Machine, after time.Duration) error {
+// drainAndCancel starts a drain and cancels it after a delay. If the node was already removed, it
+// rejoins.
+func (o *operator) drainAndCancel(m *world.Machine, after time.Duration) error {
 	m.Decommissioning = true
-	if err := o.command(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
+	if err := o.submitCommand(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
 	o.Wait(after)
-	err := o.until(func() error {
+	err := o.retry(func() error {
 		if m.Retired {
 			return nil
 		}
-		return o.order(nobody, func(ctx context.Context, n *node.Node) error {
+		return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
 			return n.SubmitAdminCommand(ctx, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID, Cancel: true}})
 		})
 	})
 	if err != nil || !m.Retired {
 		return err
 	}
-	o.world.ReplaceDisk(m, "it was removed, and joins anew")
+	o.world.ReplaceDisk(m, "rejoining after removal")
 	m.Retired, m.UseJoin = false, true
 	o.world.Start(m)
 	return nil
 }
 
-// replace gives a node another disk.
-func (o *operator) replace(m *world.Machine) error {
-	o.world.Crash(m, world.LoseUnsynced, "its disk dies")
+// replaceDisk fails a node's disk, declares it lost and restarts the node.
+func (o *operator) replaceDisk(m *world.Machine) error {
+	o.world.Crash(m, world.LoseUnsynced, "disk failure")
 	m.MayExit = true
 	o.world.ReplaceDisk(m, "its disk was replaced")
-	err := o.command(m.ID, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID}})
+	err := o.submitCommand(m.ID, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID}})
 	o.world.Start(m)
 	if err != nil {
 		return err
 	}
-	err = o.finally(func() error { return o.serves(m) })
-	m.MayExit = !o.thorough
+	err = o.awaitCompletion(func() error { return o.checkServing(m) })
+	m.MayExit = !o.waitForCompletion
 	return err
 }
 
-// restart stops a node in order, once it may be stopped, and starts it.
+// restart waits until a node is safe to stop, then restarts it gracefully.
 func (o *operator) restart(m *world.Machine) error {
-	err := o.until(func() error {
-		return o.order(m.ID, func(ctx context.Context, n *node.Node) error {
+	err := o.retry(func() error {
+		return o.callAdmin(m.ID, func(ctx context.Context, n *node.Node) error {
 			if reason := n.StopBlockers(ctx, m.ID); len(reason) > 0 {
 				return errors.New(reason[0])
 			}
@@ -212,10 +213,10 @@ func (o *operator) restart(m *world.Machine) error {
 	if err != nil {
 		return err
 	}
-	o.world.shutDown(m, func() bool { return false })
-	if err := o.until(func() error {
+	o.world.stopGracefully(m, func() bool { return false })
+	if err := o.retry(func() error {
 		if m.Process != nil {
-			return fmt.Errorf("%s does not end", m.Name())
+			return fmt.Errorf("%s has not exited", m.Name())
 		}
 		return nil
 	}); err != nil {
@@ -225,22 +226,22 @@ func (o *operator) restart(m *world.Machine) error {
 	return nil
 }
 
-// maintain takes a node out of the lead, or, if it is, lets it back.
-func (o *operator) maintain(m *world.Machine) error {
+// toggleMaintenance enables or disables maintenance mode on a node.
+func (o *operator) toggleMaintenance(m *world.Machine) error {
 	w := o.world
-	on := w.resting != m
-	w.resting = nil
+	on := w.maintenanceNode != m
+	w.maintenanceNode = nil
 	if on {
-		w.resting = m
+		w.maintenanceNode = m
 	}
-	err := o.until(func() error {
-		return o.order(nobody, func(ctx context.Context, n *node.Node) error { return n.SetMaintenance(ctx, m.ID, on) })
+	err := o.retry(func() error {
+		return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error { return n.SetMaintenance(ctx, m.ID, on) })
 	})
 	if err != nil || !on {
 		return err
 	}
-	return o.finally(func() error {
-		return o.healthy(func(h health.Cluster) error {
+	return o.awaitCompletion(func() error {
+		return o.checkHealth(func(h health.Cluster) error {
 			for _, n := range h.Nodes {
 				if n.ID == m.ID && n.Leaders > 0 {
 					return fmt.Errorf("%s is in maintenance and leads %d partitions", m.Name(), n.Leaders)
@@ -251,16 +252,17 @@ func (o *operator) maintain(m *world.Machine) error {
 	})
 }
 
-// reassign gives a partition other replicas.
+// reassign reassigns a partition of the main topic, or of a random topic in the reassignment
+// scenario.
 func (o *operator) reassign(op opsplan.Operation) error {
 	topic := clients.MainTopic
-	if o.world.kind.frequentReassignment {
+	if o.world.scenario.frequentReassignment {
 		topic = o.world.RandomPartition(func(clients.TopicPlan) bool { return true }).Topic
 	}
 	return o.reassignTo(topic, op)
 }
 
-// reassignTo gives a partition of a topic the replicas that an operation says.
+// reassignTo sends AlterPartitionReassignments for op's partition and replicas.
 func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = 5000
@@ -273,24 +275,24 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	}
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	answer, err := o.Request(o.RandomNode(), r)
+	resp, err := o.Request(o.RandomNode(), r)
 	if err != nil {
 		return err
 	}
-	a := answer.(*kmsg.AlterPartitionAssignmentsResponse)
+	a := resp.(*kmsg.AlterPartitionAssignmentsResponse)
 	if a.ErrorCode != 0 {
 		return kerr.ErrorForCode(a.ErrorCode)
 	}
 	return kerr.ErrorForCode(a.Topics[0].Partitions[0].ErrorCode)
 }
 
-// healthy asks a node how the cluster is.
-func (o *operator) healthy(ok func(health.Cluster) error) error {
-	return o.order(nobody, func(ctx context.Context, n *node.Node) error { return ok(n.Health(ctx)) })
+// checkHealth passes a random node's cluster health report to ok.
+func (o *operator) checkHealth(ok func(health.Cluster) error) error {
+	return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error { return ok(n.Health(ctx)) })
 }
 
-// refused reports whether an error will not go away by trying again.
-func refused(err error) bool {
+// isPermanentError reports whether err is a non-retriable Kafka error.
+func isPermanentError(err error) bool {
 	var e *protocol.Error
 	return errors.As(err, &e) && !e.Kafka.Retriable
 }

@@ -20,7 +20,7 @@ const concurrentTopics = 30
 // placement, without any reassignment.
 func TestPlacementBalancesConcurrentCreation(t *testing.T) {
 	for seed := range uint64(3) {
-		runPlacement(t, seed, func(w *scene) {
+		runPlacement(t, seed, func(w *simulation) {
 			for partitions := 1; partitions <= 2; partitions++ {
 				w.After(0, func() { w.growTopics(w.NodeIDs, partitions) })
 				w.Run(w.Now.Plus(10 * time.Second))
@@ -33,7 +33,7 @@ func TestPlacementBalancesConcurrentCreation(t *testing.T) {
 // The metadata leader crashes at different stages of concurrent topic creation. Retries create every topic.
 func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 	for seed, created := range []int{0, 1, concurrentTopics / 2} {
-		runPlacement(t, uint64(seed), func(w *scene) {
+		runPlacement(t, uint64(seed), func(w *simulation) {
 			leader := w.Machines[w.RunningMachines()[0].Process.Node.MetaLeader()]
 			survivors := slices.DeleteFunc(slices.Clone(w.NodeIDs), func(id metadata.NodeID) bool {
 				return id == leader.ID
@@ -55,8 +55,8 @@ func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 }
 
 // runPlacement runs test on an idle five-node cluster.
-func runPlacement(t *testing.T, seed uint64, test func(*scene)) {
-	r := run(world.Options{Seed: seed, Scenario: "five", Nodes: 5}, func(w *scene) []Fault {
+func runPlacement(t *testing.T, seed uint64, test func(*simulation)) {
+	r := run(world.Options{Seed: seed, Scenario: "five", Nodes: 5}, func(w *simulation) []Fault {
 		w.TimeScale = 1
 		for _, id := range w.NodeIDs {
 			w.Start(w.Machines[id])
@@ -72,7 +72,7 @@ func runPlacement(t *testing.T, seed uint64, test func(*scene)) {
 
 // growTopics starts one client per topic, distributed over nodes. Each client creates its single-replica topic (if
 // partitions is 1) or adds partitions to it, and retries until it succeeds.
-func (w *scene) growTopics(nodes []metadata.NodeID, partitions int) {
+func (w *simulation) growTopics(nodes []metadata.NodeID, partitions int) {
 	for i := range concurrentTopics {
 		name, node := fmt.Sprint("placed-", i), nodes[i%len(nodes)]
 		var request kmsg.Request = &kmsg.CreateTopicsRequest{
@@ -99,7 +99,7 @@ func (w *scene) growTopics(nodes []metadata.NodeID, partitions int) {
 }
 
 // checkInitialPlacement verifies that all nodes have the same number of replicas and that no replica was reassigned.
-func (w *scene) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID, partitions int) {
+func (w *simulation) checkInitialPlacement(t *testing.T, nodes []metadata.NodeID, partitions int) {
 	t.Helper()
 	got, want := make(map[metadata.NodeID]int), make(map[metadata.NodeID]int)
 	for _, id := range nodes {

@@ -14,12 +14,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// TestDisksSavedOneAfterTheOther saves the disks of a cluster one after the other, while it works,
-// and restores all of them. Each but the last is told that it went back in time, and nobody can do
-// without any of them: nothing that they hold may be condemned. Once an operator has said that they
-// are to be used as they are, the cluster is there again: with what it had then, so that what was
-// shown since is no longer held against it.
-func TestDisksSavedOneAfterTheOther(t *testing.T) {
+// All disks are restored from backups taken at different times. Every node but the last detects a
+// rollback, but no replica may be marked suspect, because no replacement exists. After the operator
+// marks the disks as restored, the cluster must recover with the backed-up data.
+func TestRestoreFromStaggeredBackups(t *testing.T) {
 	for seed := range uint64(8) {
 		restoreAll(t, seed)
 	}
@@ -27,8 +25,8 @@ func TestDisksSavedOneAfterTheOther(t *testing.T) {
 
 func restoreAll(t *testing.T, seed uint64) {
 	t.Helper()
-	r := run(world.Options{Seed: seed, Scenario: "plain"}, func(w *scene) []Fault {
-		w.begun()
+	r := run(world.Options{Seed: seed, Scenario: "plain"}, func(w *simulation) []Fault {
+		w.startCluster()
 		w.TimeScale = 1
 		for w.Checks.ClusterID == "" {
 			w.Run(w.Now.Plus(100 * time.Millisecond))
@@ -37,7 +35,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		saved := map[*world.Machine]memory.Backup{}
 		for at, m := range w.Members() {
 			if at == len(w.Members())-1 {
-				w.topic("between") // only the last disk knows of it
+				w.createTopicAndWait("between") // included only in the last backup
 			}
 			saved[m] = m.Disk.Store.Backup()
 			w.Run(w.Now.Plus(5 * time.Second))
@@ -48,30 +46,30 @@ func restoreAll(t *testing.T, seed uint64) {
 				m.MayExit = true
 			}
 		}
-		start := func(howLong time.Duration) {
+		start := func(duration time.Duration) {
 			for _, m := range w.Members() {
 				w.Start(m)
 			}
-			w.Run(w.Now.Plus(howLong))
+			w.Run(w.Now.Plus(duration))
 		}
-		condemned := func() (n int) {
+		countSuspect := func() (n int) {
 			for _, m := range w.Members() {
 				n += len(m.Disk.Store.SuspectReplicas())
 			}
 			return n
 		}
 		stop("all disks are replaced by older copies")
-		for m, copied := range saved {
+		for m, backup := range saved {
 			before := m.Disk.Store.Backup()
-			m.Disk.Store.RestoreBackup(copied)
+			m.Disk.Store.RestoreBackup(backup)
 			w.RecordStateLoss(m, before, "its disk is an older copy")
 		}
 		start(30 * time.Second)
-		if n := condemned(); n > 0 {
-			t.Errorf("seed %d: %d replicas were condemned, and nobody has others", seed, n)
+		if n := countSuspect(); n > 0 {
+			t.Errorf("seed %d: got %d suspect replicas with no replacement available, want 0", seed, n)
 		}
 		stopped := w.Now
-		stop("an operator says that they are to be used")
+		stop("marking disks as restored")
 		for _, m := range w.Members() {
 			m.Disk.Store.Reopen()
 			if _, err := storage.MarkRestored(m.Disk.Store); err != nil {
@@ -81,22 +79,22 @@ func restoreAll(t *testing.T, seed uint64) {
 		}
 		w.ResetHistory()
 		start(10 * time.Second)
-		w.topic("after") // under ids that no disk has seen
-		reason := w.unrest()
-		for ; reason != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); reason = w.unrest() {
+		w.createTopicAndWait("after") // must use IDs that are absent from every backup
+		reason := w.describeUnconverged()
+		for ; reason != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); reason = w.describeUnconverged() {
 			w.Run(w.Now.Plus(time.Second))
 		}
-		if n := condemned(); n > 0 || reason != "" {
-			t.Errorf("seed %d: %d replicas are condemned, %s", seed, n, reason)
+		if n := countSuspect(); n > 0 || reason != "" {
+			t.Errorf("seed %d: cluster did not recover: %d suspect replicas, %s", seed, n, reason)
 			return nil
 		}
 		for _, p := range w.Image().Topics["after"].Partitions {
-			w.alike(t, p)
+			w.checkReplicasIdentical(t, p)
 		}
 		for _, p := range w.Image().Topics[clients.MainTopic].Partitions {
-			w.alike(t, p)
+			w.checkReplicasIdentical(t, p)
 		}
-		w.alike(t, w.Image().Meta)
+		w.checkReplicasIdentical(t, w.Image().Meta)
 		return nil
 	})
 	for _, v := range r.Violations {
@@ -104,42 +102,42 @@ func restoreAll(t *testing.T, seed uint64) {
 	}
 }
 
-// topic has a topic made, and waits until it is there.
-func (w *scene) topic(name string) {
-	made := func() bool { return w.Image().Topics[name] != nil }
+// createTopicAndWait creates a topic and runs until it appears in the metadata.
+func (w *simulation) createTopicAndWait(name string) {
+	exists := func() bool { return w.Image().Topics[name] != nil }
 	w.Spawn("creator", func(c *clients.Client) {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 3, int16(w.Replicas)
 		r := kmsg.NewPtrCreateTopicsRequest()
 		r.Version, r.TimeoutMillis, r.Topics = 7, 5000, append(r.Topics, topic)
-		for !made() {
+		for !exists() {
 			c.Request(c.RandomNode(), r)
 			c.SleepUpTo(time.Second)
 		}
 	})
-	for !made() && !w.Stopped {
+	for !exists() && !w.Stopped {
 		w.Run(w.Now.Plus(time.Second))
 	}
 }
 
-// alike checks that all replicas of a partition run and hold the same.
-func (w *scene) alike(t *testing.T, p *metadata.Partition) {
-	held := map[uint64]string{}
+// checkReplicasIdentical verifies that all replicas of p are running and have matching entries.
+func (w *simulation) checkReplicasIdentical(t *testing.T, p *metadata.Partition) {
+	entries := map[uint64]string{}
 	for _, r := range p.Replicas {
 		store := w.Machines[r.Node].Disk.Store
 		s, ok := store.State(memory.Live, r.ID)
 		if ref := w.Machines[r.Node].Process.Node.Replica(p.RaftGroup); !ok || ref == nil || ref.Replica != r.ID {
-			t.Errorf("seed %d: replica %d of shard %d does not run on n%d", w.Options.Seed, r.ID, p.RaftGroup, r.Node)
+			t.Errorf("seed %d: replica %d of Raft group %d is not running on n%d", w.Options.Seed, r.ID, p.RaftGroup, r.Node)
 			continue
 		}
 		for i := s.Start.Index + 1; i <= s.Last.Index; i++ {
-			seal, _ := store.EntryInfo(memory.Live, r.ID, i)
-			entry := fmt.Sprintf("of term %d, %08x", seal.Term, seal.CRC)
-			if first, known := held[i]; known && entry != first {
-				t.Errorf("seed %d: entry %d of shard %d is %s on n%d, and %s elsewhere", w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
+			info, _ := store.EntryInfo(memory.Live, r.ID, i)
+			entry := fmt.Sprintf("term %d, CRC %08x", info.Term, info.CRC)
+			if first, known := entries[i]; known && entry != first {
+				t.Errorf("seed %d: entry %d of Raft group %d has %s on n%d, but %s on another node", w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
 				return
 			}
-			held[i] = entry
+			entries[i] = entry
 		}
 	}
 }

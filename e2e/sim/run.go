@@ -23,86 +23,85 @@ import (
 
 var background = context.Background()
 
-// Report is what a run came to.
+// Report is the result of a simulation run.
 type Report struct {
-	Seed       uint64
-	World      string        // its kind
-	Hash       uint64        // of everything that happened, in order
-	Simulated  time.Duration // virtual time
-	Events     uint64
-	Acked      int                        // records
-	Commits    int                        // of group offsets
-	Ends       map[history.TxnOutcome]int // transactions, by how they ended
-	Nodes      int
-	Replicas   int // of topics
-	For        time.Duration
-	Plan       []Fault
-	Clients    []string // in the plan by -1, -2, …
-	Violations []world.Violation
-	Story      []string
+	Seed        uint64
+	Scenario    string        // name, including add-ons
+	Hash        uint64        // hash of the event sequence
+	Simulated   time.Duration // virtual time
+	Events      uint64
+	Acked       int                        // acknowledged records
+	Commits     int                        // acknowledged offset commits
+	TxnOutcomes map[history.TxnOutcome]int // transaction counts by outcome
+	Nodes       int
+	Replicas    int // replication factor
+	Duration    time.Duration
+	Plan        []Fault
+	Clients     []string // plan indexes are -1, -2 and so on
+	Violations  []world.Violation
+	Trace       []string
 }
 
-// one is held by the world that runs: chance of the process's libraries is the world's while it
-// does.
-var one sync.Mutex
+// runMu serializes simulations, because each replaces the process-wide random sources.
+var runMu sync.Mutex
 
-// entropy is a reader of the world's chance, in place of crypto/rand's.
-type entropy struct{ source *mathrand.ChaCha8 }
+// seededReader is a deterministic replacement for crypto/rand.Reader.
+type seededReader struct{ source *mathrand.ChaCha8 }
 
-func (e entropy) Read(b []byte) (int, error) { return e.source.Read(b) }
+func (e seededReader) Read(b []byte) (int, error) { return e.source.Read(b) }
 
-// Run runs a world. In one process one world runs at a time, because etcd/raft draws election
-// timeouts from crypto/rand.
-func Run(o world.Options) Report { return run(o, (*scene).live) }
+// Run runs one simulation. Concurrent calls are serialized, because etcd/raft reads election
+// timeouts from the global crypto/rand.Reader.
+func Run(o world.Options) Report { return run(o, (*simulation).runPlan) }
 
-func run(o world.Options, live func(*scene) []Fault) Report {
-	one.Lock()
-	defer one.Unlock()
+func run(o world.Options, body func(*simulation) []Fault) Report {
+	runMu.Lock()
+	defer runMu.Unlock()
 	defer reduceGCFrequency()()
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], o.Seed)
 	before := rand.Reader
-	rand.Reader = entropy{mathrand.NewChaCha8(seed)}
+	rand.Reader = seededReader{mathrand.NewChaCha8(seed)}
 	uuid.SetRand(rand.Reader)
 	defer func() {
 		rand.Reader = before
 		uuid.SetRand(nil)
 	}()
-	w := newScene(o)
-	plan := live(w)
-	w.end()
+	w := newSimulation(o)
+	plan := body(w)
+	w.teardown()
 	return Report{
-		Seed: o.Seed, World: w.kind.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), Ends: w.TxnOutcomeCounts(),
-		Nodes: w.Options.Nodes, For: w.Options.Duration, Plan: plan, Clients: w.names(), Violations: w.Violations, Story: w.Trace,
+		Seed: o.Seed, Scenario: w.scenario.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), TxnOutcomes: w.TxnOutcomeCounts(),
+		Nodes: w.Options.Nodes, Duration: w.Options.Duration, Plan: plan, Clients: w.clientNames(), Violations: w.Violations, Trace: w.Trace,
 	}
 }
 
-// scene is a world with its clients, and all that happens to them.
-type scene struct {
+// simulation is the state of one run: the cluster, clients and scenario.
+type simulation struct {
 	*clients.Load
-	kind     Scenario
-	resting  *world.Machine // in maintenance
-	operated bool           // an operator does something in this world
+	scenario        Scenario
+	maintenanceNode *world.Machine // nil if no node is in maintenance
+	hasOperations   bool           // the plan includes operator actions
 }
 
-// newScene makes what a seed makes of the options that leave it open.
-func newScene(o world.Options) *scene {
-	kind, replicas := resolveScenario(&o)
-	late := 0
-	if kind.transactional {
-		late = clients.DuplicateOneIn
+// newSimulation creates a simulation, deriving unset options from the seed.
+func newSimulation(o world.Options) *simulation {
+	scenario, replicas := resolveScenario(&o)
+	lateResponseOneIn := 0
+	if scenario.transactional {
+		lateResponseOneIn = clients.DuplicateOneIn
 	}
-	w := world.New(o, kind.settings, late)
-	w.Memory = kind.memory
-	load := clients.New(w, kind.topics, replicas, kind.transactional)
-	load.OffsetsExpire = kind.expiresOffsets()
-	return &scene{Load: load, kind: kind}
+	w := world.New(o, scenario.settings, lateResponseOneIn)
+	w.Memory = scenario.memory
+	load := clients.New(w, scenario.topics, replicas, scenario.transactional)
+	load.OffsetsExpire = scenario.expiresOffsets()
+	return &simulation{Load: load, scenario: scenario}
 }
 
-// live lets the world live through its trouble and heal.
-func (w *scene) live() []Fault {
+// runPlan injects the planned faults, heals them and runs the final checks.
+func (w *simulation) runPlan() []Fault {
 	plan := w.buildPlan()
-	w.begun()
+	w.startCluster()
 	w.schedulePlan(plan)
 	if w.Options.Operations > 0 {
 		w.runOperations(plan)
@@ -123,20 +122,20 @@ func (w *scene) live() []Fault {
 	return plan
 }
 
-// begun starts machines and clients.
-func (w *scene) begun() {
-	if w.kind.bootstrapFaults {
-		w.birth()
+// startCluster starts the machines and clients.
+func (w *simulation) startCluster() {
+	if w.scenario.bootstrapFaults {
+		w.startWithBootstrapFaults()
 	} else {
 		for _, id := range w.NodeIDs {
 			w.After(w.RandDuration(2*time.Second), func() { w.Start(w.Machines[id]) })
 		}
 	}
-	w.crowd()
+	w.startClients()
 }
 
-// end kills everything.
-func (w *scene) end() {
+// teardown kills all processes and releases their resources.
+func (w *simulation) teardown() {
 	for _, m := range w.RunningMachines() {
 		m.Process.Kill()
 		m.Process = nil
@@ -145,24 +144,24 @@ func (w *scene) end() {
 	w.Close()
 }
 
-// has reports whether a client of this world is there, and was not left out.
-func (w *scene) has(client string) bool {
-	i := slices.Index(w.names(), client)
+// hasClient reports whether the named client is in the scenario and not excluded.
+func (w *simulation) hasClient(client string) bool {
+	i := slices.Index(w.clientNames(), client)
 	return i >= 0 && !w.IsExcluded(-1-i)
 }
 
-func (w *scene) names() (all []string) {
-	for _, c := range w.kind.workloads {
+func (w *simulation) clientNames() (all []string) {
+	for _, c := range w.scenario.workloads {
 		all = append(all, c.name)
 	}
 	return all
 }
 
-// crowd starts the clients. Each of them is a part of the plan, with a negative number.
-func (w *scene) crowd() {
+// startClients creates the topics, then starts every client that is not excluded.
+func (w *simulation) startClients() {
 	w.Spawn("setup", func(c *clients.Client) {
 		w.CreateTopics(c)
-		for i, member := range w.kind.workloads {
+		for i, member := range w.scenario.workloads {
 			if !w.IsExcluded(-1 - i) {
 				w.Spawn(member.name, member.run)
 			}
@@ -171,7 +170,7 @@ func (w *scene) crowd() {
 }
 
 // heal ends every fault.
-func (w *scene) heal() {
+func (w *simulation) heal() {
 	w.RecordEvent(w.Clients, "everything is healed")
 	w.Healed = true
 	clear(w.Network.Blocked)
@@ -182,63 +181,64 @@ func (w *scene) heal() {
 		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
 		m.Disk.SetFull(false)
 		if m.Process != nil {
-			w.goOn(m.Process)
+			w.resumeProcess(m.Process)
 		}
 		w.Start(m)
 	}
 	for _, id := range w.NodeIDs {
-		w.watchAll(id)
+		w.scheduleAllPeerChecks(id)
 	}
-	if m := w.resting; m != nil {
+	if m := w.maintenanceNode; m != nil {
 		w.Spawn("operator", func(c *clients.Client) {
-			(&operator{Client: c, world: w, patience: thoroughly}).maintain(m)
+			(&operator{Client: c, world: w, retryTimeout: longRetryTimeout}).toggleMaintenance(m)
 		})
 	}
 }
 
-// converge waits until a healed world is at rest, and checks it.
-func (w *scene) converge() {
-	w.served()
+// converge waits for the healed cluster to stabilize and runs the final checks.
+func (w *simulation) converge() {
+	w.waitForClientRecovery()
 	w.Stopping = true
-	w.Run(w.Now.Plus(2 * clients.RequestTimeout)) // clients end
-	if !w.rests() {
+	w.Run(w.Now.Plus(2 * clients.RequestTimeout)) // let clients finish
+	if !w.waitForConvergence() {
 		return
 	}
 	w.CheckTransactions()
 	w.CheckShareGroup()
 	w.CheckStreamsGroup()
 	w.CheckConsumerGroup()
-	if !w.rests() { // a client that was away for long may have sent its last batches meanwhile
+	if !w.waitForConvergence() { // a paused client may have sent its last batches during the checks
 		return
 	}
-	w.verify()
+	w.verifyHistory()
 	w.WaitForResponses()
 	w.CheckResourcesReleased()
 	w.WaitForCompaction()
 }
 
-// rests waits until everything is at rest; false if it does not come to that.
-func (w *scene) rests() bool {
-	until, reason := w.Now.Plus(clients.ConvergenceTimeout), w.unrest()
-	for ; reason != "" && !w.Stopped && w.Now < until; reason = w.unrest() {
+// waitForConvergence waits for the cluster to stabilize. It returns false after a timeout or
+// violation.
+func (w *simulation) waitForConvergence() bool {
+	deadline, reason := w.Now.Plus(clients.ConvergenceTimeout), w.describeUnconverged()
+	for ; reason != "" && !w.Stopped && w.Now < deadline; reason = w.describeUnconverged() {
 		w.Run(w.Now.Plus(500 * time.Millisecond))
 	}
 	if reason != "" && !w.Stopped {
-		w.survey()
+		w.traceReplicaStates()
 		w.ReportViolation(world.Converges, "%s", reason)
 	}
 	return reason == "" && !w.Stopped
 }
 
-// served gives clients the time to go on, and the group that to balance: what of it is gone is so
-// for good once its session is over.
-func (w *scene) served() {
+// waitForClientRecovery runs the clients after healing until the classic group has rebalanced,
+// which may require sessions to expire.
+func (w *simulation) waitForClientRecovery() {
 	healed := w.Now
 	w.Run(healed.Plus(clients.RecoveryPeriod))
-	members := w.has("member-a") || w.has("member-b")
+	members := w.hasClient("member-a") || w.hasClient("member-b")
 	for w.TopicsCreated && members && w.LastAssignedAt < healed {
 		if w.Now > healed.Plus(clients.ConvergenceTimeout) {
-			w.ReportViolation(world.Converges, "no member of the group was given its partitions since everything is healed, for %s", clients.ConvergenceTimeout)
+			w.ReportViolation(world.Converges, "no group member received an assignment within %s after faults were healed", clients.ConvergenceTimeout)
 		}
 		if w.Stopped {
 			return
@@ -247,25 +247,25 @@ func (w *scene) served() {
 	}
 }
 
-// survey writes into the story what every replica shows.
-func (w *scene) survey() {
+// traceReplicaStates writes every replica's view to the trace.
+func (w *simulation) traceReplicaStates() {
 	for _, m := range w.RunningMachines() {
 		image := m.Process.Node.Image()
 		for _, s := range slices.Sorted(maps.Keys(w.Checks.RaftGroups)) {
 			if ref := m.Process.Node.Replica(s); ref != nil {
 				v := ref.View()
-				w.Tracef(m.Process, "shard %d: replica %d, role %d in epoch %d, leader %d, shows %d to %d, entry %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
+				w.Tracef(m.Process, "Raft group %d: replica %d, role %d, epoch %d, leader %d, offsets %d-%d, applied %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
 					v.LogStart, v.HighWatermark, v.Applied(), v.Conf)
 			}
 			if p := image.RaftGroup(s); p != nil {
-				w.Tracef(m.Process, "shard %d in its image: %+v", s, *p)
+				w.Tracef(m.Process, "Raft group %d metadata: %+v", s, *p)
 			}
 		}
 	}
 }
 
-// unrest tells why the cluster is not at rest.
-func (w *scene) unrest() string {
+// describeUnconverged returns the reason that the cluster is not stable, or "".
+func (w *simulation) describeUnconverged() string {
 	for _, m := range w.Members() {
 		p := m.Process
 		switch {
@@ -279,20 +279,20 @@ func (w *scene) unrest() string {
 	}
 	image := w.Image()
 	if image.Meta == nil {
-		return "the cluster has not formed"
+		return "the cluster has not bootstrapped"
 	}
-	if reason := w.thin(image); reason != "" {
+	if reason := w.describeUnderReplicated(image); reason != "" {
 		return reason
 	}
-	if reason := describeImbalance(image); reason != "" && w.operated {
+	if reason := describeImbalance(image); reason != "" && w.hasOperations {
 		return reason
 	}
-	if reason := w.uneven(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
+	if reason := w.describeDivergence(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
 		return reason
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		for _, p := range image.Topics[name].Partitions {
-			if reason := w.uneven(p.RaftGroup, placement(p)); reason != "" {
+			if reason := w.describeDivergence(p.RaftGroup, placement(p)); reason != "" {
 				return fmt.Sprintf("%s-%d: %s", name, p.Index, reason)
 			}
 		}
@@ -300,7 +300,7 @@ func (w *scene) unrest() string {
 	return w.DescribeHangingTxn()
 }
 
-// placement is where a partition's replicas live.
+// placement maps a partition's replicas to their nodes.
 func placement(p *metadata.Partition) map[storage.ReplicaID]metadata.NodeID {
 	at := make(map[storage.ReplicaID]metadata.NodeID)
 	for _, r := range p.Replicas {
@@ -309,39 +309,40 @@ func placement(p *metadata.Partition) map[storage.ReplicaID]metadata.NodeID {
 	return at
 }
 
-// uneven tells how the replicas of a shard differ.
-func (w *scene) uneven(s storage.RaftGroupID, replicas map[storage.ReplicaID]metadata.NodeID) string {
+// describeDivergence returns "" if a Raft group has one leader and its replicas have equal
+// progress. Otherwise it describes the problem.
+func (w *simulation) describeDivergence(s storage.RaftGroupID, replicas map[storage.ReplicaID]metadata.NodeID) string {
 	var first *replica.View
 	leaders := 0
 	for _, r := range slices.Sorted(maps.Keys(replicas)) {
 		n := replicas[r]
 		if w.Machines[n].Process == nil {
-			return fmt.Sprintf("n%d is down and has replica %d of shard %d", n, r, s)
+			return fmt.Sprintf("n%d is down and hosts replica %d of Raft group %d", n, r, s)
 		}
 		ref := w.Machines[n].Process.Node.Replica(s)
 		if ref != nil && ref.View().Role == replica.Leader {
 			leaders++
 			if conf := ref.View().Conf; len(conf.GetVotersOutgoing()) > 0 {
-				return fmt.Sprintf("shard %d is in the middle of a change of members: %v", s, conf)
+				return fmt.Sprintf("Raft group %d is in a joint configuration: %v", s, conf)
 			}
 		}
 		if w.IsReplicaCorrupt(r) {
-			continue // what is damaged and was not read yet may still lead
+			continue // a replica with undetected corruption may still be the leader
 		}
 		if ref == nil {
-			return fmt.Sprintf("n%d has no replica of shard %d", n, s)
+			return fmt.Sprintf("n%d has no replica of Raft group %d", n, s)
 		}
 		v := ref.View()
 		if first == nil {
 			first = v
 		}
 		if v.HighWatermark != first.HighWatermark || v.Applied() != first.Applied() || v.LogStart != first.LogStart {
-			return fmt.Sprintf("shard %d ends at %d (entry %d) on replica %d, at %d (entry %d) on replica %d", s, first.HighWatermark, first.Applied(), first.Replica,
+			return fmt.Sprintf("Raft group %d has high watermark %d (applied %d) on replica %d, but %d (applied %d) on replica %d", s, first.HighWatermark, first.Applied(), first.Replica,
 				v.HighWatermark, v.Applied(), r)
 		}
 	}
 	if leaders != 1 {
-		return fmt.Sprintf("shard %d has %d leaders", s, leaders)
+		return fmt.Sprintf("Raft group %d has %d leaders, want 1", s, leaders)
 	}
 	return ""
 }

@@ -21,9 +21,9 @@ type Scenario struct {
 	minNodes, maxNodes int // range of the random cluster size
 	// maxReplicas bounds the random replication factor. Zero selects min(3, nodes).
 	maxReplicas     int
-	replicateToAll  bool      // every node has a replica
-	faults          []trouble // nil selects the default distribution
-	memory          int64     // bytes per node; 0 disables memory limits
+	replicateToAll  bool        // every node has a replica
+	faults          []faultType // nil selects the default distribution
+	memory          int64       // bytes per node; 0 disables memory limits
 	settings        map[string]string
 	topics          []clients.TopicPlan // in addition to the main topic
 	bootstrapFaults bool                // run clients and crash nodes during bootstrap
@@ -50,7 +50,7 @@ var Scenarios = []Scenario{
 	},
 	{
 		Name: "five-replicas", Description: "replication factor 5, with slow disks and interrupted elections", minNodes: 5, maxNodes: 5, replicateToAll: true,
-		faults: votingFaults, workloads: defaultWorkloads,
+		faults: electionFaults, workloads: defaultWorkloads,
 	},
 	{
 		Name: "many-groups", Description: "hundreds of consumer groups with expiring offsets, and many producers", minNodes: 3, maxNodes: 3, noClockJumps: true,
@@ -68,7 +68,7 @@ var Scenarios = []Scenario{
 	},
 	{
 		Name: "reassignment", Description: "continuous reassignment of active and idle partitions, with crashes and leadership transfers", minNodes: 3, maxNodes: 5, frequentReassignment: true,
-		topics: []clients.TopicPlan{{Name: "idle", Partitions: clients.MainPartitions}}, faults: movingFaults, workloads: defaultWorkloads,
+		topics: []clients.TopicPlan{{Name: "idle", Partitions: clients.MainPartitions}}, faults: reassignmentFaults, workloads: defaultWorkloads,
 	},
 	{
 		Name: "compaction", Description: "log compaction and time-based retention, with consumers that read to the end", minNodes: 3, maxNodes: 5, maxReplicas: 3,
@@ -218,4 +218,4 @@ func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 
 // toleratesDiskLoss reports whether every topic survives the loss of one disk. Corruption is
 // injected only if it does.
-func (w *scene) toleratesDiskLoss() bool { return w.Options.Nodes >= 3 && w.Replicas >= 3 }
+func (w *simulation) toleratesDiskLoss() bool { return w.Options.Nodes >= 3 && w.Replicas >= 3 }

@@ -12,47 +12,46 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
-// seeds returns how many seeds a test runs: SIM_SEEDS, or a few.
-func seeds(few uint64) uint64 {
+// seedCount returns SIM_SEEDS if set, and fallback otherwise.
+func seedCount(fallback uint64) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("SIM_SEEDS"), 10, 64); err == nil {
 		return n
 	}
-	return few
+	return fallback
 }
 
-// TestSeeds runs clusters through their trouble.
+// TestSeeds runs random scenarios with fault injection.
 func TestSeeds(t *testing.T) {
 	began, acked, commits, simulated := time.Now(), 0, 0, time.Duration(0)
 	count := uint64(24)
 	if testing.Short() {
 		count = 6
 	}
-	for seed := range seeds(count) {
+	for seed := range seedCount(count) {
 		r := Run(world.Options{Seed: seed, Duration: 2 * time.Minute})
 		acked += r.Acked
 		commits += r.Commits
 		simulated += r.Simulated
 		for _, v := range r.Violations {
-			t.Errorf("seed %d (%s): %v", seed, r.World, v)
+			t.Errorf("seed %d (%s): %v", seed, r.Scenario, v)
 		}
 	}
 	if acked < 1000 || commits < 100 {
-		t.Errorf("only %d records were acknowledged and %d offsets committed: the test proves little", acked, commits)
+		t.Errorf("got %d acknowledged records and %d commits, want at least 1000 and 100", acked, commits)
 	}
 	t.Logf("%d records acknowledged, %d offsets committed, %s simulated, %.1f simulated hours a minute", acked, commits, simulated, SimulatedHoursPerMinute(simulated, time.Since(began)))
 }
 
-// TestOperations has an operator change clusters while clients work, a hundred times each. What an
-// operation asks for comes about, the cluster is calm again after each and even in the end, and no
-// invariant is violated. One of the seeds is another one in every run.
+// TestOperations runs 100 operations per seed under load. Each must complete and leave a stable
+// cluster, which must end balanced. One seed is random.
 func TestOperations(t *testing.T) {
 	longtest.Require(t)
-	anew := uint64(time.Now().UnixNano()) % 1e9
+	randomSeed := uint64(time.Now().UnixNano()) % 1e9
 	done := map[string]int{}
-	for _, seed := range append([]uint64{anew}, many(seeds(8))...) {
+	for _, seed := range append([]uint64{randomSeed}, seedRange(seedCount(8))...) {
 		r := Run(world.Options{Seed: seed, Operations: 100})
 		for _, v := range r.Violations {
-			t.Errorf("%v\nagain: troupe-sim --operations 100 --seed %d --story", v, seed)
+			t.Errorf("%v\nreproduce with: troupe-sim --operations 100 --seed %d --trace", v, seed)
 		}
 		for _, f := range r.Plan {
 			if f.At != unscheduled {
@@ -64,22 +63,22 @@ func TestOperations(t *testing.T) {
 		}
 	}
 	if len(done) != len(opsplan.Names()) {
-		t.Errorf("only these were done: %v", done)
+		t.Errorf("got operations %v, want every type", done)
 	}
 	t.Log(done)
 }
 
-// many are the first numbers.
-func many(n uint64) (all []uint64) {
+// seedRange returns the seeds 0 through n-1.
+func seedRange(n uint64) (all []uint64) {
 	for i := range n {
 		all = append(all, i)
 	}
 	return all
 }
 
-// TestASeedRepeats runs seeds twice: all that happens is the same, as the hash over all of it
-// shows; another seed is another run.
-func TestASeedRepeats(t *testing.T) {
+// Equal seeds produce equal run hashes, with or without tracing. Different seeds produce different
+// hashes.
+func TestSeedIsDeterministic(t *testing.T) {
 	var before Report
 	for seed := uint64(100); seed < 107; seed++ {
 		o := world.Options{Seed: seed, Duration: time.Minute}
@@ -98,14 +97,14 @@ func TestASeedRepeats(t *testing.T) {
 		}
 		before = a
 		o.Trace = true
-		if told := Run(o); told.Hash != a.Hash || len(told.Story) == 0 {
-			t.Errorf("seed %d: the hash is %x with the story and %x without", seed, told.Hash, a.Hash)
+		if traced := Run(o); traced.Hash != a.Hash || len(traced.Trace) == 0 {
+			t.Errorf("seed %d: hash is %x with tracing and %x without", seed, traced.Hash, a.Hash)
 		}
 	}
 }
 
-// TestWithoutLeavesOut: a plan without its faults and clients is still the same plan.
-func TestWithoutLeavesOut(t *testing.T) {
+// Excluding faults and clients does not change the generated plan.
+func TestExcludePreservesPlan(t *testing.T) {
 	o := world.Options{Seed: 3, Duration: time.Minute, Trace: true}
 	all := Run(o)
 	o.Exclude = all.planIndexes()
@@ -118,7 +117,7 @@ func TestWithoutLeavesOut(t *testing.T) {
 			t.Errorf("%s became %s", f, none.Plan[i])
 		}
 	}
-	if told := strings.Join(none.Story, "\n"); strings.Contains(told, "FAULT") {
-		t.Errorf("a fault was not left out:\n%s", told)
+	if traced := strings.Join(none.Trace, "\n"); strings.Contains(traced, "FAULT") {
+		t.Errorf("excluded fault was injected:\n%s", traced)
 	}
 }

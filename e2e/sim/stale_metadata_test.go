@@ -15,24 +15,24 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// retentionScene is a cluster with one topic, each partition of which holds a record that expires
+// retentionFixture is a cluster with one topic, each partition of which holds a record that expires
 // a few seconds after the test begins: before a stale node can be fenced.
-type retentionScene struct {
-	*scene
+type retentionFixture struct {
+	*simulation
 	t                    *testing.T
 	metaLeader, follower metadata.NodeID
 }
 
-func runRetentionScene(t *testing.T, replicas int16, test func(retentionScene)) {
-	r := run(world.Options{Seed: 1, Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+func runRetentionTest(t *testing.T, replicas int16, test func(retentionFixture)) {
+	r := run(world.Options{Seed: 1, Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 		w.Settings, w.TimeScale = map[string]string{"log.retention.check.interval.ms": "500"}, 1
-		w.begun()
-		s := retentionScene{scene: w, t: t}
+		w.startCluster()
+		s := retentionFixture{simulation: w, t: t}
 		s.advance(8 * time.Second)
 		s.metaLeader = w.RunningMachines()[0].Process.Node.MetaLeader()
 		s.follower = w.NodeIDs[(slices.Index(w.NodeIDs, s.metaLeader)+1)%len(w.NodeIDs)]
 		s.request(s.metaLeader, &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{
-			{Topic: crowdedTopic, NumPartitions: 3, ReplicationFactor: replicas},
+			{Topic: failoverTopic, NumPartitions: 3, ReplicationFactor: replicas},
 		}})
 		s.configure("retention.ms", "6000")
 		s.advance(10 * time.Second)
@@ -48,10 +48,10 @@ func runRetentionScene(t *testing.T, replicas int16, test func(retentionScene)) 
 	}
 }
 
-func (s retentionScene) advance(d time.Duration) { s.Run(s.Now.Plus(d)) }
+func (s retentionFixture) advance(d time.Duration) { s.Run(s.Now.Plus(d)) }
 
 // request returns the node's response, or nil if the request failed.
-func (s retentionScene) request(to metadata.NodeID, r kmsg.Request) (response kmsg.Response) {
+func (s retentionFixture) request(to metadata.NodeID, r kmsg.Request) (response kmsg.Response) {
 	done := false
 	send := func(c *clients.Client) {
 		var err error
@@ -68,10 +68,10 @@ func (s retentionScene) request(to metadata.NodeID, r kmsg.Request) (response km
 }
 
 // configure replaces the topic's configuration with one setting.
-func (s retentionScene) configure(key, value string) {
+func (s retentionFixture) configure(key, value string) {
 	s.t.Helper()
 	r, ok := s.request(s.metaLeader, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: crowdedTopic,
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: failoverTopic,
 		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
 	}}}).(*kmsg.AlterConfigsResponse)
 	if !ok || r.Resources[0].ErrorCode != 0 {
@@ -79,13 +79,13 @@ func (s retentionScene) configure(key, value string) {
 	}
 }
 
-func (s retentionScene) produceToAll() {
+func (s retentionFixture) produceToAll() {
 	s.t.Helper()
-	for _, p := range s.Image().Topics[crowdedTopic].Partitions {
+	for _, p := range s.Image().Topics[failoverTopic].Partitions {
 		records := batch.Build([]batch.Record{{Timestamp: s.Now.Time().UnixMilli(), Value: make([]byte, 65<<10)}})
 		r, ok := s.request(s.leaders()[p.RaftGroup], &kmsg.ProduceRequest{
 			Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
-				Topic:      crowdedTopic,
+				Topic:      failoverTopic,
 				Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Index, Records: records}},
 			}},
 		}).(*kmsg.ProduceResponse)
@@ -96,26 +96,26 @@ func (s retentionScene) produceToAll() {
 }
 
 // sever cuts the link between two nodes if by is 1, and restores it if by is -1.
-func (s retentionScene) sever(a, b metadata.NodeID, by int) {
+func (s retentionFixture) sever(a, b metadata.NodeID, by int) {
 	s.AdjustBlockCount(a, b, by)
 	s.AdjustBlockCount(b, a, by)
 }
 
-func (s retentionScene) followerLeads() bool {
+func (s retentionFixture) followerLeads() bool {
 	return slices.Contains(slices.Collect(maps.Values(s.leaders())), s.follower)
 }
 
-func (s retentionScene) expectLogStart(want int64) {
+func (s retentionFixture) expectLogStart(want int64) {
 	s.t.Helper()
 	for raftGroup, id := range s.leaders() {
 		if start := s.Machines[id].Process.Node.Replica(raftGroup).View().LogStart; start != want {
-			s.t.Errorf("shard %d starts at offset %d, want %d", raftGroup, start, want)
+			s.t.Errorf("Raft group %d starts at offset %d, want %d", raftGroup, start, want)
 		}
 	}
 }
 
 func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
-	runRetentionScene(t, 3, func(s retentionScene) {
+	runRetentionTest(t, 3, func(s retentionFixture) {
 		node := s.Machines[s.follower].Process.Node
 		s.sever(s.metaLeader, s.follower, 1)
 		s.configure("retention.ms", "-1")
@@ -143,7 +143,7 @@ func TestStaleMetadataFencesNodeWithoutDeletingRecords(t *testing.T) {
 }
 
 func TestBriefMetadataLagCausesNoFailover(t *testing.T) {
-	runRetentionScene(t, 3, func(s retentionScene) {
+	runRetentionTest(t, 3, func(s retentionFixture) {
 		for range 5 {
 			s.sever(s.metaLeader, s.follower, 1)
 			s.configure("retention.ms", "6000")
@@ -159,7 +159,7 @@ func TestBriefMetadataLagCausesNoFailover(t *testing.T) {
 }
 
 func TestMetadataChecksTolerateOverload(t *testing.T) {
-	runRetentionScene(t, 3, func(s retentionScene) {
+	runRetentionTest(t, 3, func(s retentionFixture) {
 		before := s.leaders()
 		s.BatchCost = 50 * time.Millisecond
 		for i := range 30 {
@@ -175,7 +175,7 @@ func TestMetadataChecksTolerateOverload(t *testing.T) {
 }
 
 func TestMetadataQuorumLossSuspendsDeletionButNotService(t *testing.T) {
-	runRetentionScene(t, 1, func(s retentionScene) {
+	runRetentionTest(t, 1, func(s retentionFixture) {
 		severAll := func(by int) {
 			for i, id := range s.NodeIDs {
 				s.sever(id, s.NodeIDs[(i+1)%len(s.NodeIDs)], by)

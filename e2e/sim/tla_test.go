@@ -27,7 +27,7 @@ import (
 // CommunityModules-deps.jar). Without it traces are written and not validated.
 const TLC = "TLC"
 
-// Of each trace so many events are kept, of so many seeds: TLC takes a minute for a thousand.
+// Limits on events per trace and on seeds. TLC validates about 1,000 events per minute.
 const (
 	tracedEvents = 1600
 	tracedSeeds  = 12
@@ -39,21 +39,21 @@ type traceLine struct {
 	Event *etcd.TracingEvent `json:"event"`
 }
 
-// TestTLATraces runs worlds, writes what the replicas of one partition did as traces for
-// etcd/raft's TLA+ specification (go test -artifacts keeps them), and has TLC validate them. All of
-// a trace is in one order, for one goroutine did it.
+// TestTLATraces records one partition's Raft events and validates them with TLC against the
+// etcd/raft TLA+ specification. Events are totally ordered, because the simulator is
+// single-threaded. Use go test -artifacts to retain the traces.
 func TestTLATraces(t *testing.T) {
-	names := map[string]int{}
+	clientNames := map[string]int{}
 	for seed := range uint64(tracedSeeds) {
-		events := traced(t, seed+1)
+		events := recordRaftTrace(t, seed+1)
 		for _, e := range events {
-			names[e.Event.Name]++
+			clientNames[e.Event.Name]++
 		}
 		path := filepath.Join(t.ArtifactDir(), fmt.Sprintf("partition-%d.ndjson", seed+1))
 		write(t, path, events)
 		checkTrace(t, path)
 		if tools := os.Getenv(TLC); tools == "" {
-			t.Logf("%s is written and not validated: %s=tla2tools.jar:CommunityModules-deps.jar has TLC do it", path, TLC)
+			t.Logf("%s was not validated; set %s=tla2tools.jar:CommunityModules-deps.jar to run TLC", path, TLC)
 		} else if err := validate(t, tools, path); err != nil {
 			t.Error(err)
 		} else {
@@ -63,39 +63,38 @@ func TestTLATraces(t *testing.T) {
 	for _, name := range []string{"InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit", "Ready",
 		"SendAppendEntriesRequest", "ReceiveAppendEntriesRequest", "SendAppendEntriesResponse", "ReceiveAppendEntriesResponse",
 		"SendRequestVoteRequest", "ReceiveRequestVoteRequest", "SendRequestVoteResponse", "ReceiveRequestVoteResponse"} {
-		if names[name] == 0 {
+		if clientNames[name] == 0 {
 			t.Errorf("no trace has a %s", name)
 		}
 	}
-	if names["InitState"] <= 3*tracedSeeds || names["BecomeLeader"] <= tracedSeeds {
-		t.Errorf("nobody restarted, or nobody was elected twice: %v", names)
+	if clientNames["InitState"] <= 3*tracedSeeds || clientNames["BecomeLeader"] <= tracedSeeds {
+		t.Errorf("traces contain no restart or no re-election: %v", clientNames)
 	}
-	t.Logf("%d seeds: %v", tracedSeeds, names)
+	t.Logf("%d seeds: %v", tracedSeeds, clientNames)
 }
 
-// traced returns what happened in a world.
-func traced(t *testing.T, seed uint64) []traceLine {
+// recordRaftTrace runs a seed and returns the first partition's Raft events.
+func recordRaftTrace(t *testing.T, seed uint64) []traceLine {
 	t.Helper()
-	var replicateToAll []traceLine
+	var all []traceLine
 	raft.Trace = func(s storage.RaftGroupID, e *etcd.TracingEvent) {
 		if s == metadata.FirstRaftGroup {
-			replicateToAll = append(replicateToAll, traceLine{"trace", e})
+			all = append(all, traceLine{"trace", e})
 		}
 	}
 	defer func() { raft.Trace = nil }()
-	if r := Run(world.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
+	if r := Run(scenario.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
 		t.Errorf("seed %d: %v", seed, r.Violations)
 	}
-	return translated(replicateToAll)
+	return adaptTraceToSpec(all)
 }
 
-// translated tells a trace in the specification's words. A pre-candidate is a follower there; a
-// restart is one step there, where the hook tells of three (a blank replica, its members, its
-// state); changes by joint consensus, and the snapshots that come with them, are not in it: the
-// trace ends before the first, or before a fourth replica begins.
-func translated(replicateToAll []traceLine) (out []traceLine) {
+// adaptTraceToSpec maps pre-candidates to followers and merges the three events of a restart into
+// one. The specification has no joint consensus or snapshots, so the trace ends before the first of
+// either, or before a fourth replica starts.
+func adaptTraceToSpec(all []traceLine) (out []traceLine) {
 	seen, restarting := map[string]bool{}, map[string]bool{}
-	for _, e := range replicateToAll {
+	for _, e := range all {
 		node := e.Event.NodeID
 		if e.Event.Role == etcd.StatePreCandidate.String() {
 			e.Event.Role = etcd.StateFollower.String()
@@ -132,31 +131,29 @@ func write(t *testing.T, path string, events []traceLine) {
 	}
 }
 
-// TestTLCRefusesWhatIsWrong shows that validation can fail: a follower that acknowledges an entry
-// it was never sent.
-func TestTLCRefusesWhatIsWrong(t *testing.T) {
+// TLC must reject a trace in which a follower acknowledges an entry that it never received.
+func TestTLCRejectsInvalidTrace(t *testing.T) {
 	tools := os.Getenv(TLC)
 	if tools == "" {
 		t.Skipf("%s is not set", TLC)
 	}
-	events := traced(t, 1)[:200]
+	events := recordRaftTrace(t, 1)[:200]
 	at := slices.IndexFunc(events, func(e traceLine) bool {
 		return e.Event.Name == "ReceiveAppendEntriesRequest" && e.Event.Message.EntryLength > 0
 	})
 	path := filepath.Join(t.ArtifactDir(), "wrong.ndjson")
 	write(t, path, slices.Delete(events, at, at+1))
 	if err := validate(t, tools, path); err == nil {
-		t.Fatal("TLC allows a follower to have an entry that it was not sent")
+		t.Fatal("TLC accepted a follower entry that was never received")
 	}
 }
 
-// validate has TLC look whether the specification allows the trace, and whether its invariants hold
-// on the way.
+// validate runs TLC to check the trace against the specification and its invariants.
 func validate(t *testing.T, tools, path string) error {
 	t.Helper()
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "go.etcd.io/raft/v3").Output()
 	if err != nil {
-		t.Fatalf("where is etcd/raft? %v", err)
+		t.Fatalf("locate the etcd/raft module: %v", err)
 	}
 	dir := t.TempDir()
 	for _, from := range []string{filepath.Join(strings.TrimSpace(string(module)), "tla"), "tla"} {
@@ -169,13 +166,13 @@ func validate(t *testing.T, tools, path string) error {
 	c.Dir, c.Env = dir, append(os.Environ(), "JSON="+path)
 	out, err := c.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("No error has been found")) {
-		return fmt.Errorf("%s is not what the specification allows: %v\n%s", path, err, out[max(0, len(out)-2000):])
+		return fmt.Errorf("%s violates the specification: %v\n%s", path, err, out[max(0, len(out)-2000):])
 	}
 	return nil
 }
 
-// checkTrace holds the file to the form that the specification reads: which fields there are, and
-// that a life of a replica begins with InitState.
+// checkTrace verifies that events have the required fields and that each replica starts with
+// InitState.
 func checkTrace(t *testing.T, path string) {
 	t.Helper()
 	in, err := os.Open(path)
@@ -192,22 +189,22 @@ func checkTrace(t *testing.T, path string) {
 			Event map[string]json.RawMessage `json:"event"`
 		}
 		if err := json.Unmarshal(scanner.Bytes(), &l); err != nil || l.Tag != "trace" {
-			t.Fatalf("a line that is none: %s (%v)", scanner.Description(), err)
+			t.Fatalf("invalid trace line: %s (%v)", scanner.Text(), err)
 		}
 		for _, field := range []string{"name", "nid", "state", "role", "log", "conf"} {
 			if l.Event[field] == nil {
-				t.Fatalf("no %s in %s", field, scanner.Description())
+				t.Fatalf("no %s in %s", field, scanner.Text())
 			}
 		}
 		var name, node string
 		if json.Unmarshal(l.Event["name"], &name) != nil || json.Unmarshal(l.Event["nid"], &node) != nil {
-			t.Fatalf("names that are none in %s", scanner.Description())
+			t.Fatalf("invalid event name or node ID in %s", scanner.Text())
 		}
 		if !nodes[node] && name != "InitState" {
 			t.Errorf("replica %s begins with %s", node, name)
 		}
 		if slices.Contains([]string{"SendAppendEntriesRequest", "ReceiveAppendEntriesResponse", "ReceiveRequestVoteRequest"}, name) && l.Event["msg"] == nil {
-			t.Fatalf("no message in %s", scanner.Description())
+			t.Fatalf("no message in %s", scanner.Text())
 		}
 		nodes[node] = true
 	}

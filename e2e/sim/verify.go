@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// verify reads everything there is and holds the history against it.
-func (w *scene) verify() {
+// verifyHistory reads the final logs and checks the client history against them.
+func (w *simulation) verifyHistory() {
 	var final []history.ConsumedRecord
 	image := w.Image()
 	starts := make(map[history.Partition]int64)
@@ -27,34 +27,34 @@ func (w *scene) verify() {
 			if part == nil {
 				continue
 			}
-			start := w.compare(plan, p, part, &final)
+			start := w.compareReplicas(plan, p, part, &final)
 			if !plan.Compacted {
 				starts[p.History()] = start
 			}
 		}
 	}
 	h := w.History
-	h.Sends = keptSends(h.Sends, starts)
+	h.Sends = retainedSends(h.Sends, starts)
 	for _, v := range history.Check(h, final) {
 		w.ReportViolation(world.NoDataLoss, "%v", v)
 	}
 }
 
-// keptSends leaves out what stood before the logs' starts and what was sent to other topics.
-func keptSends(all []history.Send, starts map[history.Partition]int64) []history.Send {
-	var kept []history.Send
+// retainedSends omits sends that were trimmed or that target unchecked topics.
+func retainedSends(all []history.Send, starts map[history.Partition]int64) []history.Send {
+	var retained []history.Send
 	for _, s := range all {
 		start, ok := starts[s.Partition]
 		if ok && !(s.Outcome == history.Acked && s.Offset < start) {
-			kept = append(kept, s)
+			retained = append(retained, s)
 		}
 	}
-	return kept
+	return retained
 }
 
-// compare reads a partition on all its replicas, which must hold the same, and returns where its
-// log starts.
-func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord) int64 {
+// compareReplicas verifies that a partition's replicas are identical, adds its records to final and
+// returns the log start offset.
+func (w *simulation) compareReplicas(plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord) int64 {
 	var first []byte
 	start, from := int64(-1), metadata.NodeID(-1)
 	for _, r := range part.Replicas {
@@ -83,8 +83,8 @@ func (w *scene) compare(plan clients.TopicPlan, p clients.Partition, part *metad
 	return start
 }
 
-// readAll reads a replica from its start to its end; what it reads is noted.
-func (w *scene) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
+// readAll returns a replica's batches and records their contents.
+func (w *simulation) readAll(p clients.Partition, v *replica.View, n metadata.NodeID) (all []byte, ok bool) {
 	reader := w.NewClient("verify")
 	for offset := v.LogStart; offset < v.HighWatermark; {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})

@@ -94,12 +94,12 @@ func (s *simulation) run(c *cobra.Command) error {
 		s.Options.Trace = s.story
 		r := sim.RunAndMinimize(out, s.Options, s.Tries)
 		if s.story && len(r.Violations) == 0 {
-			for _, line := range r.Story {
+			for _, line := range r.Trace {
 				fmt.Fprintln(out, line)
 			}
 		}
 		fmt.Fprintf(out, "seed %d: world %s, %d nodes, %d replicas, %s simulated, %d events, %d records acknowledged, %d violations, hash %016x\n",
-			r.Seed, r.World, r.Nodes, r.Replicas, r.Simulated, r.Events, r.Acked, len(r.Violations), r.Hash)
+			r.Seed, r.Scenario, r.Nodes, r.Replicas, r.Simulated, r.Events, r.Acked, len(r.Violations), r.Hash)
 		return verdict(len(r.Violations))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

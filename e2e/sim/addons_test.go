@@ -7,9 +7,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 )
 
-// TestGuests: most seeds make the world that they made before there were consumer members, some
-// have members of every kind, and all have if that is asked for.
-func TestGuests(t *testing.T) {
+// About a quarter of the seeds get the group add-ons. AllWorkloads enables them without changing
+// the base scenario.
+func TestScenarioAddons(t *testing.T) {
 	full, plain := 0, 0
 	for seed := range uint64(400) {
 		o := world.Options{Seed: seed}
@@ -22,17 +22,17 @@ func TestGuests(t *testing.T) {
 		}
 		all := world.Options{Seed: seed, AllWorkloads: true}
 		more, _ := resolveScenario(&all)
-		of, _, _ := strings.Cut(more.Name, "+")
+		base, _, _ := strings.Cut(more.Name, "+")
 		for _, g := range addons {
-			if there := strings.Contains(more.Name, g.Name); !there && (of != "many" && of != "scant" || g.Name != "consumers") {
-				t.Errorf("seed %d makes %s, without %s", seed, more.Name, g.Name)
+			if present := strings.Contains(more.Name, g.Name); !present && (base != "many-groups" && base != "low-memory" || g.Name != "consumers") {
+				t.Errorf("seed %d: scenario %s lacks add-on %s", seed, more.Name, g.Name)
 			}
 		}
 		if !strings.HasPrefix(more.Name, strings.Split(k.Name, "+")[0]) || all.Nodes != o.Nodes {
-			t.Errorf("seed %d makes %s of %d nodes, and %s of %d with everything", seed, k.Name, o.Nodes, more.Name, all.Nodes)
+			t.Errorf("seed %d: got %s with %d nodes, but %s with %d under AllWorkloads", seed, k.Name, o.Nodes, more.Name, all.Nodes)
 		}
 	}
 	if full < 70 || plain < 270 {
-		t.Errorf("of 400 worlds %d have members of every kind, %d have not", full, plain)
+		t.Errorf("got %d seeds with group add-ons and %d without, want at least 70 and 270", full, plain)
 	}
 }

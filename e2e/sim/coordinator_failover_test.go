@@ -13,21 +13,21 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// patient is a member of a group that does as Kafka's own client does when its coordinator goes: it
-// looks for the next one and is who it was.
-type patient struct {
+// reconnectingMember is a group member that, like the Java client, retains its ID and generation
+// across coordinator changes.
+type reconnectingMember struct {
 	*clients.Client
 	id          string
-	generation  int32 // -1 until it is told one
+	generation  int32 // -1 if the member must rejoin
 	coordinator metadata.NodeID
 	commits     int // acknowledged
 }
 
-func (p *patient) live() {
+func (p *reconnectingMember) runLoop() {
 	p.generation = -1
 	for !p.World.Stopping {
-		if p.find() && (p.generation >= 0 || p.join()) {
-			for p.commit() && p.beat() {
+		if p.findCoordinator() && (p.generation >= 0 || p.join()) {
+			for p.commit() && p.heartbeat() {
 				p.Wait(500 * time.Millisecond)
 			}
 		}
@@ -35,19 +35,20 @@ func (p *patient) live() {
 	}
 }
 
-func (p *patient) find() bool {
+func (p *reconnectingMember) findCoordinator() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, "patients"
-	answer, err := p.Request(p.RandomNode(), r)
-	if err != nil || answer.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
+	resp, err := p.Request(p.RandomNode(), r)
+	if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
 	}
-	p.coordinator = metadata.NodeID(answer.(*kmsg.FindCoordinatorResponse).NodeID)
+	p.coordinator = metadata.NodeID(resp.(*kmsg.FindCoordinatorResponse).NodeID)
 	return true
 }
 
-// told does what an error asks for; true if there is none.
-func (p *patient) told(code int16) bool {
+// handleErrorCode resets the member state as code requires, and reports whether the request
+// succeeded.
+func (p *reconnectingMember) handleErrorCode(code int16) bool {
 	switch kerr.ErrorForCode(code) {
 	case nil:
 		return true
@@ -59,81 +60,80 @@ func (p *patient) told(code int16) bool {
 	return false
 }
 
-func (p *patient) join() bool {
+func (p *reconnectingMember) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 5, "patients", p.id, "consumer", 45_000, 300_000
 	protocol := kmsg.NewJoinGroupRequestProtocol()
 	protocol.Name = "range"
 	r.Protocols = append(r.Protocols, protocol)
-	answer, err := p.Await(p.Send(p.coordinator, r), 305*time.Second)
+	resp, err := p.Await(p.Send(p.coordinator, r), 305*time.Second)
 	if err != nil {
 		return false
 	}
-	a := answer.(*kmsg.JoinGroupResponse)
+	a := resp.(*kmsg.JoinGroupResponse)
 	if a.ErrorCode == kerr.MemberIDRequired.Code {
 		p.id = a.MemberID
 		return p.join()
 	}
-	if !p.told(a.ErrorCode) {
+	if !p.handleErrorCode(a.ErrorCode) {
 		return false
 	}
 	p.id = a.MemberID
 	s := kmsg.NewPtrSyncGroupRequest()
 	s.Version, s.Group, s.MemberID, s.Generation = 3, "patients", p.id, a.Generation
 	for _, m := range a.Members {
-		one := kmsg.NewSyncGroupRequestGroupAssignment()
-		one.MemberID, one.MemberAssignment = m.MemberID, []byte("all")
-		s.GroupAssignment = append(s.GroupAssignment, one)
+		assignment := kmsg.NewSyncGroupRequestGroupAssignment()
+		assignment.MemberID, assignment.MemberAssignment = m.MemberID, []byte("all")
+		s.GroupAssignment = append(s.GroupAssignment, assignment)
 	}
-	answer, err = p.Await(p.Send(p.coordinator, s), 305*time.Second)
-	if err != nil || !p.told(answer.(*kmsg.SyncGroupResponse).ErrorCode) {
+	resp, err = p.Await(p.Send(p.coordinator, s), 305*time.Second)
+	if err != nil || !p.handleErrorCode(resp.(*kmsg.SyncGroupResponse).ErrorCode) {
 		return false
 	}
 	p.generation = a.Generation
 	return true
 }
 
-func (p *patient) commit() bool {
+func (p *reconnectingMember) commit() bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation, r.MemberID = 7, "patients", p.generation, p.id
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic, t.Partitions = clients.MainTopic, []kmsg.OffsetCommitRequestTopicPartition{kmsg.NewOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
-	answer, err := p.Request(p.coordinator, r)
-	if err != nil || !p.told(answer.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
+	resp, err := p.Request(p.coordinator, r)
+	if err != nil || !p.handleErrorCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
 		return false
 	}
 	p.commits++
 	return true
 }
 
-func (p *patient) beat() bool {
+func (p *reconnectingMember) heartbeat() bool {
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.Generation, r.MemberID = 3, "patients", p.generation, p.id
-	answer, err := p.Request(p.coordinator, r)
-	return err == nil && p.told(answer.(*kmsg.HeartbeatResponse).ErrorCode)
+	resp, err := p.Request(p.coordinator, r)
+	return err == nil && p.handleErrorCode(resp.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
-// TestAGroupGetsOnWhileNodesDie: nodes are killed in turn every three seconds and come back, so
-// that no coordinator lives long. Members get into their group all the same, one of them later than
-// the others, and stay in it.
-func TestAGroupGetsOnWhileNodesDie(t *testing.T) {
+// A node is killed every three seconds, so coordinators are short-lived. All members, including a
+// late joiner, must still join and commit.
+func TestGroupProgressDuringRepeatedFailover(t *testing.T) {
 	longtest.Require(t)
 	for seed := range uint64(3) {
-		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: everybody()}, func(w *scene) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 			w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}
 			w.TimeScale = 1
-			w.begun()
+			w.startCluster()
 			w.Run(world.Instant(15 * time.Second))
-			members := make([]*patient, 3)
-			come := func(i int) {
-				w.Spawn("patient", func(c *clients.Client) { members[i] = &patient{Client: c}; members[i].live() })
+			members := make([]*reconnectingMember, 3)
+			addMember := func(i int) {
+				w.Spawn("patient", func(c *clients.Client) { members[i] = &reconnectingMember{Client: c}; members[i].runLoop() })
 			}
-			come(0)
-			come(1)
+			addMember(0)
+			addMember(1)
 			for i := range 100 {
 				if i == 40 {
-					come(2)
+					addMember(2)
 				}
 				m := w.Machines[w.NodeIDs[i%len(w.NodeIDs)]]
 				w.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
@@ -142,7 +142,7 @@ func TestAGroupGetsOnWhileNodesDie(t *testing.T) {
 			}
 			for i, p := range members {
 				if p.commits < 100 {
-					t.Errorf("seed %d: member %d committed %d times in five minutes", seed, i, p.commits)
+					t.Errorf("seed %d: member %d made %d commits in five minutes, want at least 100", seed, i, p.commits)
 				}
 			}
 			return nil

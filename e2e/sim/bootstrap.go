@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/e2e/sim/clients"
+	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+// autoTopicPrefix is the name prefix of automatically created topics.
+const autoTopicPrefix = "auto"
+
+// runBootstrapClient triggers automatic creation of user topics and the offsets topic during
+// bootstrap.
+func runBootstrapClient(c *clients.Client) {
+	w := c.World
+	for n := 0; !w.Stopping; n++ {
+		c.Send(c.RandomNode(), newAutoCreateRequest(fmt.Sprintf("%s%d", autoTopicPrefix, w.RandIntN(3))))
+		r := kmsg.NewPtrFindCoordinatorRequest()
+		r.Version, r.CoordinatorKey = 3, clients.GroupName
+		c.Send(c.RandomNode(), r)
+		if n < 500 {
+			c.Wait(w.RandDuration(40 * time.Millisecond))
+			continue
+		}
+		c.SleepUpTo(10 * w.ThinkTime())
+	}
+}
+
+// newAutoCreateRequest builds a Metadata request that creates topic.
+func newAutoCreateRequest(topic string) *kmsg.MetadataRequest {
+	r := kmsg.NewPtrMetadataRequest()
+	r.Version, r.AllowAutoTopicCreation = 12, true
+	t := kmsg.NewMetadataRequestTopic()
+	t.Topic = &topic
+	r.Topics = append(r.Topics, t)
+	return r
+}
+
+// startWithBootstrapFaults staggers node startup and may crash a node during bootstrap.
+func (w *simulation) startWithBootstrapFaults() {
+	w.Spawn("impatient", runBootstrapClient)
+	for _, id := range w.NodeIDs {
+		m := w.Machines[id]
+		w.After(w.RandDuration(8*time.Second), func() { w.Start(m) })
+	}
+	w.killUnregistered(4)
+}
+
+// killUnregistered waits until some node is serving, then crashes an initial member that has not
+// yet registered. One in skipOneIn runs skips the crash.
+func (w *simulation) killUnregistered(skipOneIn int) {
+	w.After(time.Millisecond, func() {
+		serving, starting := 0, []*world.Machine(nil)
+		for _, m := range w.RunningMachines() {
+			if m.Process.Serving {
+				serving++
+			} else {
+				starting = append(starting, m)
+			}
+		}
+		switch {
+		case w.Healed || serving > 0 && len(starting) == 0:
+		case serving == 0 || len(w.RunningMachines()) < len(w.NodeIDs):
+			w.killUnregistered(skipOneIn)
+		case !w.OneIn(skipOneIn):
+			m := starting[w.RandIntN(len(starting))]
+			w.Crash(m, world.KeepUnsyncedPrefix, "killed during bootstrap")
+			w.After(w.RandDuration(10*time.Second), func() { w.Start(m) })
+		}
+	})
+}
+
+// describeUnderReplicated describes an internal or auto-created partition with fewer than min(3,
+// nodes) replicas, or returns "".
+func (w *simulation) describeUnderReplicated(image *metadata.Image) string {
+	want := min(3, w.Options.Nodes)
+	for _, name := range clients.SortedKeys(image.Topics) {
+		t := image.Topics[name]
+		if !t.Internal && !strings.HasPrefix(name, autoTopicPrefix) {
+			continue
+		}
+		for _, p := range t.Partitions {
+			if n := len(p.Reassignment().Replicas); n < want {
+				return fmt.Sprintf("%s-%d has %d replicas, want %d", name, p.Index, n, want)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/e2e/sim/mutants"
+)
+
+// failingRun identifies a run that detects a mutant.
+type failingRun struct {
+	scenario string
+	seed     int
+}
+
+// Each mutant must be detected within its seed budget, and the same run must pass without it. The
+// last known failing seed is tried first, so one run usually suffices.
+func TestMutantsAreDetected(t *testing.T) {
+	longtest.Require(t)
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	binary, err := mutants.Build(root, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := make([]failingRun, len(mutants.Bugs))
+	t.Run("with", func(t *testing.T) {
+		for i, bug := range mutants.Bugs {
+			t.Run(bug.Name, func(t *testing.T) {
+				t.Parallel()
+				runs[i] = findFailingRun(t, binary, bug)
+			})
+		}
+	})
+	checked := make(map[failingRun]bool)
+	t.Run("without", func(t *testing.T) {
+		for _, run := range runs {
+			if run.scenario == "" || checked[run] {
+				continue
+			}
+			checked[run] = true
+			t.Run(run.scenario+"-"+strconv.Itoa(run.seed), func(t *testing.T) {
+				t.Parallel()
+				if _, reason := runSeedsUntilFailure(t, binary, run.scenario, "", run.seed, 1); reason != "" {
+					t.Errorf("seed %d of scenario %s fails without a mutant: %s", run.seed, run.scenario, reason)
+				}
+			})
+		}
+	})
+}
+
+// findFailingRun tries the mutant's recorded seed, then searches from seed 0.
+func findFailingRun(t *testing.T, binary string, bug mutants.Bug) failingRun {
+	t.Helper()
+	scenario := cmp.Or(bug.World, "basic")
+	seed, reason := runSeedsUntilFailure(t, binary, scenario, bug.Name, bug.Seed, 1)
+	if reason == "" {
+		seed, reason = runSeedsUntilFailure(t, binary, scenario, bug.Name, 0, bug.Seeds)
+		t.Logf("seed %d no longer detects the mutant; update it in e2e/sim/mutants", bug.Seed)
+	}
+	if reason == "" {
+		t.Fatalf("mutant not detected within %d seeds: %s", bug.Seeds, bug.Why)
+	}
+	t.Logf("seed %d: %s", seed, reason)
+	return failingRun{scenario, seed}
+}
+
+// runSeedsUntilFailure runs seeds with a mutant enabled and returns the first failing seed and its
+// violation. The reason is empty if all pass.
+func runSeedsUntilFailure(t *testing.T, binary, scenario, bug string, first, seeds int) (seed int, reason string) {
+	t.Helper()
+	c := exec.Command(binary, scenario, strconv.Itoa(first))
+	c.Env = append(os.Environ(), mutants.Variable+"="+bug)
+	out, err := c.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		c.Process.Kill()
+		c.Wait()
+	}()
+	lines := bufio.NewScanner(out)
+	for seed = first; seed < first+seeds; seed++ {
+		if !lines.Scan() {
+			t.Fatalf("worker exited before completing seed %d", seed)
+		}
+		var r Result
+		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+			t.Fatal(err)
+		}
+		if len(r.Violations) > 0 {
+			return seed, r.Violations[0]
+		}
+	}
+	return seed, ""
+}
