@@ -19,54 +19,54 @@ import (
 
 const topic, group, partitions = "work", "workers", 6
 
-// start makes a cluster whose members of groups hear of each other soon.
-func start(t *testing.T) *troupetest.Cluster {
+// startCluster starts three nodes with short heartbeat and assignment intervals.
+func startCluster(t *testing.T) *troupetest.Cluster {
 	return troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, partitions),
 		troupetest.Setting("group.consumer.heartbeat.interval.ms", "100"), troupetest.Setting("group.consumer.assignment.interval.ms", "0"))
 }
 
-// member reads as part of the group and commits what it has read, until it is stopped.
+// member consumes and commits records until it leaves the group.
 type member struct {
 	client *kgo.Client
 	done   chan struct{}
-	read   *tally
+	read   *readCounts
 }
 
-// tally counts, for each record, how often it was read.
-type tally struct {
+// readCounts counts the deliveries of each record value.
+type readCounts struct {
 	mu      sync.Mutex
 	records map[string]int
 }
 
-func (c *tally) add(r *kgo.Record) {
+func (c *readCounts) add(r *kgo.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.records[string(r.Value)]++
 }
 
-func (c *tally) len() int {
+func (c *readCounts) len() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.records)
 }
 
-// join begins a member of the consumer protocol.
-func join(t *testing.T, c *troupetest.Cluster, read *tally) *member {
-	return joinBy(t, c, read, kgo.ServerSideBalancer())
+// startConsumerMember starts a member that uses the consumer protocol (KIP-848).
+func startConsumerMember(t *testing.T, c *troupetest.Cluster, read *readCounts) *member {
+	return startMember(t, c, read, kgo.ServerSideBalancer())
 }
 
-func joinBy(t *testing.T, c *troupetest.Cluster, read *tally, more ...kgo.Opt) *member {
+func startMember(t *testing.T, c *troupetest.Cluster, read *readCounts, more ...kgo.Opt) *member {
 	options := append([]kgo.Opt{
 		kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.HeartbeatInterval(100 * time.Millisecond),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(100 * time.Millisecond),
 		kgo.BlockRebalanceOnPoll(),
 	}, more...)
 	m := &member{c.Client(options...), make(chan struct{}), read}
-	go m.work()
+	go m.consumeLoop()
 	return m
 }
 
-func (m *member) work() {
+func (m *member) consumeLoop() {
 	defer close(m.done)
 	for {
 		fetched := m.client.PollRecords(context.Background(), 20)
@@ -81,7 +81,7 @@ func (m *member) work() {
 	}
 }
 
-// leave has a member leave in good order.
+// leave leaves the group gracefully and waits for the consume loop to exit.
 func (m *member) leave() {
 	m.client.CloseAllowingRebalance()
 	<-m.done
@@ -103,27 +103,27 @@ func produce(t *testing.T, client *kgo.Client, from, to int) {
 	}
 }
 
-// patience is for machines that have other things to do.
-const patience = time.Minute
+// waitTimeout allows for a heavily loaded machine.
+const waitTimeout = time.Minute
 
-// await polls until something holds.
-func await(t *testing.T, what string, holds func() bool) {
+// await polls condition and fails the test after waitTimeout.
+func await(t *testing.T, description string, condition func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for !holds() {
+	for !condition() {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			t.Fatalf("not within a minute: %s", what)
+			t.Fatalf("timed out waiting for: %s", description)
 		}
 	}
 }
 
-// settled waits until so many members share all partitions evenly, and are told so.
-func settled(t *testing.T, admin *kadm.Client, members int) {
+// awaitBalanced waits until the group is stable with the given member count and an even assignment.
+func awaitBalanced(t *testing.T, admin *kadm.Client, members int) {
 	t.Helper()
 	var g kadm.DescribedConsumerGroup
 	defer func() {
@@ -131,7 +131,7 @@ func settled(t *testing.T, admin *kadm.Client, members int) {
 			t.Logf("the group is %+v", g)
 		}
 	}()
-	await(t, fmt.Sprintf("%d members share the work", members), func() bool {
+	await(t, fmt.Sprintf("%d members have balanced assignments", members), func() bool {
 		all, err := admin.DescribeConsumerGroups(context.Background(), group)
 		g = all[group]
 		if err != nil || g.Err != nil || g.State != "Stable" || len(g.Members) != members {
@@ -149,89 +149,89 @@ func settled(t *testing.T, admin *kadm.Client, members int) {
 	})
 }
 
-// A group of the consumer protocol reads everything while members join and leave, one is cut off,
-// and the broker that coordinates it is killed.
+// A consumer-protocol group consumes every record while members join and leave and its coordinator
+// is killed.
 func TestConsumerProtocol(t *testing.T) {
-	c := start(t)
+	c := startCluster(t)
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	admin, read := kadm.NewClient(c.Client()), &tally{records: make(map[string]int)}
+	admin, read := kadm.NewClient(c.Client()), &readCounts{records: make(map[string]int)}
 	produce(t, producer, 0, 300)
-	first := join(t, c, read)
-	settled(t, admin, 1)
-	second, third := join(t, c, read), join(t, c, read)
-	settled(t, admin, 3)
+	first := startConsumerMember(t, c, read)
+	awaitBalanced(t, admin, 1)
+	second, third := startConsumerMember(t, c, read), startConsumerMember(t, c, read)
+	awaitBalanced(t, admin, 3)
 	produce(t, producer, 300, 600)
 
 	coordinators := admin.FindGroupCoordinators(context.Background(), group)
 	killed := int(coordinators[group].NodeID)
 	c.Kill(killed)
 	produce(t, producer, 600, 900)
-	await(t, "everything is read", func() bool { return read.len() == 900 })
+	await(t, "all records are consumed", func() bool { return read.len() == 900 })
 	c.Restart(killed)
 
 	third.leave()
-	settled(t, admin, 2)
+	awaitBalanced(t, admin, 2)
 	produce(t, producer, 900, 1200)
-	await(t, "everything is read", func() bool { return read.len() == 1200 })
+	await(t, "all records are consumed", func() bool { return read.len() == 1200 })
 	first.leave()
 	second.leave()
 
-	if sum := committed(t, admin); sum != 1200 {
-		t.Errorf("%d records are committed of 1200", sum)
+	if sum := sumCommittedOffsets(t, admin); sum != 1200 {
+		t.Errorf("committed offsets sum to %d, want 1200", sum)
 	}
 }
 
-// The clients of a group are brought from the classic protocol to the consumer protocol one by one,
-// and back, while they work.
-func TestFromOneProtocolToTheOther(t *testing.T) {
-	c := start(t)
+// An active group migrates member by member from the classic protocol to the consumer protocol and
+// back.
+func TestGroupProtocolUpgradeAndDowngrade(t *testing.T) {
+	c := startCluster(t)
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	admin, read := kadm.NewClient(c.Client()), &tally{records: make(map[string]int)}
+	admin, read := kadm.NewClient(c.Client()), &readCounts{records: make(map[string]int)}
 	all := 0
 	more := func() {
 		t.Helper()
 		produce(t, producer, all, all+300)
 		all += 300
-		await(t, "everything is read", func() bool { return read.len() == all })
+		await(t, "all records are consumed", func() bool { return read.len() == all })
 	}
-	old := []*member{joinBy(t, c, read), joinBy(t, c, read)}
+	old := []*member{startMember(t, c, read), startMember(t, c, read)}
 	more()
 	for i := range old {
-		next := join(t, c, read)
-		settled(t, admin, 3)
+		next := startConsumerMember(t, c, read)
+		awaitBalanced(t, admin, 3)
 		more()
 		old[i].leave()
 		old[i] = next
-		settled(t, admin, 2)
+		awaitBalanced(t, admin, 2)
 		more()
 	}
-	back := joinBy(t, c, read)
-	settled(t, admin, 3)
+	classicMember := startMember(t, c, read)
+	awaitBalanced(t, admin, 3)
 	for _, m := range old {
 		m.leave()
 	}
 	more()
-	await(t, "the group is classic again, and the one member reads everything", func() bool {
+	await(t, "the group is classic again, with one member that owns all partitions", func() bool {
 		all, err := admin.DescribeGroups(context.Background(), group)
 		g := all[group]
 		return err == nil && g.Err == nil && g.State == "Stable" && len(g.Members) == 1 && len(g.AssignedPartitions()[topic]) == partitions
 	})
 	more()
-	back.leave()
-	if sum := committed(t, admin); sum != int64(all) {
-		t.Errorf("%d records are committed of %d", sum, all)
+	classicMember.leave()
+	if sum := sumCommittedOffsets(t, admin); sum != int64(all) {
+		t.Errorf("committed offsets sum to %d, want %d", sum, all)
 	}
-	again := 0
+	duplicates := 0
 	for _, n := range read.records {
-		again += n - 1
+		duplicates += n - 1
 	}
-	if again > 0 {
-		t.Logf("%d records were read twice", again)
+	if duplicates > 0 {
+		t.Logf("%d records were read twice", duplicates)
 	}
 }
 
-// committed is how many records of the topic the group has behind it.
-func committed(t *testing.T, admin *kadm.Client) (sum int64) {
+// sumCommittedOffsets returns the sum of the group's committed offsets.
+func sumCommittedOffsets(t *testing.T, admin *kadm.Client) (sum int64) {
 	t.Helper()
 	offsets, err := admin.FetchOffsets(context.Background(), group)
 	if err != nil {
@@ -241,8 +241,8 @@ func committed(t *testing.T, admin *kadm.Client) (sum int64) {
 	return sum
 }
 
-// beat sends a heartbeat of a member that a test plays itself.
-func beat(t *testing.T, client *kgo.Client, id string, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
+// sendHeartbeat sends a ConsumerGroupHeartbeat request for a simulated member.
+func sendHeartbeat(t *testing.T, client *kgo.Client, id string, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
 	t.Helper()
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = group, id, epoch
@@ -256,8 +256,8 @@ func beat(t *testing.T, client *kgo.Client, id string, epoch int32) *kmsg.Consum
 	return got
 }
 
-// commits tells what becomes of a commit.
-func commits(t *testing.T, client *kgo.Client, id string, epoch int32) error {
+// commitOffset commits offset 1 as the given member and returns the partition's error.
+func commitOffset(t *testing.T, client *kgo.Client, id string, epoch int32) error {
 	t.Helper()
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Group, r.MemberID, r.Generation = group, id, epoch
@@ -281,34 +281,35 @@ func topicID(t *testing.T, client *kgo.Client) [16]byte {
 	return all[topic].ID
 }
 
-// Who does not give up in time what others wait for is removed, and commits nothing any more.
-func TestWhoIsFencedCommitsNothing(t *testing.T) {
-	c := start(t)
+// A member that does not revoke partitions within its rebalance timeout is removed and can no
+// longer commit.
+func TestFencedMemberCannotCommit(t *testing.T) {
+	c := startCluster(t)
 	produce(t, c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner())), 0, 60)
 	client := c.Client()
-	await(t, "somebody coordinates the group", func() bool { return beat(t, client, "stuck", 0).ErrorCode == 0 })
-	epoch := beat(t, client, "stuck", 0).MemberEpoch
-	if err := commits(t, client, "stuck", epoch); err != nil {
+	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "stuck", 0).ErrorCode == 0 })
+	epoch := sendHeartbeat(t, client, "stuck", 0).MemberEpoch
+	if err := commitOffset(t, client, "stuck", epoch); err != nil {
 		t.Fatal(err)
 	}
-	read := &tally{records: make(map[string]int)}
-	other := join(t, c, read)
-	await(t, "the group goes on without the one that is stuck", func() bool {
-		return kerr.ErrorForCode(beat(t, client, "stuck", epoch).ErrorCode) == kerr.UnknownMemberID
+	read := &readCounts{records: make(map[string]int)}
+	other := startConsumerMember(t, c, read)
+	await(t, "the stuck member is removed", func() bool {
+		return kerr.ErrorForCode(sendHeartbeat(t, client, "stuck", epoch).ErrorCode) == kerr.UnknownMemberID
 	})
-	if err := commits(t, client, "stuck", epoch); err != kerr.UnknownMemberID {
-		t.Errorf("a member that was removed commits: %v", err)
+	if err := commitOffset(t, client, "stuck", epoch); err != kerr.UnknownMemberID {
+		t.Errorf("commit by a removed member: got %v, want UNKNOWN_MEMBER_ID", err)
 	}
-	settled(t, kadm.NewClient(client), 1)
-	await(t, "everything is read", func() bool { return read.len() >= 59 })
+	awaitBalanced(t, kadm.NewClient(client), 1)
+	await(t, "all records are consumed", func() bool { return read.len() >= 59 })
 	other.leave()
 }
 
-// A group may have settings of its own, by Kafka's configs of groups.
-func TestSettingsOfOneGroup(t *testing.T) {
-	c := start(t)
+// A group configuration overrides the broker default.
+func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
+	c := startCluster(t)
 	client := c.Client()
-	await(t, "somebody coordinates the group", func() bool { return beat(t, client, "m", 0).ErrorCode == 0 })
+	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "m", 0).ErrorCode == 0 })
 	alter := func(value string) error {
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		one, config := kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
@@ -322,12 +323,12 @@ func TestSettingsOfOneGroup(t *testing.T) {
 		return kerr.ErrorForCode(got.Resources[0].ErrorCode)
 	}
 	if err := alter("1"); err != kerr.InvalidConfig {
-		t.Errorf("less than group.consumer.min.heartbeat.interval.ms: %v", err)
+		t.Errorf("heartbeat interval below the minimum: got %v, want INVALID_CONFIG", err)
 	}
 	if err := alter("7000"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the member is told", func() bool { return beat(t, client, "m", 0).HeartbeatIntervalMillis == 7000 })
+	await(t, "the member receives the new interval", func() bool { return sendHeartbeat(t, client, "m", 0).HeartbeatIntervalMillis == 7000 })
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
 	got, err := r.RequestWith(context.Background(), client)

@@ -18,16 +18,16 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// Whether members of both protocols may be in one group, and what it becomes when only those of one
-// are left, is as on Kafka by each policy.
-func TestMigrationPoliciesAreKafkas(t *testing.T) {
+// For each migration policy, Troupe matches Kafka in admitting mixed-protocol members and
+// converting the group type.
+func TestMigrationPoliciesMatchKafka(t *testing.T) {
 	for _, policy := range []string{"bidirectional", "upgrade", "downgrade", "disabled"} {
 		t.Run(policy, func(t *testing.T) {
 			const setting = "group.consumer.migration.policy"
-			there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
+			kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
 				cluster.Set("group.initial.rebalance.delay.ms", "0"), cluster.Set(setting, policy))
-			here := troupetest.Start(t, troupetest.Setting(setting, policy))
-			want, got := mixes(t, there.Client()), mixes(t, here.Client())
+			troupeCluster := troupetest.Start(t, troupetest.Setting(setting, policy))
+			want, got := runMigrationScenario(t, kafkaCluster.Client()), runMigrationScenario(t, troupeCluster.Client())
 			if t.Log(want); got != want {
 				t.Errorf("troupe\n%s\nkafka\n%s", got, want)
 			}
@@ -35,44 +35,44 @@ func TestMigrationPoliciesAreKafkas(t *testing.T) {
 	}
 }
 
-// mixes has members of one protocol join groups of the other, and tells what comes of it.
-func mixes(t *testing.T, client *kgo.Client) string {
+// runMigrationScenario joins members of each protocol to a group of the other protocol and returns
+// a transcript.
+func runMigrationScenario(t *testing.T, client *kgo.Client) string {
 	var b strings.Builder
 	admin := kadm.NewClient(client)
 	if _, err := admin.CreateTopic(t.Context(), 2, 1, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	tell := func(what string, code int16) {
-		fmt.Fprintf(&b, "%s: %v\n", what, kerr.ErrorForCode(code))
+	logResult := func(step string, code int16) {
+		fmt.Fprintf(&b, "%s: %v\n", step, kerr.ErrorForCode(code))
 	}
-	kind := func(group string) {
+	logGroupType := func(group string) {
 		all, err := admin.ListGroupsByType(t.Context(), []string{"consumer"})
-		_, is := all[group]
-		fmt.Fprintf(&b, "%s is of the consumer protocol: %v, %v\n", group, is, err)
+		_, isConsumer := all[group]
+		fmt.Fprintf(&b, "%s is of the consumer protocol: %v, %v\n", group, isConsumer, err)
 	}
-	id, code := joinsClassic(t, client, "was-classic", "")
-	tell("a classic member joins nobody", code)
-	tell("one of the consumer protocol joins it", joinsAsConsumer(t, client, "was-classic", 0))
-	kind("was-classic")
-	tell("the classic one leaves", leavesClassic(t, client, "was-classic", id))
-	kind("was-classic")
+	id, code := joinClassic(t, client, "was-classic", "")
+	logResult("classic member creates the group", code)
+	logResult("consumer member joins", consumerHeartbeat(t, client, "was-classic", 0))
+	logGroupType("was-classic")
+	logResult("classic member leaves", leaveClassic(t, client, "was-classic", id))
+	logGroupType("was-classic")
 
-	tell("one of the consumer protocol joins nobody", joinsAsConsumer(t, client, "was-consumer", 0))
-	id, code = joinsClassic(t, client, "was-consumer", "")
-	tell("a classic member joins it", code)
-	kind("was-consumer")
-	tell("the one of the consumer protocol leaves", joinsAsConsumer(t, client, "was-consumer", -1))
-	if code == 0 { // a rebalance later, at the latest
-		joinsClassic(t, client, "was-consumer", id)
-		joinsClassic(t, client, "was-consumer", id)
+	logResult("consumer member creates the group", consumerHeartbeat(t, client, "was-consumer", 0))
+	id, code = joinClassic(t, client, "was-consumer", "")
+	logResult("a classic member joins it", code)
+	logGroupType("was-consumer")
+	logResult("consumer member leaves", consumerHeartbeat(t, client, "was-consumer", -1))
+	if code == 0 { // The conversion may require a rebalance.
+		joinClassic(t, client, "was-consumer", id)
+		joinClassic(t, client, "was-consumer", id)
 	}
-	kind("was-consumer")
+	logGroupType("was-consumer")
 	return b.String()
 }
 
-// joinsClassic joins by the classic protocol, for the first time without an id, and takes what it
-// is given.
-func joinsClassic(t *testing.T, client *kgo.Client, group, member string) (id string, code int16) {
+// joinClassic performs JoinGroup and SyncGroup. member is empty for the first join.
+func joinClassic(t *testing.T, client *kgo.Client, group, member string) (id string, code int16) {
 	t.Helper()
 	metadata := kmsg.NewConsumerMemberMetadata()
 	metadata.Version, metadata.Topics = 1, []string{topic}
@@ -104,7 +104,7 @@ func joinsClassic(t *testing.T, client *kgo.Client, group, member string) (id st
 		case err != nil:
 			t.Fatal(err)
 		case synced.ErrorCode == kerr.RebalanceInProgress.Code:
-			return joinsClassic(t, client, group, got.MemberID)
+			return joinClassic(t, client, group, got.MemberID)
 		case synced.ErrorCode != 0:
 			t.Fatal(synced)
 		}
@@ -112,7 +112,7 @@ func joinsClassic(t *testing.T, client *kgo.Client, group, member string) (id st
 	return got.MemberID, got.ErrorCode
 }
 
-func leavesClassic(t *testing.T, client *kgo.Client, group, id string) int16 {
+func leaveClassic(t *testing.T, client *kgo.Client, group, id string) int16 {
 	t.Helper()
 	r, m := kmsg.NewPtrLeaveGroupRequest(), kmsg.NewLeaveGroupRequestMember()
 	r.Group, m.MemberID = group, id
@@ -124,8 +124,8 @@ func leavesClassic(t *testing.T, client *kgo.Client, group, id string) int16 {
 	return got.ErrorCode
 }
 
-// joinsAsConsumer joins by the consumer protocol with epoch 0, and leaves with -1.
-func joinsAsConsumer(t *testing.T, client *kgo.Client, group string, epoch int32) (code int16) {
+// consumerHeartbeat joins with epoch 0 or leaves with epoch -1, using the consumer protocol.
+func consumerHeartbeat(t *testing.T, client *kgo.Client, group string, epoch int32) (code int16) {
 	t.Helper()
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = group, "by-consumer-protocol", epoch

@@ -16,7 +16,7 @@ import (
 func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c := start(t)
+	c := startCluster(t)
 	assigned, unblock := make(chan struct{}, 1), make(chan struct{})
 	defer close(unblock)
 	c.Client(kgo.ClientID("dozer"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer(),

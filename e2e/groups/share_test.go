@@ -17,20 +17,20 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// sharing is a cluster with a share group that begins with the first record; more are settings of
-// the group, names and values.
-func sharing(t *testing.T, more ...string) *troupetest.Cluster {
+// startShareCluster starts a cluster whose share group begins at the earliest offset. configs holds
+// alternating group setting names and values.
+func startShareCluster(t *testing.T, configs ...string) *troupetest.Cluster {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, 2),
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"), troupetest.Setting("group.share.heartbeat.interval.ms", "100"),
 		troupetest.Setting("errors.deadletterqueue.auto.create.topics.enable", "true"))
-	r, of := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	of.ResourceType, of.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	for pair := range slices.Chunk(append(more, "share.auto.offset.reset", "earliest"), 2) {
+	r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	for pair := range slices.Chunk(append(configs, "share.auto.offset.reset", "earliest"), 2) {
 		set := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		set.Name, set.Value = pair[0], &pair[1]
-		of.Configs = append(of.Configs, set)
+		resource.Configs = append(resource.Configs, set)
 	}
-	r.Resources = append(r.Resources, of)
+	r.Resources = append(r.Resources, resource)
 	got, err := r.RequestWith(context.Background(), c.Client())
 	if err != nil || got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%v, %+v", err, got)
@@ -38,18 +38,18 @@ func sharing(t *testing.T, more ...string) *troupetest.Cluster {
 	return c
 }
 
-// jobs are what members of a share group have got.
-type jobs struct {
-	mu       sync.Mutex
-	got      map[string]int32 // how often each record was delivered
-	accepted map[string]bool
-	kept     map[string]bool // the broker said that it keeps that
-	doubly   []string        // delivered after that
+// deliveryTracker records share group deliveries and acknowledgements by record value.
+type deliveryTracker struct {
+	mu          sync.Mutex
+	deliveries  map[string]int32 // highest delivery count
+	accepted    map[string]bool
+	confirmed   map[string]bool // the broker confirmed the acceptance
+	redelivered []string        // delivered after confirmation
 }
 
-// share has a member take records until it is stopped: each one is given back once, and then
-// accepted.
-func (j *jobs) share(c *troupetest.Cluster) (stop func()) {
+// startMember starts a member that releases each record on its first delivery and accepts it
+// afterwards.
+func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 	var failed atomic.Bool
 	client := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.ShareAckCallback(func(_ *kgo.Client, all kgo.ShareAckResults) {
 		for _, r := range all {
@@ -65,7 +65,7 @@ func (j *jobs) share(c *troupetest.Cluster) (stop func()) {
 		for ctx.Err() == nil {
 			var accepted []string
 			client.PollRecords(ctx, 10).EachRecord(func(r *kgo.Record) {
-				if j.take(r) {
+				if j.recordDelivery(r) {
 					r.Ack(kgo.AckRelease)
 				} else {
 					r.Ack(kgo.AckAccept)
@@ -73,7 +73,7 @@ func (j *jobs) share(c *troupetest.Cluster) (stop func()) {
 				}
 			})
 			err := client.FlushAcks(ctx)
-			j.accept(accepted, !failed.Swap(false) && err == nil)
+			j.recordAccepted(accepted, !failed.Swap(false) && err == nil)
 		}
 	}()
 	return func() {
@@ -83,36 +83,36 @@ func (j *jobs) share(c *troupetest.Cluster) (stop func()) {
 	}
 }
 
-func (j *jobs) take(r *kgo.Record) (first bool) {
+func (j *deliveryTracker) recordDelivery(r *kgo.Record) (first bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	v := string(r.Value)
-	if j.kept[v] {
-		j.doubly = append(j.doubly, v)
+	if j.confirmed[v] {
+		j.redelivered = append(j.redelivered, v)
 	}
-	j.got[v] = max(j.got[v], r.DeliveryCount())
+	j.deliveries[v] = max(j.deliveries[v], r.DeliveryCount())
 	return r.DeliveryCount() == 1
 }
 
-func (j *jobs) accept(all []string, kept bool) {
+func (j *deliveryTracker) recordAccepted(all []string, confirmed bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, v := range all {
-		j.accepted[v], j.kept[v] = true, j.kept[v] || kept
+		j.accepted[v], j.confirmed[v] = true, j.confirmed[v] || confirmed
 	}
 }
 
-func (j *jobs) len() int {
+func (j *deliveryTracker) len() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.accepted)
 }
 
-// Members of a share group get all records, each one again until it is accepted, while brokers
-// change; and what was accepted does not come back.
-func TestRecordsAreShared(t *testing.T) {
-	c := sharing(t)
-	j := &jobs{got: make(map[string]int32), accepted: make(map[string]bool), kept: make(map[string]bool)}
+// Across a broker failure, records are redelivered until accepted and never after a confirmed
+// acceptance.
+func TestShareGroupRedeliversUntilAccepted(t *testing.T) {
+	c := startShareCluster(t)
+	j := &deliveryTracker{deliveries: make(map[string]int32), accepted: make(map[string]bool), confirmed: make(map[string]bool)}
 	const records = 300
 	produce := func(from, to int) {
 		client := c.Client(kgo.DefaultProduceTopic(topic))
@@ -128,7 +128,7 @@ func TestRecordsAreShared(t *testing.T) {
 		}
 	}
 	produce(0, records/2)
-	stops := []func(){j.share(c), j.share(c), j.share(c)}
+	stops := []func(){j.startMember(c), j.startMember(c), j.startMember(c)}
 	await(t, "the first half to be accepted", func() bool { return j.len() == records/2 })
 	c.Kill(1)
 	produce(records/2, records)
@@ -136,20 +136,19 @@ func TestRecordsAreShared(t *testing.T) {
 	for _, stop := range stops {
 		stop()
 	}
-	for v, n := range j.got {
+	for v, n := range j.deliveries {
 		if n < 2 {
-			t.Errorf("record %s was given back, and delivered %d times", v, n)
+			t.Errorf("released record %s was delivered %d times, want at least 2", v, n)
 		}
 	}
-	if len(j.doubly) > 0 {
-		t.Errorf("delivered after they were accepted: %v", j.doubly)
+	if len(j.redelivered) > 0 {
+		t.Errorf("delivered after they were accepted: %v", j.redelivered)
 	}
 }
 
-// Members of a group that wants only what was committed get nothing of transactions that were
-// aborted, and all of the others.
-func TestOnlyWhatIsCommittedIsShared(t *testing.T) {
-	c := sharing(t, "share.isolation.level", "read_committed")
+// A read_committed share group receives all committed records and no aborted records.
+func TestShareGroupReadCommitted(t *testing.T) {
+	c := startShareCluster(t, "share.isolation.level", "read_committed")
 	producer := c.Client(kgo.DefaultProduceTopic(topic), kgo.TransactionalID("sharer"))
 	for i := range 6 {
 		if err := producer.BeginTransaction(); err != nil {
@@ -174,41 +173,40 @@ func TestOnlyWhatIsCommittedIsShared(t *testing.T) {
 		return got["true"] >= 30
 	})
 	if got["true"] != 30 || got["false"] != 0 {
-		t.Errorf("of 30 records that were committed and 30 that were not came %v", got)
+		t.Errorf("got counts by commit outcome %v, want 30 committed and 0 aborted", got)
 	}
 }
 
-// A record that says when it is for is there for all readers at once, and for members of a share
-// group that wants it so from then on.
-func TestRecordsAreSharedAtTheirTime(t *testing.T) {
-	c := sharing(t, "troupe.share.delivery.time.enable", "true")
+// A record with a delivery time is immediately visible to ordinary consumers. A share group with
+// delayed delivery receives it only when due.
+func TestShareGroupDelayedDelivery(t *testing.T) {
+	c := startShareCluster(t, "troupe.share.delivery.time.enable", "true")
 	due := time.Now().Add(time.Second)
 	later, now := kgo.StringRecord("later"), kgo.StringRecord("now")
 	later.Headers = []kgo.RecordHeader{{Key: "troupe.delivery.time.ms", Value: fmt.Append(nil, due.UnixMilli())}}
 	if err := c.Client(kgo.DefaultProduceTopic(topic)).ProduceSync(context.Background(), later, now).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	reads := func(what string, client *kgo.Client) {
-		left := map[string]bool{"later": true, "now": true}
-		await(t, what, func() bool {
+	consumeBoth := func(description string, client *kgo.Client) {
+		remaining := map[string]bool{"later": true, "now": true}
+		await(t, description, func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-				if delete(left, string(r.Value)); r.DeliveryCount() > 0 && string(r.Value) == "later" && time.Now().Before(due) {
-					t.Error("a member had the record before its time")
+				if delete(remaining, string(r.Value)); r.DeliveryCount() > 0 && string(r.Value) == "later" && time.Now().Before(due) {
+					t.Error("record was delivered before its delivery time")
 				}
 			})
-			return len(left) == 0
+			return len(remaining) == 0
 		})
 	}
-	reads("both to be read", c.Client(kgo.ConsumeTopics(topic)))
-	reads("both to be shared", c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group)))
+	consumeBoth("both to be read", c.Client(kgo.ConsumeTopics(topic)))
+	consumeBoth("both to be shared", c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group)))
 }
 
-// Who names a share group that has no members gets no records, and leaves nothing behind that
-// nobody could delete.
-func TestAGroupThatIsNotThereSharesNothing(t *testing.T) {
-	c := sharing(t)
+// A ShareFetch for a nonexistent group returns no records and writes no orphaned share state.
+func TestShareFetchRejectsUnknownGroup(t *testing.T) {
+	c := startShareCluster(t)
 	client := c.Client(kgo.DefaultProduceTopic(topic))
 	joins := kmsg.NewPtrShareGroupHeartbeatRequest()
 	joins.GroupID, joins.MemberID, joins.SubscribedTopicNames = group, "a", []string{topic}
@@ -225,10 +223,10 @@ func TestAGroupThatIsNotThereSharesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range topics[topic].Partitions {
-		await(t, "the leader to refuse a member of no group", func() bool {
+		await(t, "the leader to reject the unknown group", func() bool {
 			got := fetchShared(t, client, "invented", topics[topic].ID, p)
 			if got != nil && len(got.AcquiredRecords) > 0 {
-				t.Fatalf("a member of no group has %+v", got.AcquiredRecords)
+				t.Fatalf("member of an unknown group acquired %+v", got.AcquiredRecords)
 			}
 			return got != nil && got.ErrorCode == kerr.UnknownServerError.Code
 		})
@@ -239,23 +237,23 @@ func TestAGroupThatIsNotThereSharesNothing(t *testing.T) {
 	}
 	ends.Each(func(end kadm.ListedOffset) {
 		if end.Offset > 0 || end.Err != nil {
-			t.Errorf("of no group there are states in partition %d up to %d (%v)", end.Partition, end.Offset, end.Err)
+			t.Errorf("share state partition %d: got end offset %d (%v), want 0", end.Partition, end.Offset, end.Err)
 		}
 	})
 }
 
-// fetchShared asks a partition's leader for records in a session of its own; nil if there is no
-// answer about the partition.
+// fetchShared sends ShareFetch to the partition leader in a new session. It returns nil if there is
+// no result for the partition.
 func fetchShared(t *testing.T, client *kgo.Client, group string, topic kadm.TopicID, p kadm.PartitionDetail) *kmsg.ShareFetchResponseTopicPartition {
 	r := kmsg.NewPtrShareFetchRequest()
 	r.GroupID, r.MemberID = &group, kmsg.StringPtr("a")
 	r.MaxWaitMillis, r.MaxBytes, r.MaxRecords, r.BatchSize = 1000, 1<<20, 100, 100
 	r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: p.Partition}}}}
-	answer, err := client.Broker(int(p.Leader)).Request(t.Context(), r)
+	resp, err := client.Broker(int(p.Leader)).Request(t.Context(), r)
 	if err != nil {
 		return nil
 	}
-	got := answer.(*kmsg.ShareFetchResponse)
+	got := resp.(*kmsg.ShareFetchResponse)
 	if got.ErrorCode != 0 || len(got.Topics) != 1 {
 		return nil
 	}
@@ -311,7 +309,7 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	consumer := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.FetchMaxWait(100*time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	delivered := make(map[int32]bool)
 	for len(delivered) < partitions-1 && ctx.Err() == nil {

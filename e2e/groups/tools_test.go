@@ -17,13 +17,13 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// all are the groups that are there, and one that is not.
-var all = []string{
+// groupNames lists the fixture's groups and one nonexistent group.
+var groupNames = []string{
 	"simple", "classic", "classic-left", "consumer", "consumer-left", "mixed", "share", "share-left", "streams", "streams-left", "missing",
 }
 
-// lists are all ways to list groups.
-const lists = `
+// listCommands covers the options for listing groups.
+const listCommands = `
 groups --list
 groups --list --consumer
 groups --list --share
@@ -68,28 +68,29 @@ streams-groups --list --state nothing
 streams-groups
 `
 
-// describes are all ways to describe groups, for each tool and each group, its own or not.
-func describes() (lines []string) {
+// describeCommands combines every tool, group and describe option, including mismatched group
+// types.
+func describeCommands() (lines []string) {
 	for _, tool := range []string{"consumer-groups", "share-groups", "streams-groups"} {
-		for _, what := range []string{"", " --offsets --verbose", " --members", " --members --verbose", " --state", " --state --verbose"} {
-			for _, group := range append(slices.Clone(all), "simple --group missing", "simple --group classic") {
-				lines = append(lines, tool+" --describe --group "+group+what)
+		for _, flags := range []string{"", " --offsets --verbose", " --members", " --members --verbose", " --state", " --state --verbose"} {
+			for _, group := range append(slices.Clone(groupNames), "simple --group missing", "simple --group classic") {
+				lines = append(lines, tool+" --describe --group "+group+flags)
 			}
-			lines = append(lines, tool+" --describe --all-groups"+what)
+			lines = append(lines, tool+" --describe --all-groups"+flags)
 		}
 		lines = append(lines, tool+" --describe", tool+" --describe --group simple --members --state", tool+" --describe --group simple --state empty")
 	}
 	return append(lines, "streams-groups --describe --group streams --topology", "streams-groups --describe --group simple --topology")
 }
 
-// aims are all ways to say where a group is to go on.
-var aims = []string{
+// resetTargets lists valid and invalid offset reset targets.
+var resetTargets = []string{
 	"--to-earliest", "--to-latest", "--to-offset 5", "--to-offset 500", "--to-current", "--to-datetime 2026-01-01T05:00:00.000Z", "--to-datetime soon",
 	"--shift-by -2", "--shift-by 100", "--by-duration P3650D", "--by-duration PT0S", "--by-duration long", "--from-file FILE", "",
 }
 
-// resets move groups in every way, first as a plan.
-func resets() (lines []string) {
+// resetCommands returns a dry run and an execution for each reset target.
+func resetCommands() (lines []string) {
 	for _, form := range []struct{ tool, groups, topics, every string }{
 		{"share-groups", "share-left", "--topic", "--all-topics"},
 		{"streams-groups", "streams-left", "--input-topic", "--all-input-topics"},
@@ -98,10 +99,10 @@ func resets() (lines []string) {
 		tool := form.tool
 		for group := range strings.FieldsSeq(form.groups) {
 			reset := tool + " --reset-offsets --group " + group + " "
-			for _, aim := range aims {
-				to := form.topics + " " + topic + " " + aim
-				if strings.Contains(aim, "FILE") {
-					to = aim
+			for _, target := range resetTargets {
+				to := form.topics + " " + topic + " " + target
+				if strings.Contains(target, "FILE") {
+					to = target
 				}
 				lines = append(lines, reset+to+" --dry-run", reset+to+" --dry-run --export", reset+to+" --execute", tool+" --describe --offsets --group "+group)
 			}
@@ -109,8 +110,8 @@ func resets() (lines []string) {
 				reset+form.topics+" nothing --to-earliest --execute", reset+form.every+" --to-earliest --dry-run", reset+"--to-earliest --dry-run",
 				reset+form.topics+" "+topic+" --to-earliest", reset+form.every+" --to-latest --to-earliest --dry-run", tool+" --describe --offsets --group "+group)
 		}
-		for _, group := range all {
-			lines = append(lines, tool+" --reset-offsets --group "+group+" "+form.topics+" "+second+" --to-earliest --execute")
+		for _, group := range groupNames {
+			lines = append(lines, tool+" --reset-offsets --group "+group+" "+form.topics+" "+secondTopic+" --to-earliest --execute")
 		}
 		lines = append(lines, tool+" --reset-offsets --all-groups "+form.every+" --to-latest --dry-run")
 	}
@@ -119,20 +120,21 @@ func resets() (lines []string) {
 		again+" --delete-all-internal-topics", "streams-groups --describe --group streams-left")
 }
 
-// deletes take away offsets, and then groups.
-func deletes() (lines []string) {
+// deleteCommands returns commands that delete offsets and then groups.
+func deleteCommands() (lines []string) {
 	for _, tool := range []string{"consumer-groups", "share-groups", "streams-groups"} {
 		topics := "--topic"
 		if tool == "streams-groups" {
 			topics = "--input-topic"
 		}
-		for _, group := range append(slices.Clone(all), "nobody") { // the others are there by now
-			forget := tool + " --delete-offsets --group " + group + " " + topics + " "
-			lines = append(lines, forget+topic+":0", forget+"nothing", forget+topic, forget+second, tool+" --describe --offsets --group "+group)
+		// The resets have created all groups in groupNames.
+		for _, group := range append(slices.Clone(groupNames), "nobody") {
+			deleteOffsets := tool + " --delete-offsets --group " + group + " " + topics + " "
+			lines = append(lines, deleteOffsets+topic+":0", deleteOffsets+"nothing", deleteOffsets+topic, deleteOffsets+secondTopic, tool+" --describe --offsets --group "+group)
 		}
 		lines = append(lines, tool+" --delete-offsets --group simple", tool+" --delete", tool+" --delete --group simple "+topics+" "+topic)
 	}
-	for _, group := range all {
+	for _, group := range groupNames {
 		for _, tool := range []string{"streams-groups", "share-groups", "consumer-groups"} {
 			lines = append(lines, tool+" --delete --group "+group)
 		}
@@ -141,21 +143,20 @@ func deletes() (lines []string) {
 	return lines
 }
 
-// masks cover the ids that members are given.
+// masks hide generated member IDs.
 var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`), Replacement: "UUID"},
 	{Pattern: regexp.MustCompile(`\b[A-Za-z0-9+/_-]{22}==`), Replacement: "ID"},
 }
 
-// own are the columns of tables whose numbers each broker has in its own way: epochs, and where
-// a share group begins, which Kafka lets follow what is accepted later on. How far it is behind
-// is the same.
-var own = regexp.MustCompile(`[A-Z-]+-EPOCH|START-OFFSET`)
+// brokerSpecificColumns matches columns whose values may differ: epochs and the share start offset,
+// which Kafka advances lazily. Lag must still match.
+var brokerSpecificColumns = regexp.MustCompile(`[A-Z-]+-EPOCH|START-OFFSET`)
 
-func withoutOwn(out string) string {
+func maskBrokerSpecificColumns(out string) string {
 	lines, columns := strings.Split(out, "\n"), [][]int(nil)
 	for i, l := range lines {
-		if at := own.FindAllStringIndex(l, -1); at != nil {
+		if at := brokerSpecificColumns.FindAllStringIndex(l, -1); at != nil {
 			columns = at
 			continue
 		}
@@ -172,47 +173,46 @@ func withoutOwn(out string) string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *side) types(line string) string {
+func (s *toolFixture) runNormalized(line string) string {
 	out, code := s.Run(line)
-	return javatools.NormalizeOutput(withoutOwn(out), code, masks...)
+	return javatools.NormalizeOutput(maskBrokerSpecificColumns(out), code, masks...)
 }
 
-// learns is how long what the tools see may take to be the same.
-const learns = 5 * time.Second
+// propagationTimeout bounds the wait for both brokers to report the same state.
+const propagationTimeout = 5 * time.Second
 
-// Kafka's tools for groups of all kinds say the same of Troupe as of Kafka, whatever they are asked
-// and told to do.
-func TestToolsSayTheSame(t *testing.T) {
+// Kafka's group tools print the same output for Troupe and Kafka, for all group types.
+func TestToolOutputMatchesKafka(t *testing.T) {
 	process := javatools.Start(t)
-	there := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
+	kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
 		cluster.Set("share.coordinator.state.topic.num.partitions", "4"), cluster.Set("group.initial.rebalance.delay.ms", "0"),
 		cluster.Set("group.streams.initial.rebalance.delay.ms", "0"))
-	here := troupetest.Start(t, troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
-	kafka := side{Operator: javatools.Operator{Java: process, Server: there.Seeds()[0]}, client: there.Client}
-	troupe := side{Operator: javatools.Operator{Java: process, Server: here.Address(1)}, client: here.Client}
-	for _, s := range []*side{&kafka, &troupe} {
-		s.fill(t)
-		defer s.inhabit(t)()
+	troupeCluster := troupetest.Start(t, troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
+	kafka := toolFixture{Operator: javatools.Operator{Java: process, Server: kafkaCluster.Seeds()[0]}, client: kafkaCluster.Client}
+	troupe := toolFixture{Operator: javatools.Operator{Java: process, Server: troupeCluster.Address(1)}, client: troupeCluster.Client}
+	for _, s := range []*toolFixture{&kafka, &troupe} {
+		s.createTopics(t)
+		defer s.createGroups(t)()
 	}
 	plan := filepath.Join(t.TempDir(), "plan.csv")
 	if err := os.WriteFile(plan, fmt.Appendf(nil, "%s,0,7\n%s,2,1\n", topic, topic), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	typed, different := 0, 0
-	for _, line := range slices.Concat(strings.Split(strings.TrimSpace(lists), "\n"), describes(), resets(), deletes()) {
+	total, different := 0, 0
+	for _, line := range slices.Concat(strings.Split(strings.TrimSpace(listCommands), "\n"), describeCommands(), resetCommands(), deleteCommands()) {
 		line = strings.ReplaceAll(line, "FILE", plan)
-		typed++
-		got, want := troupe.types(line), kafka.types(line)
-		for began := time.Now(); got != want && looks.MatchString(line) && time.Since(began) < learns; {
-			got, want = troupe.types(line), kafka.types(line)
+		total++
+		got, want := troupe.runNormalized(line), kafka.runNormalized(line)
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+			got, want = troupe.runNormalized(line), kafka.runNormalized(line)
 		}
 		if got != want {
 			different++
 			t.Errorf("%s\n--- troupe\n%s\n--- kafka\n%s", line, got, want)
 		}
 	}
-	t.Logf("%d differences in %d commands", different, typed)
+	t.Logf("%d differences in %d commands", different, total)
 }
 
-// looks is a command that changes nothing.
-var looks = regexp.MustCompile(` --(describe|list|dry-run)\b`)
+// readOnlyCommand matches commands that are safe to retry.
+var readOnlyCommand = regexp.MustCompile(` --(describe|list|dry-run)\b`)

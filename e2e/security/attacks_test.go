@@ -21,13 +21,13 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// raw is a connection that sends what no client does.
-type raw struct {
+// rawConn is a connection for requests that a normal client would not send.
+type rawConn struct {
 	net.Conn
 	t testing.TB
 }
 
-func dial(t testing.TB, address string) raw {
+func dial(t testing.TB, address string) rawConn {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -35,12 +35,12 @@ func dial(t testing.TB, address string) raw {
 	}
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(patience))
-	return raw{c, t}
+	return rawConn{c, t}
 }
 
-// ask sends a request and returns its answer without size and correlation id; io.EOF, or a reset,
-// if the connection ended instead.
-func (r raw) ask(q kmsg.Request) ([]byte, error) {
+// roundTrip sends a request and returns the response without its size and correlation ID. It
+// returns an error if the connection closes.
+func (r rawConn) roundTrip(q kmsg.Request) ([]byte, error) {
 	r.t.Helper()
 	if _, err := r.Write(kmsg.NewRequestFormatter().AppendRequest(nil, q, 7)); err != nil {
 		return nil, err
@@ -49,34 +49,35 @@ func (r raw) ask(q kmsg.Request) ([]byte, error) {
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return nil, err
 	}
-	answer := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(r, answer)
-	return answer[min(4, len(answer)):], err
+	resp := make([]byte, binary.BigEndian.Uint32(size[:]))
+	_, err := io.ReadFull(r, resp)
+	return resp[min(4, len(resp)):], err
 }
 
-func (r raw) handshake(version int16) {
+func (r rawConn) handshake(version int16) {
 	r.t.Helper()
 	q := kmsg.NewPtrSASLHandshakeRequest()
 	q.Mechanism, q.Version = "PLAIN", version
-	if answer, err := r.ask(q); err != nil || binary.BigEndian.Uint16(answer) != 0 {
-		r.t.Fatalf("SaslHandshake: %v, %v", answer, err)
+	if resp, err := r.roundTrip(q); err != nil || binary.BigEndian.Uint16(resp) != 0 {
+		r.t.Fatalf("SaslHandshake: %v, %v", resp, err)
 	}
 }
 
-// open is a cluster of one with a listener for passwords and one for certificates too.
-func open(t *testing.T, more ...troupetest.Option) (*troupetest.Cluster, *authority) {
+// startAuthCluster starts one node with SASL_PLAINTEXT and SSL listeners.
+func startAuthCluster(t *testing.T, more ...troupetest.Option) (*troupetest.Cluster, *testCA) {
 	t.Helper()
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	users := ca.write("users", []byte("alice:planted-secret\n"))
-	return troupetest.Start(t, append(append(ca.brokers(), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Listener("SSL"),
+	return troupetest.Start(t, append(append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Listener("SSL"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.plain.users.file", users),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10")), more...)...), ca
 }
 
-// Before login nothing is answered but how to log in, and nothing is taken that is large.
-func TestBeforeLogin(t *testing.T) {
-	c, _ := open(t)
-	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
+// Before authentication, the broker serves only ApiVersions and SASL requests and rejects large
+// frames.
+func TestRequestsRejectedBeforeAuthentication(t *testing.T) {
+	c, _ := startAuthCluster(t)
+	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for name, q := range map[string]kmsg.Request{
 		"Metadata": kmsg.NewPtrMetadataRequest(), "Produce": kmsg.NewPtrProduceRequest(), "CreateTopics": kmsg.NewPtrCreateTopicsRequest(), "Fetch": kmsg.NewPtrFetchRequest(),
 	} {
@@ -84,13 +85,13 @@ func TestBeforeLogin(t *testing.T) {
 		if name == "CreateTopics" {
 			q.SetVersion(5)
 		}
-		if answer, err := dial(t, at).ask(q); err == nil {
-			t.Errorf("%s was answered before login: %x", name, answer)
+		if resp, err := dial(t, addr).roundTrip(q); err == nil {
+			t.Errorf("%s received a response before authentication: %x", name, resp)
 		}
 	}
-	r := dial(t, at)
+	r := dial(t, addr)
 	versions := kmsg.NewPtrApiVersionsRequest()
-	if _, err := r.ask(versions); err != nil {
+	if _, err := r.roundTrip(versions); err != nil {
 		t.Errorf("ApiVersions: %v", err)
 	}
 	if _, err := r.Write(binary.BigEndian.AppendUint32(nil, 600<<10)); err != nil {
@@ -101,15 +102,15 @@ func TestBeforeLogin(t *testing.T) {
 	}
 	token := kmsg.NewPtrSASLAuthenticateRequest()
 	token.SASLAuthBytes, token.Version = []byte("\x00alice\x00planted-secret"), 1
-	if answer, err := dial(t, at).ask(token); err != nil || int16(binary.BigEndian.Uint16(answer)) != kerr.IllegalSaslState.Code {
-		t.Errorf("a token without a handshake: %x, %v", answer, err)
+	if resp, err := dial(t, addr).roundTrip(token); err != nil || int16(binary.BigEndian.Uint16(resp)) != kerr.IllegalSaslState.Code {
+		t.Errorf("a token without a handshake: %x, %v", resp, err)
 	}
 }
 
-// Clients that were built before SaslAuthenticate send their tokens bare.
-func TestBareTokens(t *testing.T) {
-	c, _ := open(t)
-	for password, in := range map[string]bool{"planted-secret": true, "wrong": false} {
+// Clients that predate SaslAuthenticate send SASL tokens without a Kafka request header.
+func TestRawSASLTokens(t *testing.T) {
+	c, _ := startAuthCluster(t)
+	for password, wantAccepted := range map[string]bool{"planted-secret": true, "wrong": false} {
 		r := dial(t, c.ListenerAddresses("SASL_PLAINTEXT")[0])
 		r.handshake(0)
 		token := "\x00alice\x00" + password
@@ -117,24 +118,24 @@ func TestBareTokens(t *testing.T) {
 			t.Fatal(err)
 		}
 		var size [4]byte
-		if _, err := io.ReadFull(r, size[:]); (err == nil) != in {
+		if _, err := io.ReadFull(r, size[:]); (err == nil) != wantAccepted {
 			t.Errorf("%s: %v", password, err)
 		}
-		if !in {
+		if !wantAccepted {
 			continue
 		}
 		q := kmsg.NewPtrMetadataRequest()
 		q.Version = 9
-		if _, err := r.ask(q); err != nil {
+		if _, err := r.roundTrip(q); err != nil {
 			t.Errorf("after login: %v", err)
 		}
 	}
 }
 
-// logIn returns what a client is told.
-func logIn(t *testing.T, address string, by sasl.Mechanism, more ...kgo.Opt) error {
+// logIn attempts to authenticate and returns the client's error.
+func logIn(t *testing.T, address string, auth sasl.Mechanism, more ...kgo.Opt) error {
 	t.Helper()
-	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.SASL(by), kgo.RequestRetries(0))...)
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.SASL(auth), kgo.RequestRetries(0))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,74 +143,74 @@ func logIn(t *testing.T, address string, by sasl.Mechanism, more ...kgo.Opt) err
 	return client.Ping(within(t, patience))
 }
 
-// A wrong password and a user that there is not are answered the same, by every mechanism.
+// For every mechanism, a wrong password and an unknown user produce the same error.
 func TestWrongPasswords(t *testing.T) {
-	c, _ := open(t)
-	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
-	for mechanism, by := range map[string]func(user string) sasl.Mechanism{
+	c, _ := startAuthCluster(t)
+	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
+	for mechanism, auth := range map[string]func(user string) sasl.Mechanism{
 		"PLAIN":         func(u string) sasl.Mechanism { return plain.Auth{User: u, Pass: "guess"}.AsMechanism() },
 		"SCRAM-SHA-256": func(u string) sasl.Mechanism { return scram.Auth{User: u, Pass: "guess"}.AsSha256Mechanism() },
 		"SCRAM-SHA-512": func(u string) sasl.Mechanism { return scram.Auth{User: u, Pass: "guess"}.AsSha512Mechanism() },
 	} {
-		known, unknown := logIn(t, at, by("alice")), logIn(t, at, by("mallory"))
+		known, unknown := logIn(t, addr, auth("alice")), logIn(t, addr, auth("mallory"))
 		if !errors.Is(known, kerr.SaslAuthenticationFailed) || unknown == nil || known.Error() != unknown.Error() {
-			t.Errorf("%s: alice is told %v, and somebody unknown %v", mechanism, known, unknown)
+			t.Errorf("%s: got %v for a known user and %v for an unknown user, want identical authentication failures", mechanism, known, unknown)
 		}
 	}
 }
 
-// Nobody talks the broker down to a version of TLS that is not safe, or into plain text.
-func TestDowngrade(t *testing.T) {
-	c, ca := open(t)
-	at := c.ListenerAddresses("SSL")[0]
-	old := ca.trusting()
+// A TLS listener rejects insecure TLS versions and plaintext.
+func TestTLSDowngradeRejected(t *testing.T) {
+	c, ca := startAuthCluster(t)
+	addr := c.ListenerAddresses("SSL")[0]
+	old := ca.clientTLSConfig()
 	old.MinVersion, old.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
-	if conn, err := tls.Dial("tcp", at, old); err == nil {
+	if conn, err := tls.Dial("tcp", addr, old); err == nil {
 		conn.Close()
-		t.Error("TLS 1.1 is spoken")
+		t.Error("TLS 1.1 handshake succeeded")
 	}
 	q := kmsg.NewPtrApiVersionsRequest()
-	if answer, err := dial(t, at).ask(q); err == nil && binary.BigEndian.Uint16(answer) == 0 {
-		t.Errorf("plain text was answered: %x", answer)
+	if resp, err := dial(t, addr).roundTrip(q); err == nil && binary.BigEndian.Uint16(resp) == 0 {
+		t.Errorf("plaintext request received a response: %x", resp)
 	}
 }
 
-// Hundreds who never log in, and send more than there is memory for all such, do not keep out those
-// who do, nor disturb clients at another listener.
-func TestFloodBeforeLogin(t *testing.T) {
+// Hundreds of connections that exhaust the pre-authentication memory budget must not block logins
+// or affect another listener.
+func TestUnauthenticatedConnectionsDoNotBlockLogin(t *testing.T) {
 	longtest.Require(t)
-	t.Parallel() // it waits for the broker to find requests too slow
-	c, _ := open(t)
-	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
+	t.Parallel() // Most of the time is spent waiting for slow-request detection.
+	c, _ := startAuthCluster(t)
+	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
-	begun := append(binary.BigEndian.AppendUint32(nil, 500<<10), make([]byte, 40<<10)...)
-	for range 500 { // nearly 20 MiB, and there are 16
-		_, _ = dial(t, at).Write(begun) // it may be closed for others already
+	partialFrame := append(binary.BigEndian.AppendUint32(nil, 500<<10), make([]byte, 40<<10)...)
+	for range 500 { // Send nearly 20 MiB against a 16 MiB budget.
+		_, _ = dial(t, addr).Write(partialFrame) // The connection may already have been evicted.
 	}
-	until(t, "the flood has not used up the memory for it", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
-	if err := logIn(t, at, alice); err != nil {
-		t.Errorf("behind a flood: %v", err)
+	until(t, "pre-authentication memory budget was not exhausted", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
+	if err := logIn(t, addr, alice); err != nil {
+		t.Errorf("login with exhausted pre-authentication memory: %v", err)
 	}
 	works(t, c.Addresses())
 }
 
-// Passwords are in no line of a broker's log, whatever happened to them.
+// Passwords never appear in the broker log, regardless of the authentication outcome.
 func TestSecretsAreNotLogged(t *testing.T) {
-	c, _ := open(t, troupetest.Setting("ssl.keystore.password", "planted-secret"))
-	at := c.ListenerAddresses("SASL_PLAINTEXT")[0]
+	c, _ := startAuthCluster(t, troupetest.Setting("ssl.keystore.password", "planted-secret"))
+	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for _, a := range []plain.Auth{{User: "alice", Pass: "planted-secret"}, {User: "bob", Pass: "planted-secret"}, {Zid: "eve", User: "alice", Pass: "planted-secret"}} {
-		_ = logIn(t, at, a.AsMechanism()) // some get in, some do not
+		_ = logIn(t, addr, a.AsMechanism()) // Both successes and failures are expected.
 	}
-	r := dial(t, at)
+	r := dial(t, addr)
 	r.handshake(1)
 	q := kmsg.NewPtrSASLAuthenticateRequest()
 	q.SASLAuthBytes, q.Version = []byte("planted-secret"), 1
-	if _, err := r.ask(q); err != nil {
+	if _, err := r.roundTrip(q); err != nil {
 		t.Fatal(err)
 	}
 	log := c.Log(1)
 	if !strings.Contains(log, "failed to authenticate") {
-		t.Errorf("a refusal is not logged:\n%s", log)
+		t.Errorf("authentication failure was not logged:\n%s", log)
 	}
 	if strings.Contains(log, "planted-secret") {
 		t.Errorf("a password is in the log:\n%s", log)

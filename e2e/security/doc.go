@@ -1,3 +1,3 @@
-// Package security tests who gets in and who does not: real clients at every kind of listener, and
-// attacks, against brokers in the test's process.
+// Package security tests authentication and TLS on every listener type, using real clients and
+// simulated attacks against in-process brokers.
 package security

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// An issuer takes another key, and goes down: who has a token of a key that is known gets in all
-// the while, and one of a new key opens the door as soon as the broker can ask for it.
+// Tokens signed with cached keys remain valid during issuer key rotation and outages. A new key is
+// accepted once the broker can fetch it.
 func TestIssuerRotatesAndFails(t *testing.T) {
 	i := oauthserver.Start(t)
 	options := []troupetest.Option{troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),
@@ -23,38 +23,38 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	for name, value := range i.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	at := troupetest.Start(t, options...).ListenerAddresses("SASL_PLAINTEXT")
+	addrs := troupetest.Start(t, options...).ListenerAddresses("SASL_PLAINTEXT")
 	token := func() sasl.Mechanism { return oauth.Auth{Token: i.Token("alice")}.AsMechanism() }
-	getsIn := func(by sasl.Mechanism) bool {
-		err := logIn(t, at[0], by)
+	authenticates := func(auth sasl.Mechanism) bool {
+		err := logIn(t, addrs[0], auth)
 		if err != nil && !errors.Is(err, kerr.SaslAuthenticationFailed) {
 			t.Fatal(err)
 		}
 		return err == nil
 	}
-	soon := func(by sasl.Mechanism) {
+	awaitLogin := func(auth sasl.Mechanism) {
 		t.Helper()
-		for deadline := time.Now().Add(patience); !getsIn(by); <-time.After(50 * time.Millisecond) {
+		for deadline := time.Now().Add(patience); !authenticates(auth); <-time.After(50 * time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatal("a key that the issuer publishes is not fetched")
+				t.Fatal("published signing key was not fetched")
 			}
 		}
 	}
 	first := token()
-	soon(first)
+	awaitLogin(first)
 	i.Rotate()
 	second := token()
-	soon(second)
-	works(t, at, kgo.SASL(second))
+	awaitLogin(second)
+	works(t, addrs, kgo.SASL(second))
 	i.SetDown(true)
 	i.Rotate()
 	third := token()
-	if getsIn(third) {
-		t.Error("a token is taken whose key nobody has seen")
+	if authenticates(third) {
+		t.Error("token with an unknown signing key was accepted")
 	}
-	if !getsIn(first) || !getsIn(second) {
-		t.Error("while the issuer is down, those that it knows do not get in")
+	if !authenticates(first) || !authenticates(second) {
+		t.Error("token with a cached signing key was rejected during the issuer outage")
 	}
 	i.SetDown(false)
-	soon(third)
+	awaitLogin(third)
 }

@@ -15,15 +15,15 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// goOn waits until somebody has written some more records.
-func (w *writers) goOn() {
+// awaitProgress waits until more than 20 additional records have been written.
+func (w *writers) awaitProgress() {
 	w.t.Helper()
 	before := w.written.Load()
-	until(w.t, "nothing is written any more", func() bool { return w.written.Load() > before+20 })
+	until(w.t, "writers made no progress", func() bool { return w.written.Load() > before+20 })
 }
 
-// A user of SCRAM gets another password, and the issuer of tokens another key, while clients write:
-// no client sees an error that its own retries do not absorb.
+// Rotating a SCRAM password and an OAuth signing key under load causes no client errors after
+// retries.
 func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	longtest.Require(t)
 	tokens := oauthserver.Start(t)
@@ -34,44 +34,44 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	}
 	c := troupetest.Start(t, options...)
 	admin := kadm.NewClient(c.Client())
-	change := func(gone []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
+	change := func(deletions []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		t.Helper()
-		if all, err := admin.AlterUserSCRAMs(within(t, patience), gone, set); err != nil || all["alice"].Err != nil {
+		if all, err := admin.AlterUserSCRAMs(within(t, patience), deletions, set); err != nil || all["alice"].Err != nil {
 			t.Fatal(all, err)
 		}
 	}
-	by := func(m sasl.Mechanism) *writers {
+	newWriters := func(m sasl.Mechanism) *writers {
 		return &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(m)}}
 	}
-	known := func(m sasl.Mechanism) {
+	awaitLogin := func(m sasl.Mechanism) {
 		t.Helper()
-		for _, at := range c.ListenerAddresses("SASL_PLAINTEXT") {
-			until(t, "a password does not count", func() bool { return logIn(t, at, m) == nil })
+		for _, addr := range c.ListenerAddresses("SASL_PLAINTEXT") {
+			until(t, "credentials were not accepted", func() bool { return logIn(t, addr, m) == nil })
 		}
 	}
 	old, next := scram.Auth{User: "alice", Pass: "old"}.AsSha256Mechanism(), scram.Auth{User: "alice", Pass: "new"}.AsSha512Mechanism()
 	bearer := oauth.Oauth(func(context.Context) (oauth.Auth, error) { return oauth.Auth{Token: tokens.Token("bob")}, nil })
-	bearers := by(bearer)
+	bearers := newWriters(bearer)
 	defer bearers.start()()
 
 	change(nil, kadm.UpsertSCRAM{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "old"})
-	known(old)
-	before, after := by(old), by(next)
+	awaitLogin(old)
+	before, after := newWriters(old), newWriters(next)
 	stop := before.start()
 	defer stop()
-	before.goOn()
+	before.awaitProgress()
 	change(nil, kadm.UpsertSCRAM{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "new"})
-	known(next)
+	awaitLogin(next)
 	defer after.start()()
-	after.goOn()
+	after.awaitProgress()
 	stop()
 	change([]kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}})
-	after.goOn()
+	after.awaitProgress()
 
 	tokens.Rotate()
-	bearers.goOn()
-	known(bearer)        // every node has seen the key: the writers may have met but two of them
-	tokens.SetDown(true) // who is known goes on
-	bearers.goOn()
+	bearers.awaitProgress()
+	awaitLogin(bearer)   // Ensure that every node caches the key; the writers may have contacted only two.
+	tokens.SetDown(true) // Cached keys remain valid.
+	bearers.awaitProgress()
 	t.Logf("%d, %d and %d records", before.written.Load(), after.written.Load(), bearers.written.Load())
 }

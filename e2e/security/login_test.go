@@ -49,9 +49,9 @@ func works(t *testing.T, addresses []string, opts ...kgo.Opt) {
 // A client gets through every kind of listener, and by its certificate too; the brokers send it on
 // to each other's address at the same listener.
 func TestEveryProtocol(t *testing.T) {
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	users := ca.write("users", []byte("# users\nalice:secret of alice\n"))
-	c := troupetest.Start(t, append(ca.brokers(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
+	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
 		troupetest.Listener("SSL"), troupetest.Listener("MUTUAL"), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,MUTUAL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL"),
 		troupetest.Setting("listener.name.mutual.ssl.client.auth", "required"),
@@ -60,10 +60,10 @@ func TestEveryProtocol(t *testing.T) {
 	_, own := ca.issue(certs.Request{Name: "client"})
 	alice := kgo.SASL(plain.Auth{User: "alice", Pass: "secret of alice"}.AsMechanism())
 	for listener, opts := range map[string][]kgo.Opt{
-		"SSL":            {kgo.DialTLSConfig(ca.trusting())},
-		"MUTUAL":         {kgo.DialTLSConfig(ca.trusting(own))},
+		"SSL":            {kgo.DialTLSConfig(ca.clientTLSConfig())},
+		"MUTUAL":         {kgo.DialTLSConfig(ca.clientTLSConfig(own))},
 		"SASL_PLAINTEXT": {alice},
-		"SASL_SSL":       {alice, kgo.DialTLSConfig(ca.trusting())},
+		"SASL_SSL":       {alice, kgo.DialTLSConfig(ca.clientTLSConfig())},
 	} {
 		t.Run(listener, func(t *testing.T) { works(t, c.ListenerAddresses(listener), opts...) })
 	}

@@ -24,11 +24,11 @@ func may(ctx context.Context, t *testing.T, node *kgo.Broker) bool {
 	t.Helper()
 	r := kmsg.NewPtrMetadataRequest()
 	r.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("orders")}}
-	answer, err := r.RequestWith(ctx, node)
+	resp, err := r.RequestWith(ctx, node)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = kerr.ErrorForCode(answer.Topics[0].ErrorCode)
+	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func may(ctx context.Context, t *testing.T, node *kgo.Broker) bool {
 // use. A machine that is busy may be late now and then, so four in five count: of grants and of
 // revocations, each by themselves, for the one must not make up for the other.
 func TestRightsAreInForceEverywhere(t *testing.T) {
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:secret\n"))),
 		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), troupetest.Setting("super.users", "User:ANONYMOUS"))

@@ -18,18 +18,18 @@ import (
 // A certificate is replaced while clients work and others connect: none of them fails, and those
 // that come later are shown the new one.
 func TestCertificatesChangeUnderLoad(t *testing.T) {
-	ca := newAuthority(t)
-	c := troupetest.Start(t, append(ca.brokers(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
+	ca := newTestCA(t)
+	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
 	at := c.ListenerAddresses("SSL")[0]
 	shown := func() string {
-		conn, err := tls.Dial("tcp", at, ca.trusting())
+		conn, err := tls.Dial("tcp", at, ca.clientTLSConfig())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
-	client, first, ctx := c.Client(kgo.SeedBrokers(at), kgo.DialTLSConfig(ca.trusting())), shown(), within(t, patience)
+	client, first, ctx := c.Client(kgo.SeedBrokers(at), kgo.DialTLSConfig(ca.clientTLSConfig())), shown(), within(t, patience)
 	// into the same file
 	ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
 	for shown() == first {
@@ -51,7 +51,7 @@ func TestNothingIsRenegotiated(t *testing.T) {
 	if err != nil {
 		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
-	c, ca := open(t)
+	c, ca := startAuthCluster(t)
 	client := exec.CommandContext(within(t, patience), openssl, "s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
 	client.Stdin = strings.NewReader("R\nR\n")
 	out, err := client.CombinedOutput()

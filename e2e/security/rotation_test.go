@@ -94,13 +94,13 @@ func rights(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResou
 func TestRotationUnderLoad(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel() // it waits for files to be looked at
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	issue := func() *tls.Certificate {
 		_, pair := ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
 		return &pair
 	}
 	users := ca.write("users", []byte("alice:old\n"))
-	c := troupetest.Start(t, append(ca.brokers(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
+	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS"),
 		troupetest.Setting("connections.max.reauth.ms", "2000"), troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
@@ -112,7 +112,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	login := plain.Plain(func(context.Context) (plain.Auth, error) {
 		return plain.Auth{User: "alice", Pass: password.Load().(string)}, nil
 	})
-	w := &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(at...), kgo.SASL(login), kgo.DialTLSConfig(ca.trusting())}}
+	w := &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(at...), kgo.SASL(login), kgo.DialTLSConfig(ca.clientTLSConfig())}}
 	stop := w.start()
 	defer stop()
 	until(t, "nothing is written", func() bool { return w.written.Load() > 10 })
@@ -120,7 +120,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	next := issue()
 	ca.write("users", []byte("alice:old\nalice:new\n"))
 	getsIn := func(at, password string) bool {
-		return logIn(t, at, plain.Auth{User: "alice", Pass: password}.AsMechanism(), kgo.DialTLSConfig(ca.trusting())) == nil
+		return logIn(t, at, plain.Auth{User: "alice", Pass: password}.AsMechanism(), kgo.DialTLSConfig(ca.clientTLSConfig())) == nil
 	}
 	for _, address := range at {
 		until(t, "the next certificate is not shown", func() bool { return shows(t, ca, address, next) })
@@ -140,9 +140,9 @@ func TestRotationUnderLoad(t *testing.T) {
 }
 
 // shows reports whether a broker has a certificate.
-func shows(t *testing.T, ca *authority, address string, want *tls.Certificate) bool {
+func shows(t *testing.T, ca *testCA, address string, want *tls.Certificate) bool {
 	t.Helper()
-	conn, err := tls.Dial("tcp", address, ca.trusting())
+	conn, err := tls.Dial("tcp", address, ca.clientTLSConfig())
 	if err != nil {
 		t.Fatal(err)
 	}

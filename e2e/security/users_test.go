@@ -19,13 +19,13 @@ import (
 // Users of the cluster log in by every mechanism with passwords, at any of its nodes, and no more
 // once they are deleted. The first of them come from a file.
 func TestUsers(t *testing.T) {
-	ca := newAuthority(t)
+	ca := newTestCA(t)
 	first := ca.write("first", []byte("root:first secret\n"))
-	c := troupetest.Start(t, append(ca.brokers(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
+	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.scram.first.users.file", first),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
-	at, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.trusting())
+	at, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.clientTLSConfig())
 	awaitUser(t, c, "root")
 	root := c.Client(kgo.SeedBrokers(at...), tls, kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
 	admin, ctx := kadm.NewClient(root), within(t, patience)
@@ -78,7 +78,7 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 
 // Logins are renewed on the same connections while clients work (KIP-368).
 func TestLoginsAreRenewed(t *testing.T) {
-	c, _ := open(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
+	c, _ := startAuthCluster(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
 	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
 	ctx := within(t, patience)
 	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {

@@ -11,27 +11,27 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// authority is a CA of a test, with its certificate in a file.
-type authority struct {
+// testCA is a certificate authority whose certificate is stored in file.
+type testCA struct {
 	*certs.Authority
 	t    testing.TB
 	dir  string
 	file string
 }
 
-func newAuthority(t testing.TB) *authority {
+func newTestCA(t testing.TB) *testCA {
 	t.Helper()
 	a, err := certs.NewAuthority("test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	made := &authority{a, t, t.TempDir(), ""}
+	ca := &testCA{a, t, t.TempDir(), ""}
 	certificate, _ := a.PEM()
-	made.file = made.write("ca.pem", certificate)
-	return made
+	ca.file = ca.write("ca.pem", certificate)
+	return ca
 }
 
-func (a *authority) write(name string, parts ...[]byte) string {
+func (a *testCA) write(name string, parts ...[]byte) string {
 	a.t.Helper()
 	file, text := filepath.Join(a.dir, name), []byte(nil)
 	for _, p := range parts {
@@ -43,8 +43,8 @@ func (a *authority) write(name string, parts ...[]byte) string {
 	return file
 }
 
-// issue writes key and certificate of a name to one file, and returns it with what a client needs.
-func (a *authority) issue(r certs.Request) (string, tls.Certificate) {
+// issue writes a new key and certificate to one PEM file and returns its path and the key pair.
+func (a *testCA) issue(r certs.Request) (string, tls.Certificate) {
 	a.t.Helper()
 	certificate, key, err := a.Issue(r)
 	if err != nil {
@@ -57,15 +57,15 @@ func (a *authority) issue(r certs.Request) (string, tls.Certificate) {
 	return a.write(r.Name+".pem", key, certificate), pair
 }
 
-// trusting is a client's configuration that trusts the authority.
-func (a *authority) trusting(own ...tls.Certificate) *tls.Config {
+// clientTLSConfig returns a client configuration that trusts the CA.
+func (a *testCA) clientTLSConfig(clientCerts ...tls.Certificate) *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.Certificate)
-	return &tls.Config{RootCAs: pool, Certificates: own, MinVersion: tls.VersionTLS12}
+	return &tls.Config{RootCAs: pool, Certificates: clientCerts, MinVersion: tls.VersionTLS12}
 }
 
-// brokers are the settings of a broker with a certificate of the authority.
-func (a *authority) brokers() []troupetest.Option {
+// brokerOptions issues a broker certificate and returns the keystore and truststore options.
+func (a *testCA) brokerOptions() []troupetest.Option {
 	a.t.Helper()
 	file, _ := a.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
 	return []troupetest.Option{

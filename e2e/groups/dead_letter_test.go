@@ -14,15 +14,15 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-const letterTopic = "dlq.jobs"
+const deadLetterTopic = "dlq.jobs"
 
-// reject has a member reject all records that begin with an r, and give the others back until they
-// are given up.
-func reject(t *testing.T, c *troupetest.Cluster, records int) {
+// rejectOrRelease rejects records whose value starts with r and releases the rest until they reach
+// the delivery limit.
+func rejectOrRelease(t *testing.T, c *troupetest.Cluster, records int) {
 	t.Helper()
 	member := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
 	counts := make(map[string]int32)
-	await(t, "all records to be rejected, or given back twice", func() bool {
+	await(t, "all records to be rejected or released twice", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
@@ -46,21 +46,20 @@ func reject(t *testing.T, c *troupetest.Cluster, records int) {
 	})
 }
 
-// lettersOf reads dead letters until there are so many, by the partitions and offsets of their
-// records.
-func lettersOf(t *testing.T, c *troupetest.Cluster, want int, once bool) map[string]*kgo.Record {
+// readDeadLetters reads at least want dead-letter records, keyed by source partition and offset.
+func readDeadLetters(t *testing.T, c *troupetest.Cluster, want int, forbidDuplicates bool) map[string]*kgo.Record {
 	t.Helper()
 	got := make(map[string]*kgo.Record)
-	reader := c.Client(kgo.ConsumeTopics(letterTopic))
-	await(t, fmt.Sprint(want, " dead letters"), func() bool {
+	reader := c.Client(kgo.ConsumeTopics(deadLetterTopic))
+	await(t, fmt.Sprint(want, " dead-letter records"), func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			at := header(r, "__dlq.errors.partition") + "-" + header(r, "__dlq.errors.offset")
-			if got[at] != nil && once {
-				t.Errorf("two letters of %s", at)
+			source := header(r, "__dlq.errors.partition") + "-" + header(r, "__dlq.errors.offset")
+			if got[source] != nil && forbidDuplicates {
+				t.Errorf("duplicate dead-letter record for %s", source)
 			}
-			got[at] = r
+			got[source] = r
 		})
 		return len(got) >= want
 	})
@@ -76,10 +75,9 @@ func header(r *kgo.Record, name string) string {
 	return ""
 }
 
-// Of what is rejected, or delivered too often, a dead letter is written with what its record had,
-// and nothing of it comes again.
+// A record that is rejected or exceeds the delivery limit is copied to the dead-letter topic once.
 func TestDeadLettersAreWritten(t *testing.T) {
-	c := sharing(t, "share.delivery.count.limit", "2", "errors.deadletterqueue.topic.name", letterTopic, "errors.deadletterqueue.copy.record.enable", "true")
+	c := startShareCluster(t, "share.delivery.count.limit", "2", "errors.deadletterqueue.topic.name", deadLetterTopic, "errors.deadletterqueue.copy.record.enable", "true")
 	producer := c.Client(kgo.DefaultProduceTopic(topic))
 	const records = 40
 	for i := range records {
@@ -89,23 +87,24 @@ func TestDeadLettersAreWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reject(t, c, records)
-	all := lettersOf(t, c, records, true)
-	for _, at := range slices.Sorted(maps.Keys(all)) {
-		r := all[at]
-		why := "Offset delivery count exceeded the threshold."
+	rejectOrRelease(t, c, records)
+	all := readDeadLetters(t, c, records, true)
+	for _, source := range slices.Sorted(maps.Keys(all)) {
+		r := all[source]
+		reason := "Offset delivery count exceeded the threshold."
 		if r.Value[0] == 'r' {
-			why = "Offset rejected by client."
+			reason = "Offset rejected by client."
 		}
-		if header(r, "__dlq.errors.group") != group || header(r, "__dlq.errors.topic") != topic || header(r, "__dlq.errors.message") != why || header(r, "mine") != string(r.Value) || len(r.Key) == 0 {
-			t.Errorf("the letter of %s has %q, %q, %v", at, r.Key, r.Value, r.Headers)
+		if header(r, "__dlq.errors.group") != group || header(r, "__dlq.errors.topic") != topic || header(r, "__dlq.errors.message") != reason || header(r, "mine") != string(r.Value) || len(r.Key) == 0 {
+			t.Errorf("unexpected dead-letter record for %s: key %q, value %q, headers %v", source, r.Key, r.Value, r.Headers)
 		}
 	}
 }
 
-// Whoever leads, there is a letter of each record that was rejected and of no other one.
-func TestDeadLettersOutliveLeaders(t *testing.T) {
-	c := sharing(t, "errors.deadletterqueue.topic.name", letterTopic)
+// After a node failure, the dead-letter topic contains every rejected record and no accepted
+// record.
+func TestDeadLettersSurviveFailover(t *testing.T) {
+	c := startShareCluster(t, "errors.deadletterqueue.topic.name", deadLetterTopic)
 	const records = 200
 	all := make([]*kgo.Record, records)
 	for i := range all {
@@ -121,10 +120,10 @@ func TestDeadLettersOutliveLeaders(t *testing.T) {
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	left := make(chan struct{})
+	done := make(chan struct{})
 	var seen atomic.Int64
 	go func() {
-		defer close(left)
+		defer close(done)
 		member := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
 		for ctx.Err() == nil {
 			member.PollRecords(ctx, 10).EachRecord(func(r *kgo.Record) {
@@ -135,17 +134,17 @@ func TestDeadLettersOutliveLeaders(t *testing.T) {
 				r.Ack(verdict)
 				seen.Add(1)
 			})
-			_ = member.FlushAcks(ctx) // what is not kept comes again
+			_ = member.FlushAcks(ctx) // Records with failed acknowledgements are redelivered.
 		}
 	}()
-	await(t, "some to be judged", func() bool { return seen.Load() >= records/4 })
+	await(t, "a quarter of the records to be acknowledged", func() bool { return seen.Load() >= records/4 })
 	c.Kill(1)
-	got := lettersOf(t, c, len(rejected), false)
+	got := readDeadLetters(t, c, len(rejected), false)
 	cancel()
-	<-left
-	for at := range got {
-		if !rejected[at] {
-			t.Errorf("a letter of %s, which was accepted", at)
+	<-done
+	for source := range got {
+		if !rejected[source] {
+			t.Errorf("got a dead-letter record for accepted record %s", source)
 		}
 	}
 }

@@ -1,0 +1,115 @@
+package security
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+// awaitConnection returns an authenticated connection to the first node, retrying as needed.
+func (s tokenCluster) awaitConnection(auth sasl.Mechanism) *kgo.Broker {
+	s.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.addrs[0]), kgo.SASL(auth))
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(client.Close)
+	node := client.SeedBrokers()[0]
+	s.waitFor("authentication did not succeed", func() bool { return s.isResponsive(node) })
+	return node
+}
+
+func (s tokenCluster) isResponsive(node *kgo.Broker) bool {
+	_, err := node.Request(s.Context(), kmsg.NewPtrMetadataRequest())
+	return err == nil
+}
+
+// A connection is closed when its token is removed or reaches a shortened expiry time.
+func TestTokenExpiryClosesConnections(t *testing.T) {
+	s, ctx := startTokenCluster(t), within(t, patience)
+	for _, after := range []time.Duration{-time.Millisecond, time.Millisecond} {
+		token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := s.awaitConnection(tokenAuth(token).AsSha256Mechanism())
+		if _, err := s.users["bob"].ExpireDelegationToken(ctx, token.HMAC, after); err != nil {
+			t.Fatal(err)
+		}
+		s.waitFor("connection remains usable after token expiry", func() bool { return !s.isResponsive(node) })
+	}
+}
+
+// A principal with ALTER on the cluster can force-expire any token but cannot extend it. A standard
+// expiry request from a non-owner is rejected, as in Kafka.
+func TestAdminCanForceTokenExpiry(t *testing.T) {
+	s, ctx := startTokenCluster(t), within(t, patience)
+	token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const forceExpire = protocol.ForceExpireTokenMS * time.Millisecond
+	_, unprivilegedErr := s.users["carol"].ExpireDelegationToken(ctx, token.HMAC, forceExpire)
+	_, standardExpireErr := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond)
+	_, extendErr := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, 48*time.Hour)
+	_, renewErr := s.users["alice"].RenewDelegationToken(ctx, token.HMAC, time.Hour)
+	for i, err := range []error{unprivilegedErr, standardExpireErr, extendErr, renewErr} {
+		if !errors.Is(err, kerr.DelegationTokenOwnerMismatch) {
+			t.Errorf("%d: %v", i, err)
+		}
+	}
+	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, forceExpire); err != nil {
+		t.Fatal(err)
+	}
+	s.waitFor("expired token still authenticates", func() bool {
+		return logIn(t, s.addrs[0], tokenAuth(token).AsSha256Mechanism()) != nil
+	})
+}
+
+// A deleted user cannot create a token on an existing connection, which would allow new
+// connections.
+func TestDeletedUserCannotCreateToken(t *testing.T) {
+	s, ctx := startTokenCluster(t), within(t, patience)
+	alter := func(deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) {
+		t.Helper()
+		done, err := s.users["alice"].AlterUserSCRAMs(ctx, deletions, upserts)
+		if err = errors.Join(err, done.Error()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	createToken := func(node *kgo.Broker) error {
+		t.Helper()
+		resp, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(ctx, node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
+	alter(nil, []kadm.UpsertSCRAM{{User: "dave", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "d"}})
+	open := []*kgo.Broker{
+		s.awaitConnection(scram.Auth{User: "dave", Pass: "d"}.AsSha256Mechanism()),
+		s.awaitConnection(plain.Auth{User: "dave", Pass: "d"}.AsMechanism()),
+	}
+	if err := errors.Join(createToken(open[0]), createToken(open[1])); err != nil {
+		t.Fatal(err)
+	}
+	alter([]kadm.DeleteSCRAM{{User: "dave", Mechanism: kadm.ScramSha256}}, nil)
+	s.waitFor("deleted user can still authenticate", func() bool {
+		return logIn(t, s.addrs[0], scram.Auth{User: "dave", Pass: "d"}.AsSha256Mechanism()) != nil
+	})
+	for i, node := range open {
+		if err := createToken(node); err != kerr.DelegationTokenRequestNotAllowed {
+			t.Errorf("%d: %v", i, err)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package security
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/longtest"
+	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
+	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+// securedBroker has an mTLS listener, a SASL_SSL listener with all mechanisms, ACLs and delegation
+// tokens.
+type securedBroker struct {
+	*testing.T
+	ca                 *testCA
+	issuer             *oauthserver.Issuer
+	mtlsAddr, saslAddr string // listener addresses
+	alice              sasl.Mechanism
+	tlsOpt             kgo.Opt
+}
+
+func startSecuredBroker(t *testing.T) securedBroker {
+	ca, tokens := newTestCA(t), oauthserver.Start(t)
+	options := append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SSL"), troupetest.Listener("SASL_SSL"),
+		troupetest.Setting("listener.name.ssl.ssl.client.auth", "required"), troupetest.Setting(configdef.TokenSecret, "planted-secret"),
+		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
+		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:planted-secret\n"))),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting("connection.failed.authentication.delay.ms", "1"))
+	for name, value := range tokens.Settings() {
+		options = append(options, troupetest.Setting(name, value))
+	}
+	c := troupetest.Start(t, options...)
+	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
+	return securedBroker{t, ca, tokens, c.ListenerAddresses("SSL")[0], c.ListenerAddresses("SASL_SSL")[0], alice, kgo.DialTLSConfig(ca.clientTLSConfig())}
+}
+
+// dialTLS opens a TLS connection without sending a request.
+func (a securedBroker) dialTLS(address string, config *tls.Config) rawConn {
+	a.Helper()
+	conn, err := tls.Dial("tcp", address, config)
+	if err != nil {
+		a.Fatal(err)
+	}
+	a.Cleanup(func() { conn.Close() })
+	return rawConn{conn, a}
+}
+
+// tryWrongPassword returns the authentication error, or a connection error if the broker
+// disconnects without checking the password.
+func (a securedBroker) tryWrongPassword(user string) error {
+	a.Helper()
+	r := a.dialTLS(a.saslAddr, a.ca.clientTLSConfig())
+	defer r.Close()
+	r.handshake(1)
+	q := kmsg.NewPtrSASLAuthenticateRequest()
+	q.SASLAuthBytes, q.Version = []byte("\x00"+user+"\x00guess"), 1
+	resp, err := r.roundTrip(q)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(int16(binary.BigEndian.Uint16(resp)))
+}
+
+// testPasswordGuessing checks that failed logins are rate limited. A previously authenticated user
+// must not be locked out.
+func (a securedBroker) testPasswordGuessing() {
+	if err := logIn(a.T, a.saslAddr, a.alice, a.tlsOpt); err != nil {
+		a.Fatal(err)
+	}
+	const maxAttempts = 1000
+	checked := 0
+	for ; checked < maxAttempts && errors.Is(a.tryWrongPassword("mallory"), kerr.SaslAuthenticationFailed); checked++ {
+	}
+	if checked < 10 || checked == maxAttempts {
+		a.Errorf("broker checked %d guesses, want at least 10 followed by rate limiting", checked)
+	}
+}
+
+// testForgedTokens checks that OAuth tokens forged from public information are rejected.
+func (a securedBroker) testForgedTokens() {
+	keys, err := http.Get(a.issuer.Settings()["sasl.oauthbearer.jwks.endpoint.url"])
+	if err != nil {
+		a.Fatal(err)
+	}
+	defer keys.Body.Close()
+	public, err := io.ReadAll(keys.Body)
+	if err != nil {
+		a.Fatal(err)
+	}
+	text := base64.RawURLEncoding.EncodeToString
+	real := strings.Split(a.issuer.Token("bob"), ".")
+	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, oauthserver.Name, oauthserver.Audience, time.Now().Add(time.Hour).Unix()))
+	byKey := text([]byte(`{"alg":"HS256","kid":"key-0"}`)) + "." + claims
+	mac := hmac.New(sha256.New, public)
+	mac.Write([]byte(byKey))
+	for name, token := range map[string]string{
+		"no signature":                    text([]byte(`{"alg":"none","kid":"key-0"}`)) + "." + claims + ".",
+		"an HMAC keyed by the public key": byKey + "." + text(mac.Sum(nil)),
+		"another token's signature":       real[0] + "." + claims + "." + real[2],
+	} {
+		if err := logIn(a.T, a.saslAddr, oauth.Auth{Token: token}.AsMechanism(), a.tlsOpt); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			a.Errorf("a token with %s: %v", name, err)
+		}
+	}
+}
+
+// testOversizedToken checks that an oversized raw SASL token closes the connection.
+func (a securedBroker) testOversizedToken() {
+	r := a.dialTLS(a.saslAddr, a.ca.clientTLSConfig())
+	r.handshake(0)
+	if _, err := r.Write(binary.BigEndian.AppendUint32(nil, 600<<10)); err != nil {
+		a.Fatal(err)
+	}
+	if n, err := r.Read(make([]byte, 1)); n > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
+		a.Errorf("a token of 600 KiB: %d, %v", n, err)
+	}
+}
+
+// tryClientCertificate reports whether the broker accepts the client and whether the TLS session
+// was resumed.
+func (a securedBroker) tryClientCertificate(config *tls.Config) (accepted, resumed bool) {
+	a.Helper()
+	conn, err := tls.Dial("tcp", a.mtlsAddr, config)
+	if err != nil {
+		return false, false
+	}
+	defer conn.Close()
+	// The client observes a certificate rejection only after the handshake.
+	_, err = rawConn{conn, a}.roundTrip(kmsg.NewPtrApiVersionsRequest())
+	return err == nil, conn.ConnectionState().DidResume
+}
+
+// testRemovedCA checks that a certificate is rejected after its CA is removed, even with session
+// resumption.
+func (a securedBroker) testRemovedCA() {
+	other := newTestCA(a)
+	_, foreign := other.issue(certs.Request{Name: "client"})
+	if accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); accepted {
+		a.Error("certificate from an untrusted CA was accepted")
+	}
+	_, own := a.ca.issue(certs.Request{Name: "client"})
+	attacker := a.ca.clientTLSConfig(own)
+	attacker.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+	a.tryClientCertificate(attacker)
+	if accepted, resumed := a.tryClientCertificate(attacker); !accepted || !resumed {
+		a.Fatalf("valid certificate: got accepted=%t, resumed=%t, want both true", accepted, resumed)
+	}
+	next, _ := other.PEM()
+	a.ca.write("ca.pem", next)
+	until(a.T, "new CA was not loaded", func() bool { accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); return accepted })
+	if accepted, resumed := a.tryClientCertificate(attacker); accepted {
+		a.Errorf("certificate from the removed CA was accepted (resumed=%t)", resumed)
+	}
+}
+
+// Each attack must fail, and a legitimate user must be able to work afterwards.
+func TestSecuredBrokerResistsAttacks(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel() // Most of the time is spent waiting for file reloads.
+	a := startSecuredBroker(t)
+	for name, attack := range map[string]func(securedBroker){"guesses": securedBroker.testPasswordGuessing, "forgeries": securedBroker.testForgedTokens, "a token too large": securedBroker.testOversizedToken, "a stolen certificate": securedBroker.testRemovedCA} {
+		t.Run(name, func(t *testing.T) {
+			a.T = t
+			attack(a)
+			works(t, []string{a.saslAddr}, kgo.SASL(a.alice), a.tlsOpt)
+		})
+	}
+}
