@@ -76,7 +76,7 @@ func (h *EnduranceReport) measure(ctx context.Context, o *measure.Options) (err 
 	p := &h.Plan
 	p.Members, p.Backlog, p.Window = min(4, int(o.Partitions)), 256<<20, o.For/60
 	p.Pause, p.Retention = o.For/12, max(o.For/6, time.Minute) // allow time to consume the backlog
-	return measure.Guarded(func(host *measure.Host) error {
+	return measure.WithHost(func(host *measure.Host) error {
 		b := measure.NewBench(o, cluster.Start(host, 3, cluster.NoVerify()))
 		s, err := b.Measure(ctx, measure.Planned{Run: func(ctx context.Context, b *measure.Bench) (_ *measure.Sample, err error) {
 			h.Result, err = p.Run(ctx, b)

@@ -63,8 +63,8 @@ func runFootprint(ctx context.Context, o *measure.Options, out io.Writer) error 
 	for _, nodes := range []int{1, 3} {
 		all := make([]footprint, o.Runs)
 		for i := range all {
-			measure.Say("%d nodes, start %d of %d", nodes, i+1, len(all))
-			if err := measure.Guarded(func(h *measure.Host) error {
+			measure.Logf("%d nodes, start %d of %d", nodes, i+1, len(all))
+			if err := measure.WithHost(func(h *measure.Host) error {
 				return all[i].measure(ctx, cluster.New(h, nodes, cluster.NoVerify()), o.For)
 			}); err != nil {
 				return err

@@ -86,7 +86,7 @@ func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *m
 		}
 		p.stolen = measure.ReadTicks().StolenSince(before)
 		all = append(all, p)
-		measure.Say("%-16s p99 %.2f ms baseline, %.2f ms with interference; CPU steal %.0f %%", x.name, p.baseline, p.loaded, 100*p.stolen)
+		measure.Logf("%-16s p99 %.2f ms baseline, %.2f ms with interference; CPU steal %.0f %%", x.name, p.baseline, p.loaded, 100*p.stolen)
 	}
 	return all, nil
 }
@@ -109,7 +109,7 @@ func (x interference) measureDuring(ctx context.Context, d *securityProfile, b *
 	if err := errors.Join(err, stopErr); err != nil {
 		return nil, err
 	}
-	measure.Say("%-16s interference: %s", x.name, summary)
+	measure.Logf("%-16s interference: %s", x.name, summary)
 	return s, nil
 }
 

@@ -69,7 +69,7 @@ func runNetworkDelay(ctx context.Context, o *measure.Options, trips []time.Durat
 		all = append(all, &delayResults{t, make(map[string][]*measure.Sample)})
 	}
 	for round := range o.Runs {
-		for _, a := range compare.Order(all, round) {
+		for _, a := range compare.RunOrder(all, round) {
 			if err := errors.Join(a.measure(ctx, o), ctx.Err()); err != nil {
 				return fmt.Errorf("RTT %v: %w", a.rtt, err)
 			}
@@ -101,17 +101,17 @@ func (a *delayResults) measure(ctx context.Context, o *measure.Options) error {
 		return err
 	}
 	a.runs["echo"] = append(a.runs["echo"], &measure.Sample{Latency: &trips})
-	return measure.Guarded(func(h *measure.Host) error {
+	return measure.WithHost(func(h *measure.Host) error {
 		b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
 		if err := compare.WithPeerDelay(a.rtt)(h, b.Cluster); err != nil {
 			return err
 		}
-		compare.Start(b)
+		compare.StartCluster(b)
 		if err := b.WarmUp(ctx); err != nil {
 			return err
 		}
 		onOne := b.With(func(o *measure.Options) { o.Partitions = 1 })
-		return errors.Join(a.run(ctx, onOne, "sequential", measure.OneByOne), a.run(ctx, b, "throughput", measure.Flooding(0)), a.run(ctx, onOne, "single-partition", measure.Flooding(0)))
+		return errors.Join(a.run(ctx, onOne, "sequential", measure.OneByOne), a.run(ctx, b, "throughput", measure.ThroughputWorkload(0)), a.run(ctx, onOne, "single-partition", measure.ThroughputWorkload(0)))
 	})
 }
 
@@ -123,7 +123,7 @@ func (a *delayResults) run(ctx context.Context, b *measure.Bench, workload strin
 	if err != nil {
 		return fmt.Errorf("%s: %w", workload, err)
 	}
-	measure.Say("%4v RTT  %-16s  %s", a.rtt, workload, s)
+	measure.Logf("%4v RTT  %-16s  %s", a.rtt, workload, s)
 	a.runs[workload] = append(a.runs[workload], s)
 	return nil
 }

@@ -70,7 +70,7 @@ func (g *rebalanceConfig) run(ctx context.Context, out io.Writer) error {
 	}
 	os.Setenv("E2E_BIN", g.Binary)
 	os.Setenv("TMPDIR", g.Dir)
-	return measure.Guarded(func(h *measure.Host) error {
+	return measure.WithHost(func(h *measure.Host) error {
 		b := measure.NewBench(g.Options, cluster.Start(h, 3, cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "50"), cluster.Set("group.initial.rebalance.delay.ms", "3000")))
 		c, err := g.newGroupFleet(ctx, b)
 		if err != nil {
@@ -106,7 +106,7 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 
 // runPhase calls do, waits for all groups to stabilize and prints the results.
 func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, noticed bool, do func(context.Context)) error {
-	before, err := compare.Usages(c.Bench)
+	before, err := compare.ReadUsages(c.Bench)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, n
 	if err != nil {
 		return err
 	}
-	after, err := compare.Usages(c.Bench)
+	after, err := compare.ReadUsages(c.Bench)
 	if err != nil {
 		return err
 	}

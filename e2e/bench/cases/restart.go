@@ -105,7 +105,7 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 	if r.Versions, err = measure.VersionsOf(o.Binary); err != nil {
 		return nil, err
 	}
-	err = measure.Guarded(func(h *measure.Host) error {
+	err = measure.WithHost(func(h *measure.Host) error {
 		err := r.measure(ctx, measure.NewBench(o, cluster.New(h, nodes, cluster.NoVerify())), bytes)
 		if ctx.Err() != nil {
 			return nil // an error would retain the data directories
@@ -116,17 +116,17 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 }
 
 func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
-	compare.Start(b)
-	measure.Say("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
-	s, err := measure.Floods(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.Record) < bytes })
+	compare.StartCluster(b)
+	measure.Logf("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
+	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.Record) < bytes })
 	if err != nil {
 		return err
 	}
 	r.Bytes, r.FillSeconds = s.Bytes, s.Seconds
-	measure.Say("%.0f s, %.0f MiB/s", s.Seconds, s.MiBPerSec())
+	measure.Logf("%.0f s, %.0f MiB/s", s.Seconds, s.MiBPerSec())
 	starts := []bool{false, true}
 	if os.Geteuid() != 0 {
-		measure.Say("skipping cold restart: dropping the page cache requires root")
+		measure.Logf("skipping cold restart: dropping the page cache requires root")
 		starts = starts[:1]
 	}
 	for _, dropCache := range slices.Repeat(starts, b.Runs) {
@@ -135,7 +135,7 @@ func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int
 			return err
 		}
 		r.Starts = append(r.Starts, start)
-		measure.Say("%s page cache: serving after %.2f s", start.Pages, start.timeToServe())
+		measure.Logf("%s page cache: serving after %.2f s", start.Pages, start.timeToServe())
 	}
 	return nil
 }
@@ -162,11 +162,11 @@ func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restart
 	}
 	if dropCache {
 		s.Pages = "cold"
-		if err := measure.ForgetPages(); err != nil {
+		if err := measure.DropPageCache(); err != nil {
 			return nil, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, measure.ConsumeWithin)
+	ctx, cancel := context.WithTimeout(ctx, measure.ConsumeTimeout)
 	defer cancel()
 	base := append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.RecordRetries(1<<20), kgo.DefaultProduceTopic(b.Flooded.Topic))
 	producer, err := b.Client(append(base, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
@@ -194,7 +194,7 @@ func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restart
 			return nil, err
 		}
 	}
-	usages, err := compare.Usages(b)
+	usages, err := compare.ReadUsages(b)
 	for _, u := range usages {
 		s.Resident = max(s.Resident, float64(u.Resident)/measure.MiB)
 	}

@@ -69,14 +69,14 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 		return nil, err
 	}
 	for _, n := range sizes {
-		measure.Say("%d partitions", n)
-		err := measure.Guarded(func(h *measure.Host) error {
+		measure.Logf("%d partitions", n)
+		err := measure.WithHost(func(h *measure.Host) error {
 			b := measure.NewBench(o, cluster.New(h, 3, cluster.NoVerify()))
-			formed, err := compare.Form(ctx, b)
+			formed, err := compare.MeasureBootstrap(ctx, b)
 			if err != nil {
 				return err
 			}
-			crowded, err := compare.Crowd(int32(n))(ctx, b)
+			crowded, err := compare.PartitionScaleWorkload(int32(n))(ctx, b)
 			if err != nil {
 				return err
 			}
@@ -103,11 +103,11 @@ func (s *ScaleReport) print(w io.Writer) {
 		fmt.Fprintf(t, "%d\t", size.Partitions)
 	}
 	fmt.Fprintln(t)
-	for _, r := range compare.RowsOfLife {
-		for _, f := range r.Read {
+	for _, r := range compare.LifecycleCases {
+		for _, f := range r.Metrics {
 			fmt.Fprintf(t, "%s, %s\t", f.Title, f.Unit)
 			for _, size := range s.Sizes {
-				fmt.Fprintf(t, "%s\t", strconv.FormatFloat(f.Of(&measure.Sample{Figures: size.Figures}), 'f', 2, 64))
+				fmt.Fprintf(t, "%s\t", strconv.FormatFloat(f.Value(&measure.Sample{Figures: size.Figures}), 'f', 2, 64))
 			}
 			fmt.Fprintln(t)
 		}

@@ -157,13 +157,13 @@ func runSecurity(ctx context.Context, o *measure.Options, probeRate int, out io.
 func compareThroughput(ctx context.Context, o *measure.Options, all []securityProfile, out io.Writer) error {
 	runs := make(map[string][]*measure.Sample)
 	for round := range o.Runs {
-		for _, d := range compare.Order(all, round) {
-			compare.Settle()
+		for _, d := range compare.RunOrder(all, round) {
+			compare.SyncDisks()
 			s, err := d.measureThroughput(ctx, o)
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return fmt.Errorf("%s: %w", d.name, err)
 			}
-			measure.Say("%d %-9s %s", round+1, d.name, s)
+			measure.Logf("%d %-9s %s", round+1, d.name, s)
 			runs[d.name] = append(runs[d.name], s)
 		}
 	}
@@ -195,7 +195,7 @@ func (d *securityProfile) withCluster(ctx context.Context, o *measure.Options, f
 	if d.tlsConfig != nil {
 		login = []kgo.Opt{kgo.DialTLSConfig(d.tlsConfig)}
 	}
-	return measure.Guarded(func(h *measure.Host) error {
+	return measure.WithHost(func(h *measure.Host) error {
 		settings := []cluster.Option{cluster.NoVerify(), cluster.WithFlavor(flavor), cluster.Login(login...)}
 		for name, value := range d.settings {
 			settings = append(settings, cluster.Set(name, value))
@@ -219,7 +219,7 @@ const kafkaVersion = "4.4.0"
 // measureThroughput measures maximum produce throughput on a new cluster.
 func (d *securityProfile) measureThroughput(ctx context.Context, o *measure.Options) (s *measure.Sample, err error) {
 	err = d.withCluster(ctx, o, func(b *measure.Bench) (err error) {
-		s, err = b.Measure(ctx, measure.Planned{Title: "throughput", Run: measure.Flooding(0)}, false)
+		s, err = b.Measure(ctx, measure.Planned{Title: "throughput", Run: measure.ThroughputWorkload(0)}, false)
 		return err
 	})
 	return s, err

@@ -13,43 +13,43 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/members"
 )
 
-// groupsOfMembers compare consumer groups (KIP-848) when their members come, go and die, and what
-// they cost while nothing happens.
-var groupsOfMembers = []group{
-	{"group-leave", []row{{"group-leave", leaving, append([]figure{
-		{"1,000 members join at once → everybody reads", "s", named("join"), false, []goal{{kafkaName, 0.5}}},
-	}, without("leaves")...)}}},
-	{"group-death", []row{{"group-death", dying, without("dies")}}},
-	{"group-idle", []row{{"group-idle", idleGroups, []figure{
-		{"1,000 groups of a member each: processor time of a node", "%", named("cpu"), false, []goal{{kafkaName, 1}}},
-		{"  without them", "%", named("cpu_before"), false, nil},
-		{"  resident memory that they take of a node", "MiB", named("resident"), false, nil},
+// membershipGroups measure KIP-848 rebalance times after joins, leaves and crashes, and the cost of
+// idle groups.
+var membershipGroups = []caseGroup{
+	{"group-leave", []benchCase{{"group-leave", measureMemberLeave, append([]metric{
+		{"1,000 members join concurrently → stable", "s", customMetric("join"), false, []goal{{kafkaName, 0.5}}},
+	}, memberLossMetrics("leaves")...)}}},
+	{"group-death", []benchCase{{"group-death", measureMemberCrash, memberLossMetrics("dies")}}},
+	{"group-idle", []benchCase{{"group-idle", measureIdleGroups, []metric{
+		{"1,000 single-member groups: node CPU", "%", customMetric("cpu"), false, []goal{{kafkaName, 1}}},
+		{"  without groups", "%", customMetric("cpu_before"), false, nil},
+		{"  additional RSS per node", "MiB", customMetric("resident"), false, nil},
 	}}}},
 }
 
-// without are the figures of groups that lose a member.
-func without(what string) (all []figure) {
-	for _, s := range sizes {
-		all = append(all, figure{fmt.Sprintf("a member of %d %s → everybody reads", s.members, what), "s", named(s.name()), false, []goal{{kafkaName, 0.5}}})
+// memberLossMetrics returns a rebalance time metric for each group size.
+func memberLossMetrics(event string) (all []metric) {
+	for _, s := range groupSizes {
+		all = append(all, metric{fmt.Sprintf("1 of %d members %s → stable", s.members, event), "s", customMetric(s.name()), false, []goal{{kafkaName, 0.5}}})
 	}
 	return all
 }
 
-// sizes are the groups that are measured, smaller ones several times at once: when somebody hears
-// of a change is chance.
-var sizes = []size{{10, 10}, {100, 3}, {1000, 1}}
+// groupSizes lists the measured sizes. Small groups have several concurrent instances because
+// rebalance time depends on heartbeat timing.
+var groupSizes = []groupSize{{10, 10}, {100, 3}, {1000, 1}}
 
-type size struct{ members, groups int }
+type groupSize struct{ members, groups int }
 
-func (s size) name() string { return fmt.Sprint(s.members) }
+func (s groupSize) name() string { return fmt.Sprint(s.members) }
 
-// crowds are groups of all sizes, whose topics have a partition for each member.
-type crowds struct {
-	groups map[size][]*members.Group
+// groupFleet holds consumer groups by size. Each topic has one partition per member.
+type groupFleet struct {
+	groups map[groupSize][]*members.Group
 	reader *kgo.Client
 }
 
-func (c *crowds) close() {
+func (c *groupFleet) close() {
 	for _, all := range c.groups {
 		for _, g := range all {
 			g.Close()
@@ -58,34 +58,33 @@ func (c *crowds) close() {
 	c.reader.Close()
 }
 
-// gather has the members of all groups come, and notes how long the largest takes until everybody
-// reads.
-func gather(ctx context.Context, b *measure.Bench, f map[string]float64) (*crowds, error) {
-	c, err := start(b)
+// populateGroups creates groups of all sizes and stores the largest group's time to stabilize in f.
+func populateGroups(ctx context.Context, b *measure.Bench, f map[string]float64) (*groupFleet, error) {
+	c, err := newGroupFleet(b)
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range sizes {
-		took, err := c.join(ctx, b, s)
+	for _, s := range groupSizes {
+		elapsed, err := c.createGroups(ctx, b, s)
 		if err != nil {
 			c.close()
 			return nil, err
 		}
-		f["join"] = took.Seconds()
-		measure.Say("    %d members in %d groups: everybody reads after %.2f s", s.members*s.groups, s.groups, took.Seconds())
+		f["join"] = elapsed.Seconds()
+		measure.Logf("    %d members in %d groups: stable after %.2f s", s.members*s.groups, s.groups, elapsed.Seconds())
 	}
 	return c, nil
 }
 
-// start starts the cluster. There are no groups yet.
-func start(b *measure.Bench) (*crowds, error) {
-	Start(b)
+// newGroupFleet starts the cluster and returns an empty fleet.
+func newGroupFleet(b *measure.Bench) (*groupFleet, error) {
+	StartCluster(b)
 	reader, err := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	return &crowds{groups: map[size][]*members.Group{}, reader: reader}, err
+	return &groupFleet{groups: map[groupSize][]*members.Group{}, reader: reader}, err
 }
 
-// join makes the groups of a size, and returns how long the last of them took.
-func (c *crowds) join(ctx context.Context, b *measure.Bench, s size) (time.Duration, error) {
+// createGroups creates and fills the groups of one size. It returns the maximum time to stabilize.
+func (c *groupFleet) createGroups(ctx context.Context, b *measure.Bench, s groupSize) (time.Duration, error) {
 	name := b.Topic(int32(s.members))
 	topic, err := members.Describe(ctx, c.reader, name)
 	if err != nil {
@@ -104,12 +103,13 @@ func (c *crowds) join(ctx context.Context, b *measure.Bench, s size) (time.Durat
 			return 0, err
 		}
 	}
-	all, err := settled(ctx, c.groups[s], begin)
+	all, err := awaitStable(ctx, c.groups[s], begin)
 	return slices.Max(all), err
 }
 
-// settled returns how long after a time everybody reads, by group.
-func settled(ctx context.Context, groups []*members.Group, since time.Time) ([]time.Duration, error) {
+// awaitStable waits for all groups to stabilize and returns each group's duration, measured from
+// since.
+func awaitStable(ctx context.Context, groups []*members.Group, since time.Time) ([]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	all := make([]time.Duration, len(groups))
@@ -126,38 +126,38 @@ func settled(ctx context.Context, groups []*members.Group, since time.Time) ([]t
 	return all, first.Get()
 }
 
-// leaving has a member of each group leave in good order, several times.
-func leaving(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	return losing(ctx, b, 3, func(g *members.Group) error { return g.Leave(ctx) })
+// measureMemberLeave measures rebalances after graceful departures.
+func measureMemberLeave(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+	return measureMemberLoss(ctx, b, 3, func(g *members.Group) error { return g.Leave(ctx) })
 }
 
-// dying has a member of each group end without a word.
-func dying(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	return losing(ctx, b, 1, func(g *members.Group) error { g.Kill(); return nil })
+// measureMemberCrash measures rebalances after a member stops without leaving.
+func measureMemberCrash(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+	return measureMemberLoss(ctx, b, 1, func(g *members.Group) error { g.Kill(); return nil })
 }
 
-// losing has all groups lose a member, so many times, and notes how long it takes until everybody
-// reads: the median of the groups of a size.
-func losing(ctx context.Context, b *measure.Bench, times int, lose func(*members.Group) error) (*measure.Sample, error) {
+// measureMemberLoss repeatedly removes a member from each group and reports the median rebalance
+// time per group size.
+func measureMemberLoss(ctx context.Context, b *measure.Bench, times int, lose func(*members.Group) error) (*measure.Sample, error) {
 	f, begin := map[string]float64{}, time.Now()
-	c, err := gather(ctx, b, f)
+	c, err := populateGroups(ctx, b, f)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
-	took := map[size][]time.Duration{}
+	elapsed := map[groupSize][]time.Duration{}
 	for range times {
-		if err := c.lose(ctx, lose, took); err != nil {
+		if err := c.removeOneFromEach(ctx, lose, elapsed); err != nil {
 			return nil, err
 		}
 	}
-	for s, all := range took {
+	for s, all := range elapsed {
 		f[s.name()] = measure.LatencyOf(all).P50 / 1000
 	}
 	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Figures: f}, nil
 }
 
-func (c *crowds) lose(ctx context.Context, lose func(*members.Group) error, took map[size][]time.Duration) error {
+func (c *groupFleet) removeOneFromEach(ctx context.Context, lose func(*members.Group) error, elapsed map[groupSize][]time.Duration) error {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	var first measure.FirstError
@@ -169,11 +169,11 @@ func (c *crowds) lose(ctx context.Context, lose func(*members.Group) error, took
 					first.Set(err)
 					return
 				}
-				one, err := settled(ctx, []*members.Group{g}, begin)
+				one, err := awaitStable(ctx, []*members.Group{g}, begin)
 				first.Set(err)
 				mu.Lock()
 				defer mu.Unlock()
-				took[s] = append(took[s], one...)
+				elapsed[s] = append(elapsed[s], one...)
 			})
 		}
 	}
@@ -181,25 +181,25 @@ func (c *crowds) lose(ctx context.Context, lose func(*members.Group) error, took
 	return first.Get()
 }
 
-// manyGroups are what idleGroups makes.
-const manyGroups = 1000
+// idleGroupCount is the number of groups that measureIdleGroups creates.
+const idleGroupCount = 1000
 
-// idleGroups compares what nodes use with and without many groups that do nothing.
-func idleGroups(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+// measureIdleGroups compares node resource use before and after creating many idle groups.
+func measureIdleGroups(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	begin := time.Now()
-	c, err := start(b)
+	c, err := newGroupFleet(b)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
-	before, err := idle(ctx, b)
+	before, err := measureIdle(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.join(ctx, b, size{1, manyGroups}); err != nil {
+	if _, err := c.createGroups(ctx, b, groupSize{1, idleGroupCount}); err != nil {
 		return nil, err
 	}
-	after, err := idle(ctx, b)
+	after, err := measureIdle(ctx, b)
 	if err != nil {
 		return nil, err
 	}

@@ -13,27 +13,27 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// kafkaVersion is the Apache Kafka compared with.
+// kafkaVersion is the Apache Kafka release used for comparison.
 const kafkaVersion = "4.4.0"
 
-// Kafka's own programs, as bin/kafka-producer-perf-test.sh and its siblings start them. Each JVM
-// starts anew in every run: what is counted is what the program itself says.
+// javaRecords is the record count for Kafka's Java throughput tools. Each run starts a new JVM, so
+// results come from the tool's output instead of wall-clock time.
 
 const javaRecords = 300_000
 
 func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	topic := b.Topic(b.Partitions)
-	out, err := java(ctx, b, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", strconv.Itoa(javaRecords),
-		"--record-size", strconv.Itoa(b.Record), "--throughput", "-1", "--producer-props", "bootstrap.servers="+seeds(b), "acks=all",
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", strconv.Itoa(javaRecords),
+		"--record-size", strconv.Itoa(b.Record), "--throughput", "-1", "--producer-props", "bootstrap.servers="+bootstrapServers(b), "acks=all",
 		"batch.size="+strconv.Itoa(int(b.Batch)), "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner")
 	if err != nil {
 		return nil, err
 	}
-	n, err := numbers(out, `(?m)^(\d+) records sent, ([\d.]+) records/sec .*, ([\d.]+) ms max latency, (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99.9th\.\s*\z`)
+	n, err := extractNumbers(out, `(?m)^(\d+) records sent, ([\d.]+) records/sec .*, ([\d.]+) ms max latency, (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99.9th\.\s*\z`)
 	if err != nil {
 		return nil, err
 	}
-	*b.Flooded = measure.Flood{Topic: topic, Records: int64(n[0])}
+	*b.Flooded = measure.Dataset{Topic: topic, Records: int64(n[0])}
 	return &measure.Sample{
 		Records: int64(n[0]), Bytes: int64(n[0]) * int64(b.Record), Seconds: n[0] / n[1],
 		Latency: &measure.Latency{Max: n[2], P50: n[3], P99: n[4], P999: n[5]},
@@ -41,14 +41,14 @@ func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 }
 
 func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	out, err := java(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Flooded.Topic, "--num-records", strconv.Itoa(int(b.Flooded.Records)),
-		"--bootstrap-server", seeds(b), "--hide-header", "--timeout", "60000")
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Flooded.Topic, "--num-records", strconv.Itoa(int(b.Flooded.Records)),
+		"--bootstrap-server", bootstrapServers(b), "--hide-header", "--timeout", "60000")
 	if err != nil {
 		return nil, err
 	}
 	// start, end, MB consumed, MB/s, records, records/s, rebalance ms, fetch ms, fetch MB/s, fetch
 	// records/s
-	n, err := numbers(out, `(?m)^[\d: -]+:\d+, [\d: -]+:\d+, ([\d.]+), [\d.]+, (\d+), [\d.]+, \d+, (\d+), `)
+	n, err := extractNumbers(out, `(?m)^[\d: -]+:\d+, [\d: -]+:\d+, ([\d.]+), [\d.]+, (\d+), [\d.]+, \d+, (\d+), `)
 	if err != nil {
 		return nil, err
 	}
@@ -57,16 +57,16 @@ func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 
 func javaLatency(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	const records = 3000
-	out, err := java(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", seeds(b), "--topic", b.Topic(1),
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", bootstrapServers(b), "--topic", b.Topic(1),
 		"--num-records", strconv.Itoa(records), "--producer-acks", "all", "--record-size", strconv.Itoa(b.Record))
 	if err != nil {
 		return nil, err
 	}
-	n, err := numbers(out, `Percentiles: 50th = (\d+), 99th = (\d+), 99.9th = (\d+)`)
+	n, err := extractNumbers(out, `Percentiles: 50th = (\d+), 99th = (\d+), 99.9th = (\d+)`)
 	if err != nil {
 		return nil, err
 	}
-	mean, err := numbers(out, `Avg latency: ([\d.]+) ms`)
+	mean, err := extractNumbers(out, `Avg latency: ([\d.]+) ms`)
 	if err != nil {
 		return nil, err
 	}
@@ -76,10 +76,10 @@ func javaLatency(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 	}, nil
 }
 
-func seeds(b *measure.Bench) string { return strings.Join(b.Cluster.Seeds(), ",") }
+func bootstrapServers(b *measure.Bench) string { return strings.Join(b.Cluster.Seeds(), ",") }
 
-// java runs a program of Kafka's to its end and returns what it printed.
-func java(ctx context.Context, b *measure.Bench, class string, args ...string) (string, error) {
+// runJava runs a Java program with Kafka's class path and returns its combined output.
+func runJava(ctx context.Context, b *measure.Bench, class string, args ...string) (string, error) {
 	jars, err := cluster.KafkaJars(ctx, kafkaVersion)
 	if err != nil {
 		return "", err
@@ -91,11 +91,11 @@ func java(ctx context.Context, b *measure.Bench, class string, args ...string) (
 	return string(out), nil
 }
 
-// numbers returns the groups of a pattern as they stand in a text.
-func numbers(text, pattern string) ([]float64, error) {
+// extractNumbers parses the capture groups of the first match of pattern in text.
+func extractNumbers(text, pattern string) ([]float64, error) {
 	m := regexp.MustCompile(pattern).FindStringSubmatch(text)
 	if m == nil {
-		return nil, fmt.Errorf("its output was not understood:\n%s", text)
+		return nil, fmt.Errorf("cannot parse Java tool output:\n%s", text)
 	}
 	all := make([]float64, len(m)-1)
 	for i, s := range m[1:] {

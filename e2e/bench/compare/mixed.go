@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/mixedload"
 )
 
-// mixed is a day of one window, in which somebody catches up on 256 MiB every second. Latencies are
-// of acknowledgements.
-func mixed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+// measureMixed runs one window of the mixed workload, with a 256 MiB catch-up read after each
+// one-second pause. It reports acknowledgement latencies.
+func measureMixed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	plan := mixedload.Plan{Rate: 2000, Linger: 5 * time.Millisecond, Members: min(4, int(b.Partitions)), Backlog: 256 << 20, Pause: time.Second, Window: b.For}
 	d, err := plan.Run(ctx, b)
 	if err != nil {

@@ -13,44 +13,44 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// compared is a figure with the medians of all contestants.
-type compared struct {
-	figure
+// metricResult holds each system's median for one metric.
+type metricResult struct {
+	metric
 	row    string
-	median map[string]float64 // by contestant
+	median map[string]float64 // by system name
 	runs   map[string]int
 }
 
-// ratio is what Troupe's figure is of another's; 0 if one of them is missing.
-func (c *compared) ratio(to string) float64 {
+// ratio returns Troupe's median divided by that of another system, or 0 if either is missing.
+func (c *metricResult) ratio(to string) float64 {
 	if c.median[to] == 0 {
 		return 0
 	}
 	return c.median[troupeName] / c.median[to]
 }
 
-// compared returns all figures that somebody has, in the order of the rows.
-func (d *Duel) compared() []*compared {
-	var all []*compared
-	for _, r := range allRows() {
+// metricResults aggregates the metrics of all measured cases, in case order.
+func (d *Comparison) metricResults() []*metricResult {
+	var all []*metricResult
+	for _, r := range allCases() {
 		samples := map[string][]*measure.Sample{}
-		for _, h := range d.Heats {
-			for _, t := range h.Turns {
+		for _, h := range d.GroupRuns {
+			for _, t := range h.SystemRuns {
 				if s := t.Samples[r.name]; s != nil {
-					samples[t.Contestant] = append(samples[t.Contestant], s)
+					samples[t.System] = append(samples[t.System], s)
 				}
 			}
 		}
 		if len(samples) == 0 {
 			continue
 		}
-		for _, f := range r.Read {
-			c := &compared{figure: f, row: r.name, median: map[string]float64{}, runs: map[string]int{}}
+		for _, f := range r.Metrics {
+			c := &metricResult{metric: f, row: r.name, median: map[string]float64{}, runs: map[string]int{}}
 			for name, runs := range samples {
-				// heats of an earlier day may not have the figure
-				runs = slices.DeleteFunc(slices.Clone(runs), func(s *measure.Sample) bool { return math.IsNaN(f.Of(s)) })
+				// Older runs may lack this metric.
+				runs = slices.DeleteFunc(slices.Clone(runs), func(s *measure.Sample) bool { return math.IsNaN(f.Value(s)) })
 				if len(runs) > 0 {
-					c.median[name], c.runs[name] = measure.Median(runs, f.Of), len(runs)
+					c.median[name], c.runs[name] = measure.Median(runs, f.Value), len(runs)
 				}
 			}
 			all = append(all, c)
@@ -59,8 +59,8 @@ func (d *Duel) compared() []*compared {
 	return all
 }
 
-// verdicts tell of each goal of a figure whether it is reached.
-func (d *Duel) verdicts(c *compared, all []*compared) string {
+// formatGoals describes whether Troupe met each goal of a metric.
+func (d *Comparison) formatGoals(c *metricResult, all []*metricResult) string {
 	var words []string
 	have, ok := c.median[troupeName]
 	if !ok {
@@ -68,33 +68,33 @@ func (d *Duel) verdicts(c *compared, all []*compared) string {
 	}
 	for _, g := range c.goals {
 		bound := g.factor
-		what := fmt.Sprintf("%g %s", g.factor, c.Unit)
-		if g.of != "" {
-			of, ok := c.median[g.of]
+		target := fmt.Sprintf("%g %s", g.factor, c.Unit)
+		if g.relativeTo != "" {
+			of, ok := c.median[g.relativeTo]
 			if !ok {
-				of, ok = ownOf(all, g.of)
+				of, ok = troupeValue(all, g.relativeTo)
 			}
 			if !ok {
 				continue
 			}
 			bound *= of
-			what = fmt.Sprintf("%g× %s", g.factor, g.of)
+			target = fmt.Sprintf("%g× %s", g.factor, g.relativeTo)
 		}
 		sign, met := "≤", have <= bound
-		if c.higher {
+		if c.higherIsBetter {
 			sign, met = "≥", have >= bound
 		}
 		verdict := "missed"
 		if met {
 			verdict = "reached"
 		}
-		words = append(words, fmt.Sprintf("%s %s %s", sign, what, verdict))
+		words = append(words, fmt.Sprintf("%s %s %s", sign, target, verdict))
 	}
 	return strings.Join(words, "; ")
 }
 
-// ownOf returns Troupe's figure of that title.
-func ownOf(all []*compared, title string) (float64, bool) {
+// troupeValue returns Troupe's median for the metric with the given title.
+func troupeValue(all []*metricResult, title string) (float64, bool) {
 	for _, c := range all {
 		if c.Title == title {
 			v, ok := c.median[troupeName]
@@ -104,9 +104,9 @@ func ownOf(all []*compared, title string) (float64, bool) {
 	return 0, false
 }
 
-// print writes the comparison for people.
-func (d *Duel) print(w io.Writer) {
-	if len(d.Heats) == 0 {
+// print writes the comparison as a table.
+func (d *Comparison) print(w io.Writer) {
+	if len(d.GroupRuns) == 0 {
 		return
 	}
 	m := d.Machine
@@ -118,56 +118,57 @@ func (d *Duel) print(w io.Writer) {
 	for _, name := range slices.Sorted(maps.Keys(d.Settings)) {
 		fmt.Fprintf(w, "%s: %s\n", name, d.Settings[name])
 	}
-	fmt.Fprintf(w, "raw, medians over %d heats: append + fdatasync of 16 KiB %.2f ms, of 1 MiB %.0f MiB/s; loopback round trip %.3f ms\n\n", len(d.Heats),
-		d.raw(func(r *measure.Raw) float64 { return r.Disk[0].Latency.P50 }), d.raw(func(r *measure.Raw) float64 { return r.Disk[2].MiBs }),
-		d.raw(func(r *measure.Raw) float64 { return r.Loopback.P50 }))
-	d.printStolen(w)
+	fmt.Fprintf(w, "hardware baseline, median of %d runs: append + fdatasync of 16 KiB %.2f ms, of 1 MiB "+
+		"%.0f MiB/s; loopback round trip %.3f ms\n\n", len(d.GroupRuns),
+		d.baselineMedian(func(r *measure.Raw) float64 { return r.Disk[0].Latency.P50 }), d.baselineMedian(func(r *measure.Raw) float64 { return r.Disk[2].MiBs }),
+		d.baselineMedian(func(r *measure.Raw) float64 { return r.Loopback.P50 }))
+	d.printCPUSteal(w)
 	t := measure.Table(w)
-	all := d.compared()
+	all := d.metricResults()
 	others := []string{kafkaName, flushedName}
-	if slices.ContainsFunc(all, func(c *compared) bool { return c.runs[beforeName] > 0 }) {
+	if slices.ContainsFunc(all, func(c *metricResult) bool { return c.runs[beforeName] > 0 }) {
 		others = append(others, beforeName)
 	}
-	fmt.Fprintf(t, "\t%s\t%s\tof %s\truns\t\t\n", strings.Join(others, "\t"), troupeName, strings.Join(others, "\tof "))
+	fmt.Fprintf(t, "\t%s\t%s\tvs. %s\truns\t\t\n", strings.Join(others, "\t"), troupeName, strings.Join(others, "\tvs. "))
 	for _, c := range all {
 		fmt.Fprintf(t, "%s, %s\t", c.Title, c.Unit)
 		for _, name := range append(slices.Clone(others), troupeName) {
-			fmt.Fprintf(t, "%s\t", c.show(name))
+			fmt.Fprintf(t, "%s\t", c.formatValue(name))
 		}
 		for _, name := range others {
-			fmt.Fprintf(t, "%s\t", share(c.ratio(name)))
+			fmt.Fprintf(t, "%s\t", formatRatio(c.ratio(name)))
 		}
-		fmt.Fprintf(t, "%d\t%s\t\n", c.runs[troupeName], d.verdicts(c, all))
+		fmt.Fprintf(t, "%d\t%s\t\n", c.runs[troupeName], d.formatGoals(c, all))
 	}
 	t.Flush()
 }
 
-// printStolen tells how much of the processors' time the machine's host took during the runs.
-func (d *Duel) printStolen(w io.Writer) {
+// printCPUSteal prints the median and maximum CPU steal across runs.
+func (d *Comparison) printCPUSteal(w io.Writer) {
 	var shares []float64
-	for _, h := range d.Heats {
-		for _, t := range h.Turns {
+	for _, h := range d.GroupRuns {
+		for _, t := range h.SystemRuns {
 			for _, s := range t.Samples {
 				shares = append(shares, 100*s.Stolen)
 			}
 		}
 	}
 	if slices.Sort(shares); len(shares) > 0 && shares[len(shares)-1] > 0 {
-		fmt.Fprintf(w, "the host took %.0f %% of the processors in the median run, %.0f %% in the worst\n\n", shares[len(shares)/2], shares[len(shares)-1])
+		fmt.Fprintf(w, "CPU steal: median %.0f %%, maximum %.0f %%\n\n", shares[len(shares)/2], shares[len(shares)-1])
 	}
 }
 
-// raw is the median of something of the machine over all heats.
-func (d *Duel) raw(of func(*measure.Raw) float64) float64 {
+// baselineMedian returns the median of a hardware baseline value across group runs.
+func (d *Comparison) baselineMedian(of func(*measure.Raw) float64) float64 {
 	var values []float64
-	for _, h := range d.Heats {
+	for _, h := range d.GroupRuns {
 		values = append(values, of(&h.Raw))
 	}
 	slices.Sort(values)
 	return values[len(values)/2]
 }
 
-func (c *compared) show(name string) string {
+func (c *metricResult) formatValue(name string) string {
 	v, ok := c.median[name]
 	switch {
 	case !ok:
@@ -180,14 +181,14 @@ func (c *compared) show(name string) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
-func share(ratio float64) string {
+func formatRatio(ratio float64) string {
 	if ratio == 0 {
 		return "–"
 	}
 	return fmt.Sprintf("%.2f×", ratio)
 }
 
-// javaVersion returns what Kafka runs on.
+// javaVersion returns the first line of `java -version`.
 func javaVersion(ctx context.Context) string {
 	out, _ := exec.CommandContext(ctx, "java", "-version").CombinedOutput()
 	line, _, _ := strings.Cut(string(out), "\n")

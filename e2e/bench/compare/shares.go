@@ -14,25 +14,25 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// sharedRecords are there for a share group to work through. Whoever is done with them before the
-// time is up is measured until then.
-const sharedRecords = 500_000
+// shareBacklogRecords is the backlog size. The measurement ends early if the group consumes all of
+// it.
+const shareBacklogRecords = 500_000
 
-// sharing has consumers of a share group take records as fast as they get them, and accept them
-// with their next request, as clients do by default. It is over when all is acknowledged.
-func sharing(consumers int) action {
+// shareThroughputWorkload measures maximum share group throughput with the default implicit
+// acknowledgements, including the final flush.
+func shareThroughputWorkload(consumers int) workload {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-		c, err := newCrew(ctx, b, consumers)
+		c, err := newShareGroup(ctx, b, consumers)
 		if err != nil {
 			return nil, err
 		}
 		defer c.close()
-		if err := c.write(ctx, b, sharedRecords); err != nil {
+		if err := c.produceBacklog(ctx, b, shareBacklogRecords); err != nil {
 			return nil, err
 		}
-		begin, before := time.Now(), c.got.Load()
-		err = c.work(func(cl *kgo.Client) error {
-			for time.Since(begin) < b.For && c.got.Load()-before < sharedRecords {
+		begin, before := time.Now(), c.consumed.Load()
+		err = c.runOnMembers(func(cl *kgo.Client) error {
+			for time.Since(begin) < b.For && c.consumed.Load()-before < shareBacklogRecords {
 				if err := c.poll(ctx, cl); err != nil {
 					return err
 				}
@@ -40,31 +40,31 @@ func sharing(consumers int) action {
 			cl.MarkAcks(kgo.AckAccept)
 			return cl.FlushAcks(ctx)
 		})
-		n := c.got.Load() - before
+		n := c.consumed.Load() - before
 		return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds()}, err
 	}
 }
 
-const acceptedRate = 1000 // records a second
+const shareAckRate = 1000 // records per second
 
-// accepting has consumers of a share group acknowledge what they get at once, by a request of its
-// own, at a rate that all contestants sustain. Its latencies are those requests'.
-func accepting(consumers int) action {
+// shareAckWorkload measures the latency of explicit ShareAcknowledge requests at a rate that all
+// systems sustain.
+func shareAckWorkload(consumers int) workload {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-		times := &answered{key: kmsg.ShareAcknowledge}
-		// without fetches ahead of polls, behind which an acknowledgement would wait
-		c, err := newCrew(ctx, b, consumers, kgo.ShareMaxRecordsStrict(), kgo.WithHooks(times))
+		times := &latencyHook{key: kmsg.ShareAcknowledge}
+		// Disable prefetching, which would delay acknowledgements.
+		c, err := newShareGroup(ctx, b, consumers, kgo.ShareMaxRecordsStrict(), kgo.WithHooks(times))
 		if err != nil {
 			return nil, err
 		}
 		defer c.close()
-		times.take()
-		begin, before := time.Now(), c.got.Load()
+		times.drain()
+		begin, before := time.Now(), c.consumed.Load()
 		var writing sync.WaitGroup
 		writing.Go(func() {
-			c.failed.Set(measure.Pace(ctx, acceptedRate, b.For, func(time.Time) { c.produce(ctx, b) }))
+			c.failed.Set(measure.Pace(ctx, shareAckRate, b.For, func(time.Time) { c.produce(ctx, b) }))
 		})
-		err = c.work(func(cl *kgo.Client) error {
+		err = c.runOnMembers(func(cl *kgo.Client) error {
 			for time.Since(begin) < b.For {
 				if err := c.poll(ctx, cl); err != nil {
 					return err
@@ -77,117 +77,118 @@ func accepting(consumers int) action {
 			return nil
 		})
 		writing.Wait()
-		n := c.got.Load() - before
-		return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(times.take())}, errors.Join(err, c.failed.Get())
+		n := c.consumed.Load() - before
+		return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(times.drain())}, errors.Join(err, c.failed.Get())
 	}
 }
 
-// answered is a hook that keeps how long requests of a kind took.
-type answered struct {
-	key  kmsg.Key
-	mu   sync.Mutex
-	took []time.Duration
+// latencyHook records the latencies of requests with one API key.
+type latencyHook struct {
+	key       kmsg.Key
+	mu        sync.Mutex
+	latencies []time.Duration
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
-func (a *answered) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
+func (a *latencyHook) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
 	if key != int16(a.key) || e.WriteErr != nil || e.ReadErr != nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.took = append(a.took, e.DurationE2E())
+	a.latencies = append(a.latencies, e.DurationE2E())
 }
 
-func (a *answered) take() []time.Duration {
+func (a *latencyHook) drain() []time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	took := a.took
-	a.took = nil
-	return took
+	elapsed := a.latencies
+	a.latencies = nil
+	return elapsed
 }
 
-// crew are the consumers of a share group, and who writes for them.
-type crew struct {
+// shareGroup holds the consumers of a share group and their producer.
+type shareGroup struct {
 	producer *kgo.Client
 	members  []*kgo.Client
-	got      atomic.Int64 // records, by all
+	consumed atomic.Int64 // total records across members
 	failed   measure.FirstError
 }
 
-// newCrew makes a share group of a topic of its own. It returns when each member has had a record.
-func newCrew(ctx context.Context, b *measure.Bench, consumers int, more ...kgo.Opt) (*crew, error) {
+// newShareGroup creates a topic and a share group. It returns after each member has received a
+// record.
+func newShareGroup(ctx context.Context, b *measure.Bench, consumers int, more ...kgo.Opt) (*shareGroup, error) {
 	topic := b.Topic(b.Partitions)
-	if err := fromStart(ctx, b, topic); err != nil {
+	if err := setResetToEarliest(ctx, b, topic); err != nil {
 		return nil, err
 	}
-	c := &crew{}
-	refused := func(_ *kgo.Client, all kgo.ShareAckResults) { c.failed.Set(all.Error()) }
+	c := &shareGroup{}
+	onAck := func(_ *kgo.Client, all kgo.ShareAckResults) { c.failed.Set(all.Error()) }
 	var err error
 	if c.producer, err = b.Client(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20)); err != nil {
 		return nil, err
 	}
 	for range consumers {
-		cl, err := b.Client(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(refused))...)
+		cl, err := b.Client(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(onAck))...)
 		if err != nil {
 			c.close()
 			return nil, err
 		}
 		c.members = append(c.members, cl)
 	}
-	if err := c.assemble(ctx, b); err != nil {
+	if err := c.awaitMembers(ctx, b); err != nil {
 		c.close()
 		return nil, err
 	}
 	return c, nil
 }
 
-// fromStart has a share group begin with the first record of its topics.
-func fromStart(ctx context.Context, b *measure.Bench, group string) error {
+// setResetToEarliest requests share.auto.offset.reset=earliest for a group.
+func setResetToEarliest(ctx context.Context, b *measure.Bench, group string) error {
 	r, of, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	of.ResourceType, of.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
 	set.Name, set.Value = "share.auto.offset.reset", kmsg.StringPtr("earliest")
 	of.Configs, r.Resources = append(of.Configs, set), append(r.Resources, of)
-	answer, err := r.RequestWith(ctx, b.Cluster.Client())
+	resp, err := r.RequestWith(ctx, b.Cluster.Client())
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(answer.Resources[0].ErrorCode)
+	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 }
 
-// assemble writes a little until each member has had some of it.
-func (c *crew) assemble(ctx context.Context, b *measure.Bench) error {
+// awaitMembers produces at a low rate until each member has received a record.
+func (c *shareGroup) awaitMembers(ctx context.Context, b *measure.Bench) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var without atomic.Int64
-	without.Store(int64(len(c.members)))
+	var pending atomic.Int64
+	pending.Store(int64(len(c.members)))
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		for without.Load() > 0 && ctx.Err() == nil {
+		for pending.Load() > 0 && ctx.Err() == nil {
 			c.produce(ctx, b)
-			pause(ctx, time.Millisecond)
+			sleepContext(ctx, time.Millisecond)
 		}
 	})
-	err := c.work(func(cl *kgo.Client) error {
-		for had := false; without.Load() > 0; {
-			n, err := c.take(ctx, cl)
+	err := c.runOnMembers(func(cl *kgo.Client) error {
+		for had := false; pending.Load() > 0; {
+			n, err := c.pollCount(ctx, cl)
 			if err != nil {
 				return err
 			}
 			if n > 0 && !had {
 				had = true
-				without.Add(-1)
+				pending.Add(-1)
 			}
 		}
 		return nil
 	})
-	without.Store(0)
+	pending.Store(0)
 	writing.Wait()
 	return err
 }
 
-// work has every member do the same.
-func (c *crew) work(f func(*kgo.Client) error) error {
+// runOnMembers calls f concurrently for each member and returns the first error.
+func (c *shareGroup) runOnMembers(f func(*kgo.Client) error) error {
 	var all sync.WaitGroup
 	for _, cl := range c.members {
 		all.Go(func() { c.failed.Set(f(cl)) })
@@ -196,37 +197,37 @@ func (c *crew) work(f func(*kgo.Client) error) error {
 	return c.failed.Get()
 }
 
-func (c *crew) poll(ctx context.Context, cl *kgo.Client) error {
-	_, err := c.take(ctx, cl)
+func (c *shareGroup) poll(ctx context.Context, cl *kgo.Client) error {
+	_, err := c.pollCount(ctx, cl)
 	return err
 }
 
-// take polls once, for as long as a member waits at most, and returns how many records came.
-func (c *crew) take(ctx context.Context, cl *kgo.Client) (int, error) {
+// pollCount polls for up to 200 ms and returns the number of records received.
+func (c *shareGroup) pollCount(ctx context.Context, cl *kgo.Client) (int, error) {
 	waiting, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	fetches := cl.PollFetches(waiting)
 	n := fetches.NumRecords()
-	c.got.Add(int64(n))
+	c.consumed.Add(int64(n))
 	if err := fetches.Err(); err != nil && waiting.Err() == nil {
 		return n, err
 	}
 	return n, errors.Join(ctx.Err(), c.failed.Get())
 }
 
-func (c *crew) produce(ctx context.Context, b *measure.Bench) {
+func (c *shareGroup) produce(ctx context.Context, b *measure.Bench) {
 	c.producer.Produce(ctx, &kgo.Record{Value: b.Payload.Next()}, func(_ *kgo.Record, err error) { c.failed.Set(err) })
 }
 
-// write writes so many records, of which members take nothing meanwhile but what they fetch ahead.
-func (c *crew) write(ctx context.Context, b *measure.Bench, records int) error {
+// produceBacklog produces and flushes records. Members only prefetch during this time.
+func (c *shareGroup) produceBacklog(ctx context.Context, b *measure.Bench, records int) error {
 	for range records {
 		c.produce(ctx, b)
 	}
 	return errors.Join(c.producer.Flush(ctx), c.failed.Get())
 }
 
-func (c *crew) close() {
+func (c *shareGroup) close() {
 	for _, cl := range append(c.members, c.producer) {
 		cl.Close()
 	}

@@ -12,17 +12,16 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// warmTransactions is how many transactions all producers of a run end together before it counts.
+// warmTransactions is the total number of unmeasured warm-up transactions.
 const warmTransactions = 100
 
-// fewestCommits is how many a run has at least, however long that takes: the slowest of a dozen is
-// no 99th percentile.
-const fewestCommits = 100
+// minCommits is the minimum sample size for a meaningful p99. Runs are extended to reach it.
+const minCommits = 100
 
-// transacting has producers, each with a transactional id of its own, write transactions of so many
-// records: together so many a second, or one after the other if rate is 0. Latencies are of commits
-// alone, whose records are acknowledged before.
-func transacting(producers, records, rate int) action {
+// transactionWorkload runs concurrent transactional producers with the given records per
+// transaction. rate is the total transactions per second, or 0 for unlimited. Latencies cover only
+// the commit, after the records are acknowledged.
+func transactionWorkload(producers, records, rate int) workload {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 		topic := b.Topic(b.Partitions)
 		var all []*kgo.Client
@@ -34,34 +33,34 @@ func transacting(producers, records, rate int) action {
 			defer cl.Close()
 			all = append(all, cl)
 		}
-		few := func(_ time.Duration, ended int) bool { return ended*producers < warmTransactions }
-		if _, err := transact(ctx, b, all, records, 0, few); err != nil {
+		warmingUp := func(_ time.Duration, ended int) bool { return ended*producers < warmTransactions }
+		if _, err := runTransactions(ctx, b, all, records, 0, warmingUp); err != nil {
 			return nil, err
 		}
 		begin := time.Now()
-		on := func(since time.Duration, ended int) bool {
-			return b.InTime(since, ended) || ended*producers < fewestCommits
+		shouldContinue := func(since time.Duration, ended int) bool {
+			return b.WithinDuration(since, ended) || ended*producers < minCommits
 		}
-		commits, err := transact(ctx, b, all, records, rate, on)
+		commits, err := runTransactions(ctx, b, all, records, rate, shouldContinue)
 		if err != nil {
 			return nil, err
 		}
-		return sampleOf(b, commits, records, time.Since(begin)), nil
+		return transactionSample(b, commits, records, time.Since(begin)), nil
 	}
 }
 
-// sampleOf is a run in which transactions of so many records were committed.
-func sampleOf(b *measure.Bench, commits []time.Duration, records int, took time.Duration) *measure.Sample {
+// transactionSample builds a sample from commit latencies and the records per transaction.
+func transactionSample(b *measure.Bench, commits []time.Duration, records int, elapsed time.Duration) *measure.Sample {
 	n := int64(len(commits) * records)
 	return &measure.Sample{
-		Records: n, Bytes: n * int64(b.Record), Seconds: took.Seconds(), Latency: measure.LatencyOf(commits),
-		Figures: map[string]float64{"transactions": float64(len(commits)) / took.Seconds()},
+		Records: n, Bytes: n * int64(b.Record), Seconds: elapsed.Seconds(), Latency: measure.LatencyOf(commits),
+		Figures: map[string]float64{"transactions": float64(len(commits)) / elapsed.Seconds()},
 	}
 }
 
-// transact has all clients commit transactions, each for as long as it is to go on, and returns how
-// long each commit took. At a rate the clients take turns.
-func transact(ctx context.Context, b *measure.Bench, all []*kgo.Client, records, rate int, on func(since time.Duration, ended int) bool) ([]time.Duration, error) {
+// runTransactions commits transactions on all clients while shouldContinue is true and returns the
+// commit latencies. A positive rate is distributed round-robin across clients.
+func runTransactions(ctx context.Context, b *measure.Bench, all []*kgo.Client, records, rate int, shouldContinue func(since time.Duration, ended int) bool) ([]time.Duration, error) {
 	var (
 		mu      sync.Mutex
 		commits []time.Duration
@@ -76,29 +75,29 @@ func transact(ctx context.Context, b *measure.Bench, all []*kgo.Client, records,
 		return time.Duration(ended*len(all)+client) * time.Second / time.Duration(rate)
 	}
 	for i, cl := range all {
-		own := *b.Payload
+		payload := *b.Payload
 		working.Go(func() {
-			var took []time.Duration
-			for first.Get() == nil && on(max(time.Since(begin), due(i, len(took))), len(took)) {
-				pause(ctx, due(i, len(took))-time.Since(begin))
-				d, err := transaction(ctx, cl, records, own.Next)
+			var elapsed []time.Duration
+			for first.Get() == nil && shouldContinue(max(time.Since(begin), due(i, len(elapsed))), len(elapsed)) {
+				sleepContext(ctx, due(i, len(elapsed))-time.Since(begin))
+				d, err := runTransaction(ctx, cl, records, payload.Next)
 				if err != nil {
 					first.Set(err)
 					return
 				}
-				took = append(took, d)
+				elapsed = append(elapsed, d)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			commits = append(commits, took...)
+			commits = append(commits, elapsed...)
 		})
 	}
 	working.Wait()
 	return commits, first.Get()
 }
 
-// transaction writes records and commits them, and returns how long the commit took.
-func transaction(ctx context.Context, cl *kgo.Client, records int, value func() []byte) (time.Duration, error) {
+// runTransaction produces records in one transaction and returns the commit latency.
+func runTransaction(ctx context.Context, cl *kgo.Client, records int, value func() []byte) (time.Duration, error) {
 	if err := cl.BeginTransaction(); err != nil {
 		return 0, err
 	}
@@ -115,13 +114,13 @@ func transaction(ctx context.Context, cl *kgo.Client, records int, value func() 
 }
 
 const (
-	committedRate    = 10 // transactions a second
-	committedRecords = 10 // of each
+	committedRate    = 10 // transactions per second
+	committedRecords = 10 // records per transaction
 )
 
-// committed measures from when a transaction was due until a consumer that reads only what is
-// committed has its records.
-func committed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
+// measureReadCommitted measures the time from a transaction's scheduled start until a
+// read_committed consumer receives its records.
+func measureReadCommitted(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	topic := b.Topic(b.Partitions)
 	producer, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic))
 	if err != nil {
@@ -135,7 +134,7 @@ func committed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	defer consumer.Close()
 	began := time.Now()
 	write := func(due time.Time) error {
-		_, err := transaction(ctx, producer, committedRecords, func() []byte { return b.Payload.Timed(int64(due.Sub(began))) })
+		_, err := runTransaction(ctx, producer, committedRecords, func() []byte { return b.Payload.Timed(int64(due.Sub(began))) })
 		return err
 	}
 	for range warmTransactions / 4 {
@@ -143,7 +142,7 @@ func committed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 			return nil, err
 		}
 	}
-	if _, err := measure.Arrivals(ctx, consumer, warmTransactions/4*committedRecords, began); err != nil {
+	if _, err := measure.ConsumeLatencies(ctx, consumer, warmTransactions/4*committedRecords, began); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -157,11 +156,11 @@ func committed(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 			}
 		})
 	})
-	late, err := measure.Arrivals(ctx, consumer, int(b.For.Seconds()*committedRate)*committedRecords, began)
+	latencies, err := measure.ConsumeLatencies(ctx, consumer, int(b.For.Seconds()*committedRate)*committedRecords, began)
 	writing.Wait()
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	n := int64(len(late))
-	return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(late)}, nil
+	n := int64(len(latencies))
+	return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(latencies)}, nil
 }

@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ColdConsume reads what the last flood wrote after all nodes were killed and started again, and
-// the kernel was made to forget their files.
+// ColdConsume kills all nodes, drops the page cache, restarts the nodes and runs Consume.
 func ColdConsume(ctx context.Context, b *Bench) (*Sample, error) {
 	for _, n := range b.Cluster.Nodes {
 		n.Kill()
 	}
-	if err := ForgetPages(); err != nil {
+	if err := DropPageCache(); err != nil {
 		return nil, err
 	}
 	for _, n := range b.Cluster.Nodes {
@@ -25,11 +24,11 @@ func ColdConsume(ctx context.Context, b *Bench) (*Sample, error) {
 	return Consume(ctx, b)
 }
 
-// ForgetPages empties the kernel's page cache.
-func ForgetPages() error {
+// DropPageCache syncs and empties the kernel page cache. It requires root.
+func DropPageCache() error {
 	unix.Sync()
 	if err := os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0); err != nil {
-		return fmt.Errorf("empty the page cache (as root): %w", err)
+		return fmt.Errorf("drop page cache (requires root): %w", err)
 	}
 	return nil
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ConsumeWithin is how long a consumer may take for what a flood wrote.
-const ConsumeWithin = 2 * time.Minute
+// ConsumeTimeout limits the time to consume a benchmark topic.
+const ConsumeTimeout = 2 * time.Minute
 
-var errNoFlood = errors.New("it reads what a flood wrote: ask for both")
+var errNoDataset = errors.New("no data to consume: also select a throughput workload")
 
-// Consume reads what the last flood wrote, from the start, and counts it: as many records as were
-// acknowledged, or it is no result.
+// Consume reads the last throughput run's topic from the start. It fails if the record count
+// differs from the acknowledged count.
 func Consume(ctx context.Context, b *Bench) (*Sample, error) {
 	if b.Flooded.Topic == "" {
-		return nil, errNoFlood
+		return nil, errNoDataset
 	}
-	return read(ctx, b, b.Flooded.Records, kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	return consumeExactly(ctx, b, b.Flooded.Records, kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 }
 
-// ConsumeEach is Consume with a client for each partition of the last flood.
+// ConsumeEach is like Consume but uses one client per partition.
 func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 	if b.Flooded.Topic == "" {
-		return nil, errNoFlood
+		return nil, errNoDataset
 	}
 	ends, err := b.Cluster.Admin().ListEndOffsets(ctx, b.Flooded.Topic)
 	if err = errors.Join(err, ends.Error()); err != nil {
@@ -39,7 +39,7 @@ func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 	first, begin := FirstError{}, time.Now()
 	for p, end := range ends[b.Flooded.Topic] {
 		all.Go(func() {
-			s, err := read(ctx, b, end.Offset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Flooded.Topic: {p: kgo.NewOffset().AtStart()}}))
+			s, err := consumeExactly(ctx, b, end.Offset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Flooded.Topic: {p: kgo.NewOffset().AtStart()}}))
 			if err != nil {
 				first.Set(err)
 				return
@@ -50,16 +50,17 @@ func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 	}
 	all.Wait()
 	if records.Load() != b.Flooded.Records {
-		first.Set(fmt.Errorf("%d records came where %d were acknowledged", records.Load(), b.Flooded.Records))
+		first.Set(fmt.Errorf("consumed %d records, want %d acknowledged records", records.Load(), b.Flooded.Records))
 	}
 	return &Sample{Records: records.Load(), Bytes: bytes.Load(), Seconds: time.Since(begin).Seconds()}, first.Get()
 }
 
-// read has a client of its own read so many records, and no more.
-func read(ctx context.Context, b *Bench, records int64, what ...kgo.Opt) (*Sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, ConsumeWithin)
+// consumeExactly consumes with a new client and fails unless it receives exactly the given record
+// count.
+func consumeExactly(ctx context.Context, b *Bench, records int64, opts ...kgo.Opt) (*Sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConsumeTimeout)
 	defer cancel()
-	cl, err := b.Client(what...)
+	cl, err := b.Client(opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func read(ctx context.Context, b *Bench, records int64, what ...kgo.Opt) (*Sampl
 	}
 	s.Seconds = time.Since(begin).Seconds()
 	if s.Records != records {
-		return nil, fmt.Errorf("%d records came where %d were acknowledged", s.Records, records)
+		return nil, fmt.Errorf("consumed %d records, want %d acknowledged records", s.Records, records)
 	}
 	return s, nil
 }

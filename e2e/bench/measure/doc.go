@@ -1,7 +1,6 @@
-// Package measure measures a cluster of three nodes on this machine.
+// Package measure benchmarks a local three-node cluster.
 //
-// A measurement (flood, rate and so on) is a function from a Bench to a Sample. Bench.Measure puts
-// around it what the nodes used and where the time of their produce requests went. A Report holds
-// all of it with the machine, the versions and the settings that it is true for. Command makes all
-// of that.
+// A workload is a function from a Bench to a Sample. Bench.Measure adds node resource use and
+// produce stage timings. A Report combines the samples with the machine, versions and settings.
+// Command runs the default workloads.
 package measure

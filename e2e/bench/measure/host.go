@@ -2,11 +2,11 @@ package measure
 
 import "github.com/troupe-mq/troupe/e2e/internal/standalone"
 
-// Host stands in for a test: e2e/internal/cluster wants one to hang its processes on.
+// Host replaces testing.TB as the owner of cluster processes outside tests.
 type Host = standalone.Host
 
-// Guarded runs f with a host and cleans up behind it, whatever happened.
-func Guarded(f func(*Host) error) error { return standalone.Run("bench", f) }
+// WithHost calls f with a new Host and always runs its cleanups.
+func WithHost(f func(*Host) error) error { return standalone.Run("bench", f) }
 
-// Say tells whoever watches how the work goes.
-func Say(format string, args ...any) { standalone.Logf(format, args...) }
+// Logf prints a progress message.
+func Logf(format string, args ...any) { standalone.Logf(format, args...) }

@@ -92,7 +92,7 @@ func Pace(ctx context.Context, rate int, long time.Duration, f func(due time.Tim
 	n := int(long.Seconds() * float64(rate))
 	for i := 0; i < n && ctx.Err() == nil; i++ {
 		due := begin.Add(time.Duration(float64(i) / float64(rate) * float64(time.Second)))
-		await(due)
+		sleepUntil(due)
 		f(due)
 	}
 	return ctx.Err()

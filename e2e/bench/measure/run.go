@@ -17,14 +17,14 @@ type Bench struct {
 	*Options
 	Cluster *cluster.Cluster
 	Payload *payload
-	topics  *int   // made so far
-	Flooded *Flood // what consume reads
+	topics  *int     // made so far
+	Flooded *Dataset // what consume reads
 	Login   []kgo.Opt
 }
 
 // NewBench makes a bench of a cluster that is up.
 func NewBench(o *Options, c *cluster.Cluster) *Bench {
-	return &Bench{Options: o, Cluster: c, Payload: newPayload(o.Record, o.Codec != ""), topics: new(int), Flooded: new(Flood)}
+	return &Bench{Options: o, Cluster: c, Payload: newPayload(o.Record, o.Codec != ""), topics: new(int), Flooded: new(Dataset)}
 }
 
 // With is the same bench with other options.
@@ -52,10 +52,10 @@ type Planned struct {
 }
 
 var measurements = []measurement{
-	{"flood", func(o *Options) []Planned { return []Planned{{"flood", Flooding(0)}} }},
+	{"flood", func(o *Options) []Planned { return []Planned{{"flood", ThroughputWorkload(0)}} }},
 	{"consume", func(o *Options) []Planned { return []Planned{{"consume", Consume}} }},
 	{"flood-linger", func(o *Options) []Planned {
-		return []Planned{{"flood, 5 ms linger", Flooding(5 * time.Millisecond)}}
+		return []Planned{{"flood, 5 ms linger", ThroughputWorkload(5 * time.Millisecond)}}
 	}},
 	{"rate", rates},
 	{"one", func(*Options) []Planned { return []Planned{{"one at a time", OneByOne}} }},
@@ -77,12 +77,12 @@ func run(ctx context.Context, o *Options) (*Report, error) {
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	Say("measuring the disk under %s and the loopback", o.Dir)
+	Logf("measuring the disk under %s and the loopback", o.Dir)
 	if r.Raw, err = MeasureRaw(ctx, o.Dir); err != nil {
 		return nil, err
 	}
-	err = Guarded(func(h *Host) error {
-		Say("starting three nodes of %s", o.Binary)
+	err = WithHost(func(h *Host) error {
+		Logf("starting three nodes of %s", o.Binary)
 		c := cluster.Start(h, 3, append(o.settings(), cluster.NoVerify())...)
 		b := NewBench(o, c)
 		return b.all(ctx, r)
@@ -117,7 +117,7 @@ func (b *Bench) repeat(ctx context.Context, p Planned) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		Say("%-22s run %d of %d: %s", p.Title, i+1, b.Runs, s)
+		Logf("%-22s run %d of %d: %s", p.Title, i+1, b.Runs, s)
 		result.Runs = append(result.Runs, s)
 	}
 	result.summarize()
@@ -134,8 +134,8 @@ const (
 
 // WarmUp has connections made, files created and code paged in before anything counts.
 func (b *Bench) WarmUp(ctx context.Context) error {
-	Say("  warming up")
-	_, err := Floods(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.Record < warmUpBytes })
+	Logf("  warming up")
+	_, err := RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.Record < warmUpBytes })
 	return err
 }
 

@@ -62,7 +62,7 @@ func (p Plan) Run(ctx context.Context, b *measure.Bench) (*Day, error) {
 
 // fill makes the topic and writes the backlog.
 func (p Plan) fill(ctx context.Context, b *measure.Bench) error {
-	_, err := measure.Floods(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.Record < p.Backlog })
+	_, err := measure.RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.Record < p.Backlog })
 	if err != nil || p.Retention == 0 {
 		return err
 	}

@@ -130,7 +130,7 @@ func (g *Group) Await(ctx context.Context, records int64) error {
 
 // until waits for something, which is looked at under mu.
 func (g *Group) until(ctx context.Context, is func() bool) error {
-	late := time.After(measure.ConsumeWithin)
+	late := time.After(measure.ConsumeTimeout)
 	for {
 		g.mu.Lock()
 		so := is()

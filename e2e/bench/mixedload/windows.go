@@ -49,7 +49,7 @@ func (w *windows) latency(at int) *measure.Latency {
 // tell writes a line of progress.
 func (w *windows) tell(at int, stolen float64) {
 	l := w.latency(at)
-	measure.Say("%8v  acknowledged: p50 %.1f, p99 %.1f, p99.9 %.1f, longest %.1f ms; the host took %.0f %% of the processors",
+	measure.Logf("%8v  acknowledged: p50 %.1f, p99 %.1f, p99.9 %.1f, longest %.1f ms; the host took %.0f %% of the processors",
 		(time.Duration(at+1) * w.each).Round(time.Second), l.P50, l.P99, l.P999, l.Max, 100*stolen)
 }
 

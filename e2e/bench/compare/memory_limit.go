@@ -12,14 +12,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// confined gives each node a control group of so many MiB, as a container has, and tells it to use
-// half of that. Pages of its files count too. It takes root.
-func confined(mib int) Setup {
+// withMemoryLimit runs each node in a cgroup limited to mib MiB, including page cache, and
+// configures the node to use half of it. It requires root.
+func withMemoryLimit(mib int) Setup {
 	return func(_ *measure.Host, c *cluster.Cluster) error {
 		for _, n := range c.Nodes {
-			group, err := controlGroup(fmt.Sprintf("troupe-bench-%d-%d", os.Getpid(), n.ID), mib)
+			group, err := createMemoryCgroup(fmt.Sprintf("troupe-bench-%d-%d", os.Getpid(), n.ID), mib)
 			if err != nil {
-				return fmt.Errorf("a control group of %d MiB (as root): %w", mib, err)
+				return fmt.Errorf("create cgroup with a %d MiB limit (requires root): %w", mib, err)
 			}
 			n.AddCleanup(func() { os.Remove(group) })
 			if !isKafka(c) {
@@ -37,8 +37,9 @@ func confined(mib int) Setup {
 	}
 }
 
-// controlGroup makes one with a bound on its memory, of version 1 where there are such.
-func controlGroup(name string, mib int) (dir string, err error) {
+// createMemoryCgroup creates a memory-limited cgroup, preferring cgroup v1, and returns its
+// directory.
+func createMemoryCgroup(name string, mib int) (dir string, err error) {
 	root, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
 	if _, err := os.Stat(root); err != nil {
 		root, file = "/sys/fs/cgroup", "memory.max"

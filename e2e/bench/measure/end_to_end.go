@@ -9,7 +9,8 @@ import (
 
 const endToEndRate = 1000
 
-// endToEnd measures from when a record was due until a consumer has it, both in this process.
+// endToEnd measures the time from each record's scheduled send until a consumer in this process
+// receives it.
 func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	topic := b.Topic(b.Partitions)
 	producer, err := b.Client(kgo.DefaultProduceTopic(topic))
@@ -25,14 +26,14 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	if err := Connect(ctx, producer, b); err != nil {
 		return nil, err
 	}
-	if _, err := Arrivals(ctx, consumer, int(b.Partitions), time.Now()); err != nil {
+	if _, err := ConsumeLatencies(ctx, consumer, int(b.Partitions), time.Now()); err != nil {
 		return nil, err
 	}
 	begin := time.Now()
 	got := make(chan []time.Duration, 1)
 	failed := make(chan error, 2)
 	go func() {
-		latencies, err := Arrivals(ctx, consumer, int(b.For.Seconds()*endToEndRate), begin)
+		latencies, err := ConsumeLatencies(ctx, consumer, int(b.For.Seconds()*endToEndRate), begin)
 		failed <- err
 		got <- latencies
 	}()
@@ -61,19 +62,19 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	return &Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: LatencyOf(latencies)}, nil
 }
 
-// Arrivals waits for n records, whose values begin with when they were due after begin, and returns
-// how late they came.
-func Arrivals(ctx context.Context, cl *kgo.Client, n int, begin time.Time) ([]time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, ConsumeWithin)
+// ConsumeLatencies consumes at least n records and returns their end-to-end latencies. Each value
+// must start with its scheduled send time relative to begin.
+func ConsumeLatencies(ctx context.Context, cl *kgo.Client, n int, begin time.Time) ([]time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, ConsumeTimeout)
 	defer cancel()
-	late := make([]time.Duration, 0, n)
-	for len(late) < n {
+	latencies := make([]time.Duration, 0, n)
+	for len(latencies) < n {
 		fetches := cl.PollFetches(ctx)
 		now := time.Since(begin)
 		if err := fetches.Err(); err != nil {
 			return nil, err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { late = append(late, now-time.Duration(TimeOf(r.Value))) })
+		fetches.EachRecord(func(r *kgo.Record) { latencies = append(latencies, now-time.Duration(TimeOf(r.Value))) })
 	}
-	return late, nil
+	return latencies, nil
 }

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package measure
+
+import "time"
+
+// sleepUntil sleeps until at, with Go timer precision.
+func sleepUntil(at time.Time) { <-time.After(time.Until(at)) }
