@@ -24,9 +24,9 @@ func TestConsumerGroupInvariants(t *testing.T) {
 		w := &consumerModel{t: t, script: newScript()}
 		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
-		w.core = New(w.config, w.newID)
+		w.coordinator = New(w.config, w.newID)
 		for _, topic := range subscribedTopics {
-			w.sizes[topic] = rapid.IntRange(0, 5).Draw(t, "partitions")
+			w.partitionCounts[topic] = rapid.IntRange(0, 5).Draw(t, "partitions")
 		}
 		for i := range 4 {
 			w.consumers = append(w.consumers, &modelConsumer{name: fmt.Sprint("r", i), static: i%2 == 1})
@@ -43,30 +43,33 @@ func TestConsumerGroupInvariants(t *testing.T) {
 			"commit": func(t *rapid.T) { w.commit(w.drawConsumer(t)) },
 			"grow": func(t *rapid.T) {
 				topic := rapid.SampledFrom(subscribedTopics).Draw(t, "topic")
-				w.sizes[topic] += rapid.IntRange(1, 3).Draw(t, "by")
+				w.partitionCounts[topic] += rapid.IntRange(1, 3).Draw(t, "by")
 				w.version++
 			},
 			"recreate": func(t *rapid.T) {
 				w.topics[rapid.SampledFrom(subscribedTopics).Draw(t, "topic")]++
 				w.version++
 			},
-			"wait": func(t *rapid.T) { w.wait(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.settle() },
+			"wait": func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.flushWrites() },
 			"set": func(t *rapid.T) {
 				ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms")
 				w.now += ms
-				w.core.ShiftDeadlines(ms)
+				w.coordinator.ShiftDeadlines(ms)
 			},
-			"hold":      func(*rapid.T) { w.hold = true },
+			"hold":      func(*rapid.T) { w.holdWrites = true },
 			"write":     func(*rapid.T) { w.flush() },
-			"read-only": func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"fail":      func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "injected failure")); w.settle() },
+			"read-only": func(t *rapid.T) { w.coordinator.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"fail": func(*rapid.T) {
+				w.finishWrites(protocol.Errorf(kerr.RequestTimedOut, "injected failure"))
+				w.flushWrites()
+			},
 			"move": func(t *rapid.T) { // fail over after a prefix of the pending writes commits
-				w.append(rapid.IntRange(0, len(w.held)).Draw(t, "written"))
+				w.commitWrites(rapid.IntRange(0, len(w.pendingWrites)).Draw(t, "written"))
 				w.restart()
 			},
 			"": func(*rapid.T) { w.check() },
 		})
-		w.core.SetReadOnly(false)
+		w.coordinator.SetReadOnly(false)
 		w.flush()
 		w.checkConvergence()
 	})
@@ -112,9 +115,9 @@ func (w *consumerModel) drawConsumer(t *rapid.T) *modelConsumer {
 }
 
 func (w *consumerModel) flush() {
-	w.hold = false
-	w.release(nil)
-	w.settle()
+	w.holdWrites = false
+	w.finishWrites(nil)
+	w.flushWrites()
 }
 
 // sendHeartbeat sends a heartbeat for r. After a lost response, the next heartbeat includes all
@@ -143,13 +146,13 @@ func (w *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
 	r.sendFullRequest = true
-	w.core.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.surroundings(), func(resp kmsg.Response) {
+	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(), func(resp kmsg.Response) {
 		if dropResponse || r.id != id || r.requestSeq != seq {
 			return
 		}
 		w.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
 	})
-	w.settle()
+	w.flushWrites()
 }
 
 // handleResponse applies a heartbeat response to r.
@@ -190,7 +193,7 @@ func (w *consumerModel) checkSoleOwner(r *modelConsumer, p topicPartition) {
 }
 
 func (w *consumerModel) isMember(r *modelConsumer) bool {
-	return slices.ContainsFunc(w.core.Consumer.Describe("g", named).Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+	return slices.ContainsFunc(w.coordinator.Consumer.Describe("g", topicNameFromID).Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
 		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 	})
 }
@@ -204,32 +207,32 @@ func (w *consumerModel) leave(r *modelConsumer) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.core.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.surroundings(), func(kmsg.Response) {})
+	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(), func(kmsg.Response) {})
 	r.crash()
-	w.settle()
+	w.flushWrites()
 }
 
 // commit commits an offset for r and checks that it is accepted only from the partition's owner.
 func (w *consumerModel) commit(r *modelConsumer) {
-	if r.id == "" || len(r.owned) == 0 || w.core.Membership("g") == nil {
+	if r.id == "" || len(r.owned) == 0 || w.coordinator.Membership("g") == nil {
 		return
 	}
 	p := r.owned[0]
-	if id := w.topicID(named(p.topic)); id != p.topic {
+	if id := w.topicID(topicNameFromID(p.topic)); id != p.topic {
 		return // the topic was recreated
 	}
-	id, owns, empty := r.id, w.has(fmt.Sprint(p), r.id), w.core.Membership("g").IsEmpty()
-	w.core.Commit(w.now, commits(r.id, r.epoch, named(p.topic), p.index, 1), w.known, func(resp kmsg.Response) {
+	id, owns, empty := r.id, w.isOwnedBy(fmt.Sprint(p), r.id), w.coordinator.Membership("g").IsEmpty()
+	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, topicNameFromID(p.topic), p.index, 1), w.lookupTopic, func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
 			w.t.Fatalf("%s committed an offset for %v without owning it", id, p)
 		}
 	})
-	w.settle()
+	w.flushWrites()
 }
 
 func (w *consumerModel) check() {
-	w.core.NextDeadline()
-	if err := w.differs(); err != nil {
+	w.coordinator.NextDeadline()
+	if err := w.checkReplay(); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -237,20 +240,20 @@ func (w *consumerModel) check() {
 // checkConvergence sends rounds of heartbeats and checks that the assignment is complete and
 // balanced.
 func (w *consumerModel) checkConvergence() {
-	w.wait(100_000) // expire crashed members
-	w.settle()
+	w.advanceTime(100_000) // expire crashed members
+	w.flushWrites()
 	for range 12 {
 		for _, r := range w.consumers {
 			r.topics = subscribedTopics
 			r.sendFullRequest = true
 			w.sendHeartbeat(r, false)
 		}
-		w.wait(1500)
-		w.settle()
+		w.advanceTime(1500)
+		w.flushWrites()
 		w.check()
 	}
-	total, assigned := w.sizes["a"]+w.sizes["b"], 0
-	d := w.core.Consumer.Describe("g", named)
+	total, assigned := w.partitionCounts["a"]+w.partitionCounts["b"], 0
+	d := w.coordinator.Consumer.Describe("g", topicNameFromID)
 	for _, m := range d.Members {
 		for _, t := range m.Assignment.TopicPartitions {
 			assigned += len(t.Partitions)

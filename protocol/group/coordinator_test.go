@@ -36,7 +36,7 @@ func offsetRecord(group string, offset int64) coordination.Record {
 // mustReplay replays r and fails the test on error.
 func (s *script) mustReplay(t *testing.T, r coordination.Record) {
 	t.Helper()
-	if err := s.core.Replay(coordination.NoProducer, r); err != nil {
+	if err := s.coordinator.Replay(coordination.NoProducer, r); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -44,21 +44,21 @@ func (s *script) mustReplay(t *testing.T, r coordination.Record) {
 func TestFetchAllOmitsDeletedTopics(t *testing.T) {
 	s := newScript()
 	for _, topic := range []string{"u", "t", "gone", "old"} {
-		s.sizes[topic] = 2
+		s.partitionCounts[topic] = 2
 		for p := range int32(2) {
-			s.core.Commit(s.now, commits("", -1, topic, p, int64(p)), s.known, func(kmsg.Response) {})
+			s.coordinator.Commit(s.now, newCommitRequest("", -1, topic, p, int64(p)), s.lookupTopic, func(kmsg.Response) {})
 		}
 	}
-	s.sizes["gone"] = 0
+	s.partitionCounts["gone"] = 0
 	s.topics["old"]++
 	var got []string
-	for _, f := range s.core.FetchAll("g", s.known) {
+	for _, f := range s.coordinator.FetchAll("g", s.lookupTopic) {
 		got = append(got, f.Topic)
 	}
 	if len(got) != 4 || got[0] != "t" || got[3] != "u" {
 		t.Errorf("got offsets of %v, want two of t and two of u", got)
 	}
-	if all := s.core.FetchAll("none", s.known); len(all) != 0 {
+	if all := s.coordinator.FetchAll("none", s.lookupTopic); len(all) != 0 {
 		t.Errorf("got offsets %v for an unknown group, want none", all)
 	}
 }
@@ -78,7 +78,7 @@ func TestCheckFetchFencesMembers(t *testing.T) {
 		{"g", nil, -1, nil}, {"g", &one, -1, nil}, {"g", &one, 3, nil}, {"g", &one, 2, kerr.IllegalGeneration},
 		{"g", &other, 3, kerr.UnknownMemberID}, {"none", &one, 3, kerr.UnknownMemberID},
 	} {
-		if got := s.core.CheckFetch(test.group, test.memberID, test.epoch); got != test.want {
+		if got := s.coordinator.CheckFetch(test.group, test.memberID, test.epoch); got != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}
@@ -95,7 +95,7 @@ func TestListFilters(t *testing.T) {
 		{nil, nil, 2}, {[]string{"stable"}, nil, 1}, {[]string{"Stable", "EMPTY"}, nil, 2}, {[]string{"Dead"}, nil, 0},
 		{nil, []string{"Classic"}, 2}, {nil, []string{"consumer"}, 0},
 	} {
-		if got := s.core.List(offsets.NewNameFilter(test.states), offsets.NewNameFilter(test.types)); len(got) != test.want {
+		if got := s.coordinator.List(offsets.NewNameFilter(test.states), offsets.NewNameFilter(test.types)); len(got) != test.want {
 			t.Errorf("states %v, types %v: got %d groups, want %d", test.states, test.types, len(got), test.want)
 		}
 	}
@@ -105,7 +105,7 @@ func TestListFilters(t *testing.T) {
 func TestReplayReportsCorruption(t *testing.T) {
 	s := newScript()
 	for _, key := range [][]byte{{0, 98, 1, 2, 3}, {0, 99}} {
-		if err := s.core.Replay(coordination.NoProducer, coordination.Record{Key: key, Value: []byte("x")}); err != nil {
+		if err := s.coordinator.Replay(coordination.NoProducer, coordination.Record{Key: key, Value: []byte("x")}); err != nil {
 			t.Errorf("% x: %v", key, err)
 		}
 	}
@@ -119,7 +119,7 @@ func TestReplayReportsCorruption(t *testing.T) {
 		"truncated offset value": {Key: offset.Key, Value: []byte{0, 4, 0}},
 		"truncated offset key":   {Key: offset.Key[:5], Value: []byte{0}},
 	} {
-		if err := s.core.Replay(coordination.NoProducer, r); err == nil {
+		if err := s.coordinator.Replay(coordination.NoProducer, r); err == nil {
 			t.Errorf("%s: Replay succeeded, want an error", name)
 		}
 	}
@@ -133,19 +133,19 @@ func TestReplayContinuesAfterCorruption(t *testing.T) {
 	broken := offsetRecord("g", 8)
 	broken.Value = broken.Value[:5]
 	for _, r := range []coordination.Record{offsetRecord("g", 7), offsetRecord("h", 3), {Key: poison, Value: offsetRecord("g", 1).Value}, broken, offsetRecord("i", 4)} {
-		s.log = append(s.log, logged{r, coordination.NoProducer})
+		s.log = append(s.log, logRecord{r, coordination.NoProducer})
 	}
 	s.reload(kerr.NotCoordinator)
 	if len(s.out) != 2 {
 		t.Errorf("got replay errors %q, want 2", s.out)
 	}
 	for group, want := range map[string]offsets.FetchedOffset{"g": {Offset: -1, Corrupt: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
-		if got := s.core.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Corrupt != want.Corrupt {
+		if got := s.coordinator.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Corrupt != want.Corrupt {
 			t.Errorf("group %s: got %+v, want %+v", group, got, want)
 		}
 	}
-	s.core.ApplyRetention(s.now + 1e12)
-	if got := s.core.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Corrupt {
+	s.coordinator.ApplyRetention(s.now + 1e12)
+	if got := s.coordinator.Fetch("g", "t", s.topicID("t"), []int32{0})[0]; !got.Corrupt {
 		t.Error("retention deleted the corrupt offset, which would cause an offset reset")
 	}
 }
@@ -173,12 +173,12 @@ func TestVerificationGuardRejectedAfterFailover(t *testing.T) {
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
 	topic.Topic, topic.Partitions = "t", append(topic.Partitions, kmsg.NewTxnOffsetCommitRequestTopicPartition())
 	r.Topics = append(r.Topics, topic)
-	before, _ := s.core.BeginTxnCommit(r)
+	before, _ := s.coordinator.BeginTxnCommit(r)
 	s.reload(kerr.NotCoordinator)
-	if _, err := s.core.BeginTxnCommit(r); err != nil {
+	if _, err := s.coordinator.BeginTxnCommit(r); err != nil {
 		t.Fatal(err)
 	}
-	s.core.CommitInTransaction(s.now, r, before, s.known, func(out kmsg.Response) {
+	s.coordinator.CommitInTransaction(s.now, r, before, s.lookupTopic, func(out kmsg.Response) {
 		if code := out.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.NotCoordinator.Code {
 			t.Errorf("got %v, want NOT_COORDINATOR", kerr.ErrorForCode(code))
 		}

@@ -26,7 +26,7 @@ func TestMixedGroupHeartbeatAllocsConstant(t *testing.T) {
 func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Consumer.MaxSize, s.config.Consumer.EnableDowngrade = 2000, 2000, true
-	s.core = New(s.config, s.newID)
+	s.coordinator = New(s.config, s.newID)
 	if code := joinFuncs["consumer"](s, "z", nil); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
@@ -35,8 +35,8 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 5, "g", fmt.Sprintf("m%03d", i), 60_000, "consumer"
 		metadata := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
-		s.core.Consumer.ClassicJoin(s.now, member.Client{}, r, s.surroundings, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
-		s.settle()
+		s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, r, s.requestContext, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
+		s.flushWrites()
 		return out
 	}
 	r := kmsg.NewPtrHeartbeatRequest()
@@ -47,11 +47,11 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 		}
 		joinFuncs["consumer"](s, "z", nil)
 	}
-	if d := s.core.Consumer.Describe("g", named); d.State != member.StableState || len(d.Members) != members+1 {
+	if d := s.coordinator.Consumer.Describe("g", topicNameFromID); d.State != member.StableState || len(d.Members) != members+1 {
 		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	return testing.AllocsPerRun(100, func() {
-		s.core.Consumer.ClassicHeartbeat(s.now, r, s.surroundings, func(r kmsg.Response) {
+		s.coordinator.Consumer.ClassicHeartbeat(s.now, r, s.requestContext, func(r kmsg.Response) {
 			if code := r.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatal(kerr.ErrorForCode(code))
 			}
@@ -66,10 +66,10 @@ func TestConcurrentJoinsWriteLinearRecords(t *testing.T) {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
 		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
-		s.core = New(s.config, s.newID)
-		s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = members, members, members, members
+		s.coordinator = New(s.config, s.newID)
+		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = members, members, members, members
 		written := 0
-		s.wrote = func(coordination.Record) { written++ }
+		s.onWrite = func(coordination.Record) { written++ }
 		for i := range members {
 			join(s, fmt.Sprint("m", i), nil)
 		}
@@ -93,8 +93,8 @@ func TestStreamsJoinDuringInitialDelayAllocsConstant(t *testing.T) {
 func measureDelayedJoinBytes(members int) uint64 {
 	s := newScript()
 	s.config.Streams.MaxSize, s.config.Streams.InitialDelay, s.config.Streams.AssignmentInterval = 2*members, member.FixedInterval(3000), member.FixedInterval(1000)
-	s.core = New(s.config, s.newID)
-	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
+	s.coordinator = New(s.config, s.newID)
+	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 4, 4, 4
 	for i := range members {
 		joinFuncs["streams"](s, fmt.Sprint("m", i), nil)
 	}
@@ -111,7 +111,7 @@ func measureDelayedJoinBytes(members int) uint64 {
 
 // A heartbeat must not scan all members for the next deadline.
 func TestHeartbeatLatencyIndependentOfGroupSize(t *testing.T) {
-	for kind, heartbeat := range staying {
+	for kind, heartbeat := range heartbeatFuncs {
 		few, many := measureHeartbeatLatency(t, kind, heartbeat, 20), measureHeartbeatLatency(t, kind, heartbeat, 2000)
 		if many > 8*few {
 			t.Errorf("%s: heartbeat took %s with 20 members and %s with 2000, want at most 8x growth", kind, few, many)
@@ -124,10 +124,10 @@ func measureHeartbeatLatency(t *testing.T, kind string, heartbeat func(*script, 
 	s := newScript()
 	s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
 	s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
-	s.core = New(s.config, s.newID)
-	s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1, 1
+	s.coordinator = New(s.config, s.newID)
+	s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 1, 1, 1, 1
 	heartbeat(s, member.JoinEpoch, func(int16) {})
-	s.settle()
+	s.flushWrites()
 	join := allJoinFuncs()[map[string]string{"regex": "consumer"}[kind]]
 	if join == nil {
 		join = allJoinFuncs()[kind]
@@ -143,8 +143,8 @@ func measureHeartbeatLatency(t *testing.T, kind string, heartbeat func(*script, 
 				t.Fatalf("%s: %v", kind, kerr.ErrorForCode(code))
 			}
 		})
-		s.settle()
-		s.core.NextDeadline()
+		s.flushWrites()
+		s.coordinator.NextDeadline()
 		best = min(best, time.Since(start))
 	}
 	return best
@@ -162,29 +162,29 @@ func TestMassSessionExpirationScalesLinearly(t *testing.T) {
 func measureExpirationBytes(t *testing.T, members int) uint64 {
 	s := newScript()
 	s.config.Classic.MaxSize, s.config.Classic.InitialRebalanceDelayMS = members, 1000
-	s.core = New(s.config, s.newID)
-	s.core.OnLoaded(s.now - 1000)
+	s.coordinator = New(s.config, s.newID)
+	s.coordinator.OnLoaded(s.now - 1000)
 	sync := kmsg.NewPtrSyncGroupRequest()
 	for range members {
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.Version, r.Group, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType = 3, "g", 10_000, 60_000, "consumer"
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-		s.core.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
+		s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
 			in := r.(*kmsg.JoinGroupResponse)
 			sync.Group, sync.MemberID, sync.Generation = "g", in.LeaderID, in.Generation
 		})
 	}
-	s.wait(2000)
-	s.core.Classic.Sync(s.now, sync, func(kmsg.Response) {})
-	s.settle()
-	if d := s.core.Classic.Describe("g", 5); d.State != "Stable" || len(d.Members) != members {
+	s.advanceTime(2000)
+	s.coordinator.Classic.Sync(s.now, sync, func(kmsg.Response) {})
+	s.flushWrites()
+	if d := s.coordinator.Classic.Describe("g", 5); d.State != "Stable" || len(d.Members) != members {
 		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	s.core.Expire(s.now + 10_000)
+	s.coordinator.Expire(s.now + 10_000)
 	runtime.ReadMemStats(&after)
-	if d := s.core.Classic.Describe("g", 5); len(d.Members) > 0 {
+	if d := s.coordinator.Classic.Describe("g", 5); len(d.Members) > 0 {
 		t.Errorf("got %d members, want 0", len(d.Members))
 	}
 	return after.TotalAlloc - before.TotalAlloc
@@ -202,19 +202,19 @@ func TestExpireSkipsOffsetOnlyGroups(t *testing.T) {
 // number of offset-only groups.
 func measureDeadlineScanBytes(t *testing.T, groups int) uint64 {
 	s := newScript()
-	r := commits("", -1, "t", 0, 0)
+	r := newCommitRequest("", -1, "t", 0, 0)
 	for i := range groups {
 		r.Group = fmt.Sprint("g", i)
-		s.core.Commit(s.now, r, s.known, func(kmsg.Response) {})
+		s.coordinator.Commit(s.now, r, s.lookupTopic, func(kmsg.Response) {})
 	}
-	s.settle()
-	s.core.NextDeadline()
+	s.flushWrites()
+	s.coordinator.NextDeadline()
 	var before, after runtime.MemStats
 	minBytes := uint64(1 << 60)
 	for range 5 {
 		runtime.ReadMemStats(&before)
-		s.core.Expire(s.now)
-		s.core.NextDeadline()
+		s.coordinator.Expire(s.now)
+		s.coordinator.NextDeadline()
 		runtime.ReadMemStats(&after)
 		minBytes = min(minBytes, after.TotalAlloc-before.TotalAlloc)
 	}
@@ -225,22 +225,22 @@ func measureDeadlineScanBytes(t *testing.T, groups int) uint64 {
 func TestRetentionDeletesIncrementally(t *testing.T) {
 	const offsetsPerGroup, groups = 3000, 10
 	s := newScript()
-	s.sizes["t"] = offsetsPerGroup
+	s.partitionCounts["t"] = offsetsPerGroup
 	for i := range groups {
-		r := commits("", -1, "t", 0, 0)
+		r := newCommitRequest("", -1, "t", 0, 0)
 		r.Group = fmt.Sprint("g", i)
 		for p := range int32(offsetsPerGroup - 1) {
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p + 1})
 		}
-		s.core.Commit(s.now, r, s.known, func(kmsg.Response) {})
+		s.coordinator.Commit(s.now, r, s.lookupTopic, func(kmsg.Response) {})
 	}
-	s.settle()
-	s.wait(2 * s.config.Offsets.RetentionMS)
+	s.flushWrites()
+	s.advanceTime(2 * s.config.Offsets.RetentionMS)
 	remaining := groups
 	for range groups {
-		s.core.ApplyRetention(s.now)
-		s.settle()
-		now := len(s.core.List(nil, nil))
+		s.coordinator.ApplyRetention(s.now)
+		s.flushWrites()
+		now := len(s.coordinator.List(nil, nil))
 		if remaining-now > groups/2 {
 			t.Errorf("one call deleted %d groups of %d offsets, want at most half of the groups", remaining-now, offsetsPerGroup)
 		}

@@ -22,13 +22,13 @@ type descriptionHarness struct {
 // sendHeartbeat sends r and reports whether the response requests a topology description.
 func (d descriptionHarness) sendHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) (requested bool) {
 	d.t.Helper()
-	ctx := streams.HeartbeatContext{RequestContext: d.surroundings()}
-	d.core.Streams.Heartbeat(d.now, member.Client{}, r, ctx, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
+	ctx := streams.HeartbeatContext{RequestContext: d.requestContext()}
+	d.coordinator.Streams.Heartbeat(d.now, member.Client{}, r, ctx, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
 		if requested = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
 			d.t.Errorf("heartbeat failed: %v", kerr.ErrorForCode(r.ErrorCode))
 		}
 	})
-	d.settle()
+	d.flushWrites()
 	return requested
 }
 
@@ -44,11 +44,11 @@ func (d descriptionHarness) joinWithTopology(id string, epoch int32) (requested 
 func (d descriptionHarness) sendDescription(group, id string, epoch int32, description *topology.Description) (err error) {
 	d.t.Helper()
 	r := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: group, MemberID: id, TopologyEpoch: epoch, TopologyDescription: *description}
-	d.core.Streams.UpdateDescription(r, func(r kmsg.Response) {
+	d.coordinator.Streams.UpdateDescription(r, func(r kmsg.Response) {
 		err = kerr.ErrorForCode(r.(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse).ErrorCode)
 	})
-	d.settle()
-	if err := d.differs(); err != nil {
+	d.flushWrites()
+	if err := d.checkReplay(); err != nil {
 		d.t.Error(err)
 	}
 	return err
@@ -56,7 +56,7 @@ func (d descriptionHarness) sendDescription(group, id string, epoch int32, descr
 
 func (d descriptionHarness) checkDescription(label string, want *topology.Description) {
 	d.t.Helper()
-	if got := d.core.Streams.Description("g"); !reflect.DeepEqual(got, want) {
+	if got := d.coordinator.Streams.Description("g"); !reflect.DeepEqual(got, want) {
 		d.t.Errorf("%s: got description %+v, want %+v", label, got, want)
 	}
 }
@@ -172,7 +172,7 @@ func TestDescriptionValidation(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", what, test.got, kerr.ErrorForCode(test.want))
 		}
 	}
-	d.left.left = 100
+	d.budget.available = 100
 	if err := d.sendDescription("g", "a", 0, good); err != kerr.ErrorForCode(failed) {
 		t.Errorf("without memory: %v", err)
 	}

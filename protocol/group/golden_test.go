@@ -31,7 +31,7 @@ func TestScriptRecordsGolden(t *testing.T) {
 // digestScriptRecords runs a script and returns a hash of the records that it writes.
 func digestScriptRecords(t *testing.T, path string) string {
 	s, sum := newScript(), sha256.New()
-	s.wrote = func(r coordination.Record) { fmt.Fprintf(sum, "%x %x %t\n", r.Key, r.Value, r.Value == nil) }
+	s.onWrite = func(r coordination.Record) { fmt.Fprintf(sum, "%x %x %t\n", r.Key, r.Value, r.Value == nil) }
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -20,16 +20,16 @@ var joinFuncs = map[string]func(s *script, id string, instance *string) int16{
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.InstanceID, r.RebalanceTimeoutMillis = 1, "g", id, instance, 1000
 		r.SubscribedTopicNames, r.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		s.core.Consumer.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.surroundings(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
-		s.settle()
+		s.coordinator.Consumer.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		s.flushWrites()
 		return code
 	},
 	"streams": func(s *script, id string, instance *string) (code int16) {
 		r := newStreamsJoinRequest(id)
 		r.InstanceID = instance
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
-		s.settle()
+		s.flushWrites()
 		return code
 	},
 }
@@ -37,7 +37,7 @@ var joinFuncs = map[string]func(s *script, id string, instance *string) int16{
 // newStreamsJoinRequest returns the first heartbeat of a streams member.
 func newStreamsJoinRequest(id string) *kmsg.StreamsGroupHeartbeatRequest {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID, r.Topology = "g", id, 1000, &id, counting()
+	r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID, r.Topology = "g", id, 1000, &id, countTopology()
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	return r
 }
@@ -47,13 +47,13 @@ func TestRejectedJoinPreservesGroupType(t *testing.T) {
 	for kind, join := range joinFuncs {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize = 0, 0
-		s.core = New(s.config, s.newID)
-		s.core.Commit(s.now, commits("", -1, "t", 0, 0), s.known, func(kmsg.Response) {})
-		s.settle()
+		s.coordinator = New(s.config, s.newID)
+		s.coordinator.Commit(s.now, newCommitRequest("", -1, "t", 0, 0), s.lookupTopic, func(kmsg.Response) {})
+		s.flushWrites()
 		if code := join(s, "a", nil); code != kerr.GroupMaxSizeReached.Code {
 			t.Errorf("%s: %v", kind, kerr.ErrorForCode(code))
 		}
-		if err := s.differs(); err != nil {
+		if err := s.checkReplay(); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
@@ -76,8 +76,8 @@ func TestInstanceIDReleasedOnChange(t *testing.T) {
 func joinShareGroup(s *script, id string, _ *string) (code int16) {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.GroupID, r.MemberID, r.SubscribedTopicNames = "g", id, []string{"t"}
-	s.core.Share.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.surroundings(), func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
-	s.settle()
+	s.coordinator.Share.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
+	s.flushWrites()
 	return code
 }
 
@@ -93,8 +93,8 @@ func TestLargeAssignmentsSplitAcrossWrites(t *testing.T) {
 	for kind, join := range allJoinFuncs() {
 		s := newScript()
 		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval = 2000, member.FixedInterval(1000), member.FixedInterval(1000)
-		s.core = New(s.config, s.newID)
-		s.sizes["t"], s.sizes["in"], s.sizes["between"], s.sizes["state"] = 60, 60, 60, 60
+		s.coordinator = New(s.config, s.newID)
+		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 60, 60, 60, 60
 		for i := range 100 {
 			join(s, fmt.Sprint("m", i), nil)
 		}
@@ -102,13 +102,13 @@ func TestLargeAssignmentsSplitAcrossWrites(t *testing.T) {
 		if code := join(s, "m0", nil); code != 0 {
 			t.Errorf("%s: %v", kind, kerr.ErrorForCode(code))
 		}
-		if err := s.differs(); err != nil {
+		if err := s.checkReplay(); err != nil {
 			t.Errorf("%s: %v", kind, err)
 		}
-		s.wait(100_000)
-		s.settle()
-		if err := s.differs(); err != nil || !s.core.Membership("g").IsEmpty() {
-			t.Errorf("%s: after session expiration: got error %v and empty=%v, want nil and true", kind, err, s.core.Membership("g").IsEmpty())
+		s.advanceTime(100_000)
+		s.flushWrites()
+		if err := s.checkReplay(); err != nil || !s.coordinator.Membership("g").IsEmpty() {
+			t.Errorf("%s: after session expiration: got error %v and empty=%v, want nil and true", kind, err, s.coordinator.Membership("g").IsEmpty())
 		}
 	}
 }
@@ -118,24 +118,24 @@ func TestStreamsTaskOffsetsBounded(t *testing.T) {
 	const states = 5000
 	s := newScript()
 	s.config.Streams.InitialDelay = member.FixedInterval(1000)
-	s.core = New(s.config, s.newID)
-	s.sizes["in"], s.sizes["between"], s.sizes["state"] = states, states, states
+	s.coordinator = New(s.config, s.newID)
+	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = states, states, states
 	r := newStreamsJoinRequest("a")
 	heartbeat := func() (code int16) {
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
-		s.settle()
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
+		s.flushWrites()
 		return code
 	}
 	heartbeat()
-	before := s.taken()
+	before := s.memoryUsed()
 	for i := range int32(states) {
 		r.TaskOffsets = append(r.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: i})
 	}
 	heartbeat()
-	if more := s.taken() - before; more < 24*states {
+	if more := s.memoryUsed() - before; more < 24*states {
 		t.Errorf("%d task offsets were charged only %d bytes", states, more)
 	}
-	if err := s.differs(); err != nil {
+	if err := s.checkReplay(); err != nil {
 		t.Error(err)
 	}
 	r.TaskOffsets = make([]kmsg.TaskOffset, topology.MaxTasks+1)
@@ -153,8 +153,8 @@ var staticHeartbeatFuncs = map[string]func(s *script, instance string, epoch int
 		if reportsOwned {
 			r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		}
-		s.core.Consumer.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
-		s.settle()
+		s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		s.flushWrites()
 		return code
 	},
 	"streams": func(s *script, instance string, epoch int32, reportsOwned bool) (code int16) {
@@ -163,9 +163,9 @@ var staticHeartbeatFuncs = map[string]func(s *script, instance string, epoch int
 		if reportsOwned {
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.surroundings()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
-		s.settle()
+		s.flushWrites()
 		return code
 	},
 }
@@ -202,12 +202,12 @@ func TestStaticLeaveClearsRevocation(t *testing.T) {
 		join(s, "a", &instance)
 		join(s, "b", nil)
 		staticHeartbeatFuncs[kind](s, instance, 1, false)
-		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 1000 {
+		if timeoutMS := s.coordinator.NextDeadline() - s.now; timeoutMS != 1000 {
 			t.Errorf("%s: got revocation timeout %d ms, want 1000", kind, timeoutMS)
 		}
 		staticHeartbeatFuncs[kind](s, instance, member.StaticLeaveEpoch, false)
 		s.restart()
-		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 45_000 {
+		if timeoutMS := s.coordinator.NextDeadline() - s.now; timeoutMS != 45_000 {
 			t.Errorf("%s: got timeout %d ms, want 45000", kind, timeoutMS)
 		}
 	}
@@ -221,13 +221,13 @@ func TestRevocationTimeoutRetriedAfterReadOnly(t *testing.T) {
 		join(s, "a", &instance)
 		join(s, "b", nil)
 		staticHeartbeatFuncs[kind](s, instance, 1, false)
-		s.core.SetReadOnly(true)
-		s.wait(1000)
+		s.coordinator.SetReadOnly(true)
+		s.advanceTime(1000)
 		if code := staticHeartbeatFuncs[kind](s, instance, 1, false); code != 0 {
 			t.Errorf("%s: heartbeat while read-only: got %v, want nil", kind, kerr.ErrorForCode(code))
 		}
-		s.core.SetReadOnly(false)
-		s.wait(member.RemovalRetryMS)
+		s.coordinator.SetReadOnly(false)
+		s.advanceTime(member.RemovalRetryMS)
 		if code := staticHeartbeatFuncs[kind](s, instance, 1, false); code != kerr.UnknownMemberID.Code {
 			t.Errorf("%s: got %v, want UNKNOWN_MEMBER_ID", kind, kerr.ErrorForCode(code))
 		}
@@ -239,7 +239,7 @@ func TestHeartbeatRejectsTooManyOwnedPartitions(t *testing.T) {
 	s, r := newScript(), kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", "a", 1
 	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{Partitions: make([]int32, 1_000_001)}}
-	s.core.Consumer.Heartbeat(s.now, member.Client{}, r, s.surroundings(), func(r kmsg.Response) {
+	s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) {
 		if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != kerr.InvalidRequest.Code {
 			t.Errorf("got %v, want INVALID_REQUEST", kerr.ErrorForCode(code))
 		}
@@ -254,7 +254,7 @@ func TestClassicServiceRejectsOtherGroupTypes(t *testing.T) {
 		for _, id := range []string{"", "m"} {
 			r := kmsg.NewPtrJoinGroupRequest()
 			r.Group, r.MemberID, r.SessionTimeoutMillis = "g", id, 10_000
-			s.core.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
+			s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
 				if code := r.(*kmsg.JoinGroupResponse).ErrorCode; code != kerr.InconsistentGroupProtocol.Code {
 					t.Errorf("%s: join as %q: got %v, want INCONSISTENT_GROUP_PROTOCOL", kind, id, kerr.ErrorForCode(code))
 				}
@@ -262,7 +262,7 @@ func TestClassicServiceRejectsOtherGroupTypes(t *testing.T) {
 		}
 		r := kmsg.NewPtrHeartbeatRequest()
 		r.Group, r.MemberID = "g", "m"
-		s.core.Classic.Heartbeat(s.now, r, func(r kmsg.Response) {
+		s.coordinator.Classic.Heartbeat(s.now, r, func(r kmsg.Response) {
 			if code := r.(*kmsg.HeartbeatResponse).ErrorCode; code != kerr.UnknownMemberID.Code {
 				t.Errorf("%s: heartbeat: got %v, want UNKNOWN_MEMBER_ID", kind, kerr.ErrorForCode(code))
 			}
@@ -278,7 +278,7 @@ func TestSessionTimeoutOverrideAppliedAfterFailover(t *testing.T) {
 		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS = groupTimeout, groupTimeout, groupTimeout
 		join(s, "a", nil)
 		s.restart()
-		if timeoutMS := s.core.NextDeadline() - s.now; timeoutMS != 90_000 {
+		if timeoutMS := s.coordinator.NextDeadline() - s.now; timeoutMS != 90_000 {
 			t.Errorf("%s: got timeout %d ms, want 90000", kind, timeoutMS)
 		}
 	}
@@ -288,18 +288,18 @@ func TestSessionTimeoutOverrideAppliedAfterFailover(t *testing.T) {
 func TestRejectedHeartbeatRenewsSession(t *testing.T) {
 	for kind, join := range allJoinFuncs() {
 		s := newScript()
-		s.sizes["in"], s.sizes["between"], s.sizes["state"] = 1, 1, 1
+		s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 1, 1, 1
 		join(s, "a", nil)
-		s.core.SetReadOnly(true)
-		s.sizes["t"], s.sizes["in"], s.version = 3, 3, 2
-		s.wait(44_000)
+		s.coordinator.SetReadOnly(true)
+		s.partitionCounts["t"], s.partitionCounts["in"], s.version = 3, 3, 2
+		s.advanceTime(44_000)
 		if code := join(s, "a", nil); code != kerr.CoordinatorNotAvailable.Code {
 			t.Errorf("%s: heartbeat while read-only: got %v, want COORDINATOR_NOT_AVAILABLE", kind, kerr.ErrorForCode(code))
 		}
-		s.wait(1000)
-		s.core.SetReadOnly(false)
-		s.wait(1000)
-		if s.core.Membership("g").IsEmpty() {
+		s.advanceTime(1000)
+		s.coordinator.SetReadOnly(false)
+		s.advanceTime(1000)
+		if s.coordinator.Membership("g").IsEmpty() {
 			t.Errorf("%s: member expired despite its heartbeat", kind)
 		}
 	}
@@ -310,18 +310,18 @@ func TestOffsetsOutliveTheLastMember(t *testing.T) {
 	for kind, join := range joinFuncs {
 		s := newScript()
 		s.config.Offsets.RetentionMS = 1000
-		s.core = New(s.config, s.newID)
-		s.core.Commit(s.now, commits("", -1, "t", 0, 0), s.known, func(kmsg.Response) {})
+		s.coordinator = New(s.config, s.newID)
+		s.coordinator.Commit(s.now, newCommitRequest("", -1, "t", 0, 0), s.lookupTopic, func(kmsg.Response) {})
 		join(s, "a", nil)
-		s.wait(45_000) // session timeout
-		if s.core.ApplyRetention(s.now); !s.core.HasOffsets("g") {
+		s.advanceTime(45_000) // session timeout
+		if s.coordinator.ApplyRetention(s.now); !s.coordinator.HasOffsets("g") {
 			t.Errorf("%s: offsets expired as soon as the group became empty", kind)
 		}
 		for range 3 { // restarts must not reset the retention period
-			s.wait(350)
+			s.advanceTime(350)
 			s.restart()
 		}
-		if s.core.ApplyRetention(s.now); s.core.HasOffsets("g") {
+		if s.coordinator.ApplyRetention(s.now); s.coordinator.HasOffsets("g") {
 			t.Errorf("%s: offsets remain after the retention period", kind)
 		}
 	}
@@ -331,21 +331,21 @@ func TestOffsetsOutliveTheLastMember(t *testing.T) {
 // internal topics are missing.
 func TestStreamsTopologyResentAfterFailover(t *testing.T) {
 	s, epoch := newScript(), int32(0)
-	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 2, 0, 0
+	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 2, 0, 0
 	heartbeat := func(want error, missing bool) (topics []kmsg.TopicInfo) {
 		t.Helper()
 		r := newStreamsJoinRequest("a")
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology = nil
 		}
-		ctx := streams.HeartbeatContext{RequestContext: s.surroundings()}
-		s.core.Streams.Heartbeat(s.now, member.Client{}, r, ctx, func(out *kmsg.StreamsGroupHeartbeatResponse, toCreate []kmsg.TopicInfo) {
+		ctx := streams.HeartbeatContext{RequestContext: s.requestContext()}
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, ctx, func(out *kmsg.StreamsGroupHeartbeatResponse, toCreate []kmsg.TopicInfo) {
 			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toCreate) > 0) != missing {
 				t.Errorf("epoch %d: unexpected error %v or topics to create %v", epoch, err, toCreate)
 			}
 			epoch, topics = out.MemberEpoch, toCreate
 		})
-		s.settle()
+		s.flushWrites()
 		return topics
 	}
 	heartbeat(nil, true)
@@ -353,7 +353,7 @@ func TestStreamsTopologyResentAfterFailover(t *testing.T) {
 	heartbeat(kerr.FencedMemberEpoch, false)
 	heartbeat(nil, true)
 	for _, topic := range heartbeat(nil, true) {
-		s.sizes[topic.Topic] = int(topic.NumPartitions)
+		s.partitionCounts[topic.Topic] = int(topic.NumPartitions)
 	}
 	s.version++
 	s.restart()

@@ -13,66 +13,64 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// TestGroupsKeepTheirPromises lets members and administrators do anything in any order while the
-// log is slow, refuses and moves, and holds the coordinator to:
-//   - every request is answered once;
-//   - a generation has one leader and gives a member one assignment;
-//   - a static instance is one member;
-//   - what was acknowledged as committed is what a fetch tells, here and after the coordinator
-//     moved, until somebody deletes it or its time is over; what was acknowledged as deleted does
-//     not come back;
-//   - at every moment the next coordinator would know what this one does, and memory is charged
-//     for what is there.
-func TestGroupsKeepTheirPromises(t *testing.T) {
+// TestClassicGroupInvariants runs random member and admin operations with slow writes, failed
+// writes and failovers. It checks that:
+//   - every request receives exactly one response;
+//   - each generation has one leader and one assignment per member;
+//   - each instance ID has one member;
+//   - acknowledged commits survive until deletion or expiration, and acknowledged deletions are
+//     permanent;
+//   - replay always reproduces the live state, and memory accounting is exact.
+func TestClassicGroupInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &groupWorld{t: t, script: newScript(), leaders: map[int32]string{}, assigned: map[string]string{}, offsets: map[string]*committedAt{}}
+		w := &classicModel{t: t, script: newScript(), leaders: map[int32]string{}, assigned: map[string]string{}, offsets: map[string]*ackedCommit{}}
 		w.config.Offsets.RetentionMS = 30_000
 		w.config.Classic.InitialRebalanceDelayMS = rapid.SampledFrom([]int64{0, 1000}).Draw(t, "delay")
-		w.core = New(w.config, w.newID)
+		w.coordinator = New(w.config, w.newID)
 		for i := range 4 {
-			p := &player{index: i, generation: -1}
+			p := &modelMember{index: i, generation: -1}
 			if i%2 == 1 {
 				instance := fmt.Sprint("static", i)
 				p.instance = &instance
 			}
-			w.players = append(w.players, p)
+			w.members = append(w.members, p)
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"join":   func(t *rapid.T) { w.join(w.anyone(t), rapid.Int16Range(3, 9).Draw(t, "version")) },
-			"pose":   func(t *rapid.T) { w.pose(w.anyone(t)) },
-			"sync":   func(t *rapid.T) { w.sync(w.anyone(t)) },
-			"beat":   func(t *rapid.T) { w.beat(w.anyone(t)) },
-			"leave":  func(t *rapid.T) { w.leave(w.anyone(t)) },
-			"commit": func(t *rapid.T) { w.commit(w.anyone(t), w.anyTopic(t)) },
-			"alone":  func(t *rapid.T) { w.commit(&player{index: 9, generation: -1}, w.anyTopic(t)) },
-			"delete": func(*rapid.T) { w.delete() },
-			"drop":   func(t *rapid.T) { w.drop(w.anyTopic(t)) },
-			"expire": func(*rapid.T) { w.expire() },
-			"room":   func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"forget": func(t *rapid.T) { p := w.anyone(t); p.id, p.generation, p.leader = "", -1, false },
-			"wait":   func(t *rapid.T) { w.wait(rapid.Int64Range(1, 8000).Draw(t, "ms")); w.settle() },
-			"hold":   func(*rapid.T) { w.hold = true },
-			"write":  func(*rapid.T) { w.hold = false; w.release(nil); w.settle() },
+			"join":        func(t *rapid.T) { w.join(w.drawMember(t), rapid.Int16Range(3, 9).Draw(t, "version")) },
+			"impersonate": func(t *rapid.T) { w.impersonateInstance(w.drawMember(t)) },
+			"sync":        func(t *rapid.T) { w.sync(w.drawMember(t)) },
+			"heartbeat":   func(t *rapid.T) { w.sendHeartbeat(w.drawMember(t)) },
+			"leave":       func(t *rapid.T) { w.leave(w.drawMember(t)) },
+			"commit":      func(t *rapid.T) { w.commit(w.drawMember(t), w.drawTopic(t)) },
+			"alone":       func(t *rapid.T) { w.commit(&modelMember{index: 9, generation: -1}, w.drawTopic(t)) },
+			"delete":      func(*rapid.T) { w.deleteGroup() },
+			"drop":        func(t *rapid.T) { w.deleteOffset(w.drawTopic(t)) },
+			"expire":      func(*rapid.T) { w.applyRetention() },
+			"read-only":   func(t *rapid.T) { w.coordinator.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"forget":      func(t *rapid.T) { p := w.drawMember(t); p.id, p.generation, p.leader = "", -1, false },
+			"wait":        func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 8000).Draw(t, "ms")); w.flushWrites() },
+			"hold":        func(*rapid.T) { w.holdWrites = true },
+			"write":       func(*rapid.T) { w.holdWrites = false; w.finishWrites(nil); w.flushWrites() },
 			"fail": func(*rapid.T) {
-				w.release(protocol.Errorf(kerr.RequestTimedOut, "told to"))
-				w.settle()
+				w.finishWrites(protocol.Errorf(kerr.RequestTimedOut, "injected failure"))
+				w.flushWrites()
 			},
 			"move": func(*rapid.T) { w.restart() },
 			"":     func(*rapid.T) { w.check() },
 		})
-		w.hold = false
-		w.release(nil)
-		w.settle()
-		w.wait(200_000) // beyond every session and rebalance
-		w.settle()
-		if w.open != 0 {
-			t.Fatalf("%d requests were never answered", w.open)
+		w.holdWrites = false
+		w.finishWrites(nil)
+		w.flushWrites()
+		w.advanceTime(200_000) // exceeds every session and rebalance timeout
+		w.flushWrites()
+		if w.unanswered != 0 {
+			t.Fatalf("%d requests received no response", w.unanswered)
 		}
 	})
 }
 
-// player is a member as it sees itself.
-type player struct {
+// modelMember models the client-side state of a classic member.
+type modelMember struct {
 	index      int
 	id         string
 	instance   *string
@@ -80,40 +78,42 @@ type player struct {
 	leader     bool
 }
 
-// committedAt is the last acknowledged commit for a topic; offset -1 if there is none.
-type committedAt struct {
-	offset, at int64
-	overdue    bool // it may have been expired
+// ackedCommit is the last acknowledged commit for a topic. Offset -1 means no commit.
+type ackedCommit struct {
+	offset, commitTime int64
+	mayBeExpired       bool // retention may have deleted it
 }
 
-type groupWorld struct {
+type classicModel struct {
 	*script
-	t        *rapid.T
-	players  []*player
-	leaders  map[int32]string  // by generation
-	assigned map[string]string // by generation and member
-	offsets  map[string]*committedAt
-	next     int64 // makes commits and assignments distinct
-	open     int   // requests without an answer
+	t          *rapid.T
+	members    []*modelMember
+	leaders    map[int32]string  // by generation
+	assigned   map[string]string // by generation and member
+	offsets    map[string]*ackedCommit
+	next       int64 // counter for unique offsets and assignments
+	unanswered int   // number of outstanding requests
 }
 
-func (w *groupWorld) anyone(t *rapid.T) *player { return rapid.SampledFrom(w.players).Draw(t, "who") }
+func (w *classicModel) drawMember(t *rapid.T) *modelMember {
+	return rapid.SampledFrom(w.members).Draw(t, "member")
+}
 
-// once returns a reply that must be called once.
-func (w *groupWorld) once(what string, reply coordination.Reply) coordination.Reply {
-	w.open++
+// expectOneResponse wraps reply to check that it is called exactly once.
+func (w *classicModel) expectOneResponse(request string, reply coordination.Reply) coordination.Reply {
+	w.unanswered++
 	called := false
 	return func(r kmsg.Response) {
 		if called {
-			w.t.Fatalf("%s was answered twice", what)
+			w.t.Fatalf("%s received two responses", request)
 		}
 		called = true
-		w.open--
+		w.unanswered--
 		reply(r)
 	}
 }
 
-func (w *groupWorld) join(p *player, version int16) {
+func (w *classicModel) join(p *modelMember, version int16) {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType = version, "g", p.id, 10_000, 20_000, "consumer"
 	if version >= 5 {
@@ -124,13 +124,13 @@ func (w *groupWorld) join(p *player, version int16) {
 	subscription.Topics = []string{"t"}
 	rp.Name, rp.Metadata = "range", subscription.AppendTo(nil)
 	r.Protocols = append(r.Protocols, rp)
-	w.core.Classic.Join(w.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r, w.once("a join", func(resp kmsg.Response) {
+	w.coordinator.Classic.Join(w.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r, w.expectOneResponse("a join", func(resp kmsg.Response) {
 		o := resp.(*kmsg.JoinGroupResponse)
 		switch code := kerr.ErrorForCode(o.ErrorCode); code {
 		case nil:
 			p.id, p.generation, p.leader = o.MemberID, o.Generation, o.LeaderID == o.MemberID
 			if p.leader && !o.SkipAssignment {
-				w.leads(o)
+				w.checkSingleLeader(o)
 			}
 		case kerr.MemberIDRequired:
 			p.id = o.MemberID
@@ -138,23 +138,24 @@ func (w *groupWorld) join(p *player, version int16) {
 			p.id, p.generation = "", -1
 		}
 	}))
-	w.settle()
+	w.flushWrites()
 }
 
-// pose has a stranger ask for a member id, and come back with it as a player's instance. It leaves
-// at once: the others would wait for it.
-func (w *groupWorld) pose(as *player) {
-	p := &player{index: 9, generation: -1}
+// impersonateInstance obtains a pending member ID and joins with the victim's instance ID. It then
+// leaves, to avoid blocking the rebalance.
+func (w *classicModel) impersonateInstance(victim *modelMember) {
+	p := &modelMember{index: 9, generation: -1}
 	w.join(p, 9)
 	id := p.id
-	p.instance = as.instance
+	p.instance = victim.instance
 	w.join(p, 9)
 	w.check()
-	w.leave(&player{id: id})
+	w.leave(&modelMember{id: id})
 }
 
-// leads: a generation has one leader, unless a static one came back under another id.
-func (w *groupWorld) leads(o *kmsg.JoinGroupResponse) {
+// checkSingleLeader checks that a generation has one leader, allowing for a static leader's change
+// of member ID.
+func (w *classicModel) checkSingleLeader(o *kmsg.JoinGroupResponse) {
 	key := o.Generation
 	before, known := w.leaders[key]
 	w.leaders[key] = o.MemberID
@@ -171,127 +172,127 @@ func (w *groupWorld) leads(o *kmsg.JoinGroupResponse) {
 	}
 }
 
-func (w *groupWorld) sync(p *player) {
+func (w *classicModel) sync(p *modelMember) {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 5, "g", p.id, p.generation, p.instance
 	if p.leader {
 		w.next++
-		for _, other := range w.players {
+		for _, other := range w.members {
 			a := kmsg.NewSyncGroupRequestGroupAssignment()
 			a.MemberID, a.MemberAssignment = other.id, fmt.Append(nil, p.generation, "/", w.next)
 			r.GroupAssignment = append(r.GroupAssignment, a)
 		}
 	}
 	generation := p.generation
-	w.core.Classic.Sync(w.now, r, w.once("a sync", func(resp kmsg.Response) {
+	w.coordinator.Classic.Sync(w.now, r, w.expectOneResponse("a sync", func(resp kmsg.Response) {
 		o := resp.(*kmsg.SyncGroupResponse)
 		if o.ErrorCode != 0 || len(o.MemberAssignment) == 0 {
 			return
 		}
-		key := fmt.Sprint(w.lives, " ", generation, " ", r.MemberID)
+		key := fmt.Sprint(w.incarnation, " ", generation, " ", r.MemberID)
 		if before, ok := w.assigned[key]; ok && before != string(o.MemberAssignment) {
 			w.t.Fatalf("member %s has two assignments in generation %d: %s and %s", r.MemberID, generation, before, o.MemberAssignment)
 		}
 		w.assigned[key] = string(o.MemberAssignment)
 	}))
-	w.settle()
+	w.flushWrites()
 }
 
-func (w *groupWorld) beat(p *player) {
+func (w *classicModel) sendHeartbeat(p *modelMember) {
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 4, "g", p.id, p.generation, p.instance
-	w.core.Classic.Heartbeat(w.now, r, w.once("a heartbeat", func(kmsg.Response) {}))
-	w.settle()
+	w.coordinator.Classic.Heartbeat(w.now, r, w.expectOneResponse("a heartbeat", func(kmsg.Response) {}))
+	w.flushWrites()
 }
 
-func (w *groupWorld) leave(p *player) {
+func (w *classicModel) leave(p *modelMember) {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	m := kmsg.NewLeaveGroupRequestMember()
 	r.Version, r.Group, m.MemberID, m.InstanceID = 5, "g", p.id, p.instance
 	r.Members = append(r.Members, m)
-	w.core.Classic.Leave(w.now, r, w.once("a leave", func(kmsg.Response) {}))
+	w.coordinator.Classic.Leave(w.now, r, w.expectOneResponse("a leave", func(kmsg.Response) {}))
 	p.id, p.generation, p.leader = "", -1, false
-	w.settle()
+	w.flushWrites()
 }
 
-func (w *groupWorld) commit(p *player, topic string) {
+func (w *classicModel) commit(p *modelMember, topic string) {
 	w.next++
-	at, now := w.next, w.now
-	r := commits(p.id, p.generation, topic, 0, at)
+	offset, now := w.next, w.now
+	r := newCommitRequest(p.id, p.generation, topic, 0, offset)
 	r.InstanceID = p.instance
-	w.core.Commit(w.now, r, w.script.known, w.once("a commit", func(resp kmsg.Response) {
+	w.coordinator.Commit(w.now, r, w.script.lookupTopic, w.expectOneResponse("a commit", func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
-			w.offsets[topic] = &committedAt{offset: at, at: now}
+			w.offsets[topic] = &ackedCommit{offset: offset, commitTime: now}
 		}
 	}))
-	w.settle()
+	w.flushWrites()
 }
 
-var someTopics = []string{"t", "u"} // members read t only
+var commitTopics = []string{"t", "u"} // members subscribe only to t
 
-func (w *groupWorld) anyTopic(t *rapid.T) string {
-	return rapid.SampledFrom(someTopics).Draw(t, "topic")
+func (w *classicModel) drawTopic(t *rapid.T) string {
+	return rapid.SampledFrom(commitTopics).Draw(t, "topic")
 }
 
-// delete has an administrator delete the group.
-func (w *groupWorld) delete() {
-	reply := w.once("a deletion", func(kmsg.Response) {})
-	w.core.Delete("g", func(err *kerr.Error) {
+// deleteGroup deletes the group and resets the model on success.
+func (w *classicModel) deleteGroup() {
+	reply := w.expectOneResponse("a deletion", func(kmsg.Response) {})
+	w.coordinator.Delete("g", func(err *kerr.Error) {
 		reply(nil)
 		if err == nil {
 			clear(w.offsets)
-			clear(w.leaders) // the next group of this name begins anew
+			clear(w.leaders) // a recreated group restarts its generations
 			clear(w.assigned)
 		}
 	})
-	w.settle()
+	w.flushWrites()
 }
 
-// drop has an administrator delete an offset.
-func (w *groupWorld) drop(topic string) {
+// deleteOffset sends OffsetDelete for topic.
+func (w *classicModel) deleteOffset(topic string) {
 	r := kmsg.NewPtrOffsetDeleteRequest()
 	t := kmsg.NewOffsetDeleteRequestTopic()
 	t.Topic, t.Partitions = topic, []kmsg.OffsetDeleteRequestTopicPartition{{}}
 	r.Group, r.Topics = "g", append(r.Topics, t)
-	w.core.DeleteOffsets(r, w.once("an offset's deletion", func(resp kmsg.Response) {
+	w.coordinator.DeleteOffsets(r, w.expectOneResponse("an offset's deletion", func(resp kmsg.Response) {
 		if o := resp.(*kmsg.OffsetDeleteResponse); o.ErrorCode == 0 && o.Topics[0].Partitions[0].ErrorCode == 0 {
 			delete(w.offsets, topic)
 		}
 	}))
-	w.settle()
+	w.flushWrites()
 }
 
-// expire looks for what was kept for its time.
-func (w *groupWorld) expire() {
-	w.core.ApplyRetention(w.now)
-	w.settle()
+// applyRetention runs retention and marks the commits that it may have deleted.
+func (w *classicModel) applyRetention() {
+	w.coordinator.ApplyRetention(w.now)
+	w.flushWrites()
 	now := w.now
-	w.core.AfterCommit("g", func(*kerr.Error) {
+	w.coordinator.AfterCommit("g", func(*kerr.Error) {
 		for _, c := range w.offsets {
-			c.overdue = c.overdue || c.at+w.config.Offsets.RetentionMS < now
+			c.mayBeExpired = c.mayBeExpired || c.commitTime+w.config.Offsets.RetentionMS < now
 		}
 	})
 }
 
-func (w *groupWorld) check() {
-	for _, topic := range someTopics {
+func (w *classicModel) check() {
+	for _, topic := range commitTopics {
 		w.checkOffset(topic)
 	}
-	w.core.NextDeadline()
-	if err := w.differs(); err != nil {
+	w.coordinator.NextDeadline()
+	if err := w.checkReplay(); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *groupWorld) checkOffset(topic string) {
-	got := w.core.Fetch("g", topic, w.topicID(topic), []int32{0})[0].Offset
-	w.core.AfterCommit("g", func(err *kerr.Error) {
-		want := &committedAt{offset: -1}
+func (w *classicModel) checkOffset(topic string) {
+	got := w.coordinator.Fetch("g", topic, w.topicID(topic), []int32{0})[0].Offset
+	w.coordinator.AfterCommit("g", func(err *kerr.Error) {
+		want := &ackedCommit{offset: -1}
 		if c := w.offsets[topic]; c != nil {
 			want = c
 		}
-		if err == nil && got != want.offset && !(got == -1 && want.overdue) {
-			w.t.Fatalf("the committed offset of %s is %d, the last acknowledged %d", topic, got, want.offset)
+		if err == nil && got != want.offset && !(got == -1 && want.mayBeExpired) {
+			w.t.Fatalf("topic %s: got offset %d, want last acknowledged offset %d", topic, got, want.offset)
 		}
 	})
 }

@@ -5,41 +5,40 @@ import (
 	"slices"
 )
 
-// differs compares what records say of the coordinator's groups with what the next coordinator
-// would read, were all committed that was decided.
-func (s *script) differs() error {
+// checkReplay compares the live state with a replay of all committed and pending writes.
+func (s *script) checkReplay() error {
 	config := s.config
 	config.Offsets.Budget = nil
 	next := New(config, s.newID)
 	log := slices.Clone(s.log)
-	for _, w := range s.held {
-		log = append(log, inLog(w, s.now)...)
+	for _, w := range s.pendingWrites {
+		log = append(log, toLogRecords(w, s.now)...)
 	}
 	for _, r := range log {
-		if err := next.Replay(r.by, r.Record); err != nil {
+		if err := next.Replay(r.producer, r.Record); err != nil {
 			return err
 		}
 	}
-	live, err := s.core.Audit()
+	live, err := s.coordinator.Audit()
 	if err != nil {
 		return err
 	}
 	replayed, err := next.Audit()
 	if err != nil {
-		return fmt.Errorf("the next coordinator: %w", err)
+		return fmt.Errorf("auditing replayed state: %w", err)
 	}
-	for id, read := range replayed {
-		if _, there := live[id]; !there {
-			return fmt.Errorf("the next coordinator would read of group %s, which is not here:\n%+v", id, read)
+	for id, got := range replayed {
+		if _, exists := live[id]; !exists {
+			return fmt.Errorf("group %s exists only after replay:\n%+v", id, got)
 		}
 	}
-	for id, known := range live {
-		read := replayed[id]
-		if known.Members == "" {
-			read.Members = "" // the group runs ahead of the log
+	for id, want := range live {
+		got := replayed[id]
+		if want.Members == "" {
+			got.Members = "" // the membership has unlogged changes
 		}
-		if known != read {
-			return fmt.Errorf("known of %q:\n%s\n%s\nread by the next coordinator:\n%s\n%s", id, known.Offsets, known.Members, read.Offsets, read.Members)
+		if want != got {
+			return fmt.Errorf("live state of %q:\n%s\n%s\ndiffers from replayed state:\n%s\n%s", id, want.Offsets, want.Members, got.Offsets, got.Members)
 		}
 	}
 	return nil

@@ -13,13 +13,13 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-func (s *script) surroundings() member.RequestContext {
+func (s *script) requestContext() member.RequestContext {
 	return member.RequestContext{
-		Version: s.version, ACLVersion: s.rights, Topics: s.known, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 5000,
+		Version: s.version, ACLVersion: s.aclVersion, Topics: s.lookupTopic, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 5000,
 		AuthorizedTopics: func() (all []string) {
-			s.looked++
-			for _, name := range slices.Sorted(maps.Keys(s.sizes)) {
-				if s.sizes[name] > 0 {
+			s.topicLookups++
+			for _, name := range slices.Sorted(maps.Keys(s.partitionCounts)) {
+				if s.partitionCounts[name] > 0 {
 					all = append(all, name)
 				}
 			}
@@ -28,14 +28,14 @@ func (s *script) surroundings() member.RequestContext {
 	}
 }
 
-// named is the name that topicID put into an id.
-func named(id [16]byte) string { return strings.TrimRight(string(id[2:]), "\x00") }
+// topicNameFromID extracts the name embedded by script.topicID.
+func topicNameFromID(id [16]byte) string { return strings.TrimRight(string(id[2:]), "\x00") }
 
-func (s *script) consume(a args, group string) {
+func (s *script) consumerHeartbeat(a args, group string) {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version = int16(a.number("version", 1))
-	r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = group, a.text("id", a.text("as", "")), int32(a.number("epoch", 0)), a.maybe("instance")
-	r.ServerAssignor, r.SubscribedTopicRegex = a.maybe("assignor"), a.maybe("regex")
+	r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = group, a.text("id", a.text("as", "")), int32(a.number("epoch", 0)), a.optionalText("instance")
+	r.ServerAssignor, r.SubscribedTopicRegex = a.optionalText("assignor"), a.optionalText("regex")
 	if r.MemberEpoch == member.JoinEpoch {
 		r.RebalanceTimeoutMillis, r.Topics = int32(a.number("rebalance", 30_000)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
@@ -51,19 +51,19 @@ func (s *script) consume(a args, group string) {
 			}
 		}
 	}
-	who, ctx := a.text("as", "?"), s.surroundings()
+	clientID, ctx := a.text("as", "?"), s.requestContext()
 	if a.HasArg("sees") {
 		ctx.AuthorizedTopics = func() []string { return strings.Split(a.text("sees", ""), ",") }
 	}
-	s.core.Consumer.Heartbeat(s.now, member.Client{ID: who, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, ctx, func(r kmsg.Response) {
-		s.say("%s: %s", who, consumed(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
+	s.coordinator.Consumer.Heartbeat(s.now, member.Client{ID: clientID, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, ctx, func(r kmsg.Response) {
+		s.printf("%s: %s", clientID, formatConsumerResponse(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
 	})
 }
 
-// consumed tells what a member was answered.
-func consumed(r *kmsg.ConsumerGroupHeartbeatResponse) string {
+// formatConsumerResponse formats a heartbeat response as script output.
+func formatConsumerResponse(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 	if r.ErrorCode != 0 {
-		return code(r.ErrorCode)
+		return errorCodeName(r.ErrorCode)
 	}
 	line := fmt.Sprintf("%s epoch=%d", *r.MemberID, r.MemberEpoch)
 	if r.HeartbeatIntervalMillis == member.MinHeartbeatIntervalMS && r.MemberEpoch > 0 {
@@ -74,19 +74,19 @@ func consumed(r *kmsg.ConsumerGroupHeartbeatResponse) string {
 	}
 	line += " has"
 	for _, t := range r.Assignment.Topics {
-		line += fmt.Sprintf(" %s%v", named(t.TopicID), t.Partitions)
+		line += fmt.Sprintf(" %s%v", topicNameFromID(t.TopicID), t.Partitions)
 	}
 	return line
 }
 
 func (s *script) describeConsumer(group string) {
-	d := s.core.Consumer.Describe(group, named)
-	s.core.AfterCommit(group, func(err *kerr.Error) {
+	d := s.coordinator.Consumer.Describe(group, topicNameFromID)
+	s.coordinator.AfterCommit(group, func(err *kerr.Error) {
 		if err != nil {
-			s.say("describe %s", name(err))
+			s.printf("describe %s", errorName(err))
 			return
 		}
-		s.say("%s epoch=%d assigned=%d by %s", d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName)
+		s.printf("%s epoch=%d assigned=%d by %s", d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName)
 		for _, m := range d.Members {
 			line := fmt.Sprintf("  %s epoch=%d", m.MemberID, m.MemberEpoch)
 			if m.InstanceID != nil {
@@ -95,22 +95,22 @@ func (s *script) describeConsumer(group string) {
 			if m.MemberType == 0 {
 				line += " classic"
 			}
-			s.say("%s has%s of%s", line, assignment(m.Assignment), assignment(m.TargetAssignment))
+			s.printf("%s has%s of%s", line, formatAssignment(m.Assignment), formatAssignment(m.TargetAssignment))
 		}
 	})
 }
 
-func assignment(a kmsg.Assignment) (out string) {
+func formatAssignment(a kmsg.Assignment) (out string) {
 	for _, t := range a.TopicPartitions {
 		out += fmt.Sprintf(" %s%v", t.Topic, t.Partitions)
 	}
 	return out
 }
 
-// has reports whether a partition, or a task, is a member's by what the coordinator remembers: its
-// own, or still to be given up.
-func (s *script) has(what, member string) bool {
-	all, _ := s.core.Audit()
-	at := what + ":" + member
-	return strings.Contains(all["g"].Members, at+" ") || strings.Contains(all["g"].Members, at+"]")
+// isOwnedBy reports whether the coordinator lists member as the owner of a partition or task,
+// including during revocation.
+func (s *script) isOwnedBy(item, member string) bool {
+	all, _ := s.coordinator.Audit()
+	entry := item + ":" + member
+	return strings.Contains(all["g"].Members, entry+" ") || strings.Contains(all["g"].Members, entry+"]")
 }

@@ -13,7 +13,7 @@ import (
 func (s *script) join(a args, group string) {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version = int16(a.number("version", 9))
-	r.Group, r.MemberID, r.InstanceID = group, a.text("id", ""), a.maybe("instance")
+	r.Group, r.MemberID, r.InstanceID = group, a.text("id", ""), a.optionalText("instance")
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(a.number("session", 10_000)), int32(a.number("rebalance", 30_000))
 	r.ProtocolType = a.text("type", "consumer")
 	for p := range strings.SplitSeq(a.text("protocols", "range/t"), ",") {
@@ -35,16 +35,16 @@ func (s *script) join(a args, group string) {
 		rp.Name, rp.Metadata = protocol, subscription.AppendTo(nil)
 		r.Protocols = append(r.Protocols, rp)
 	}
-	who := a.text("as", "?")
-	s.core.Consumer.ClassicJoin(s.now, member.Client{ID: who, Host: "/host"}, r, s.surroundings, func(r kmsg.Response) { s.joined(who, r.(*kmsg.JoinGroupResponse)) })
+	clientID := a.text("as", "?")
+	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{ID: clientID, Host: "/host"}, r, s.requestContext, func(r kmsg.Response) { s.printJoinResponse(clientID, r.(*kmsg.JoinGroupResponse)) })
 }
 
-func (s *script) joined(who string, r *kmsg.JoinGroupResponse) {
+func (s *script) printJoinResponse(clientID string, r *kmsg.JoinGroupResponse) {
 	if r.ErrorCode != 0 {
-		s.say("%s: join %s id=%s", who, code(r.ErrorCode), r.MemberID)
+		s.printf("%s: join %s id=%s", clientID, errorCodeName(r.ErrorCode), r.MemberID)
 		return
 	}
-	line := fmt.Sprintf("%s: joined id=%s gen=%d leader=%s protocol=%s", who, r.MemberID, r.Generation, r.LeaderID, *r.Protocol)
+	line := fmt.Sprintf("%s: joined id=%s gen=%d leader=%s protocol=%s", clientID, r.MemberID, r.Generation, r.LeaderID, *r.Protocol)
 	for _, m := range r.Members {
 		line += " " + m.MemberID
 		if m.InstanceID != nil {
@@ -54,32 +54,33 @@ func (s *script) joined(who string, r *kmsg.JoinGroupResponse) {
 	if r.SkipAssignment {
 		line += " skip-assignment"
 	}
-	s.say("%s", line)
+	s.printf("%s", line)
 }
 
 func (s *script) sync(a args, group string) {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 5, group, a.text("id", ""), int32(a.number("gen", -1)), a.maybe("instance")
-	r.Protocol = a.maybe("protocol")
+	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 5, group, a.text("id", ""), int32(a.number("gen", -1)), a.optionalText("instance")
+	r.Protocol = a.optionalText("protocol")
 	for assign := range strings.SplitSeq(a.text("assign", ""), ",") {
-		if id, what, ok := strings.Cut(assign, "/"); ok {
+		if id, payload, ok := strings.Cut(assign, "/"); ok {
 			ra := kmsg.NewSyncGroupRequestGroupAssignment()
-			ra.MemberID, ra.MemberAssignment = id, []byte(what)
+			ra.MemberID, ra.MemberAssignment = id, []byte(payload)
 			r.GroupAssignment = append(r.GroupAssignment, ra)
 		}
 	}
-	who := a.text("as", "?")
-	s.core.Consumer.ClassicSync(s.now, r, func(r kmsg.Response) {
+	clientID := a.text("as", "?")
+	s.coordinator.Consumer.ClassicSync(s.now, r, func(r kmsg.Response) {
 		if o := r.(*kmsg.SyncGroupResponse); o.ErrorCode != 0 {
-			s.say("%s: sync %s", who, code(o.ErrorCode))
+			s.printf("%s: sync %s", clientID, errorCodeName(o.ErrorCode))
 		} else {
-			s.say("%s: synced %s", who, text(o.MemberAssignment))
+			s.printf("%s: synced %s", clientID, formatClassicAssignment(o.MemberAssignment))
 		}
 	})
 }
 
-// text shows what a leader assigned, or the coordinator in its place.
-func text(assignment []byte) string {
+// formatClassicAssignment formats a consumer assignment, or quotes the bytes if they cannot be
+// decoded.
+func formatClassicAssignment(assignment []byte) string {
 	var a kmsg.ConsumerMemberAssignment
 	if len(assignment) < 10 || a.ReadFrom(assignment) != nil {
 		return fmt.Sprintf("%q", assignment)
@@ -95,34 +96,34 @@ func (s *script) leave(a args, group string) {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Version, r.Group, r.MemberID = int16(a.number("version", 5)), group, a.text("id", "")
 	m := kmsg.NewLeaveGroupRequestMember()
-	m.MemberID, m.InstanceID = r.MemberID, a.maybe("instance")
+	m.MemberID, m.InstanceID = r.MemberID, a.optionalText("instance")
 	r.Members = append(r.Members, m)
-	s.core.Consumer.ClassicLeave(s.now, r, func(resp kmsg.Response) {
+	s.coordinator.Consumer.ClassicLeave(s.now, r, func(resp kmsg.Response) {
 		o := resp.(*kmsg.LeaveGroupResponse)
 		if r.Version >= 3 && o.ErrorCode == 0 {
-			s.say("%s", code(o.Members[0].ErrorCode))
+			s.printf("%s", errorCodeName(o.Members[0].ErrorCode))
 			return
 		}
-		s.say("%s", code(o.ErrorCode))
+		s.printf("%s", errorCodeName(o.ErrorCode))
 	})
 }
 
-// commits is a request to commit the offset of one partition for group g. Who is no member has no
-// id, and epoch -1.
-func commits(member string, epoch int32, topic string, partition int32, at int64) *kmsg.OffsetCommitRequest {
+// newCommitRequest returns a single-partition commit for group g. Non-members use an empty ID and
+// epoch -1.
+func newCommitRequest(member string, epoch int32, topic string, partition int32, offset int64) *kmsg.OffsetCommitRequest {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
-	t.Topic, p.Partition, p.Offset = topic, partition, at
+	t.Topic, p.Partition, p.Offset = topic, partition, offset
 	t.Partitions = append(t.Partitions, p)
 	r.Version, r.Group, r.MemberID, r.Generation, r.Topics = 9, "g", member, epoch, append(r.Topics, t)
 	return r
 }
 
 func (s *script) commit(a args, group string) {
-	r := commits(a.text("id", ""), int32(a.number("gen", -1)), a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0))
-	r.Version, r.Group, r.InstanceID, r.RetentionTimeMillis = int16(a.number("version", 9)), group, a.maybe("instance"), a.number("keep", -1)
-	r.Topics[0].Partitions[0].Metadata = a.maybe("meta")
-	s.core.Commit(s.now, r, s.known, func(r kmsg.Response) {
-		s.say("commit %s", code(r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))
+	r := newCommitRequest(a.text("id", ""), int32(a.number("gen", -1)), a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0))
+	r.Version, r.Group, r.InstanceID, r.RetentionTimeMillis = int16(a.number("version", 9)), group, a.optionalText("instance"), a.number("keep", -1)
+	r.Topics[0].Partitions[0].Metadata = a.optionalText("meta")
+	s.coordinator.Commit(s.now, r, s.lookupTopic, func(r kmsg.Response) {
+		s.printf("commit %s", errorCodeName(r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))
 	})
 }

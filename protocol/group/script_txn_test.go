@@ -9,36 +9,36 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/offsets"
 )
 
-// logged is a record as the log has it.
-type logged struct {
+// logRecord is a record with the producer of its batch.
+type logRecord struct {
 	coordination.Record
-	by coordination.Producer
+	producer coordination.Producer
 }
 
-func inLog(w *coordination.Write, at int64) (all []logged) {
+func toLogRecords(w *coordination.Write, timestamp int64) (all []logRecord) {
 	for _, r := range w.Records {
-		r.Timestamp = at
-		all = append(all, logged{r, w.Producer})
+		r.Timestamp = timestamp
+		all = append(all, logRecord{r, w.Producer})
 	}
 	return all
 }
 
-func unstable(f offsets.FetchedOffset) string {
+func unstableSuffix(f offsets.FetchedOffset) string {
 	if f.Unstable {
 		return " unstable"
 	}
 	return ""
 }
 
-// asked is a request whose transaction's coordinator is being asked.
-type asked struct {
-	request   *kmsg.TxnOffsetCommitRequest
-	admission *offsets.VerificationGuard
+// pendingTxnCommit is a request awaiting transaction verification.
+type pendingTxnCommit struct {
+	request *kmsg.TxnOffsetCommitRequest
+	guard   *offsets.VerificationGuard
 }
 
 func (s *script) commitInTransaction(a args, group string) {
 	if a.HasArg("answer") {
-		s.inTransaction(s.asked)
+		s.finishTxnCommit(s.pendingCommit)
 		return
 	}
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
@@ -48,28 +48,28 @@ func (s *script) commitInTransaction(a args, group string) {
 	t.Topic, p.Partition, p.Offset = a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0)
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
-	admission, err := s.core.BeginTxnCommit(r)
+	guard, err := s.coordinator.BeginTxnCommit(r)
 	switch {
 	case err != nil:
-		s.say("%s", name(err))
+		s.printf("%s", errorName(err))
 	case a.HasArg("ask"):
-		s.asked = asked{r, admission}
-		s.say("joined=%t", admission.Joined())
+		s.pendingCommit = pendingTxnCommit{r, guard}
+		s.printf("joined=%t", guard.Joined())
 	default:
-		s.inTransaction(asked{r, admission})
+		s.finishTxnCommit(pendingTxnCommit{r, guard})
 	}
 }
 
-// inTransaction goes on with a request whose transaction the partition is part of.
-func (s *script) inTransaction(a asked) {
-	s.core.CommitInTransaction(s.now, a.request, a.admission, s.known, func(r kmsg.Response) {
-		s.say("%s", code(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))
+// finishTxnCommit continues a request after successful verification.
+func (s *script) finishTxnCommit(a pendingTxnCommit) {
+	s.coordinator.CommitInTransaction(s.now, a.request, a.guard, s.lookupTopic, func(r kmsg.Response) {
+		s.printf("%s", errorCodeName(r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))
 	})
 }
 
-func (s *script) end(a args) {
-	s.core.EndTransaction(batch.Marker{
+func (s *script) endTransaction(a args) {
+	s.coordinator.EndTransaction(batch.Marker{
 		ProducerID: a.number("producer", 1), ProducerEpoch: int16(a.number("epoch", 0)),
 		CoordinatorEpoch: int32(a.number("coordinator", 1)), Commit: a.HasArg("commit"),
-	}, int8(a.number("version", 1)), func(err *kerr.Error) { s.say("%s", name(err)) })
+	}, int8(a.number("version", 1)), func(err *kerr.Error) { s.printf("%s", errorName(err)) })
 }

@@ -17,112 +17,112 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/topology"
 )
 
-// TestStreamsGroupsKeepTheirPromises lets members of a Kafka Streams application join, fall silent,
-// lose answers, come back and leave, while topics grow and go and the coordinator moves, and holds
-// it to:
-//   - a task is done by one member, until it said that it stopped, left, or was removed, and no
-//     process has a task twice;
-//   - who was removed, or has not done a task since its epoch, commits nothing for it;
-//   - there are no more warm-up tasks than there may be, and none for members that do not tell when
-//     they have a state;
-//   - at every moment the next coordinator would know what this one does;
-//   - once calm, every task is done, evenly, and has its copies.
-func TestStreamsGroupsKeepTheirPromises(t *testing.T) {
+// TestStreamsGroupInvariants runs random joins, crashes, lost responses, departures, topic changes
+// and coordinator failovers. It checks that:
+//   - an active task has a single owner until that member revokes it, leaves or is removed, and no
+//     process holds a task twice;
+//   - a member cannot commit for a task that it has not owned since its epoch;
+//   - warm-up tasks respect the limit and go only to members that report offsets;
+//   - replaying the log always reproduces the live state;
+//   - the group converges to a complete, balanced assignment with all standbys.
+func TestStreamsGroupInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &streamsWorld{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
+		w := &streamsModel{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		w.warmups = streams.WarmupConfig{MaxTasks: rapid.IntRange(0, 2).Draw(t, "warm-ups"), AcceptableLag: 10}
-		tells := rapid.IntRange(0, 4).Draw(t, "tell")
+		reporters := rapid.IntRange(0, 4).Draw(t, "reporters")
 		w.config.Streams.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.config.Streams.InitialDelay = member.FixedInterval(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
-		w.core = New(w.config, w.newID)
-		w.sizes["in"], w.sizes["between"], w.sizes["state"] = rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
+		w.coordinator = New(w.config, w.newID)
+		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
 		for i := range 4 {
-			w.runners = append(w.runners, &runner{name: fmt.Sprint("r", i), process: fmt.Sprint("p", i/rapid.IntRange(1, 2).Draw(t, "threads")), static: i%2 == 1, tells: i < tells, has: make(map[int32]int64)})
+			w.clients = append(w.clients, &streamsClient{name: fmt.Sprint("r", i), process: fmt.Sprint("p", i/rapid.IntRange(1, 2).Draw(t, "threads")), static: i%2 == 1, reportsOffsets: i < reporters, restored: make(map[int32]int64)})
 		}
-		anyone := func(t *rapid.T) *runner { return rapid.SampledFrom(w.runners).Draw(t, "who") }
+		drawClient := func(t *rapid.T) *streamsClient { return rapid.SampledFrom(w.clients).Draw(t, "client") }
 		t.Repeat(map[string]func(*rapid.T){
-			"beat":    func(t *rapid.T) { w.beat(anyone(t), false) },
-			"more":    func(t *rapid.T) { w.beat(anyone(t), false) },
-			"lost":    func(t *rapid.T) { w.beat(anyone(t), true) },
-			"restore": func(t *rapid.T) { anyone(t).restore(50) },
-			"leave":   func(t *rapid.T) { w.leave(anyone(t)) },
-			"die":     func(t *rapid.T) { anyone(t).end() },
-			"commit":  func(t *rapid.T) { w.commit(anyone(t)) },
+			"heartbeat": func(t *rapid.T) { w.sendHeartbeat(drawClient(t), false) },
+			"more":      func(t *rapid.T) { w.sendHeartbeat(drawClient(t), false) },
+			"lost":      func(t *rapid.T) { w.sendHeartbeat(drawClient(t), true) },
+			"restore":   func(t *rapid.T) { drawClient(t).restore(50) },
+			"leave":     func(t *rapid.T) { w.leave(drawClient(t)) },
+			"die":       func(t *rapid.T) { drawClient(t).crash() },
+			"commit":    func(t *rapid.T) { w.commit(drawClient(t)) },
 			"delete": func(t *rapid.T) {
-				w.sizes[rapid.SampledFrom([]string{"in", "between", "state"}).Draw(t, "topic")] = 0
+				w.partitionCounts[rapid.SampledFrom([]string{"in", "between", "state"}).Draw(t, "topic")] = 0
 				w.version++
 			},
 			"create": func(*rapid.T) {
-				if w.sizes["in"] == 0 {
-					w.sizes["in"], w.sizes["between"], w.sizes["state"] = 3, 0, 0
+				if w.partitionCounts["in"] == 0 {
+					w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 3, 0, 0
 					w.version++
 				}
 			},
-			"wait": func(t *rapid.T) { w.wait(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.settle() },
+			"wait": func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.flushWrites() },
 			"set": func(t *rapid.T) {
 				ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms")
 				w.now += ms
-				w.core.ShiftDeadlines(ms)
+				w.coordinator.ShiftDeadlines(ms)
 			},
-			"hold":  func(*rapid.T) { w.hold = true },
-			"write": func(*rapid.T) { w.flush() },
-			"room":  func(t *rapid.T) { w.core.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"fail":  func(*rapid.T) { w.release(protocol.Errorf(kerr.RequestTimedOut, "told to")); w.settle() },
-			"move": func(t *rapid.T) { // after some of what was decided was written
-				w.append(rapid.IntRange(0, len(w.held)).Draw(t, "written"))
+			"hold":      func(*rapid.T) { w.holdWrites = true },
+			"write":     func(*rapid.T) { w.flush() },
+			"read-only": func(t *rapid.T) { w.coordinator.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
+			"fail": func(*rapid.T) {
+				w.finishWrites(protocol.Errorf(kerr.RequestTimedOut, "injected failure"))
+				w.flushWrites()
+			},
+			"move": func(t *rapid.T) { // fail over after a prefix of the pending writes commits
+				w.commitWrites(rapid.IntRange(0, len(w.pendingWrites)).Draw(t, "written"))
 				w.restart()
 			},
 			"": func(*rapid.T) { w.check() },
 		})
-		w.core.SetReadOnly(false)
+		w.coordinator.SetReadOnly(false)
 		w.flush()
-		w.calm()
+		w.checkConvergence()
 	})
 }
 
-// counting is an application that counts: what it reads goes by another topic to where it is
-// counted.
-func counting() *topology.Topology {
+// countTopology returns a topology that repartitions its input and then aggregates it.
+func countTopology() *topology.Topology {
 	return &topology.Topology{Subtopologies: []topology.Subtopology{
 		{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "between"}}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "state"}}},
 		{SubtopologyID: "0", SourceTopics: []string{"in"}, RepartitionSinkTopics: []string{"between"}},
 	}}
 }
 
-// job is a task that a runner has, and what it does with it.
-type job struct {
-	role, of string
-	index    int32
+// modelTask is a task and the role in which a client holds it.
+type modelTask struct {
+	role, subtopology string
+	index             int32
 }
 
-// jobs are all that a runner has.
-type jobs map[job]bool
+// modelTasks is the set of tasks held by a client.
+type modelTasks map[modelTask]bool
 
-func jobsOf(o *kmsg.StreamsGroupHeartbeatResponse) jobs {
-	all := jobs{}
-	for role, some := range map[string][]kmsg.TaskIDs{"active": o.ActiveTasks, "standby": o.StandbyTasks, "warm-up": o.WarmupTasks} {
-		for _, t := range some {
+func tasksFromResponse(o *kmsg.StreamsGroupHeartbeatResponse) modelTasks {
+	all := modelTasks{}
+	for role, ids := range map[string][]kmsg.TaskIDs{"active": o.ActiveTasks, "standby": o.StandbyTasks, "warm-up": o.WarmupTasks} {
+		for _, t := range ids {
 			for _, index := range t.Partitions {
-				all[job{role, t.SubtopologyID, index}] = true
+				all[modelTask{role, t.SubtopologyID, index}] = true
 			}
 		}
 	}
 	return all
 }
 
-// named are the tasks of a role as a heartbeat has them.
-func (all jobs) named(role string) []kmsg.TaskIDs {
+// taskIDs returns the tasks of role in heartbeat format.
+func (all modelTasks) taskIDs(role string) []kmsg.TaskIDs {
 	out := []kmsg.TaskIDs{}
 	for t := range all {
 		if t.role == role {
-			out = append(out, kmsg.TaskIDs{SubtopologyID: t.of, Partitions: []int32{t.index}})
+			out = append(out, kmsg.TaskIDs{SubtopologyID: t.subtopology, Partitions: []int32{t.index}})
 		}
 	}
 	return out
 }
 
-func (all jobs) count(role string) (n int) {
+func (all modelTasks) count(role string) (n int) {
 	for t := range all {
 		if t.role == role {
 			n++
@@ -131,176 +131,178 @@ func (all jobs) count(role string) (n int) {
 	return n
 }
 
-// first is the first task that the runner does, nil if it does none.
-func (all jobs) first() (first *job) {
+// firstActive returns the lowest active task, or nil.
+func (all modelTasks) firstActive() (first *modelTask) {
 	for t := range all {
-		if t.role == "active" && (first == nil || t.of < first.of || t.of == first.of && t.index < first.index) {
+		if t.role == "active" && (first == nil || t.subtopology < first.subtopology || t.subtopology == first.subtopology && t.index < first.index) {
 			first = &t
 		}
 	}
 	return first
 }
 
-// runner is a member as it sees itself.
-type runner struct {
-	name, process string
-	static        bool
-	lives         int // makes its ids
-	id            string
-	epoch         int32
-	owns          jobs
-	full          bool // its next heartbeat says everything
-	asked         int  // heartbeats; only the last one's answer is waited for
+// streamsClient models the client-side state of a streams member.
+type streamsClient struct {
+	name, process   string
+	static          bool
+	incarnation     int // used to generate member IDs
+	id              string
+	epoch           int32
+	owned           modelTasks
+	sendFullRequest bool // the next heartbeat includes all fields
+	requestSeq      int  // only the response to the latest heartbeat is processed
 
-	tells bool
-	has   map[int32]int64 // how far it has the state of each task that has one
+	reportsOffsets bool
+	restored       map[int32]int64 // restored offset of each stateful task
 }
 
-// whole is how far the state of a task goes.
-const whole = 100
+// changelogEnd is the end offset of every changelog.
+const changelogEnd = 100
 
-// restore has a runner read more of the states of its tasks.
-func (r *runner) restore(n int64) {
-	for t := range r.owns {
-		if t.of == "1" {
-			r.has[t.index] = min(whole, r.has[t.index]+n)
+// restore advances each of the client's stateful tasks by n offsets.
+func (r *streamsClient) restore(n int64) {
+	for t := range r.owned {
+		if t.subtopology == "1" {
+			r.restored[t.index] = min(changelogEnd, r.restored[t.index]+n)
 		}
 	}
 }
 
-// states are those that a runner tells of, as Kafka's client does: what it has on its disk, but of
-// tasks that run, and where the states end that it reads.
-func (r *runner) states() (offsets, ends []kmsg.TaskOffset) {
+// taskOffsets builds a report as Kafka's client does: offsets for all local state except running
+// tasks, and end offsets for the tasks being restored.
+func (r *streamsClient) taskOffsets() (offsets, ends []kmsg.TaskOffset) {
 	offsets, ends = []kmsg.TaskOffset{}, []kmsg.TaskOffset{}
-	for _, index := range slices.Sorted(maps.Keys(r.has)) {
-		does := r.owns[job{"active", "1", index}]
-		if does && r.has[index] == whole {
+	for _, index := range slices.Sorted(maps.Keys(r.restored)) {
+		active := r.owned[modelTask{"active", "1", index}]
+		if active && r.restored[index] == changelogEnd {
 			continue
 		}
-		offsets = append(offsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: r.has[index]})
-		if does || r.owns[job{"standby", "1", index}] || r.owns[job{"warm-up", "1", index}] {
-			ends = append(ends, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: whole})
+		offsets = append(offsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: r.restored[index]})
+		if active || r.owned[modelTask{"standby", "1", index}] || r.owned[modelTask{"warm-up", "1", index}] {
+			ends = append(ends, kmsg.TaskOffset{SubtopologyID: "1", Partition: index, Offset: changelogEnd})
 		}
 	}
 	return offsets, ends
 }
 
-// GoString is how a runner shows in a failed run.
-func (r *runner) GoString() string { return fmt.Sprintf("%s at %d with %v", r.id, r.epoch, r.owns) }
+// GoString formats the client for failure reports.
+func (r *streamsClient) GoString() string {
+	return fmt.Sprintf("%s at %d with %v", r.id, r.epoch, r.owned)
+}
 
-// end is what a process leaves that dies.
-func (r *runner) end() { r.id, r.epoch, r.owns = "", 0, jobs{} }
+// crash discards the client's membership state.
+func (r *streamsClient) crash() { r.id, r.epoch, r.owned = "", 0, modelTasks{} }
 
-type streamsWorld struct {
+type streamsModel struct {
 	*script
 	t interface {
 		Fatal(...any)
 		Fatalf(string, ...any)
 	}
-	runners  []*runner
-	standbys int
-	warmups  streams.WarmupConfig
-	had      int // warm-up tasks there may be still, of earlier settings
+	clients            []*streamsClient
+	standbys           int
+	warmups            streams.WarmupConfig
+	previousMaxWarmups int // earlier limit, whose warm-up tasks may still exist
 }
 
-func (w *streamsWorld) flush() {
-	w.hold = false
-	w.release(nil)
-	w.settle()
+func (w *streamsModel) flush() {
+	w.holdWrites = false
+	w.finishWrites(nil)
+	w.flushWrites()
 }
 
-func (w *streamsWorld) around() streams.HeartbeatContext {
-	return streams.HeartbeatContext{RequestContext: w.surroundings(), Standbys: w.standbys, Warmups: w.warmups}
+func (w *streamsModel) heartbeatContext() streams.HeartbeatContext {
+	return streams.HeartbeatContext{RequestContext: w.requestContext(), Standbys: w.standbys, Warmups: w.warmups}
 }
 
-// beat sends a heartbeat as clients do. If its answer is lost, the next one says everything again.
-// Topics that are missing are made.
-func (w *streamsWorld) beat(r *runner, lost bool) {
+// sendHeartbeat sends a heartbeat for r and creates any missing topics. After a lost response, the
+// next heartbeat includes all fields.
+func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	q.Version, q.Group = 1, "g"
 	if r.id == "" {
-		r.lives++
-		r.id, r.epoch, r.owns = fmt.Sprint(r.name, "-", r.lives), 0, jobs{}
+		r.incarnation++
+		r.id, r.epoch, r.owned = fmt.Sprint(r.name, "-", r.incarnation), 0, modelTasks{}
 	}
 	q.MemberID, q.MemberEpoch = r.id, r.epoch
 	if r.static {
 		q.InstanceID = &r.name
 	}
 	if r.epoch == 0 {
-		q.Topology = counting()
+		q.Topology = countTopology()
 	}
 	if r.epoch == 0 {
 		q.RebalanceTimeoutMillis, q.ProcessID = 10_000, &r.process
 	}
-	if r.full || r.epoch == 0 {
-		q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = r.owns.named("active"), r.owns.named("standby"), r.owns.named("warm-up")
+	if r.sendFullRequest || r.epoch == 0 {
+		q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = r.owned.taskIDs("active"), r.owned.taskIDs("standby"), r.owned.taskIDs("warm-up")
 	}
-	if r.tells {
-		q.TaskOffsets, q.TaskEndOffsets = r.states()
+	if r.reportsOffsets {
+		q.TaskOffsets, q.TaskEndOffsets = r.taskOffsets()
 	}
-	r.asked++
-	id, asked := r.id, r.asked
-	r.full = true
-	w.core.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.around(), func(o *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+	r.requestSeq++
+	id, seq := r.id, r.requestSeq
+	r.sendFullRequest = true
+	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(), func(o *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
 		for _, t := range missing {
-			if w.sizes[t.Topic] == 0 {
-				w.sizes[t.Topic] = int(t.NumPartitions)
+			if w.partitionCounts[t.Topic] == 0 {
+				w.partitionCounts[t.Topic] = int(t.NumPartitions)
 				w.version++
 			}
 		}
-		if !lost && r.id == id && r.asked == asked {
-			w.told(r, o)
+		if !dropResponse && r.id == id && r.requestSeq == seq {
+			w.handleResponse(r, o)
 		}
 	})
-	w.settle()
+	w.flushWrites()
 }
 
-// told has a runner do what it is told.
-func (w *streamsWorld) told(r *runner, o *kmsg.StreamsGroupHeartbeatResponse) {
+// handleResponse applies a heartbeat response to r and checks the assignment.
+func (w *streamsModel) handleResponse(r *streamsClient, o *kmsg.StreamsGroupHeartbeatResponse) {
 	switch kerr.ErrorForCode(o.ErrorCode) {
 	case nil:
-		r.full = false
+		r.sendFullRequest = false
 	case kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound:
-		r.end()
+		r.crash()
 		return
 	case kerr.FencedMemberEpoch:
-		r.epoch, r.owns = 0, jobs{} // and joins again under its id
+		r.epoch, r.owned = 0, modelTasks{} // rejoin with the same ID
 		return
 	default:
-		return // tries again
+		return // retry later
 	}
 	r.epoch = o.MemberEpoch
 	if o.ActiveTasks == nil {
 		return
 	}
-	r.full = true
-	r.owns = jobsOf(o)
-	warm := r.owns.count("warm-up")
-	if warm > 0 && !r.tells {
-		w.t.Fatalf("%s is to restore a state, and does not tell when it has", r.id)
+	r.sendFullRequest = true
+	r.owned = tasksFromResponse(o)
+	warm := r.owned.count("warm-up")
+	if warm > 0 && !r.reportsOffsets {
+		w.t.Fatalf("%s received a warm-up task but does not report offsets", r.id)
 	}
-	for _, other := range w.runners {
-		if other == r || !w.member(other) {
+	for _, other := range w.clients {
+		if other == r || !w.isMember(other) {
 			continue
 		}
-		if warm += other.owns.count("warm-up"); warm > max(w.warmups.MaxTasks, w.had) {
-			w.t.Fatalf("there are %d warm-up tasks and more", warm)
+		if warm += other.owned.count("warm-up"); warm > max(w.warmups.MaxTasks, w.previousMaxWarmups) {
+			w.t.Fatalf("found at least %d warm-up tasks, which exceeds the limit", warm)
 		}
-		for t := range r.owns {
-			if t.role == "active" && other.owns[t] {
-				w.t.Fatalf("%s is told to do %v, which %s does", r.id, t, other.id)
+		for t := range r.owned {
+			if t.role == "active" && other.owned[t] {
+				w.t.Fatalf("%s was assigned %v, which is still active on %s", r.id, t, other.id)
 			}
 		}
 	}
 }
 
-func (w *streamsWorld) member(r *runner) bool {
-	return slices.ContainsFunc(w.core.Streams.Describe("g").Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
+func (w *streamsModel) isMember(r *streamsClient) bool {
+	return slices.ContainsFunc(w.coordinator.Streams.Describe("g").Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
 		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
 	})
 }
 
-func (w *streamsWorld) leave(r *runner) {
+func (w *streamsModel) leave(r *streamsClient) {
 	if r.id == "" {
 		return
 	}
@@ -309,110 +311,111 @@ func (w *streamsWorld) leave(r *runner) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.core.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.around(), func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
-	r.end()
-	w.settle()
+	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(), func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
+	r.crash()
+	w.flushWrites()
 }
 
-// commit: what is taken of a member, nobody else does.
-func (w *streamsWorld) commit(r *runner) {
-	does := r.owns.first()
-	if r.id == "" || does == nil || w.core.Membership("g") == nil {
+// commit commits an offset for r and checks that it is accepted only from the task's owner.
+func (w *streamsModel) commit(r *streamsClient) {
+	active := r.owned.firstActive()
+	if r.id == "" || active == nil || w.coordinator.Membership("g") == nil {
 		return
 	}
-	name := map[string]string{"0": "in", "1": "between"}[does.of]
-	id, own, empty := r.id, w.has(fmt.Sprintf("{%s %d}", does.of, does.index), r.id), w.core.Membership("g").IsEmpty()
-	w.core.Commit(w.now, commits(r.id, r.epoch, name, does.index, 1), w.known, func(resp kmsg.Response) {
+	name := map[string]string{"0": "in", "1": "between"}[active.subtopology]
+	id, own, empty := r.id, w.isOwnedBy(fmt.Sprintf("{%s %d}", active.subtopology, active.index), r.id), w.coordinator.Membership("g").IsEmpty()
+	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, name, active.index, 1), w.lookupTopic, func(resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !own && !empty {
-			w.t.Fatalf("%s commits for %v, which is not its own", id, does)
+			w.t.Fatalf("%s committed an offset for %v without owning it", id, active)
 		}
 	})
-	w.settle()
+	w.flushWrites()
 }
 
-func (w *streamsWorld) check() {
-	w.core.NextDeadline()
-	if err := w.differs(); err != nil {
+func (w *streamsModel) check() {
+	w.coordinator.NextDeadline()
+	if err := w.checkReplay(); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// calm lets everybody send heartbeats for a while, and sees that all is done.
-func (w *streamsWorld) calm() {
-	if w.sizes["in"] == 0 {
-		w.sizes["in"], w.sizes["between"], w.sizes["state"] = 3, 0, 0
+// checkConvergence sends rounds of heartbeats and checks that the assignment is complete and
+// balanced.
+func (w *streamsModel) checkConvergence() {
+	if w.partitionCounts["in"] == 0 {
+		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 3, 0, 0
 		w.version++
 	}
 	for _, name := range []string{"between", "state"} {
-		if w.sizes[name] != w.sizes["in"] {
-			w.sizes[name] = 0 // as an operator does, after "in" was made anew
+		if w.partitionCounts[name] != w.partitionCounts["in"] {
+			w.partitionCounts[name] = 0 // as an operator would after recreating the source
 			w.version++
 		}
 	}
-	w.wait(100_000) // those who are gone are forgotten
-	w.settle()
+	w.advanceTime(100_000) // expire crashed members
+	w.flushWrites()
 	rounds := 20
-	if slices.ContainsFunc(w.runners, func(r *runner) bool { return r.tells }) {
-		rounds = 60 // there is no hurry: each task is done meanwhile
+	if slices.ContainsFunc(w.clients, func(r *streamsClient) bool { return r.reportsOffsets }) {
+		rounds = 60 // warm-ups slow convergence without pausing tasks
 	}
 	for range rounds {
-		for _, r := range w.runners {
-			r.restore(whole)
-			r.full = true
-			w.beat(r, false)
+		for _, r := range w.clients {
+			r.restore(changelogEnd)
+			r.sendFullRequest = true
+			w.sendHeartbeat(r, false)
 		}
-		w.wait(1500)
-		w.settle()
+		w.advanceTime(1500)
+		w.flushWrites()
 		w.check()
 	}
-	processes, total, copies, done := make(map[string]bool), 2*w.sizes["in"], 0, 0
-	d := w.core.Streams.Describe("g")
-	for _, r := range w.runners {
+	processes, total, copies, done := make(map[string]bool), 2*w.partitionCounts["in"], 0, 0
+	d := w.coordinator.Streams.Describe("g")
+	for _, r := range w.clients {
 		processes[r.process] = true
-		copies += r.owns.count("standby")
-		done += r.owns.count("active")
-		if r.owns.count("warm-up") > 0 {
-			w.t.Fatalf("%s has still to get a state: %+v", r.id, d)
+		copies += r.owned.count("standby")
+		done += r.owned.count("active")
+		if r.owned.count("warm-up") > 0 {
+			w.t.Fatalf("%s still has a warm-up task: %+v", r.id, d)
 		}
-		if n := r.owns.count("active"); n < total/len(w.runners) || n > total/len(w.runners)+1 {
-			w.t.Fatalf("%s does %d of %d tasks: %+v", r.id, n, total, d)
+		if n := r.owned.count("active"); n < total/len(w.clients) || n > total/len(w.clients)+1 {
+			w.t.Fatalf("unbalanced assignment: %s runs %d of %d tasks: %+v", r.id, n, total, d)
 		}
 	}
-	if d.State != member.StableState || done != total || copies != w.sizes["in"]*min(w.standbys, len(processes)-1) {
-		w.t.Fatalf("not calm: of %d tasks, %d copies: %+v", total, copies, d)
+	if d.State != member.StableState || done != total || copies != w.partitionCounts["in"]*min(w.standbys, len(processes)-1) {
+		w.t.Fatalf("group with %d tasks and %d standbys did not converge: %+v", total, copies, d)
 	}
 }
 
-// When the whole application was stopped, its tasks go back to where their state is.
-func TestTasksFindTheirState(t *testing.T) {
+// After a full application restart, tasks return to the members with their local state.
+func TestStreamsTasksReturnToLocalState(t *testing.T) {
 	s := newScript()
 	s.config.Streams.InitialDelay = member.FixedInterval(3000)
-	s.core = New(s.config, s.newID)
-	s.sizes["in"], s.sizes["between"], s.sizes["state"] = 4, 4, 4
-	heartbeat := func(id string, epoch int32, has ...int32) *kmsg.StreamsGroupHeartbeatResponse {
+	s.coordinator = New(s.config, s.newID)
+	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 4, 4, 4
+	heartbeat := func(id string, epoch int32, localState ...int32) *kmsg.StreamsGroupHeartbeatResponse {
 		q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		q.Group, q.MemberID, q.MemberEpoch, q.RebalanceTimeoutMillis, q.ProcessID = "g", id, epoch, 1000, &id
 		if epoch == 0 {
-			q.Topology, q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = counting(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+			q.Topology, q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = countTopology(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
-		for _, p := range has {
+		for _, p := range localState {
 			q.TaskOffsets = append(q.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 7}, kmsg.TaskOffset{SubtopologyID: "2", Partition: p})
 		}
 		var out *kmsg.StreamsGroupHeartbeatResponse
-		s.core.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.HeartbeatContext{RequestContext: s.surroundings()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
-		s.settle()
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.HeartbeatContext{RequestContext: s.requestContext()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
+		s.flushWrites()
 		return out
 	}
 	first := heartbeat("a", 0, 1, 3)
 	if len(first.ActiveTasks) != 0 || len(first.Status) != 1 || first.Status[0].StatusCode != int8(topology.AssignmentDelayed) || first.MemberEpoch < 1 {
-		t.Fatalf("the first member is told %+v", first)
+		t.Fatalf("got first response %+v, want a delayed assignment", first)
 	}
 	b := heartbeat("b", 0, 0, 2)
-	s.wait(3000)
+	s.advanceTime(3000)
 	a := heartbeat("a", first.MemberEpoch)
 	b = heartbeat("b", b.MemberEpoch)
 	if got := fmt.Sprint(a.ActiveTasks, b.ActiveTasks); !strings.Contains(got, "{1 [1 3]") || !strings.Contains(got, "{1 [0 2]") {
-		t.Errorf("tasks are given as %s", got)
+		t.Errorf("got tasks %s, want them assigned to their local state", got)
 	}
 	heartbeat("a", member.LeaveEpoch)
 	heartbeat("b", member.LeaveEpoch)
@@ -420,79 +423,77 @@ func TestTasksFindTheirState(t *testing.T) {
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}
 	var joined *kmsg.JoinGroupResponse
-	s.core.Consumer.ClassicJoin(s.now, member.Client{}, join, s.surroundings, func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) })
-	if s.settle(); joined == nil || joined.ErrorCode != 0 {
-		t.Errorf("a member of the classic protocol is not let into a group that is empty: %+v", joined)
+	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, join, s.requestContext, func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) })
+	if s.flushWrites(); joined == nil || joined.ErrorCode != 0 {
+		t.Errorf("classic join to an empty streams group failed: %+v", joined)
 	}
 }
 
-// TestTasksWaitForTheirState: a second instance of an application gets the states of half of its
-// tasks one after the other, and each of them when it has that. All of them go on meanwhile,
-// whoever is the coordinator.
-func TestTasksWaitForTheirState(t *testing.T) {
-	w := &streamsWorld{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 1, AcceptableLag: 10}}
-	w.sizes["in"], w.sizes["between"], w.sizes["state"] = 4, 4, 4
-	one := &runner{name: "one", process: "one", tells: true, has: make(map[int32]int64)}
-	two := &runner{name: "two", process: "two", tells: true, has: make(map[int32]int64)}
-	w.runners = []*runner{one, two}
-	round := func(by ...*runner) {
-		for _, r := range by {
-			w.beat(r, false)
+// A second instance warms up its tasks one at a time and takes over each when caught up. Processing
+// continues throughout, including across failover.
+func TestStreamsTasksMigrateAfterWarmup(t *testing.T) {
+	w := &streamsModel{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 1, AcceptableLag: 10}}
+	w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 4, 4, 4
+	one := &streamsClient{name: "one", process: "one", reportsOffsets: true, restored: make(map[int32]int64)}
+	two := &streamsClient{name: "two", process: "two", reportsOffsets: true, restored: make(map[int32]int64)}
+	w.clients = []*streamsClient{one, two}
+	round := func(clients ...*streamsClient) {
+		for _, r := range clients {
+			w.sendHeartbeat(r, false)
 		}
-		w.wait(1500)
+		w.advanceTime(1500)
 		w.check()
 	}
 	for range 5 {
 		round(one)
-		one.restore(whole)
+		one.restore(changelogEnd)
 	}
 	for n := range 80 {
-		before := maps.Clone(two.owns)
+		before := maps.Clone(two.owned)
 		if round(two, one); n%2 == 1 {
-			two.restore(whole / 2)
+			two.restore(changelogEnd / 2)
 		}
-		if done := one.owns.count("active") + two.owns.count("active"); done < 7 {
-			t.Fatalf("round %d: %d tasks of 8 are done: %#v, %#v", n, done, one, two)
+		if done := one.owned.count("active") + two.owned.count("active"); done < 7 {
+			t.Fatalf("round %d: %d of 8 tasks active, want at least 7: %#v, %#v", n, done, one, two)
 		}
-		for j := range two.owns {
-			if j.role == "active" && j.of == "1" && !before[j] && (two.has[j.index] < whole-10 || !before[job{"warm-up", j.of, j.index}]) {
-				t.Errorf("round %d: the second instance is to do %v, of whose state it has %d", n, j, two.has[j.index])
+		for j := range two.owned {
+			if j.role == "active" && j.subtopology == "1" && !before[j] && (two.restored[j.index] < changelogEnd-10 || !before[modelTask{"warm-up", j.subtopology, j.index}]) {
+				t.Errorf("round %d: task %v migrated before its warm-up finished, at offset %d", n, j, two.restored[j.index])
 			}
 		}
 		if n == 20 {
 			w.restart()
 		}
 	}
-	if one.owns.count("active") != 4 || two.owns.count("active") != 4 || two.owns.count("warm-up") != 0 {
-		t.Errorf("in the end: %#v, %#v", one, two)
+	if one.owned.count("active") != 4 || two.owned.count("active") != 4 || two.owned.count("warm-up") != 0 {
+		t.Errorf("got %#v and %#v, want 4 active tasks each and no warm-ups", one, two)
 	}
 }
 
-// TestWithoutWarmUpTasksNobodyWaits: who turns them off has tasks move at once, also those that
-// wait for their states already.
-func TestWithoutWarmUpTasksNobodyWaits(t *testing.T) {
-	w := &streamsWorld{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 2, AcceptableLag: 10}}
-	w.sizes["in"], w.sizes["between"], w.sizes["state"] = 4, 4, 4
+// Disabling warm-ups migrates tasks immediately, including tasks that are already warming up.
+func TestStreamsTasksMigrateImmediatelyWithoutWarmups(t *testing.T) {
+	w := &streamsModel{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 2, AcceptableLag: 10}}
+	w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 4, 4, 4
 	for _, name := range []string{"one", "two"} {
-		w.runners = append(w.runners, &runner{name: name, process: name, tells: true, has: make(map[int32]int64)})
+		w.clients = append(w.clients, &streamsClient{name: name, process: name, reportsOffsets: true, restored: make(map[int32]int64)})
 		for range 5 {
-			for _, r := range w.runners {
-				w.beat(r, false)
+			for _, r := range w.clients {
+				w.sendHeartbeat(r, false)
 			}
-			w.runners[0].restore(whole)
-			w.wait(1500)
+			w.clients[0].restore(changelogEnd)
+			w.advanceTime(1500)
 		}
 	}
-	two := w.runners[1]
-	if two.owns.count("active") != 0 || two.owns.count("warm-up") != 2 {
-		t.Fatalf("the second instance begins with %#v", two)
+	two := w.clients[1]
+	if two.owned.count("active") != 0 || two.owned.count("warm-up") != 2 {
+		t.Fatalf("got %#v, want 0 active and 2 warm-up tasks", two)
 	}
-	w.warmups.MaxTasks, w.had = 0, 2
+	w.warmups.MaxTasks, w.previousMaxWarmups = 0, 2
 	for range 5 {
-		w.beat(two, false)
-		w.beat(w.runners[0], false)
+		w.sendHeartbeat(two, false)
+		w.sendHeartbeat(w.clients[0], false)
 	}
-	if two.owns.count("active") != 4 || two.owns.count("warm-up") != 0 {
-		t.Errorf("the second instance ends with %#v", two)
+	if two.owned.count("active") != 4 || two.owned.count("warm-up") != 0 {
+		t.Errorf("got %#v, want 4 active and 0 warm-up tasks", two)
 	}
 }

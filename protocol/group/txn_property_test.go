@@ -39,7 +39,7 @@ func TestTransactionsAreAllOrNothing(t *testing.T) {
 			case 6, 7:
 				commit := rapid.Bool().Draw(t, "commit")
 				epochs[producer]++
-				s.core.EndTransaction(marker(producer, epochs[producer], commit), 2, func(err *kerr.Error) {
+				s.coordinator.EndTransaction(marker(producer, epochs[producer], commit), 2, func(err *kerr.Error) {
 					if err != nil {
 						t.Fatalf("the end of producer %d: %v", producer, err)
 					}
@@ -48,14 +48,14 @@ func TestTransactionsAreAllOrNothing(t *testing.T) {
 			case 8:
 				s.restart()
 			case 9:
-				s.core.Delete("g", func(*kerr.Error) {})
+				s.coordinator.Delete("g", func(*kerr.Error) {})
 				log = nil
 			}
-			s.settle()
+			s.flushWrites()
 			if err := s.holds(log); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.differs(); err != nil {
+			if err := s.checkReplay(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -78,7 +78,7 @@ func ended(log []told, producer int64, commit bool) (left []told) {
 
 // holds compares what is fetched with what was told.
 func (s *script) holds(log []told) error {
-	for _, f := range s.core.Fetch("g", "t", s.topicID("t"), []int32{0, 1}) {
+	for _, f := range s.coordinator.Fetch("g", "t", s.topicID("t"), []int32{0, 1}) {
 		want, unstable := int64(-1), false
 		for _, o := range log {
 			if o.partition == f.Partition && o.by == 0 {
@@ -94,7 +94,7 @@ func (s *script) holds(log []told) error {
 }
 
 func (s *script) commitAt(t *rapid.T, partition int32, at int64) {
-	s.core.Commit(s.now, commits("", -1, "t", partition, at), s.known, func(r kmsg.Response) {
+	s.coordinator.Commit(s.now, newCommitRequest("", -1, "t", partition, at), s.lookupTopic, func(r kmsg.Response) {
 		if code := r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
@@ -107,11 +107,11 @@ func (s *script) pend(t *rapid.T, producer int64, epoch int16, partition int32, 
 	rt.Topic, rp.Partition, rp.Offset = "t", partition, at
 	rt.Partitions = append(rt.Partitions, rp)
 	r.Version, r.Group, r.ProducerID, r.ProducerEpoch, r.Topics = 5, "g", producer, epoch, append(r.Topics, rt)
-	a, err := s.core.BeginTxnCommit(r)
+	a, err := s.coordinator.BeginTxnCommit(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.core.CommitInTransaction(s.now, r, a, s.known, func(r kmsg.Response) {
+	s.coordinator.CommitInTransaction(s.now, r, a, s.lookupTopic, func(r kmsg.Response) {
 		if code := r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
