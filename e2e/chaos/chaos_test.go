@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
-// In short: every fault once, then mixes of them.
+// TestFaults injects each fault type once, then random combinations.
 func TestFaults(t *testing.T) {
 	hosts.Require(t)
 	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: Names()}
@@ -19,7 +19,7 @@ func TestFaults(t *testing.T) {
 	r.Episode(t.Context(), plan.Singles(0))
 	full := regexp.MustCompile("disk is (nearly )?full")
 	if !slices.ContainsFunc(r.Cluster.Nodes, func(n *cluster.Node) bool { return n.LogMatches(full) }) {
-		t.Error("a disk was filled and no node has noticed")
+		t.Error("no node logged the disk-full condition")
 	}
 	r.Episode(t.Context(), plan.Mixed(1, 5, 3))
 }

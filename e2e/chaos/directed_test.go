@@ -19,41 +19,39 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
-// A leader that is split from the others acknowledges nothing while they go on
-// without it; when no majority is left nobody acknowledges anything; after healing all goes on
-// without help. That nobody did is what the history is checked for (Minority): every node is asked
-// all the time.
-func TestMinoritiesAndMajorities(t *testing.T) {
+// An isolated leader must not acknowledge writes while the majority continues. Without any quorum,
+// no node may acknowledge. The cluster must then recover unaided. Probes target every node, and the
+// history check reports a Minority violation for an invalid acknowledgement.
+func TestNoAcksWithoutQuorum(t *testing.T) {
 	hosts.Require(t)
 	r := Start(t, Config{})
 	r.episodes++
 	r.rec = history.NewRecorder()
-	l := r.load("directed")
-	r.recovers(l)
+	l := r.startWorkload("directed")
+	r.waitForProgress(l)
 
 	leader := int(r.Cluster.Leader(l.topics[2], 0).ID)
-	r.during(Fault{Kind: "split", Nodes: []int{leader}}, func() {
-		r.othersElect(l.topics[2], leader)
-		l.idempotent.Wait(200, recoverWithin)
-		l.plain.Wait(20, recoverWithin)
+	r.withFault(Fault{Kind: "split", Nodes: []int{leader}}, func() {
+		r.waitForNewLeader(l.topics[2], leader)
+		l.idempotent.Wait(200, recoveryTimeout)
+		l.plain.Wait(20, recoveryTimeout)
 	})
-	r.recovers(l)
+	r.waitForProgress(l)
 
-	r.during(Fault{Kind: "shatter", Nodes: []int{1, 2, 3}}, func() {
+	r.withFault(Fault{Kind: "shatter", Nodes: []int{1, 2, 3}}, func() {
 		<-time.After(4 * time.Second) // longer than leaders take to step down
 	})
-	r.recovers(l)
+	r.waitForProgress(l)
 	if cuts := len(r.rec.History().QuorumLosses); cuts < 1+3+1 {
-		t.Errorf("%d times are noted in which nodes had no majority, want those of %d nodes and one of all", cuts, 4)
+		t.Errorf("got %d quorum loss intervals, want %d per-node intervals and one for the cluster", cuts, 4)
 	}
-	r.settle(l)
+	r.stopAndVerify(l)
 }
 
-// othersElect waits until another node than the old leader tells that it leads the topic's
-// partition 0.
-func (r *Run) othersElect(topic string, old int) {
+// waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
+func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, recoverWithin, fmt.Sprintf("%s/0 is led by another than node %d", topic, old), func(ctx context.Context) error {
+	cluster.Eventually(r.t, recoveryTimeout, fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
 		for _, n := range r.Cluster.Nodes {
 			if int(n.ID) == old {
 				continue
@@ -66,15 +64,16 @@ func (r *Run) othersElect(topic string, old int) {
 				return nil
 			}
 		}
-		return errors.New("nobody says so")
+		return errors.New("no other node reports itself as leader")
 	})
 }
 
-// setAside is what a node says whose store cannot be read any more.
-var setAside = regexp.MustCompile("quarantined corrupt store")
+// quarantineLogPattern matches the log message for an unreadable store.
+var quarantineLogPattern = regexp.MustCompile("quarantined corrupt store")
 
-// The control of TestPowerLoss: on disks that lie, what was acknowledged is lost, and it shows.
-func TestPowerLossOfDisksThatLie(t *testing.T) {
+// This is the negative control for TestPowerLoss: with fsync disabled, data loss must be
+// observable.
+func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 	hosts.Require(t)
 	const topic, records = "lied", 200
 	r := Start(t, Config{disableSync: true})
@@ -86,21 +85,21 @@ func TestPowerLossOfDisksThatLie(t *testing.T) {
 		}
 	}
 	f := Fault{Kind: "power", Nodes: []int{1, 2, 3}}
-	r.applyFault(&f, begin)
-	r.applyFault(&f, end)
+	r.applyFault(&f, phaseBegin)
+	r.applyFault(&f, phaseEnd)
 	for _, n := range r.Cluster.Nodes {
-		n.ExpectCrash() // whoever finds out that its disk forgot may say so and end
+		n.ExpectCrash() // a node may exit when it detects the data loss
 	}
-	cluster.Eventually(t, recoverWithin, "the loss shows", func(ctx context.Context) error {
-		// nodes that wait to be let in answer nothing
+	cluster.Eventually(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
+		// Nodes that are waiting to rejoin do not respond.
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		damaged := func(n *cluster.Node) bool { return n.LogMatches(setAside) }
-		if len(r.Cluster.Running()) < len(r.Cluster.Nodes) || slices.ContainsFunc(r.Cluster.Nodes, damaged) {
+		quarantined := func(n *cluster.Node) bool { return n.LogMatches(quarantineLogPattern) }
+		if len(r.Cluster.Running()) < len(r.Cluster.Nodes) || slices.ContainsFunc(r.Cluster.Nodes, quarantined) {
 			return nil
 		}
 		if _, err := r.Cluster.Node(1).Topic(ctx, topic); errors.Is(err, kerr.UnknownTopicOrPartition) && r.Cluster.Node(1).Ready(ctx) == nil {
-			return nil // even the metadata are lost
+			return nil // the metadata was also lost
 		}
 		topics, err := r.Cluster.Admin().ListEndOffsets(ctx, topic)
 		if err != nil {
@@ -109,11 +108,11 @@ func TestPowerLossOfDisksThatLie(t *testing.T) {
 		end, ok := topics.Lookup(topic, 0)
 		switch {
 		case !ok || end.Err != nil:
-			return errors.Join(errors.New("no leader tells the end"), end.Err)
+			return errors.Join(errors.New("end offset is unavailable"), end.Err)
 		case end.Offset < records:
 			t.Logf("%d of %d records are left", end.Offset, records)
 		case end.Offset >= records:
-			t.Fatalf("%d records were acknowledged by nodes whose syncs do nothing, all lost power, and %d are there", records, end.Offset)
+			t.Fatalf("expected loss among %d records acknowledged without fsync, but %d survived the power cut", records, end.Offset)
 		}
 		return nil
 	})

@@ -6,7 +6,7 @@ import "fmt"
 
 // applyFault starts, toggles or ends a fault. Overlapping faults are reference counted, so a node
 // restarts only after the last fault that stopped it.
-func (r *Run) applyFault(f *Fault, w what) {
+func (r *Run) applyFault(f *Fault, w faultPhase) {
 	r.t.Helper()
 	switch f.Kind {
 	case "kill":
@@ -18,21 +18,21 @@ func (r *Run) applyFault(f *Fault, w what) {
 	case "full-disk":
 		r.applyDiskFull(f, w)
 	case "power":
-		r.powerLoss(f, w)
+		r.applyPowerLoss(f, w)
 	default:
 		r.applyNetworkFault(f, w)
 	}
 }
 
-func (r *Run) applyKill(f *Fault, w what) {
+func (r *Run) applyKill(f *Fault, w faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if w == end {
+		if w == phaseEnd {
 			r.releaseNode(n)
 			continue
 		}
 		r.thaw(n) // a process that waits for its disk cannot be killed
-		if r.held[n]++; r.held[n] == 1 {
+		if r.downCount[n]++; r.downCount[n] == 1 {
 			r.node(n).Kill()
 		}
 	}
@@ -41,19 +41,19 @@ func (r *Run) applyKill(f *Fault, w what) {
 // releaseNode decrements a node's down count and starts it at zero.
 func (r *Run) releaseNode(n int) {
 	r.t.Helper()
-	if r.held[n]--; r.held[n] == 0 {
+	if r.downCount[n]--; r.downCount[n] == 0 {
 		r.node(n).Start()
 	}
 }
 
 // applyPause sends SIGSTOP or SIGCONT to running nodes. SIGCONT is harmless if the node was
 // restarted during the pause.
-func (r *Run) applyPause(f *Fault, w what) {
+func (r *Run) applyPause(f *Fault, w faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
 		switch {
-		case r.held[n] > 0:
-		case w == begin:
+		case r.downCount[n] > 0:
+		case w == phaseBegin:
 			r.node(n).Pause()
 		default:
 			r.node(n).Resume()
@@ -62,14 +62,14 @@ func (r *Run) applyPause(f *Fault, w what) {
 }
 
 // applyDiskStall freezes the disks when the fault starts and toggles them on each change.
-func (r *Run) applyDiskStall(f *Fault, w what) {
+func (r *Run) applyDiskStall(f *Fault, w faultPhase) {
 	r.t.Helper()
-	f.on = w == begin || w == change && !f.on
+	f.active = w == phaseBegin || w == phaseToggle && !f.active
 	for _, n := range f.Nodes {
 		switch {
-		case !f.on:
+		case !f.active:
 			r.thaw(n)
-		case r.held[n] == 0:
+		case r.downCount[n] == 0:
 			r.must(fmt.Sprintf("freeze the disk of node %d", n), r.lab.Host(n).Disk.Freeze())
 		}
 	}
@@ -83,21 +83,21 @@ const (
 
 // applyDiskFull reduces free space to between reservedBytes and minFreeBytes. A powered-off disk is
 // cleaned up when its power returns.
-func (r *Run) applyDiskFull(f *Fault, w what) {
+func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if w == begin {
-			r.full[n]++
+		if w == phaseBegin {
+			r.diskFullCount[n]++
 		} else {
-			r.full[n]--
+			r.diskFullCount[n]--
 		}
-		if r.dark[n] > 0 {
+		if r.powerOffCount[n] > 0 {
 			continue
 		}
 		r.thaw(n) // filling a frozen disk would block
-		if disk := r.lab.Host(n).Disk; w == begin {
+		if disk := r.lab.Host(n).Disk; w == phaseBegin {
 			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
-		} else if r.full[n] == 0 {
+		} else if r.diskFullCount[n] == 0 {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
 	}
@@ -112,9 +112,9 @@ func (r *Run) thaw(n int) {
 }
 
 // applyNetworkFault updates the network configuration for one fault.
-func (r *Run) applyNetworkFault(f *Fault, w what) {
-	f.on = w == begin || w == change && !f.on
-	if f.on {
+func (r *Run) applyNetworkFault(f *Fault, w faultPhase) {
+	f.active = w == phaseBegin || w == phaseToggle && !f.active
+	if f.active {
 		r.links[f] = f.links(r.nodes())
 	} else {
 		delete(r.links, f)

@@ -14,59 +14,58 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// Bounds of liveness. They are for machines with two busy cores: what is checked within them is
-// that it happens at all.
+// Liveness timeouts, sized for two loaded CPUs. They detect stalls rather than slow recovery.
 const (
-	recoverWithin = 90 * time.Second
-	checkWithin   = 2 * time.Minute
+	recoveryTimeout = 90 * time.Second
+	checkTimeout    = 2 * time.Minute
 )
 
-// traffic is an episode's load.
-type traffic struct {
+// workload holds the clients and topics of an episode.
+type workload struct {
 	idempotent, plain *load.Producers
-	source            *load.Producers // of what the copiers copy
+	source            *load.Producers // writes the copiers' input
 	copiers           *load.Copiers
 	group             *load.Group
 	stop              []func() // watchers and probers
-	topics            []string // idempotent, plain, probed, and what is copied
-	copies            string   // a topic
+	topics            []string // idempotent, non-idempotent, probe and copy source topics
+	copies            string   // copy destination topic
 }
 
-// copiers are the programs with transactions. The first one's client speaks version 1 of them.
-const copiers = 3
+// copierCount is the number of transactional copiers. The first uses transaction version 1.
+const copierCount = 3
 
-func copierOptions(program int) []kgo.Opt {
-	if program == 0 {
+func copierOptions(index int) []kgo.Opt {
+	if index == 0 {
 		return []kgo.Opt{kgo.MaxVersions(kversion.V3_7_0())}
 	}
 	return nil
 }
 
-// Episode breaks the cluster round after round under load, and checks what came of it. It ends
-// early, and returns false, when the context does.
+// Episode runs the fault rounds under load and verifies the history. If ctx is canceled, it skips
+// the remaining rounds and returns false.
 func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 	r.t.Helper()
 	r.episodes++
 	r.rec = history.NewRecorder()
-	l := r.load(fmt.Sprint(r.episodes))
-	r.recovers(l) // there is a load before anything breaks
+	l := r.startWorkload(fmt.Sprint(r.episodes))
+	r.waitForProgress(l) // establish load before the first fault
 	for i, round := range rounds {
 		if ctx.Err() != nil {
 			break
 		}
 		r.t.Logf("episode %d, round %d of %d: %s", r.episodes, i+1, len(rounds), round)
-		r.round(round)
+		r.runRound(round)
 		healed := time.Now()
-		r.recovers(l)
-		r.t.Logf("  all went on %s after the last fault was over", time.Since(healed).Round(10*time.Millisecond))
+		r.waitForProgress(l)
+		r.t.Logf("  recovered %s after the last fault ended", time.Since(healed).Round(10*time.Millisecond))
 	}
-	r.settle(l)
+	r.stopAndVerify(l)
 	return ctx.Err() == nil
 }
 
-func (r *Run) load(name string) *traffic {
+func (r *Run) startWorkload(name string) *workload {
 	r.t.Helper()
-	l := &traffic{topics: []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name}, copies: "copies." + name}
+	l := &workload{topics: []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name}, copies: "copies." + name}
 	for i, topic := range append(l.topics, l.copies) {
 		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i], replicas)
 	}
@@ -74,48 +73,47 @@ func (r *Run) load(name string) *traffic {
 	l.idempotent = load.Start(r.t, c, rec, load.Config{Topic: l.topics[0], Partitions: loadPartitions, Producers: 2, Interval: 10 * time.Millisecond})
 	l.plain = load.Start(r.t, c, rec, load.Config{Topic: l.topics[1], Partitions: loadPartitions, Interval: 20 * time.Millisecond, NonIdempotent: true})
 	l.source = load.Start(r.t, c, rec, load.Config{Topic: l.topics[3], Partitions: 1, Interval: 20 * time.Millisecond})
-	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{From: l.topics[3], To: l.copies, Partitions: loadPartitions, Copiers: copiers, Options: copierOptions})
+	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{From: l.topics[3], To: l.copies, Partitions: loadPartitions, Copiers: copierCount, Options: copierOptions})
 	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: "group." + name, Topic: l.topics[0], Members: 2})
 	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]), load.Probe(r.t, c, rec, l.topics[2], probePartitions))
 	return l
 }
 
-// recovers waits until everything goes on: nodes let clients in, producers of both kinds are
-// answered, the group reads and commits.
-func (r *Run) recovers(l *traffic) {
+// waitForProgress waits until all nodes are ready and every client type makes progress.
+func (r *Run) waitForProgress(l *workload) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
-	l.idempotent.Wait(50, recoverWithin)
-	l.plain.Wait(20, recoverWithin)
-	l.group.Wait(50, recoverWithin)
-	l.group.WaitCommits(2, recoverWithin)
-	l.copiers.Wait(2, recoverWithin)
+	l.idempotent.Wait(50, recoveryTimeout)
+	l.plain.Wait(20, recoveryTimeout)
+	l.group.Wait(50, recoveryTimeout)
+	l.group.WaitCommits(2, recoveryTimeout)
+	l.copiers.Wait(2, recoveryTimeout)
 }
 
-// settle ends the load and checks the episode.
-func (r *Run) settle(l *traffic) {
+// stopAndVerify stops the workload, verifies the episode and deletes its topics.
+func (r *Run) stopAndVerify(l *workload) {
 	r.t.Helper()
 	for _, topic := range append(l.topics, l.copies) {
 		r.Cluster.WaitInSync(topic)
 	}
-	l.idempotent.StopClean(recoverWithin)
-	l.source.StopClean(recoverWithin)
-	if errs := l.plain.Stop(recoverWithin); len(errs) > 0 {
+	l.idempotent.StopClean(recoveryTimeout)
+	l.source.StopClean(recoveryTimeout)
+	if errs := l.plain.Stop(recoveryTimeout); len(errs) > 0 {
 		r.t.Logf("  %d records of the plain producer failed, the first: %v", len(errs), errs[0])
 	}
-	l.group.WaitAll(r.rec, checkWithin)
+	l.group.WaitAll(r.rec, checkTimeout)
 	l.group.Stop()
 	for _, stop := range l.stop {
 		stop()
 	}
-	ended := l.copiers.Check(checkWithin)
-	if r.Transactions.Add(ended); !ended.HasCommitsInBothVersions() {
-		r.t.Errorf("the load is to have transactions of both versions, and had %s", ended)
+	counts := l.copiers.Check(checkTimeout)
+	if r.Transactions.Add(counts); !counts.HasCommitsInBothVersions() {
+		r.t.Errorf("got %s, want commits with both transaction versions", counts)
 	}
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)
 	h := r.rec.History()
 	for i := range int32(probePartitions) {
-		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i}, checkWithin); err != nil {
+		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i}, checkTimeout); err != nil {
 			r.t.Error(err)
 		}
 	}
@@ -123,7 +121,7 @@ func (r *Run) settle(l *traffic) {
 	if r.t.Failed() {
 		r.t.FailNow()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), recoverWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	_, err := r.Cluster.Admin().DeleteTopics(ctx, append(l.topics, l.copies)...)
 	r.must("delete the episode's topics", err)

@@ -7,14 +7,13 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
-// mostLoss and mostDelay are what a fault of strength 1 does to packets.
+// Packet loss and delay at fault strength 1.
 const (
-	mostLoss  = 0.4
-	mostDelay = 300 * time.Millisecond
+	maxPacketLoss  = 0.4
+	maxPacketDelay = 300 * time.Millisecond
 )
 
-// links is what the fault does to the network among so many nodes and their clients, while it is
-// not away.
+// links returns the affected network paths while the fault is active.
 func (f Fault) links(nodes int) map[hosts.Path]hosts.Link {
 	links := map[hosts.Path]hosts.Link{}
 	for a := range nodes + 1 {
@@ -27,23 +26,23 @@ func (f Fault) links(nodes int) map[hosts.Path]hosts.Link {
 	return links
 }
 
-// link is what the fault does to what one host sends another.
+// link returns the fault's effect on traffic from host a to host b.
 func (f Fault) link(a, b int) hosts.Link {
 	from, to := slices.Contains(f.Nodes, a), slices.Contains(f.Nodes, b)
 	switch {
-	case f.cuts(from, to, a == hosts.Clients || b == hosts.Clients):
+	case f.blocksPath(from, to, a == hosts.Clients || b == hosts.Clients):
 		return hosts.Link{Cut: true}
 	case f.Kind == "lossy" && (from || to):
-		return hosts.Link{Loss: f.Strength * mostLoss}
+		return hosts.Link{Loss: f.Strength * maxPacketLoss}
 	case f.Kind == "slow-net" && (from || to):
-		return hosts.Link{Delay: time.Duration(f.Strength * float64(mostDelay))}
+		return hosts.Link{Delay: time.Duration(f.Strength * float64(maxPacketDelay))}
 	}
 	return hosts.Link{}
 }
 
-// cuts reports whether the fault keeps one host from reaching another: from and to say whether it
-// is about them, client whether one of them is the clients'.
-func (f Fault) cuts(from, to, client bool) bool {
+// blocksPath reports whether the fault blocks a path. from and to indicate which endpoints are
+// fault targets, and client whether either is the client host.
+func (f Fault) blocksPath(from, to, client bool) bool {
 	switch f.Kind {
 	case "isolate":
 		return from != to
@@ -63,8 +62,8 @@ func (f Fault) cuts(from, to, client bool) bool {
 	return false
 }
 
-// together is what several faults do at once: the worst of each.
-func together(all ...map[hosts.Path]hosts.Link) map[hosts.Path]hosts.Link {
+// mergeLinks combines concurrent faults using the most severe effect on each path.
+func mergeLinks(all ...map[hosts.Path]hosts.Link) map[hosts.Path]hosts.Link {
 	sum := map[hosts.Path]hosts.Link{}
 	for _, links := range all {
 		for p, l := range links {
@@ -75,9 +74,9 @@ func together(all ...map[hosts.Path]hosts.Link) map[hosts.Path]hosts.Link {
 	return sum
 }
 
-// cutOff are the nodes that cannot reach, there and back, so many nodes that run, themselves
-// included, as a majority of any partition's replicas has.
-func cutOff(nodes, majority int, running func(node int) bool, links map[hosts.Path]hosts.Link) (cut []int) {
+// nodesWithoutQuorum returns the nodes with two-way connectivity to fewer than majority running
+// nodes, including themselves.
+func nodesWithoutQuorum(nodes, majority int, running func(node int) bool, links map[hosts.Path]hosts.Link) (cut []int) {
 	for n := 1; n <= nodes; n++ {
 		reached := 0
 		for m := 1; m <= nodes; m++ {

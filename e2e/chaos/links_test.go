@@ -7,11 +7,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
 )
 
-func TestLinksAndWhoIsCutOff(t *testing.T) {
+func TestFaultLinksAndQuorumLoss(t *testing.T) {
 	up := func(int) bool { return true }
 	for _, test := range []struct {
 		fault   Fault
-		clients bool // are cut from node 1
+		clients bool // clients cannot reach node 1
 		cut     []int
 	}{
 		{Fault{Kind: "kill", Nodes: []int{1}}, false, nil},
@@ -26,26 +26,26 @@ func TestLinksAndWhoIsCutOff(t *testing.T) {
 		{Fault{Kind: "lossy", Nodes: []int{1}, Strength: 1}, false, nil},
 	} {
 		links := test.fault.links(3)
-		if got := cutOff(3, 2, up, links); !slices.Equal(got, test.cut) {
-			t.Errorf("%s: cut off are %v, want %v", test.fault, got, test.cut)
+		if got := nodesWithoutQuorum(3, 2, up, links); !slices.Equal(got, test.cut) {
+			t.Errorf("%s: got nodes without quorum %v, want %v", test.fault, got, test.cut)
 		}
 		if got := links[hosts.Path{From: hosts.Clients, To: 1}].Cut; got != test.clients {
 			t.Errorf("%s: clients are cut off: %t, want %t", test.fault, got, test.clients)
 		}
 	}
-	deaf := Fault{Kind: "deaf", Nodes: []int{1}}.links(3)
-	if !deaf[hosts.Path{From: 2, To: 1}].Cut || deaf[hosts.Path{From: 1, To: 2}].Cut {
-		t.Error("a deaf node hears, or is not heard")
+	inbound := Fault{Kind: "deaf", Nodes: []int{1}}.links(3)
+	if !inbound[hosts.Path{From: 2, To: 1}].Cut || inbound[hosts.Path{From: 1, To: 2}].Cut {
+		t.Error("drop-inbound must block only inbound traffic")
 	}
 	two := func(n int) bool { return n != 3 }
-	if got := cutOff(3, 2, two, nil); !slices.Equal(got, []int{3}) {
-		t.Errorf("node 3 is down: cut off are %v", got)
+	if got := nodesWithoutQuorum(3, 2, two, nil); !slices.Equal(got, []int{3}) {
+		t.Errorf("node 3 down: got nodes without quorum %v, want [3]", got)
 	}
-	if got := cutOff(3, 2, func(n int) bool { return n == 1 }, nil); !slices.Equal(got, []int{1, 2, 3}) {
-		t.Errorf("nodes 2 and 3 are down: cut off are %v", got)
+	if got := nodesWithoutQuorum(3, 2, func(n int) bool { return n == 1 }, nil); !slices.Equal(got, []int{1, 2, 3}) {
+		t.Errorf("nodes 2 and 3 down: got nodes without quorum %v, want [1 2 3]", got)
 	}
-	both := together(Fault{Kind: "lossy", Nodes: []int{1}, Strength: 1}.links(3), deaf)
-	if l := both[hosts.Path{From: 2, To: 1}]; !l.Cut || l.Loss != mostLoss {
-		t.Errorf("two faults together make %+v", l)
+	both := mergeLinks(Fault{Kind: "lossy", Nodes: []int{1}, Strength: 1}.links(3), inbound)
+	if l := both[hosts.Path{From: 2, To: 1}]; !l.Cut || l.Loss != maxPacketLoss {
+		t.Errorf("got merged link %+v, want blocked with maximum loss", l)
 	}
 }

@@ -17,25 +17,23 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 )
 
-// calmWithin is how long an operation may take on two busy cores until the cluster is calm again.
-// What takes longer is stuck.
-const calmWithin = 3 * time.Minute
+// stabilizeTimeout limits the time for an operation to complete on two loaded CPUs.
+const stabilizeTimeout = 3 * time.Minute
 
-// operationsAnEpisode is how many are checked together: the history of more would be too long for
-// porcupine.
-const operationsAnEpisode = 15
+// operationsPerEpisode bounds the history size for the linearizability check.
+const operationsPerEpisode = 15
 
-// Operate operates the cluster under load, one operation after the other, each until the cluster is
-// calm again, and checks what came of it. In the end the cluster must be even again. It ends early,
-// and returns false, when the context does.
+// Operate runs operations sequentially under load and verifies the history. The cluster must
+// stabilize after each operation and end balanced. If ctx is canceled, it skips the remaining
+// operations and returns false.
 func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 	r.t.Helper()
 	done := 0
-	for list := range slices.Chunk(ops, operationsAnEpisode) {
+	for list := range slices.Chunk(ops, operationsPerEpisode) {
 		r.episodes++
 		r.rec = history.NewRecorder()
-		l := r.load(fmt.Sprint("operated.", r.episodes))
-		r.recovers(l)
+		l := r.startWorkload(fmt.Sprint("operated.", r.episodes))
+		r.waitForProgress(l)
 		for _, op := range list {
 			if ctx.Err() != nil {
 				break
@@ -43,25 +41,25 @@ func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 			done++
 			r.t.Logf("operation %d of %d: %s", done, len(ops), op)
 			began := time.Now()
-			r.operate(op, l)
-			r.calm(op.String())
-			r.recovers(l)
-			r.t.Logf("  calm again %s after it began", time.Since(began).Round(10*time.Millisecond))
+			r.performOperation(op, l)
+			r.waitUntilStable(op.String())
+			r.waitForProgress(l)
+			r.t.Logf("  stable after %s", time.Since(began).Round(10*time.Millisecond))
 		}
-		if last := done == len(ops) || ctx.Err() != nil; last && r.resting != 0 {
-			r.maintenance(r.resting)
-			r.calm("the last")
+		if last := done == len(ops) || ctx.Err() != nil; last && r.maintenanceNode != 0 {
+			r.toggleMaintenance(r.maintenanceNode)
+			r.waitUntilStable("the final operation")
 		}
-		if r.resting == 0 {
-			r.even()
+		if r.maintenanceNode == 0 {
+			r.waitUntilBalanced()
 		}
-		r.settle(l)
+		r.stopAndVerify(l)
 	}
 	return ctx.Err() == nil
 }
 
-// operate performs one operation.
-func (r *Run) operate(op opsplan.Operation, l *traffic) {
+// performOperation executes one planned operation.
+func (r *Run) performOperation(op opsplan.Operation, l *workload) {
 	r.t.Helper()
 	switch op.Kind {
 	case "join":
@@ -73,101 +71,101 @@ func (r *Run) operate(op opsplan.Operation, l *traffic) {
 		<-time.After(op.Duration)
 		r.node(op.Node).Restart()
 	case "restart":
-		r.mayStop(op.Node)
+		r.waitUntilSafeToStop(op.Node)
 		r.node(op.Node).Stop()
 		r.node(op.Node).Restart()
 	case "partition":
-		r.during(Fault{Kind: "split", Nodes: []int{op.Node}}, func() { <-time.After(op.Duration) })
+		r.withFault(Fault{Kind: "split", Nodes: []int{op.Node}}, func() { <-time.After(op.Duration) })
 	case "maintenance":
-		r.maintenance(op.Node)
+		r.toggleMaintenance(op.Node)
 	case "reassign":
 		r.reassign(l.topics[0], op)
 	}
 }
 
-// maintenance takes a node out of the lead, or lets it back.
-func (r *Run) maintenance(node int) {
+// toggleMaintenance enables or disables maintenance mode on a node.
+func (r *Run) toggleMaintenance(node int) {
 	r.t.Helper()
-	if r.resting == node {
-		r.command("maintenance", "off", fmt.Sprint(node))
-		r.resting = 0
+	if r.maintenanceNode == node {
+		r.runClusterCommand("maintenance", "off", fmt.Sprint(node))
+		r.maintenanceNode = 0
 		return
 	}
-	r.command("maintenance", "on", fmt.Sprint(node))
-	r.resting = node
-	r.eventually(fmt.Sprintf("node %d leads nothing", node), func(h health.Cluster) error {
+	r.runClusterCommand("maintenance", "on", fmt.Sprint(node))
+	r.maintenanceNode = node
+	r.waitForHealth(fmt.Sprintf("wait for node %d to transfer all leaderships", node), func(h health.Cluster) error {
 		for _, n := range h.Nodes {
 			if int(n.ID) == node && n.Leaders > 0 {
-				return fmt.Errorf("it leads %d partitions", n.Leaders)
+				return fmt.Errorf("node still leads %d partitions", n.Leaders)
 			}
 		}
 		return nil
 	})
 }
 
-// during is a fault for as long as f takes.
-func (r *Run) during(f Fault, do func()) {
+// withFault runs do while f is active.
+func (r *Run) withFault(f Fault, do func()) {
 	r.t.Helper()
-	r.healing()
-	r.applyFault(&f, begin)
-	r.broken()
+	r.endQuorumLosses()
+	r.applyFault(&f, phaseBegin)
+	r.beginQuorumLosses()
 	do()
-	r.healing()
-	r.applyFault(&f, end)
-	r.broken()
+	r.endQuorumLosses()
+	r.applyFault(&f, phaseEnd)
+	r.beginQuorumLosses()
 }
 
-// join starts one more node, which is told where the others are.
+// join starts a new node that joins through an existing member.
 func (r *Run) join(number int) {
 	r.t.Helper()
 	h := r.lab.Add(r.t)
 	n := r.Cluster.Add()
 	if h.Number != number || int(n.ID) != number {
-		r.t.Fatalf("host %d and node %d were added, the plan says %d", h.Number, n.ID, number)
+		r.t.Fatalf("added host %d and node %d, want ID %d", h.Number, n.ID, number)
 	}
-	n.Join(r.asked(0))
+	n.Join(r.runningNodeExcept(0))
 	r.launch(n)
 	n.WaitReady()
 }
 
-// decommission has a node emptied and taken out of the cluster; its process ends by itself then.
+// decommission drains and removes a node, and waits for its process to exit.
 func (r *Run) decommission(number int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, calmWithin, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
-		_, err := r.asked(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number))
+	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
+		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number))
 		return err
 	})
-	if code, out := r.node(number).WaitExit(calmWithin); code != 0 {
-		r.t.Fatalf("node %d was decommissioned and ended with code %d:\n%s", number, code, out)
+	if code, out := r.node(number).WaitExit(stabilizeTimeout); code != 0 {
+		r.t.Fatalf("decommissioned node %d exited with code %d, want 0:\n%s", number, code, out)
 	}
 }
 
-func (r *Run) mayStop(number int) {
+func (r *Run) waitUntilSafeToStop(number int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, calmWithin, fmt.Sprintf("node %d can be stopped", number), func(ctx context.Context) error {
-		_, err := r.asked(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
+	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number), func(ctx context.Context) error {
+		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
 		return err
 	})
 }
 
-// asked is a node that runs, and is not that one.
-func (r *Run) asked(but int) *cluster.Node {
+// runningNodeExcept returns a running node whose ID is not exclude.
+func (r *Run) runningNodeExcept(exclude int) *cluster.Node {
 	r.t.Helper()
 	for _, n := range r.Cluster.Running() {
-		if int(n.ID) != but {
+		if int(n.ID) != exclude {
 			return n
 		}
 	}
-	r.t.Fatal("no node runs")
+	r.t.Fatal("no node is running")
 	return nil
 }
 
-// command is troupe cluster with these arguments, at any node. It is given again while the cluster
-// is not able to: elections take their time.
-func (r *Run) command(args ...string) {
+// runClusterCommand runs "troupe cluster" with args, retrying on errors such as an ongoing
+// election.
+func (r *Run) runClusterCommand(args ...string) {
 	r.t.Helper()
-	cluster.Eventually(r.t, calmWithin, fmt.Sprint(args), func(ctx context.Context) error {
-		_, err := r.asked(0).RunAdminCommand(ctx, append([]string{"cluster"}, args...)...)
+	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprint(args), func(ctx context.Context) error {
+		_, err := r.runningNodeExcept(0).RunAdminCommand(ctx, append([]string{"cluster"}, args...)...)
 		return err
 	})
 }
@@ -180,29 +178,28 @@ func (r *Run) reassign(topic string, op opsplan.Operation) {
 		to[i] = int32(n)
 	}
 	req.Assign(topic, op.Partition, to)
-	cluster.Eventually(r.t, calmWithin, op.String(), func(ctx context.Context) error {
+	cluster.Eventually(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
 		resp, err := r.Cluster.Admin().AlterPartitionAssignments(ctx, req)
 		return errors.Join(err, resp.Error())
 	})
 }
 
-// calm waits until the cluster says of itself that all is well and nothing moves.
-func (r *Run) calm(after string) {
+// waitUntilStable waits until the cluster reports healthy with no reassignments.
+func (r *Run) waitUntilStable(after string) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
-	r.eventually("calm after "+after, func(h health.Cluster) error {
+	r.waitForHealth("wait for stable cluster after "+after, func(h health.Cluster) error {
 		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
-			return fmt.Errorf("%d move, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
+			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
 		return nil
 	})
 }
 
-// even waits until every node has as many replicas and leads as many partitions as every other,
-// give or take one.
-func (r *Run) even() {
+// waitUntilBalanced waits until per-node replica and leader counts differ by at most one.
+func (r *Run) waitUntilBalanced() {
 	r.t.Helper()
-	r.eventually("an even cluster", func(h health.Cluster) error {
+	r.waitForHealth("wait for balanced cluster", func(h health.Cluster) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
 			if n.Up {
@@ -216,10 +213,10 @@ func (r *Run) even() {
 	})
 }
 
-func (r *Run) eventually(what string, ok func(health.Cluster) error) {
+func (r *Run) waitForHealth(description string, ok func(health.Cluster) error) {
 	r.t.Helper()
-	cluster.Eventually(r.t, calmWithin, what, func(ctx context.Context) error {
-		h, err := r.asked(0).Health(ctx)
+	cluster.Eventually(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
+		h, err := r.runningNodeExcept(0).Health(ctx)
 		if err != nil {
 			return err
 		}

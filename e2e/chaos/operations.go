@@ -2,7 +2,7 @@ package chaos
 
 import "github.com/troupe-mq/troupe/e2e/internal/opsplan"
 
-// Operations are n operations on the cluster that the plan is for.
+// Operations generates n cluster operations. number selects the random stream.
 func (p Plan) Operations(number, n int) []opsplan.Operation {
 	c := opsplan.Cluster{Partitions: loadPartitions, Replicas: replicas}
 	for i := range p.Nodes {

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// Fault is one thing that is broken for a while.
+// Fault is a temporary failure injected into a set of nodes.
 type Fault struct {
-	Kind     string
-	Nodes    []int
-	At       time.Duration // from the start of its round
-	For      time.Duration
-	Strength float64         // from 0 to 1: how much is lost, how late it is
-	beats    []time.Duration // of those that come and go: when, from At on
-	on       bool            // of those that come and go: it is there now
+	Kind        string
+	Nodes       []int
+	At          time.Duration // from the start of its round
+	Duration    time.Duration
+	Strength    float64         // severity from 0 to 1, such as the loss rate or delay
+	toggleTimes []time.Duration // for intermittent faults; relative to At
+	active      bool            // current state of an intermittent fault
 }
 
-// String tells all of it.
+// String describes the fault's type, targets and timing.
 func (f Fault) String() string {
-	return fmt.Sprintf("%s %s at %s for %s", f.Kind, strings.Trim(fmt.Sprint(f.Nodes), "[]"), f.At.Round(time.Millisecond), f.For.Round(time.Millisecond))
+	return fmt.Sprintf("%s %s at %s for %s", f.Kind, strings.Trim(fmt.Sprint(f.Nodes), "[]"), f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond))
 }
 
-// Round is a list of faults that overlap. When the last is over everything must recover.
+// Round is a set of overlapping faults. The cluster must recover after the last fault ends.
 type Round []Fault
 
-// String tells the faults.
+// String lists the faults.
 func (r Round) String() string {
 	parts := make([]string, len(r))
 	for i, f := range r {
@@ -37,41 +37,41 @@ func (r Round) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// Plan makes rounds. The same seed, number of nodes and kinds make the same rounds.
+// Plan generates rounds deterministically from its fields.
 type Plan struct {
 	Seed  uint64
 	Nodes int
 	Kinds []string
 }
 
-// Singles are rounds of one fault each, every kind once. number tells the lists of a run apart.
+// Singles returns one single-fault round per fault type. number selects the random stream.
 func (p Plan) Singles(number int) (rounds []Round) {
 	r := p.random(number)
 	for _, i := range r.Perm(len(p.Kinds)) {
-		rounds = append(rounds, Round{p.fault(r, p.Kinds[i], 0)})
+		rounds = append(rounds, Round{p.randomFault(r, p.Kinds[i], 0)})
 	}
 	return rounds
 }
 
-// Mixed are n rounds of up to so many faults at once.
-func (p Plan) Mixed(number, n, atOnce int) (rounds []Round) {
+// Mixed returns n rounds with up to maxConcurrent faults each.
+func (p Plan) Mixed(number, n, maxConcurrent int) (rounds []Round) {
 	r := p.random(number)
 	for range n {
 		var round Round
-		for range 1 + r.IntN(atOnce) {
-			round = append(round, p.fault(r, p.Kinds[r.IntN(len(p.Kinds))], span(r, 0, 3*time.Second)))
+		for range 1 + r.IntN(maxConcurrent) {
+			round = append(round, p.randomFault(r, p.Kinds[r.IntN(len(p.Kinds))], randomDuration(r, 0, 3*time.Second)))
 		}
 		rounds = append(rounds, round)
 	}
 	return rounds
 }
 
-// PowerLosses are n rounds in which all nodes lose power at once, at a random moment.
+// PowerLosses returns n rounds that each cut the power of all nodes at a random time.
 func (p Plan) PowerLosses(number, n int) (rounds []Round) {
 	r := p.random(number)
 	for range n {
-		f := p.fault(r, "power", span(r, 0, 3*time.Second))
-		f.Nodes, f.For = all(r, p.Nodes), span(r, 0, time.Second)
+		f := p.randomFault(r, "power", randomDuration(r, 0, 3*time.Second))
+		f.Nodes, f.Duration = allNodes(r, p.Nodes), randomDuration(r, 0, time.Second)
 		rounds = append(rounds, Round{f})
 	}
 	return rounds
@@ -79,48 +79,48 @@ func (p Plan) PowerLosses(number, n int) (rounds []Round) {
 
 func (p Plan) random(number int) *rand.Rand { return rand.New(rand.NewPCG(p.Seed, uint64(number))) }
 
-func (p Plan) fault(r *rand.Rand, name string, at time.Duration) Fault {
+func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {
 	k, err := kindOf(name)
 	if err != nil {
-		panic(err) // names are checked where they come in
+		panic(err) // callers validate names
 	}
-	f := Fault{Kind: name, Nodes: k.pick(r, p.Nodes), At: at, For: span(r, k.least, k.most), Strength: r.Float64()}
-	if k.beat > 0 {
-		for next := span(r, k.beat/4, k.beat); next < f.For; next += span(r, k.beat/4, k.beat) {
-			f.beats = append(f.beats, next)
+	f := Fault{Kind: name, Nodes: k.selectNodes(r, p.Nodes), At: at, Duration: randomDuration(r, k.minDuration, k.maxDuration), Strength: r.Float64()}
+	if k.maxToggleInterval > 0 {
+		for next := randomDuration(r, k.maxToggleInterval/4, k.maxToggleInterval); next < f.Duration; next += randomDuration(r, k.maxToggleInterval/4, k.maxToggleInterval) {
+			f.toggleTimes = append(f.toggleTimes, next)
 		}
 	}
 	return f
 }
 
-func span(r *rand.Rand, least, most time.Duration) time.Duration {
-	return least + time.Duration(r.Int64N(int64(most-least)))
+func randomDuration(r *rand.Rand, lower, upper time.Duration) time.Duration {
+	return lower + time.Duration(r.Int64N(int64(upper-lower)))
 }
 
-// what is done to a fault at a moment.
-type what int
+// faultPhase is a state transition of a fault.
+type faultPhase int
 
 const (
-	begin  what = iota
-	change      // of a fault that comes and goes
-	end
+	phaseBegin  faultPhase = iota
+	phaseToggle            // intermittent faults only
+	phaseEnd
 )
 
-// event is a moment of a round.
+// event is a scheduled fault transition.
 type event struct {
 	at    time.Duration
-	fault int // in the round
-	what  what
+	fault int // index in the round
+	phase faultPhase
 }
 
-// timeline is the round as events in the order of time.
+// timeline returns the round's events in chronological order.
 func (r Round) timeline() (events []event) {
 	for i, f := range r {
-		events = append(events, event{f.At, i, begin})
-		for _, b := range f.beats {
-			events = append(events, event{f.At + b, i, change})
+		events = append(events, event{f.At, i, phaseBegin})
+		for _, b := range f.toggleTimes {
+			events = append(events, event{f.At + b, i, phaseToggle})
 		}
-		events = append(events, event{f.At + f.For, i, end})
+		events = append(events, event{f.At + f.Duration, i, phaseEnd})
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	return events

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-func TestPlanRepeats(t *testing.T) {
+func TestPlanIsDeterministic(t *testing.T) {
 	p := Plan{Seed: 7, Nodes: 3, Kinds: Names()}
-	tell := func(p Plan) string { return fmt.Sprintf("%+v %+v", p.Singles(1), p.Mixed(2, 20, 4)) }
-	if once, again := tell(p), tell(p); once != again {
-		t.Error("the same seed makes two plans")
+	format := func(p Plan) string { return fmt.Sprintf("%+v %+v", p.Singles(1), p.Mixed(2, 20, 4)) }
+	if once, again := format(p), format(p); once != again {
+		t.Error("equal seeds produced different plans")
 	}
 	other := p
 	other.Seed++
-	if tell(p) == tell(other) {
-		t.Error("two seeds make one plan")
+	if format(p) == format(other) {
+		t.Error("different seeds produced the same plan")
 	}
 }
 
@@ -24,7 +24,7 @@ func TestSinglesHaveEveryKindOnce(t *testing.T) {
 	var kinds []string
 	for _, r := range p.Singles(0) {
 		if len(r) != 1 {
-			t.Fatalf("a round of %d faults: %s", len(r), r)
+			t.Fatalf("got %d faults in round %s, want 1", len(r), r)
 		}
 		kinds = append(kinds, r[0].Kind)
 	}
@@ -36,8 +36,7 @@ func TestSinglesHaveEveryKindOnce(t *testing.T) {
 	}
 }
 
-// Every fault of many plans names nodes that are there, begins before it ends, and comes and goes
-// in between.
+// Every fault targets valid nodes, and its events are ordered as begin, toggles, end.
 func TestTimelines(t *testing.T) {
 	for seed := range uint64(200) {
 		for _, r := range (Plan{Seed: seed, Nodes: 5, Kinds: Names()}).Mixed(0, 5, 4) {
@@ -47,15 +46,15 @@ func TestTimelines(t *testing.T) {
 				if e.at < last.at {
 					t.Fatalf("%s: events are not in order", r)
 				}
-				if (e.what == begin) == open[e.fault] {
-					t.Fatalf("%s: %v of a fault that is open: %t", r, e, open[e.fault])
+				if (e.phase == phaseBegin) == open[e.fault] {
+					t.Fatalf("%s: unexpected event %v for fault with active=%t", r, e, open[e.fault])
 				}
-				open[e.fault] = e.what != end
+				open[e.fault] = e.phase != phaseEnd
 				last = e
 			}
 			for i, f := range r {
 				if open[i] || len(f.Nodes) == 0 || slices.ContainsFunc(f.Nodes, func(n int) bool { return n < 1 || n > 5 }) {
-					t.Fatalf("%s: fault %d", r, i)
+					t.Fatalf("%s: fault %d never ends or has invalid targets", r, i)
 				}
 			}
 		}

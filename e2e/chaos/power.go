@@ -11,74 +11,73 @@ import (
 	"testing"
 )
 
-// controls count what became of files that say whether a power loss takes what it must and leaves
-// what it must.
-type controls struct {
-	losses int // of power, by disk
-	lost   int // files that nobody synced, gone
+// powerLossStats counts control file outcomes, which verify that power cuts are effective.
+type powerLossStats struct {
+	losses int // disk power cuts
+	lost   int // unsynced control files lost
 }
 
-// check tells what the power losses took, and complains if all of them together took nothing.
-func (c controls) check(t testing.TB) {
+// check logs the counts and fails the test if no power cut discarded unsynced data.
+func (c powerLossStats) check(t testing.TB) {
 	t.Helper()
 	if c.losses > 0 {
-		t.Logf("%d disks lost power; of as many files that were synced none was lost, of as many that were not %d", c.losses, c.lost)
+		t.Logf("%d disk power cuts: all synced control files survived, %d unsynced control files were lost", c.losses, c.lost)
 	}
 	if c.losses > 0 && c.lost == 0 {
-		t.Errorf("%d disks lost power and not one file that nobody had synced was lost: this proves nothing", c.losses)
+		t.Errorf("test is inconclusive: %d disk power cuts discarded no unsynced file", c.losses)
 	}
 }
 
-// powerLoss takes the power of nodes. The network goes first, so that whatever anybody has heard
-// from them was said before: a sync that is under way while the disk goes may be answered although
-// nothing was written, and no such answer must leave its host.
-func (r *Run) powerLoss(f *Fault, w what) {
+// applyPowerLoss cuts or restores the power of nodes. It disconnects the network first, because a
+// sync in progress during the cut may falsely succeed, and the resulting acknowledgement must not
+// leave the host.
+func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 	r.t.Helper()
-	if w == end {
-		r.powerBack(f)
+	if w == phaseEnd {
+		r.restorePower(f)
 		return
 	}
 	for _, n := range f.Nodes {
 		r.thaw(n)
-		if r.held[n] == 0 {
-			r.node(n).ExpectCrash() // it may end before it is killed, over a disk that fails
+		if r.downCount[n] == 0 {
+			r.node(n).ExpectCrash() // the disk failure may terminate it before SIGKILL
 		}
-		if r.dark[n] == 0 {
-			r.must(fmt.Sprintf("control files of node %d", n), writeControls(r.lab.Host(n).Disk.Dir))
+		if r.powerOffCount[n] == 0 {
+			r.must(fmt.Sprintf("control files of node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
 		}
 	}
-	r.applyNetworkFault(f, begin)
+	r.applyNetworkFault(f, phaseBegin)
 	for _, n := range f.Nodes {
-		if r.dark[n]++; r.dark[n] == 1 {
+		if r.powerOffCount[n]++; r.powerOffCount[n] == 1 {
 			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
 		}
 	}
 	for _, n := range f.Nodes {
-		if r.held[n]++; r.held[n] == 1 {
+		if r.downCount[n]++; r.downCount[n] == 1 {
 			r.node(n).Crash()
 		}
 	}
 }
 
-func (r *Run) powerBack(f *Fault) {
+func (r *Run) restorePower(f *Fault) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if r.dark[n]--; r.dark[n] > 0 {
+		if r.powerOffCount[n]--; r.powerOffCount[n] > 0 {
 			continue
 		}
 		disk := r.lab.Host(n).Disk
 		r.must(fmt.Sprintf("mount the disk of node %d", n), disk.Restore())
-		if r.full[n] == 0 {
-			r.must(fmt.Sprintf("give back space of node %d", n), disk.RemoveFiller())
+		if r.diskFullCount[n] == 0 {
+			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
-		lost, err := readControls(disk.Dir)
+		lost, err := checkControlFiles(disk.Dir)
 		r.must(fmt.Sprintf("control files of node %d", n), err)
 		r.power.losses++
 		if lost {
 			r.power.lost++
 		}
 	}
-	r.applyNetworkFault(f, end)
+	r.applyNetworkFault(f, phaseEnd)
 	for _, n := range f.Nodes {
 		r.releaseNode(n)
 	}
@@ -86,9 +85,9 @@ func (r *Run) powerBack(f *Fault) {
 
 var controlContent = bytes.Repeat([]byte("0123456789abcdef"), 1<<14)
 
-// writeControls writes a file that is synced, and one that is not.
-func writeControls(dir string) error {
-	_ = os.Remove(filepath.Join(dir, "unsynced")) // of the loss before
+// writeControlFiles writes one synced and one unsynced file.
+func writeControlFiles(dir string) error {
+	_ = os.Remove(filepath.Join(dir, "unsynced")) // left by the previous power cut
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, "synced"), controlContent, 0o600),
 		syncFile(filepath.Join(dir, "synced")), syncFile(dir),
@@ -96,12 +95,12 @@ func writeControls(dir string) error {
 	)
 }
 
-// readControls reports whether the file that was not synced is lost. It is an error if the other
-// one is.
-func readControls(dir string) (lost bool, err error) {
+// checkControlFiles reports whether the unsynced file was lost. It returns an error if the synced
+// file was lost.
+func checkControlFiles(dir string) (lost bool, err error) {
 	synced, err := os.ReadFile(filepath.Join(dir, "synced"))
 	if err != nil || !bytes.Equal(synced, controlContent) {
-		return false, fmt.Errorf("a file that was synced is not there after the power loss (%d bytes of %d): %w", len(synced), len(controlContent), err)
+		return false, fmt.Errorf("synced file did not survive the power cut (got %d bytes, want %d): %w", len(synced), len(controlContent), err)
 	}
 	unsynced, _ := os.ReadFile(filepath.Join(dir, "unsynced"))
 	return !bytes.Equal(unsynced, controlContent), nil

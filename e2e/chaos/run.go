@@ -13,28 +13,28 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// Run is a cluster that is being broken. Its methods belong to the test's goroutine.
+// Run is a cluster under fault injection. Its methods must be called from the test goroutine.
 type Run struct {
 	Cluster *cluster.Cluster
-	// Transactions are those of all episodes that were checked.
+	// Transactions accumulates the counts of all verified episodes.
 	Transactions load.TxnCounts
 
 	t        testing.TB
 	lab      *hosts.Lab        // nil in a local run
-	rec      *history.Recorder // of the episode
+	rec      *history.Recorder // history of the current episode
 	episodes int
 
-	links map[*Fault]map[hosts.Path]hosts.Link // what faults that are not over do to the network
-	held  map[int]int                          // by node: faults that hold it down
-	dark  map[int]int                          // by node: faults that hold its power
-	full  map[int]int                          // by node: faults that fill its disk
-	cuts  []history.QuorumLoss                 // that are not over
-	power controls
+	links         map[*Fault]map[hosts.Path]hosts.Link // effects of active network faults
+	downCount     map[int]int                          // by node: active faults that stopped it
+	powerOffCount map[int]int                          // by node: active power faults
+	diskFullCount map[int]int                          // by node: active disk-full faults
+	quorumLosses  []history.QuorumLoss                 // open intervals
+	power         powerLossStats
 
-	resting int // the node in maintenance; 0 is none
+	maintenanceNode int // 0 if no node is in maintenance
 }
 
-// Start makes hosts and starts a cluster on them.
+// Start creates the hosts and starts a cluster on them.
 func Start(t testing.TB, cfg Config) *Run {
 	t.Helper()
 	if cfg.Nodes == 0 {
@@ -43,7 +43,7 @@ func Start(t testing.TB, cfg Config) *Run {
 	if cfg.Disk == 0 {
 		cfg.Disk = DefaultDisk
 	}
-	r := &Run{t: t, links: map[*Fault]map[hosts.Path]hosts.Link{}, held: map[int]int{}, dark: map[int]int{}, full: map[int]int{}}
+	r := &Run{t: t, links: map[*Fault]map[hosts.Path]hosts.Link{}, downCount: map[int]int{}, powerOffCount: map[int]int{}, diskFullCount: map[int]int{}}
 	var options []cluster.Option
 	for name, value := range cfg.Settings {
 		options = append(options, cluster.Set(name, value))
@@ -55,7 +55,7 @@ func Start(t testing.TB, cfg Config) *Run {
 	r.lab = hosts.New(t, hosts.Options{Hosts: cfg.Nodes, Disk: cfg.Disk, FS: cfg.FS, Dir: cfg.Dir})
 	for _, h := range r.lab.Hosts {
 		if cfg.disableSync {
-			r.must("make the disk lie", h.DisableSync())
+			r.must("disable sync", h.DisableSync())
 		}
 	}
 	options = append(options, cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
@@ -67,7 +67,7 @@ func Start(t testing.TB, cfg Config) *Run {
 		r.launch(n)
 	}
 	r.Cluster.WaitReady()
-	t.Cleanup(r.release)
+	t.Cleanup(r.clearFaults)
 	return r
 }
 
@@ -78,9 +78,9 @@ func (r *Run) launch(n *cluster.Node) {
 	n.Start()
 }
 
-// release ends what a run that failed has left broken, so that its processes can be ended and its
-// disks cleared away.
-func (r *Run) release() {
+// clearFaults removes faults left by a failed run, so that cleanup can kill processes and unmount
+// disks.
+func (r *Run) clearFaults() {
 	r.lab.Network.Apply(nil)
 	for _, h := range r.lab.Hosts {
 		_ = h.Disk.Thaw()
@@ -97,52 +97,52 @@ func (r *Run) nodes() int {
 
 func (r *Run) node(n int) *cluster.Node { return r.Cluster.Node(int32(n)) }
 
-// must ends the run over an error of its own means.
-func (r *Run) must(what string, err error) {
+// must fails the test on a harness error.
+func (r *Run) must(operation string, err error) {
 	r.t.Helper()
 	if err != nil {
-		r.t.Fatalf("%s: %v", what, err)
+		r.t.Fatalf("%s: %v", operation, err)
 	}
 }
 
-// round breaks what the round says, when it says so, until all of it is over.
-func (r *Run) round(round Round) {
+// runRound applies the round's events at their scheduled times.
+func (r *Run) runRound(round Round) {
 	r.t.Helper()
 	start := time.Now()
 	for _, e := range round.timeline() {
 		if wait := time.Until(start.Add(e.at)); wait > 0 {
 			<-time.After(wait)
 		}
-		r.healing()
-		r.applyFault(&round[e.fault], e.what)
-		r.broken()
+		r.endQuorumLosses()
+		r.applyFault(&round[e.fault], e.phase)
+		r.beginQuorumLosses()
 	}
-	r.healing()
-	for n, count := range r.held {
+	r.endQuorumLosses()
+	for n, count := range r.downCount {
 		if count != 0 {
-			r.t.Fatalf("a round is over and %d of its faults hold node %d down: %s", count, n, round)
+			r.t.Fatalf("round ended with %d faults still stopping node %d: %s", count, n, round)
 		}
 	}
 }
 
-// healing notes that who was cut off up to now may have a majority again.
-func (r *Run) healing() {
-	for _, c := range r.cuts {
+// endQuorumLosses closes and records all open quorum loss intervals.
+func (r *Run) endQuorumLosses() {
+	for _, c := range r.quorumLosses {
 		c.To = time.Now()
 		r.rec.RecordQuorumLoss(c)
 	}
-	r.cuts = nil
+	r.quorumLosses = nil
 }
 
-// broken notes who is cut off from now on.
-func (r *Run) broken() {
-	running := func(n int) bool { return r.held[n] == 0 && r.node(n).Running() }
-	cut := cutOff(r.nodes(), replicas/2+1, running, r.network())
+// beginQuorumLosses opens an interval for each node that currently lacks a quorum.
+func (r *Run) beginQuorumLosses() {
+	running := func(n int) bool { return r.downCount[n] == 0 && r.node(n).Running() }
+	cut := nodesWithoutQuorum(r.nodes(), replicas/2+1, running, r.network())
 	if len(cut) == r.nodes() {
-		r.cuts = append(r.cuts, history.QuorumLoss{From: time.Now()})
+		r.quorumLosses = append(r.quorumLosses, history.QuorumLoss{From: time.Now()})
 	}
 	for _, n := range cut {
-		r.cuts = append(r.cuts, history.QuorumLoss{Node: int32(n), From: time.Now()})
+		r.quorumLosses = append(r.quorumLosses, history.QuorumLoss{Node: int32(n), From: time.Now()})
 	}
 }
 
@@ -151,5 +151,5 @@ func (r *Run) network() map[hosts.Path]hosts.Link {
 	for _, l := range r.links {
 		all = append(all, l)
 	}
-	return together(all...)
+	return mergeLinks(all...)
 }

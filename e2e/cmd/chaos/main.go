@@ -1,5 +1,5 @@
-// Command chaos breaks a cluster of real processes for as long as it is told to: task chaos --
-// --help.
+// Command chaos injects faults into a cluster of real processes under load. Run "task chaos --
+// --help" for usage.
 package main
 
 import (
@@ -15,26 +15,34 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/opsplan"
 )
 
-const help = `Chaos starts a cluster of real processes, each on a host of its own (a network namespace and a disk), puts idempotent and plain
-producers, consumer groups, programs that consume, transform and produce in transactions, and probers on it, and breaks it by a schedule that --seed
-repeats. In the end of each episode it checks what clients did and saw: of each transaction everything counts or nothing; no acknowledged record is lost, reordered, or twice there for an idempotent producer; no offset has two values; a node without a majority
-acknowledged nothing; committed offsets never went back; produce, fetch and list-offsets are linearizable; all replicas hold the same bytes; no process
-panicked; and after every round all goes on without help. The first episode has every fault once, those that follow mix them.
+const help = `Run a cluster with a network namespace and disk per node, apply producer, consumer and
+transactional load, and inject faults. --seed determines the schedule. The first episode injects
+each fault type once, and later episodes combine them.
 
-With --operations it is operated instead: nodes join, drain and leave, die, restart, are cut off and taken out of the lead, partitions are moved, one thing
-after the other. After each the cluster must be calm again by what it says of itself, and in the end even.
+The run verifies that:
+  - acknowledged records are not lost, and idempotent writes are not reordered or duplicated
+  - transactions are atomic, and each offset has one value
+  - nodes without a quorum acknowledge no writes
+  - committed offsets never decrease
+  - Produce, Fetch and ListOffsets are linearizable
+  - replicas are identical and no process panics
+  - the cluster recovers after every round
 
-It needs Linux and root. Ctrl-C ends it after the round that is under way. What a failed run leaves (data and logs) it names at the end.
+With --operations, run a sequence of cluster operations instead. The cluster must stabilize after
+each operation and end balanced.
+
+Requires Linux and root. Ctrl-C stops after the current round. A failed run prints the location of
+its data and logs.
 
 Faults:
 `
 
 // options are the command's flags.
 type options struct {
-	For         time.Duration
+	Duration    time.Duration
 	Seed        uint64
 	Faults      []string
-	AtOnce      int
+	MaxFaults   int
 	PowerLosses int
 	Operations  int
 	Plan        bool
@@ -44,13 +52,13 @@ type options struct {
 func command() *cobra.Command {
 	o := options{}
 	c := &cobra.Command{
-		Use: "chaos", Short: "Break a cluster of real processes under load, and check that it kept its promises", Long: help + faults(),
-		Example: "  task chaos                                     every fault once, and mixes for two minutes\n" +
-			"  task chaos -- --for 2h --seed 7\n" +
-			"  task chaos -- --faults split,pause --at-once 2 --for 10m\n" +
+		Use: "chaos", Short: "Inject faults into a cluster under load and verify its consistency", Long: help + faultHelp(),
+		Example: "  task chaos                      # each fault once, then combinations for two minutes\n" +
+			"  task chaos -- --duration 2h --seed 7\n" +
+			"  task chaos -- --faults split,pause --max-faults 2 --duration 10m\n" +
 			"  task chaos -- --power-losses 100 --fs xfs\n" +
 			"  task chaos -- --operations 100 --seed 7\n" +
-			"  task chaos -- --seed 7 --plan                  what would be done",
+			"  task chaos -- --seed 7 --plan   # print the schedule",
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -62,24 +70,24 @@ func command() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.DurationVar(&o.For, "for", 2*time.Minute, "no new episode begins after that")
-	f.Uint64Var(&o.Seed, "seed", uint64(time.Now().UnixNano()), "of the schedule")
-	f.StringSliceVar(&o.Faults, "faults", chaos.Names(), "only these")
-	f.IntVar(&o.AtOnce, "at-once", 3, "most faults of a round")
-	f.IntVar(&o.PowerLosses, "power-losses", 0, "instead of all else: so many times all nodes lose power at once")
-	f.IntVar(&o.Operations, "operations", 0, "instead of all else: so many operations of an operator, and bad days")
-	f.BoolVar(&o.Plan, "plan", false, "print the schedule of the first episodes and do nothing")
-	f.IntVar(&o.Nodes, "nodes", 3, "of the cluster")
+	f.DurationVar(&o.Duration, "duration", 2*time.Minute, "time after which no new episode starts")
+	f.Uint64Var(&o.Seed, "seed", uint64(time.Now().UnixNano()), "random seed for the schedule")
+	f.StringSliceVar(&o.Faults, "faults", chaos.Names(), "fault types to inject")
+	f.IntVar(&o.MaxFaults, "max-faults", 3, "maximum number of faults per round")
+	f.IntVar(&o.PowerLosses, "power-losses", 0, "run this many cluster-wide power failures instead of other faults")
+	f.IntVar(&o.Operations, "operations", 0, "run this many cluster operations instead of fault rounds")
+	f.BoolVar(&o.Plan, "plan", false, "print the schedule of the first episodes and exit")
+	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&o.FS, "fs", "ext4", "file system of the nodes' disks: ext4 or xfs")
-	f.Int64Var(&o.Disk, "disk", chaos.DefaultDisk, "bytes of each node's disk")
-	f.StringVar(&o.Dir, "dir", os.TempDir(), "where the images of the disks lie")
+	f.Int64Var(&o.Disk, "disk", chaos.DefaultDisk, "disk size per node in bytes")
+	f.StringVar(&o.Dir, "dir", os.TempDir(), "directory for disk images")
 	return c
 }
 
-func faults() string {
+func faultHelp() string {
 	var b strings.Builder
 	for _, k := range chaos.Kinds {
-		fmt.Fprintf(&b, "  %-12s%s\n", k.Name, k.Help)
+		fmt.Fprintf(&b, "  %-15s%s\n", k.Name, k.Help)
 	}
 	b.WriteString("\nOperations:\n")
 	for _, k := range opsplan.Kinds {
@@ -93,50 +101,49 @@ func faults() string {
 func (o *options) validate() error {
 	switch {
 	case o.Nodes < 3 || o.Nodes > 9:
-		return fmt.Errorf("--nodes %d: three to nine make sense", o.Nodes)
-	case o.AtOnce < 1:
-		return fmt.Errorf("--at-once %d: at least one", o.AtOnce)
+		return fmt.Errorf("invalid --nodes %d: must be between 3 and 9", o.Nodes)
+	case o.MaxFaults < 1:
+		return fmt.Errorf("invalid --max-faults %d: must be at least 1", o.MaxFaults)
 	case o.Operations < 0 || o.Operations > 0 && o.PowerLosses > 0:
-		return fmt.Errorf("--operations %d: it counts operations, and leaves no room for --power-losses", o.Operations)
+		return fmt.Errorf("invalid --operations %d: cannot be negative or combined with --power-losses", o.Operations)
 	case o.Operations > 0 && o.Nodes != 3:
-		return fmt.Errorf("--nodes %d: a cluster that is operated begins with three", o.Nodes)
+		return fmt.Errorf("invalid --nodes %d: --operations requires 3", o.Nodes)
 	case o.PowerLosses < 0:
-		return fmt.Errorf("--power-losses %d: it counts power losses", o.PowerLosses)
+		return fmt.Errorf("invalid --power-losses %d: cannot be negative", o.PowerLosses)
 	case len(o.Faults) == 0:
 		return fmt.Errorf("--faults: name at least one of %s", strings.Join(chaos.Names(), ", "))
 	case o.FS != "ext4" && o.FS != "xfs":
-		return fmt.Errorf("--fs %s: there are ext4 and xfs", o.FS)
+		return fmt.Errorf("invalid --fs %s: must be ext4 or xfs", o.FS)
 	case o.Disk < 256<<20:
-		return fmt.Errorf("--disk %d: a node needs %d bytes at least", o.Disk, 256<<20)
+		return fmt.Errorf("invalid --disk %d: must be at least %d bytes", o.Disk, 256<<20)
 	}
-	return chaos.Known(o.Faults)
+	return chaos.ValidateNames(o.Faults)
 }
 
-// plan is what the flags make of the seed.
+// plan returns the schedule generator for the flags.
 func (o *options) plan() chaos.Plan { return chaos.Plan{Seed: o.Seed, Nodes: o.Nodes, Kinds: o.Faults} }
 
-// operations is the whole plan of a run that operates.
+// operations returns the plan for --operations.
 func (o *options) operations() []opsplan.Operation {
 	return o.plan().Operations(0, o.Operations)
 }
 
-// lossesAnEpisode is how many power losses are checked together, and roundsAnEpisode how many
-// rounds of mixed faults.
+// Number of rounds between history checks.
 const (
-	lossesAnEpisode = 10
-	roundsAnEpisode = 6
+	powerLossesPerEpisode = 10
+	roundsPerEpisode      = 6
 )
 
-// episode is the next list of rounds; nil if there is none. number counts from 0, left are power
-// losses still to come.
-func (o *options) episode(number, left int) []chaos.Round {
+// episode returns the rounds of a zero-based episode. remaining is the number of power failures
+// still to inject.
+func (o *options) episode(number, remaining int) []chaos.Round {
 	switch {
 	case o.PowerLosses > 0:
-		return o.plan().PowerLosses(number, min(left, lossesAnEpisode))
+		return o.plan().PowerLosses(number, min(remaining, powerLossesPerEpisode))
 	case number == 0:
 		return o.plan().Singles(number)
 	default:
-		return o.plan().Mixed(number, roundsAnEpisode, o.AtOnce)
+		return o.plan().Mixed(number, roundsPerEpisode, o.MaxFaults)
 	}
 }
 

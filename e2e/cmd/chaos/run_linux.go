@@ -14,10 +14,10 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/standalone"
 )
 
-// run breaks a cluster until the time is over.
+// run starts a cluster and executes the selected faults or operations.
 func run(o *options) error {
 	if o.Plan {
-		o.print()
+		o.printPlan()
 		return nil
 	}
 	if err := hosts.CheckPrerequisites(); err != nil {
@@ -35,34 +35,34 @@ func run(o *options) error {
 			r.Operate(ctx, o.operations())
 			return nil
 		}
-		for i := 0; o.more(i, rounds, time.Since(began)); i++ {
+		for i := 0; o.hasNextEpisode(i, rounds, time.Since(began)); i++ {
 			list := o.episode(i, o.PowerLosses-rounds)
 			if !r.Episode(ctx, list) {
-				standalone.Logf("ended by a signal in episode %d", i+1)
+				standalone.Logf("interrupted in episode %d", i+1)
 				return nil
 			}
 			rounds += len(list)
 		}
 		return nil
 	})
-	standalone.Logf("transactions of %s", transactions)
+	standalone.Logf("transactions: %s", transactions)
 	if o.Operations > 0 {
-		standalone.Logf("operated for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
+		standalone.Logf("ran operations for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
 		return err
 	}
 	standalone.Logf("%d rounds in %s with seed %d", rounds, time.Since(began).Round(time.Second), o.Seed)
 	return err
 }
 
-// more reports whether another episode follows.
-func (o *options) more(episode, rounds int, passed time.Duration) bool {
+// hasNextEpisode reports whether another episode should start.
+func (o *options) hasNextEpisode(episode, rounds int, elapsed time.Duration) bool {
 	if o.PowerLosses > 0 {
 		return rounds < o.PowerLosses
 	}
-	return episode == 0 || passed < o.For
+	return episode == 0 || elapsed < o.Duration
 }
 
-func (o *options) print() {
+func (o *options) printPlan() {
 	for i, op := range o.operations() {
 		fmt.Printf("operation %d: %s\n", i+1, op)
 	}

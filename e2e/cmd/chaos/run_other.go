@@ -5,5 +5,5 @@ package main
 import "errors"
 
 func run(*options) error {
-	return errors.New("hosts are made of network namespaces, which only Linux has")
+	return errors.New("chaos requires Linux network namespaces")
 }

@@ -9,12 +9,12 @@ import (
 	"syscall"
 )
 
-// diskBytes is what the files below a directory occupy. Badger's are sparse: their length says
-// little.
+// diskBytes returns the allocated size of the files under dir. File lengths are misleading because
+// Badger uses sparse files.
 func diskBytes(dir string) (n int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
-			return nil // it may be gone meanwhile
+			return nil // the file may have been deleted concurrently
 		}
 		if info, err := d.Info(); err == nil {
 			n += info.Sys().(*syscall.Stat_t).Blocks * 512
@@ -24,7 +24,7 @@ func diskBytes(dir string) (n int64) {
 	return n
 }
 
-// writtenBytes is how much a process has had written to devices.
+// writtenBytes returns the bytes that a process has written to block devices.
 func writtenBytes(pid int) (n int64) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// diskBytes is the length of the files below a directory.
+// diskBytes returns the total length of the files under dir.
 func diskBytes(dir string) (n int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -20,5 +20,5 @@ func diskBytes(dir string) (n int64) {
 	return n
 }
 
-// writtenBytes is not told here.
+// writtenBytes is unsupported on this platform.
 func writtenBytes(int) int64 { return 0 }

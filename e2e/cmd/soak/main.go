@@ -1,7 +1,6 @@
-// Command soak writes to a cluster of real processes at full speed while retention.bytes keeps its
-// logs at a fixed size, and prints what that takes of the disks: how many times of what is live,
-// and how many bytes are written to the device for one that a producer sent. It fails if a disk
-// ever takes more than --most times of what is live.
+// Command soak measures space and write amplification by writing continuously to a topic with
+// size-based retention. It fails if the ratio of disk usage to live data exceeds
+// --max-space-amplification.
 package main
 
 import (
@@ -15,28 +14,28 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/standalone"
 )
 
-// config is what a soak is told.
+// config holds the command-line flags.
 type config struct {
-	length     time.Duration
-	nodes      int
-	partitions int
-	retainMiB  int64
-	valueBytes int
-	rateMiB    float64
-	most       float64
-	every      time.Duration
+	duration       time.Duration
+	nodes          int
+	partitions     int
+	retainMiB      int64
+	valueBytes     int
+	rateMiB        float64
+	maxSpaceAmp    float64
+	sampleInterval time.Duration
 }
 
 func main() {
 	var c config
-	flag.DurationVar(&c.length, "for", time.Hour, "how long to write")
-	flag.IntVar(&c.nodes, "nodes", 3, "nodes of the cluster; every partition has a replica on each, three at most")
-	flag.IntVar(&c.partitions, "partitions", 4, "partitions that are written to")
-	flag.Int64Var(&c.retainMiB, "retain", 256, "MiB that are kept of each partition (retention.bytes)")
-	flag.IntVar(&c.valueBytes, "value", 4096, "bytes of a record's value")
-	flag.Float64Var(&c.rateMiB, "rate", 0, "MiB a second that are sent; 0: as fast as they are taken")
-	flag.Float64Var(&c.most, "most", 1.8, "most times of what is live that a node's disk may take")
-	flag.DurationVar(&c.every, "every", 5*time.Second, "time between two looks at the disks")
+	flag.DurationVar(&c.duration, "duration", time.Hour, "duration of the run")
+	flag.IntVar(&c.nodes, "nodes", 3, "number of nodes; the replication factor is min(nodes, 3)")
+	flag.IntVar(&c.partitions, "partitions", 4, "number of partitions")
+	flag.Int64Var(&c.retainMiB, "retention-mib", 256, "retention size per partition in MiB")
+	flag.IntVar(&c.valueBytes, "value-bytes", 4096, "record value size in bytes")
+	flag.Float64Var(&c.rateMiB, "rate", 0, "produce rate in MiB/s; 0 is unlimited")
+	flag.Float64Var(&c.maxSpaceAmp, "max-space-amplification", 1.8, "maximum ratio of a node's disk usage to live data")
+	flag.DurationVar(&c.sampleInterval, "sample-interval", 5*time.Second, "interval between disk usage samples")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
