@@ -143,7 +143,7 @@ func (n *Node) initManagers() (err error) {
 	})
 	n.observer = status.New(n.nodeCtx, status.Options{
 		Version: n.config.Version, Leaders: n.leaders, ReplicaMgr: n.replicaMgr, Replicas: n.replicas, Space: n.space, LogMgr: n.logMgr,
-		Writer: n.writer, Groups: n.groups, Transactions: n.transactions, DeadLetterStats: n.shares.DeadLetterStats, Shares: n.shares.Read, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, InFlight: &n.counters, Meters: &n.meters, Stages: &n.stages,
+		Writer: n.writer, Groups: n.groups, Transactions: n.transactions, DeadLetterStats: n.shares.DeadLetterStats, Shares: n.shares.Stats, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, InFlight: &n.counters, Meters: &n.meters, Stages: &n.stages,
 		Ready: n.ready, LastJoinError: n.members.LastJoinError,
 	})
 	return nil

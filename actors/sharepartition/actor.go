@@ -13,116 +13,118 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
-// actor is that of a place.
+// actor serves one share partition.
 type actor struct {
-	host    *Host
-	nth     int64 // of all that were started
-	place   Place
-	send    func(message any)
-	unwatch func()
+	host     *Host
+	sequence int64 // position in the host's start order
+	target   Target
+	send     func(message any)
+	unwatch  func()
 	*waiters
 
 	phase  phase
 	demand demand
 
-	// epoch is the leader's in which the state was read, or is being read.
-	epoch int32
-	core  *sharedelivery.Partition // non-nil in phaseInitializing and phaseActive
-	group Settings                 // as the last request had them
-	state sharestate.State         // as it is kept
-	// asked counts what was asked of the state: other answers than the last are late.
-	asked int
-	rests int64 // until when nothing is written
+	// epoch is the leader epoch in which the state was requested.
+	epoch    int32
+	delivery *sharedelivery.Partition // non-nil in phaseInitializing and phaseActive
+	group    Settings                 // from the latest request
+	state    sharestate.State         // last persisted state
+	// requestID identifies the latest state command or offset lookup. Responses with other IDs are
+	// stale.
+	requestID   int
+	nextWriteAt int64 // earliest time of the next state write, in host milliseconds
 
-	stateWriteInFlight  bool    // only while the state is loaded
-	deadLettersInFlight bool    // in any phase: the write continues when the state is unloaded
-	before              *posted // for a core that was forgotten, or an actor that was here before
+	stateWriteInFlight  bool              // only while the state is loaded
+	deadLettersInFlight bool              // in any phase: the write continues when the state is unloaded
+	priorDeadLetters    *deadLetterResult // result of a write started by an unloaded state or a previous actor
 
-	unknown     *protocol.Error         // why the state could not be read; the next Take is told
-	early       []*Report               // that wait for the state
-	unsaved     []func(*protocol.Error) // that wait for the next write
-	writing     []func(*protocol.Error) // that wait for the one under way
-	timer       actors.Timer            // nil if nothing is due
-	due         int64
-	expired     int64                                  // until when that was done which was due
-	shown       atomic.Pointer[sharedelivery.Progress] // nil while nothing is known
-	stamp       atomic.Pointer[stamp]                  // of the oldest record that was looked at last
-	wakeWaiters bool                                   // records may have become available during the current Turn
+	loadErr         *protocol.Error         // last load failure, reported to the next fetch
+	queuedAcks      []*AckRequest           // waiting for the state to load
+	unsaved         []func(*protocol.Error) // callbacks waiting for the next write
+	writing         []func(*protocol.Error) // callbacks waiting for the in-flight write
+	timer           actors.Timer            // nil without a deadline
+	timerDeadline   int64
+	expiredThrough  int64                                  // time up to which deadlines have been processed
+	progress        atomic.Pointer[sharedelivery.Progress] // published for Stats; nil while unloaded
+	oldestTimestamp atomic.Pointer[offsetTimestamp]        // cached timestamp of the oldest incomplete record
+	// records may have become available during the current mailbox batch
+	wakeWaiters bool
 	traces      traces
 }
 
-// What an actor is told, besides requests.
+// Actor messages other than requests.
 type (
-	news struct{}                // the replica shows something else
-	rung struct{ at int64 }      // the timer has
-	left struct{ member string } // a member is gone
-	over struct{}                // and so are all others
-	// unread tells that members have all forgotten the place
-	unread struct{}
+	viewChanged    struct{}                // the replica published a new view
+	timerFired     struct{ at int64 }      // the deadline timer expired
+	memberLeft     struct{ member string } // a member's session ended
+	closeRequested struct{}                // the last member left or the replica was removed
+	// partitionUnused reports that no share session includes the partition.
+	partitionUnused struct{}
 
-	// kept tells how the state is, or why it is not known.
-	kept struct {
-		asked int
-		is    sharestate.State
-		err   *kerr.Error
+	// stateResponse is the result of a share coordinator command.
+	stateResponse struct {
+		requestID int
+		state     sharestate.State
+		err       *kerr.Error
 	}
 )
 
-// request is a Take or a Report.
+// request is a FetchRequest or an AckRequest.
 type request interface {
 	actors.Request
-	stamped() *arrival
+	arrivalTime() *arrival
 	settings() Settings
-	refuse(*protocol.Error)
+	fail(*protocol.Error)
 	run(now int64, p *actor)
-	unready(p *actor) // instead of run, before records may be handed out
+	onNotReady(p *actor) // called instead of run until the actor is active
 }
 
 // HandleBatch implements actors.Actor.
 func (p *actor) HandleBatch(messages []any) {
-	p.follow()
+	p.checkLeadership()
 	now := p.host.now()
-	if p.loaded() {
-		p.clock(now)
+	if p.isLoaded() {
+		p.syncClock(now)
 	}
 	for _, m := range messages {
 		switch m := m.(type) {
 		case request:
-			p.expire(m.stamped().at)
-			p.request(now, m)
+			p.expire(m.arrivalTime().at)
+			p.handleRequest(now, m)
 			continue
-		case *kept:
-			p.answered(m)
-		case *sought:
-			p.found(m)
-		case *posted:
-			p.posted(m)
-		case left:
-			if p.loaded() {
-				p.core.Release(now, m.member)
+		case *stateResponse:
+			p.onStateResponse(m)
+		case *seekResult:
+			p.onSeekResult(m)
+		case *deadLetterResult:
+			p.onDeadLetterResult(m)
+		case memberLeft:
+			if p.isLoaded() {
+				p.delivery.Release(now, m.member)
 				p.traces.left(m.member, &p.group)
 			}
-		case over:
+		case closeRequested:
 			p.demand = demandClosing
-		case unread:
+		case partitionUnused:
 			if p.demand == demandInUse {
 				p.demand = demandIdle
 			}
-		case rung:
+		case timerFired:
 			p.timer = nil
 			p.expire(m.at)
 		}
 		p.wakeWaiters = true
 	}
-	p.shown.Store(nil)
-	if p.loaded() {
-		p.post()
-		p.save(now)
-		standing := p.core.Progress()
-		p.shown.Store(&standing)
+	p.progress.Store(nil)
+	if p.isLoaded() {
+		p.writeDeadLetters()
+		p.persistState(now)
+		progress := p.delivery.Progress()
+		p.progress.Store(&progress)
 	}
-	p.wakeAt(now)
-	if p.wakeWaiters && p.worthAsking() {
+	p.scheduleTimer(now)
+	if p.wakeWaiters && p.shouldWakeWaiters() {
 		p.wake()
 	}
 	p.wakeWaiters = false
@@ -132,144 +134,145 @@ func (p *actor) HandleBatch(messages []any) {
 // Stopped implements actors.Actor.
 func (p *actor) Stopped() {
 	p.unwatch()
-	p.abandon(errUnled)
-	p.wakeAt(0)
+	p.unloadState(errNotLeader)
+	p.scheduleTimer(0)
 	p.wake()
 }
 
-// follow forgets everything if the replica does not lead any more, or leads anew.
-func (p *actor) follow() {
-	if v := p.place.Replica.View(); v.Role != replica.Leader || v.Epoch != p.epoch {
-		p.abandon(errUnled)
+// checkLeadership unloads the state if the replica lost leadership or its epoch changed.
+func (p *actor) checkLeadership() {
+	if v := p.target.Replica.View(); v.Role != replica.Leader || v.Epoch != p.epoch {
+		p.unloadState(errNotLeader)
 		p.epoch = v.Epoch
 	}
 }
 
-// abandon forgets everything but what is kept elsewhere.
-func (p *actor) abandon(why *protocol.Error) {
-	p.asked++
-	p.phase, p.core, p.stateWriteInFlight, p.unknown = phaseUnloaded, nil, false, nil
+// unloadState discards the in-memory state and fails all pending acknowledgements with cause.
+func (p *actor) unloadState(cause *protocol.Error) {
+	p.requestID++
+	p.phase, p.delivery, p.stateWriteInFlight, p.loadErr = phaseUnloaded, nil, false, nil
 	p.traces.forget()
-	refused := append(p.writing, p.unsaved...)
-	for _, r := range p.early {
-		refused = append(refused, r.refuse)
+	callbacks := append(p.writing, p.unsaved...)
+	for _, r := range p.queuedAcks {
+		callbacks = append(callbacks, r.fail)
 	}
-	p.writing, p.unsaved, p.early = nil, nil, nil
-	for _, refuse := range refused {
-		refuse(why)
+	p.writing, p.unsaved, p.queuedAcks = nil, nil, nil
+	for _, fail := range callbacks {
+		fail(cause)
 	}
 }
 
-// ready reports whether records may be handed out.
-func (p *actor) ready() bool { return p.phase == phaseActive }
+// isActive reports whether records may be delivered.
+func (p *actor) isActive() bool { return p.phase == phaseActive }
 
-// available reports whether there is something to take.
-func (p *actor) available() bool {
-	if !p.ready() {
+// hasAvailableRecords reports whether a fetch could acquire records.
+func (p *actor) hasAvailableRecords() bool {
+	if !p.isActive() {
 		return false
 	}
-	next, ok := p.core.Next()
-	return ok && next < p.place.Replica.View().HighWatermark
+	next, ok := p.delivery.Next()
+	return ok && next < p.target.Replica.View().HighWatermark
 }
 
-// worthAsking reports whether who waits may be told something else than before: also that the state
-// is not known, which has it read again. While it is being read there is nothing to be had.
-func (p *actor) worthAsking() bool {
-	return p.phase == phaseUnloaded || p.available()
+// shouldWakeWaiters reports whether a repeated fetch could make progress, by acquiring records or
+// by triggering a state load.
+func (p *actor) shouldWakeWaiters() bool {
+	return p.phase == phaseUnloaded || p.hasAvailableRecords()
 }
 
-func (p *actor) request(now int64, r request) {
+func (p *actor) handleRequest(now int64, r request) {
 	p.group = r.settings()
 	switch {
-	case p.place.Replica.View().Role != replica.Leader:
-		r.refuse(errUnled)
-	case p.ready():
-		p.core.Configure(p.group.Config)
+	case p.target.Replica.View().Role != replica.Leader:
+		r.fail(errNotLeader)
+	case p.isActive():
+		p.delivery.Configure(p.group.Config)
 		r.run(now, p)
 	default:
-		if r.unready(p); p.phase == phaseUnloaded {
+		if r.onNotReady(p); p.phase == phaseUnloaded {
 			p.phase = phaseLoading
-			p.ask(sharestate.Read, sharestate.State{LeaderEpoch: p.epoch})
+			p.sendStateCommand(sharestate.Read, sharestate.State{LeaderEpoch: p.epoch})
 		}
 	}
 }
 
-// ask has something done with the state. The answer comes as a message.
-func (p *actor) ask(act sharestate.Act, is sharestate.State) {
-	p.asked++
-	asked, send := p.asked, p.send
-	p.host.options.State(sharestate.Command{Act: act, Key: p.place.Key, Is: is}, func(is sharestate.State, err *kerr.Error) {
-		send(&kept{asked, is, err})
+// sendStateCommand sends a command to the share coordinator. The result arrives as a stateResponse.
+func (p *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
+	p.requestID++
+	requestID, send := p.requestID, p.send
+	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state}, func(state sharestate.State, err *kerr.Error) {
+		send(&stateResponse{requestID, state, err})
 	})
 }
 
-// answered takes how the state is kept now.
-func (p *actor) answered(k *kept) {
-	if k.asked != p.asked || !p.awaitingResponse() {
+// onStateResponse handles a completed state read or write.
+func (p *actor) onStateResponse(k *stateResponse) {
+	if k.requestID != p.requestID || !p.awaitingResponse() {
 		return
 	}
 	p.stateWriteInFlight = false
-	if k.err == sharestate.NoRoom && p.loaded() {
-		p.crowded()
+	if k.err == sharestate.ErrMemoryLimit && p.isLoaded() {
+		p.onMemoryLimit()
 		return
 	}
 	if k.err != nil {
 		reading := p.phase == phaseLoading
-		if p.abandon(unkept(k.err)); reading {
-			p.unknown = unkept(k.err)
+		if p.unloadState(translateStateError(k.err)); reading {
+			p.loadErr = translateStateError(k.err)
 		}
 		return
 	}
-	p.state = k.is
+	p.state = k.state
 	switch {
-	case p.loaded():
-		p.core.OnSaved()
+	case p.isLoaded():
+		p.delivery.OnSaved()
 		p.phase = phaseActive
-	case p.seeks():
-		p.seek(p.group.Ago)
+	case p.needsSeek():
+		p.seekStartOffset(p.group.Lookback)
 	default:
-		p.begin(p.start())
+		p.initDelivery(p.defaultStartOffset())
 	}
 	done := p.writing
 	p.writing = nil
 	for _, f := range done {
 		f(nil)
 	}
-	if !p.ready() {
+	if !p.isActive() {
 		return
 	}
-	early := p.early
-	p.early = nil
-	for _, r := range early {
-		p.request(p.host.now(), r)
+	queued := p.queuedAcks
+	p.queuedAcks = nil
+	for _, r := range queued {
+		p.handleRequest(p.host.now(), r)
 	}
 }
 
-// crowdedMS is how long nothing is written after there was no memory for it.
-const crowdedMS = 1000
+// memoryLimitBackoffMS is the write delay after sharestate.ErrMemoryLimit.
+const memoryLimitBackoffMS = 1000
 
-// crowded goes on with what is known, which nobody else has changed, and writes it later: the
-// state grows with what is done out of order, and shrinks again. Who reported is told that it is
-// not kept.
-func (p *actor) crowded() {
-	p.core.OnSaveFailed()
-	p.rests = p.host.now() + crowdedMS
+// onMemoryLimit fails the acknowledgements of a rejected write and schedules a retry. The in-memory
+// state stays valid, because no other writer has intervened, and it shrinks as out-of-order gaps
+// close.
+func (p *actor) onMemoryLimit() {
+	p.delivery.OnSaveFailed()
+	p.nextWriteAt = p.host.now() + memoryLimitBackoffMS
 	done := p.writing
 	p.writing = nil
 	for _, f := range done {
-		f(unkept(sharestate.NoRoom))
+		f(translateStateError(sharestate.ErrMemoryLimit))
 	}
 }
 
-// begin goes on where the group is, or at an offset if it has not been here.
-func (p *actor) begin(first int64) {
-	p.core = sharedelivery.New(p.group.Config, p.state.Saved)
-	p.clock(p.host.now())
+// initDelivery builds the delivery state from the persisted state, starting at first if no start
+// offset is set.
+func (p *actor) initDelivery(first int64) {
+	p.delivery = sharedelivery.New(p.group.Config, p.state.Saved)
+	p.syncClock(p.host.now())
 	switch {
 	case p.state.Start == sharestate.Unset:
-		p.core.Trim(first)
+		p.delivery.Trim(first)
 		p.phase = phaseInitializing
-	case p.state.Done != sharestate.Untouched && p.core.Truncate(p.place.Replica.View().HighWatermark):
+	case p.state.Done != sharestate.Untouched && p.delivery.Truncate(p.target.Replica.View().HighWatermark):
 		// The state extended beyond the log, so committed records were lost. A start offset set by an
 		// administrator (Untouched) is allowed to be beyond the log.
 		p.phase = phaseInitializing
@@ -278,33 +281,32 @@ func (p *actor) begin(first int64) {
 	}
 }
 
-// clock tells the core the time of day.
-func (p *actor) clock(now int64) {
-	p.core.SetClockOffset(p.host.options.Runtime.Now().UnixMilli() - now)
+// syncClock updates the delivery state's wall clock offset.
+func (p *actor) syncClock(now int64) {
+	p.delivery.SetClockOffset(p.host.options.Runtime.Now().UnixMilli() - now)
 }
 
-// unkept is what members are told if it is not known what is kept of their reports.
-func unkept(err *kerr.Error) *protocol.Error {
+// translateStateError converts a share coordinator error to the error returned to members.
+func translateStateError(err *kerr.Error) *protocol.Error {
 	switch err {
 	case kerr.FencedLeaderEpoch, kerr.FencedStateEpoch:
-		return errUnled
-	case kerr.InvalidRequest: // clients go on after this error alone
-		return protocol.Errorf(kerr.UnknownServerError, "the share group has not begun to read the partition: its members send heartbeats first")
+		return errNotLeader
+	case kerr.InvalidRequest: // clients continue only after the error code below
+		return protocol.Errorf(kerr.UnknownServerError, "share group has not initialized this partition: members must send a heartbeat first")
 	}
-	return protocol.Errorf(kerr.CoordinatorNotAvailable, "the state of the share partition cannot be kept now: %s", err.Description)
+	return protocol.Errorf(kerr.CoordinatorNotAvailable, "share partition state is temporarily unavailable: %s", err.Description)
 }
 
-// batchesWritten is how many batches of states are written in a ms. Records that wait for their
-// time, each between others, make a state that is large, and written whole for each of them: what
-// else the nodes do is not to wait for that.
-const batchesWritten = 200
+// stateBatchesPerMS limits the rate of state writes. Interleaved delayed records produce a large
+// state that is rewritten for each record, which must not starve other work.
+const stateBatchesPerMS = 200
 
-// save writes what has changed, one write at a time.
-func (p *actor) save(now int64) {
-	if p.stateWriteInFlight || now < p.rests {
+// persistState writes the state if it changed. At most one write is in flight.
+func (p *actor) persistState(now int64) {
+	if p.stateWriteInFlight || now < p.nextWriteAt {
 		return
 	}
-	saved, changed := p.core.Save()
+	saved, changed := p.delivery.Save()
 	done := p.unsaved
 	p.unsaved = nil
 	if !changed {
@@ -313,33 +315,33 @@ func (p *actor) save(now int64) {
 		}
 		return
 	}
-	p.rests = now + int64(len(saved.Batches))/batchesWritten
+	p.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
 	next := p.state
 	next.Saved, p.writing = saved, done
 	p.stateWriteInFlight = true
-	p.ask(sharestate.Write, next)
+	p.sendStateCommand(sharestate.Write, next)
 }
 
-// longestMS is the longest that a timer takes: a record may wait for centuries.
-const longestMS = 24 * 60 * 60 * 1000
+// maxTimerMS caps the timer duration, because delivery times can be centuries away.
+const maxTimerMS = 24 * 60 * 60 * 1000
 
-// wakeAt has a turn taken when the next record is taken back, or something may be written again.
-func (p *actor) wakeAt(now int64) {
+// scheduleTimer arms the timer for the next record deadline or permitted state write.
+func (p *actor) scheduleTimer(now int64) {
 	due := int64(0)
-	if p.loaded() {
-		if due = p.core.NextDeadline(); !p.stateWriteInFlight && p.rests > now && (due == 0 || p.rests < due) {
-			due = p.rests
+	if p.isLoaded() {
+		if due = p.delivery.NextDeadline(); !p.stateWriteInFlight && p.nextWriteAt > now && (due == 0 || p.nextWriteAt < due) {
+			due = p.nextWriteAt
 		}
 	}
-	if due == p.due && p.timer != nil {
+	if due == p.timerDeadline && p.timer != nil {
 		return
 	}
 	if p.timer != nil {
 		p.timer.Stop()
 		p.timer = nil
 	}
-	if p.due = due; due > 0 {
+	if p.timerDeadline = due; due > 0 {
 		host, send := p.host, p.send
-		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), longestMS))*time.Millisecond, func() { host.ring(send) })
+		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() { host.sendTimerFired(send) })
 	}
 }

@@ -8,38 +8,39 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// hand gives a member what was acquired for it, once a majority has said that the replica still
-// leads. One that stood still, or was cut off, does not know that it was deposed, and acquiring
-// writes nothing that could fail: it would hand out what is done with at the next leader.
+// confirmAndDeliver completes a fetch after a quorum confirms leadership. A paused or partitioned
+// leader may have been deposed, and acquisition performs no write that would reveal it. Without the
+// check, it could deliver records already completed under the new leader.
 //
-// The wait ends with the leadership at the latest. If the replica cannot say and leads on, the
-// records come again when their time is up, as those of an answer that was lost.
-func (p *actor) hand(t *Take, out Taken) {
+// The wait ends no later than the leadership. If confirmation fails but the replica stays leader,
+// the records are redelivered when their locks expire, as after a lost response.
+func (p *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
 	if len(out.Acquired) == 0 {
 		t.Done(out)
 		return
 	}
-	if t.Held != nil {
-		t.Held(out)
+	if t.OnAcquired != nil {
+		t.OnAcquired(out)
 	}
 	host := p.host
-	p.place.Replica.Send(&replica.ConfirmLeadership{Epoch: p.epoch, Done: func(err *protocol.Error) {
+	p.target.Replica.Send(&replica.ConfirmLeadership{Epoch: p.epoch, Done: func(err *protocol.Error) {
 		if err != nil {
-			t.refuse(errUnled)
+			t.fail(errNotLeader)
 			return
 		}
-		host.handedOut(out.Acquired)
+		host.recordDeliveries(out.Acquired)
 		t.Done(out)
 	}})
 }
 
-// confirmRenewal has a report that renews wait for a majority, too, after what else it says is
-// kept. Renewing writes nothing either, and the next leader does not know who has which records.
-func (p *actor) confirmRenewal(r *Report) {
-	if !slices.ContainsFunc(r.Verdicts, renews) {
+// confirmRenewal makes a request with renewals also wait for leadership confirmation, after its
+// other acknowledgements are durable. Renewals are not persisted, and a new leader does not know
+// the lock owners.
+func (p *actor) confirmRenewal(r *AckRequest) {
+	if !slices.ContainsFunc(r.Acks, hasRenewal) {
 		return
 	}
-	ref, epoch, done := p.place.Replica, p.epoch, r.Done
+	ref, epoch, done := p.target.Replica, p.epoch, r.Done
 	r.Done = func(err *protocol.Error) {
 		if err != nil {
 			done(err)
@@ -47,13 +48,13 @@ func (p *actor) confirmRenewal(r *Report) {
 		}
 		ref.Send(&replica.ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) {
 			if err != nil {
-				err = errUnled
+				err = errNotLeader
 			}
 			done(err)
 		}})
 	}
 }
 
-func renews(j sharedelivery.AckBatch) bool {
+func hasRenewal(j sharedelivery.AckBatch) bool {
 	return slices.Contains(j.Types, int8(sharedelivery.Renew))
 }

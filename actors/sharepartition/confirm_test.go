@@ -18,21 +18,21 @@ func TestADeposedLeaderHandsOutNothing(t *testing.T) {
 	d.deposed.Store(true)
 	kept := make(chan *kerr.Error, 1)
 	next := sharestate.State{LeaderEpoch: d.at.Replica.View().Epoch + 1}
-	d.state(sharestate.Command{Act: sharestate.Read, Key: d.at.Key, Is: next}, func(is sharestate.State, _ *kerr.Error) {
+	d.state(sharestate.Command{Op: sharestate.Read, Key: d.at.Key, State: next}, func(is sharestate.State, _ *kerr.Error) {
 		is.Saved = sharedelivery.Saved{Start: 4}
-		d.state(sharestate.Command{Act: sharestate.Write, Key: d.at.Key, Is: is}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
+		d.state(sharestate.Command{Op: sharestate.Write, Key: d.at.Key, State: is}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
 	})
 	if err := <-kept; err != nil {
 		t.Fatal(err)
 	}
-	told := make(chan Taken, 1)
-	d.Take(d.at, &Take{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 4, Done: func(t Taken) { told <- t }})
+	told := make(chan FetchResult, 1)
+	d.Fetch(d.at, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 4, Done: func(t FetchResult) { told <- t }})
 	got := <-told
 	d.is("a takes what is done with", got.Acquired)
 	if got.Err == nil || got.Err.Kafka != kerr.NotLeaderForPartition {
 		t.Errorf("a is not sent to the next leader: %v", got.Err)
 	}
-	if n := d.Read(t.Context()).First; n != 0 {
+	if n := d.Stats(t.Context()).FirstDeliveries; n != 0 {
 		t.Errorf("%d records count as handed out", n)
 	}
 }
@@ -43,11 +43,11 @@ func TestWhatIsHeldIsToldBeforeItIsHandedOut(t *testing.T) {
 	d := open(t)
 	d.produce(4)
 	d.admit("a")
-	var held Taken
-	told := make(chan Taken, 1)
-	d.Take(d.at, &Take{
+	var held FetchResult
+	told := make(chan FetchResult, 1)
+	d.Fetch(d.at, &FetchRequest{
 		Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3,
-		Held: func(t Taken) { held = t }, Done: func(t Taken) { told <- t },
+		OnAcquired: func(t FetchResult) { held = t }, Done: func(t FetchResult) { told <- t },
 	})
 	got := <-told
 	d.is("a is given", got.Acquired, acquired(0, 2, 1))

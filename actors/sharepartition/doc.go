@@ -1,26 +1,27 @@
-// Package sharepartition hands the records of partitions that this node leads to the members of share
-// groups (KIP-932): an actor for each partition that a group reads, around a delivery.Partition.
+// Package sharepartition delivers records from locally led partitions to share group members
+// (KIP-932). Each group and partition has an actor that wraps a sharedelivery.Partition.
 //
-// # Nouns
+// # Concepts
 //
-//   - A Host has the actors of a node. Members are admitted with their session, and leave with it.
-//   - A Place is a partition of a topic as one group reads it, with its replica here.
-//   - A Take asks for records, a Report says what became of some.
+//   - A Host manages a node's actors. Members join and leave with their share sessions.
+//   - A Target is a share partition and its local replica.
+//   - A FetchRequest acquires records, and an AckRequest acknowledges them.
 //
 // # Invariants
 //
-//   - There is an actor only while its replica is here, and a member that reads the partition or
-//     has still to report on records of it. Whoever comes after that finds the state as it is
-//     kept, not as an actor remembers it.
-//   - A Take that gets nothing is answered at once, also while the state is not known: no state
-//     that does not answer holds up what other partitions have.
-//   - A Take that gets records is answered when a majority has said since that the replica leads,
-//     or refused when it steps down: nobody gets what was done with at the next leader.
-//   - A Report is answered once what it says is durable, or with an error if that is not known:
-//     then the actor forgets everything, and reads the state again before it hands out more.
-//   - A Report that renews waits for a majority besides, as a Take does: nobody is told to keep
-//     what the next leader has handed out.
-//   - A Report that came before the time of its records was up counts, however late its turn is.
-//   - A state has a start before the first record is handed out: the next leader begins there too.
-//   - An actor hands out records only in the epoch in which it read the state.
+//   - An actor exists only while its replica is local and a member fetches from it or holds its
+//     records. A later actor starts from the persisted state.
+//   - An empty fetch completes immediately, even before the state is loaded, so an unavailable
+//     state never delays other partitions.
+//   - A fetch that acquires records completes only after a quorum confirms leadership, and fails if
+//     the leader steps down. Records completed under a newer leader are therefore never delivered.
+//   - An acknowledgement succeeds only once it is durable. If the result is unknown, it fails and
+//     the actor reloads the state before delivering more.
+//   - A lock renewal also waits for a quorum, so it never covers records that a newer leader has
+//     redelivered.
+//   - An acknowledgement that arrives before its lock expires is honored, however late it is
+//     processed.
+//   - The start offset is durable before the first delivery, so the next leader uses the same
+//     offset.
+//   - An actor delivers records only in the leader epoch in which it read the state.
 package sharepartition

@@ -1,25 +1,25 @@
 package sharepartition
 
-// arrival is when a request was sent to its actor, by the host's clock.
+// arrival is the host time at which a request was enqueued.
 type arrival struct{ at int64 }
 
-func (a *arrival) stamped() *arrival { return a }
+func (a *arrival) arrivalTime() *arrival { return a }
 
-// ring tells an actor that its timer has rung. As for requests the time is taken under mu, so that
-// all that came before it is before it in the mailbox.
-func (h *Host) ring(send func(message any)) {
+// sendTimerFired enqueues a timerFired message. As for requests, it reads the time under h.mu, so
+// that mailbox order matches timestamp order.
+func (h *Host) sendTimerFired(send func(message any)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	send(rung{h.now()})
+	send(timerFired{h.now()})
 }
 
-// expire takes back what was not reported on until a message came. The time of the turn will not
-// do: if that is late, reports that came in time are still waiting.
-func (p *actor) expire(came int64) {
-	if !p.loaded() || came <= p.expired {
+// expire processes the deadlines up to a message's arrival time. Using the processing time would
+// expire locks whose timely acknowledgements are still queued.
+func (p *actor) expire(arrivedAt int64) {
+	if !p.isLoaded() || arrivedAt <= p.expiredThrough {
 		return
 	}
-	p.expired = came
-	p.wakeWaiters = p.core.Expire(came) || p.wakeWaiters
-	p.traces.expired(came, &p.group)
+	p.expiredThrough = arrivedAt
+	p.wakeWaiters = p.delivery.Expire(arrivedAt) || p.wakeWaiters
+	p.traces.expired(arrivedAt, &p.group)
 }

@@ -13,23 +13,23 @@ import (
 // A report counts by when it came, however long it waits for its turn.
 func TestALateTurnTakesReportsThatCameInTime(t *testing.T) {
 	d := open(t)
-	clock := &stopped{is: d.began}
+	clock := &stopped{is: d.startTime}
 	d.options.Runtime, d.lock = clock, 1000
 	d.produce(3)
 	d.admit("a")
 	d.admit("b")
 	d.is("a takes", d.take("a", 3), acquired(0, 2, 1))
 	held, free := make(chan struct{}), make(chan struct{})
-	d.Take(d.at, &Take{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(Taken) {
+	d.Fetch(d.at, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(FetchResult) {
 		close(held)
 		<-free // the actor is held up: it answers by itself that there is nothing
 	}})
 	<-held
 	says := func(v sharedelivery.AckType, offset int64) <-chan *protocol.Error {
 		told := make(chan *protocol.Error, 1)
-		d.Report(d.at, &Report{
+		d.Acknowledge(d.at, &AckRequest{
 			Member: "a", Settings: d.settings(), Done: func(err *protocol.Error) { told <- err },
-			Verdicts: []sharedelivery.AckBatch{{First: offset, Last: offset, Types: []int8{int8(v)}}},
+			Acks: []sharedelivery.AckBatch{{First: offset, Last: offset, Types: []int8{int8(v)}}},
 		})
 		return told
 	}

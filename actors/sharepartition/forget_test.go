@@ -13,11 +13,11 @@ func TestAPartitionThatNobodyReadsHasNoActor(t *testing.T) {
 	d.admit("a")
 	first := d.at
 	d.is("a takes", d.take("a", 1), acquired(0, 0, 1))
-	d.Unread(first.Key)
+	d.MarkUnused(first.Key)
 	for range 3 {
 		d.at.Partition++
 		d.take("a", 1)
-		d.Unread(d.at.Key)
+		d.MarkUnused(d.at.Key)
 	}
 	d.at.Partition++
 	d.take("a", 1)

@@ -19,90 +19,90 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Options are what a host needs of the node. All functions are safe for any goroutine.
+// Options holds a Host's dependencies. All functions must be safe for concurrent use.
 type Options struct {
 	Host    actors.Host
 	Runtime actors.Runtime
-	// State has something done with the state of a place, wherever that is kept. done is called once,
-	// on any goroutine, in bounded time; State does not block.
-	State func(c sharestate.Command, done sharestate.Outcome)
-	// Letters writes dead letters. done is called once with the offset up to which there is nothing
-	// left to write, on any goroutine, in bounded time unless the node stops; Letters does not block.
-	Letters func(o deadletter.Order, done func(upto int64))
-	Tracer  *tracing.Tracer // nil while tracing is off
+	// State sends a command to the share coordinator without blocking. It must call done exactly
+	// once, on any goroutine, within a bounded time.
+	State func(c sharestate.Command, done sharestate.Callback)
+	// WriteDeadLetters starts a dead-letter write without blocking. It must call done exactly once,
+	// on any goroutine, with the offset below which no work remains. The time is bounded unless the
+	// node stops.
+	WriteDeadLetters func(o deadletter.Order, done func(upto int64))
+	Tracer           *tracing.Tracer // nil while tracing is off
 }
 
-// Place is a partition of a topic as one group reads it.
-type Place struct {
+// Target is a share partition and the local replica that serves it.
+type Target struct {
 	sharestate.Key
-	Replica *replica.Ref // that leads it here
-	Name    string       // of the topic, for traces
+	Replica *replica.Ref // local leader replica
+	Name    string       // topic name, for traces
 }
 
-// Host has the share partitions of a node. Safe for any goroutine.
+// Host manages a node's share partition actors. It is safe for concurrent use.
 type Host struct {
-	options Options
-	began   time.Time
+	options   Options
+	startTime time.Time
 
-	// mu is held while an actor is sent something: none comes from a member that has left, and
-	// they come in the order of their times.
-	mu      sync.Mutex
-	groups  map[string]*audience
-	running map[*actor]actors.Address   // also those that nobody comes to any more
-	ordered map[sharestate.Key][]*actor // who is told of the dead letters that are being written
-	started int64                       // actors, ever
-	closed  bool
-	counts
+	// mu is held while sending to an actor, so that messages are in timestamp order and no request
+	// follows its member's departure.
+	mu                sync.Mutex
+	groups            map[string]*localGroup
+	running           map[*actor]actors.Address   // includes actors that are closing
+	deadLetterWaiters map[sharestate.Key][]*actor // actors awaiting each in-flight dead-letter write
+	started           int64                       // total actors started
+	closed            bool
+	deliveryCounts
 }
 
-// audience are the members of a group that are here, and what they read.
-type audience struct {
+// localGroup holds a share group's members and actors on this node.
+type localGroup struct {
 	members map[string]bool
-	actors  map[sharestate.Key]*seat
+	actors  map[sharestate.Key]*actorHandle
 }
 
-// seat is where an actor is reached.
-type seat struct {
+// actorHandle is an actor and its mailbox address.
+type actorHandle struct {
 	actors.Address
-	of     *actor
-	unread bool // nobody takes records there any more, or ever did
+	actor  *actor
+	unused bool // no member currently fetches from the partition
 }
 
-// inOrder returns the actors of an audience as they were started: what is done to several is done
-// in one order, or the simulator could not repeat it.
-func (a *audience) inOrder() []*actor {
+// sortedActors returns the group's actors in start order, which keeps simulations deterministic.
+func (a *localGroup) sortedActors() []*actor {
 	all := make([]*actor, 0, len(a.actors))
 	for _, s := range a.actors {
-		all = append(all, s.of)
+		all = append(all, s.actor)
 	}
-	slices.SortFunc(all, earlier)
+	slices.SortFunc(all, compareStartOrder)
 	return all
 }
 
-func earlier(a, b *actor) int { return cmp.Compare(a.nth, b.nth) }
+func compareStartOrder(a, b *actor) int { return cmp.Compare(a.sequence, b.sequence) }
 
-// New makes a host.
+// New returns a Host without actors.
 func New(o Options) *Host {
-	return &Host{options: o, began: o.Runtime.Now(), groups: make(map[string]*audience), running: make(map[*actor]actors.Address), ordered: make(map[sharestate.Key][]*actor)}
+	return &Host{options: o, startTime: o.Runtime.Now(), groups: make(map[string]*localGroup), running: make(map[*actor]actors.Address), deadLetterWaiters: make(map[sharestate.Key][]*actor)}
 }
 
-// now is the time in ms by a clock that nobody sets, from 1 on.
-func (h *Host) now() int64 { return h.options.Runtime.Now().Sub(h.began).Milliseconds() + 1 }
+// now returns monotonic milliseconds since the host was created, starting at 1.
+func (h *Host) now() int64 { return h.options.Runtime.Now().Sub(h.startTime).Milliseconds() + 1 }
 
-// Admit has a member of a group take records here.
-func (h *Host) Admit(group, member string) {
+// AddMember allows a group member to fetch from this node.
+func (h *Host) AddMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	a := h.groups[group]
 	if a == nil {
-		a = &audience{members: make(map[string]bool), actors: make(map[sharestate.Key]*seat)}
+		a = &localGroup{members: make(map[string]bool), actors: make(map[sharestate.Key]*actorHandle)}
 		h.groups[group] = a
 	}
 	a.members[member] = true
 }
 
-// Leave has others get what a member has not reported on, and refuses what it still asks.
-func (h *Host) Leave(group, member string) {
+// RemoveMember releases a member's unacknowledged records and rejects its later requests.
+func (h *Host) RemoveMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	a := h.groups[group]
@@ -114,43 +114,42 @@ func (h *Host) Leave(group, member string) {
 	if last {
 		delete(h.groups, group)
 	}
-	for _, p := range a.inOrder() {
-		if p.send(left{member}); last {
-			p.send(over{})
+	for _, p := range a.sortedActors() {
+		if p.send(memberLeft{member}); last {
+			p.send(closeRequested{})
 		}
 	}
 }
 
-// errUnled sends a member to look for the leader anew.
-var errUnled = protocol.Errorf(kerr.NotLeaderForPartition, "this node does not share the partition now")
+// errNotLeader causes the client to refresh its metadata.
+var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition, "this node is not currently the leader of the share partition")
 
-// Take asks for records; see Take.
-func (h *Host) Take(at Place, t *Take) { h.send(at, t.Member, true, t) }
+// Fetch submits a request to acquire records. The result is passed to t.Done.
+func (h *Host) Fetch(target Target, t *FetchRequest) { h.send(target, t.Member, true, t) }
 
-// Report says what became of records; see Report.
-func (h *Host) Report(at Place, r *Report) { h.send(at, r.Member, false, r) }
+// Acknowledge submits acknowledgements. The result is passed to r.Done.
+func (h *Host) Acknowledge(target Target, r *AckRequest) { h.send(target, r.Member, false, r) }
 
-// Watch calls wake whenever there may be something new to take at a place, until cancel is called.
+// Watch calls wake whenever records may have become available at target, until cancel is called.
 // wake must be cheap and must not block.
-func (h *Host) Watch(at Place, member string, wake func()) (cancel func()) {
+func (h *Host) Watch(target Target, member string, wake func()) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s, err := h.seat(at, member); err == nil {
-		s.unread = false
-		return s.of.add(wake)
+	if s, err := h.getOrSpawnLocked(target, member); err == nil {
+		s.unused = false
+		return s.actor.add(wake)
 	}
 	return func() {}
 }
 
-// send gives a message to the actor of a place, where its member reads, or only says something of
-// what it read.
-func (h *Host) send(at Place, member string, reads bool, message request) {
+// send enqueues a request for target's actor. Only a fetch marks the partition as in use.
+func (h *Host) send(target Target, member string, isFetch bool, message request) {
 	h.mu.Lock()
-	s, err := h.seat(at, member)
+	s, err := h.getOrSpawnLocked(target, member)
 	if err == nil {
-		s.unread, message.stamped().at = s.unread && !reads, h.now()
-		if s.Send(message); s.unread {
-			s.Send(unread{})
+		s.unused, message.arrivalTime().at = s.unused && !isFetch, h.now()
+		if s.Send(message); s.unused {
+			s.Send(partitionUnused{})
 		}
 	}
 	h.mu.Unlock()
@@ -159,43 +158,43 @@ func (h *Host) send(at Place, member string, reads bool, message request) {
 	}
 }
 
-// seat returns the actor of a place, which is started for the first who comes. The caller holds mu.
-func (h *Host) seat(at Place, member string) (*seat, error) {
-	a := h.groups[at.Group]
+// getOrSpawnLocked returns target's actor, starting it if necessary. The caller must hold h.mu.
+func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, error) {
+	a := h.groups[target.Group]
 	if a == nil || !a.members[member] || h.closed {
-		return nil, errUnled
+		return nil, errNotLeader
 	}
-	if s := a.actors[at.Key]; s != nil {
-		if s.of.place.Replica == at.Replica {
+	if s := a.actors[target.Key]; s != nil {
+		if s.actor.target.Replica == target.Replica {
 			return s, nil
 		}
-		s.Send(over{}) // the replica was removed from this node, and came back as another one
+		s.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
 	h.started++
-	p := &actor{host: h, nth: h.started, place: at, waiters: &waiters{}, epoch: -1, traces: traces{tracer: h.options.Tracer, place: at}}
-	address, err := h.options.Host.Spawn(fmt.Sprintf("share-%d-%d", at.Replica.Replica, h.started), p)
+	p := &actor{host: h, sequence: h.started, target: target, waiters: &waiters{}, epoch: -1, traces: traces{tracer: h.options.Tracer, place: target}}
+	address, err := h.options.Host.Spawn(fmt.Sprintf("share-%d-%d", target.Replica.Replica, h.started), p)
 	if err != nil {
 		return nil, err
 	}
 	p.send, h.running[p] = address.Send, address
-	p.unwatch = at.Replica.Watch(func() { address.Send(news{}) })
-	s := &seat{address, p, true}
-	a.actors[at.Key] = s
+	p.unwatch = target.Replica.Watch(func() { address.Send(viewChanged{}) })
+	s := &actorHandle{address, p, true}
+	a.actors[target.Key] = s
 	return s, nil
 }
 
-// Forget ends the actors of a shard that is gone from this node: its topic was deleted, or it has
-// moved. The members of their groups may stay for years.
-func (h *Host) Forget(s storage.RaftGroupID) {
+// RemoveRaftGroup stops the actors of a partition that was deleted or moved, without waiting for
+// the members to leave.
+func (h *Host) RemoveRaftGroup(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, a := range h.groups {
-		maps.DeleteFunc(a.actors, func(_ sharestate.Key, is *seat) bool {
-			gone := is.of.place.Replica.RaftGroup == s
-			if gone {
-				is.Send(over{})
+		maps.DeleteFunc(a.actors, func(_ sharestate.Key, handle *actorHandle) bool {
+			removed := handle.actor.target.Replica.RaftGroup == s
+			if removed {
+				handle.Send(closeRequested{})
 			}
-			return gone
+			return removed
 		})
 	}
 }
@@ -205,7 +204,7 @@ func (h *Host) Close() {
 	var stopped sync.WaitGroup
 	h.mu.Lock()
 	h.closed = true
-	for _, p := range slices.SortedFunc(maps.Keys(h.running), earlier) {
+	for _, p := range slices.SortedFunc(maps.Keys(h.running), compareStartOrder) {
 		stopped.Add(1)
 		h.running[p].Stop(stopped.Done)
 	}
@@ -214,22 +213,22 @@ func (h *Host) Close() {
 	stopped.Wait()
 }
 
-// ended stops an actor that nobody comes to any more, and that has nothing left to write.
-func (h *Host) ended(p *actor) {
+// stopActor stops a closing actor that has finished its writes.
+func (h *Host) stopActor(p *actor) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.stop(p)
+	h.stopLocked(p)
 }
 
-// stop has an actor take no more messages than it has. The caller holds mu.
-func (h *Host) stop(p *actor) {
+// stopLocked stops p after its queued messages. The caller must hold h.mu.
+func (h *Host) stopLocked(p *actor) {
 	if address := h.running[p]; address != nil {
 		delete(h.running, p)
 		address.Stop(func() {})
 	}
 }
 
-// waiters are woken when there may be something new.
+// waiters holds the callbacks to run when records may be available.
 type waiters struct {
 	mu  sync.Mutex
 	all map[*func()]bool

@@ -8,7 +8,7 @@ package sharepartition
 //	loading      -> initializing  the start offset is new, or the log was truncated
 //	seeking      -> initializing  the lookup completed
 //	initializing -> active        the start offset is durable
-//	any          -> unloaded      leadership changed or an operation failed; see actor.abandon
+//	any          -> unloaded      leadership changed or an operation failed; see actor.unloadState
 type phase int8
 
 const (
@@ -29,8 +29,8 @@ const (
 	demandClosing               // the group's last member has left this node; terminal
 )
 
-// loaded reports whether the delivery state is in memory, that is, whether p.core is non-nil.
-func (p *actor) loaded() bool { return p.phase == phaseInitializing || p.phase == phaseActive }
+// isLoaded reports whether the delivery state is in memory, that is, whether p.delivery is non-nil.
+func (p *actor) isLoaded() bool { return p.phase == phaseInitializing || p.phase == phaseActive }
 
 // awaitingResponse reports whether a state read, an offset lookup or a state write is in flight. At most
 // one of them is in flight at a time.
@@ -41,14 +41,14 @@ func (p *actor) awaitingResponse() bool {
 // stopIfUnused stops the actor if no member needs it and all writes have completed. Members that no
 // longer fetch from the partition can still acknowledge the records that they hold.
 func (p *actor) stopIfUnused(now int64) {
-	if p.awaitingResponse() || p.deadLettersInFlight || p.loaded() && p.rests > now {
+	if p.awaitingResponse() || p.deadLettersInFlight || p.isLoaded() && p.nextWriteAt > now {
 		return
 	}
 	switch {
 	case p.demand == demandClosing:
-		p.host.ended(p)
-	case p.demand == demandIdle && (!p.loaded() || p.core.Progress().Locked == 0):
-		p.demand = demandInUse // vacate keeps the actor running if a member has returned
-		p.host.vacate(p)
+		p.host.stopActor(p)
+	case p.demand == demandIdle && (!p.isLoaded() || p.delivery.Progress().Locked == 0):
+		p.demand = demandInUse // the actor keeps running if a member has returned
+		p.host.stopIfStillUnused(p)
 	}
 }

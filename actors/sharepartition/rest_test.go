@@ -74,9 +74,9 @@ func (s *stopped) pass(t testing.TB, d time.Duration) {
 // A state that is large is not written whole for every record that a member is done with.
 func TestALargeStateIsWrittenSeldom(t *testing.T) {
 	d := open(t)
-	clock := &stopped{is: d.began}
+	clock := &stopped{is: d.startTime}
 	d.options.Runtime = clock
-	const records = 10 * batchesWritten
+	const records = 10 * stateBatchesPerMS
 	d.produce(records)
 	do := func(c sharestate.Command) (is sharestate.State) {
 		done := make(chan struct{})
@@ -90,12 +90,12 @@ func TestALargeStateIsWrittenSeldom(t *testing.T) {
 		<-done
 		return is
 	}
-	is := do(sharestate.Command{Act: sharestate.Read})
+	is := do(sharestate.Command{Op: sharestate.Read})
 	is.Start = 0
 	for i := range int64(records) {
 		is.Batches = append(is.Batches, sharedelivery.Batch{First: i, Last: i, State: []sharedelivery.State{sharedelivery.Available, sharedelivery.Archived}[i%2]})
 	}
-	do(sharestate.Command{Act: sharestate.Write, Is: is})
+	do(sharestate.Command{Op: sharestate.Write, State: is})
 
 	d.admit("a")
 	d.is("a takes", d.take("a", 2), acquired(0, 0, 1), acquired(2, 2, 1))
@@ -132,15 +132,15 @@ func TestTimesAreFoundInLittleMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5, DelayedDelivery: true}, sharedelivery.Saved{})
+	delivery := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5, DelayedDelivery: true}, sharedelivery.Saved{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	times(1, core, b, 0)
+	scanDeliveryTimes(1, delivery, b, 0)
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > large/2 {
 		t.Errorf("it took %d bytes", took)
 	}
-	got := core.Acquire(1, &sharedelivery.Fetch{Member: "a"}, 0, 1, 10)
+	got := delivery.Acquire(1, &sharedelivery.Fetch{Member: "a"}, 0, 1, 10)
 	if len(got) != 1 || got[0] != acquired(0, 0, 1) {
 		t.Errorf("handed out %+v", got)
 	}

@@ -45,7 +45,7 @@ func (ground) Quarantine(_ storage.RaftGroupID, _ storage.ReplicaID, err error) 
 type desk struct {
 	*testing.T
 	*Host
-	at      Place
+	at      Target
 	core    *sharestate.Coordinator
 	keeps   actors.Semaphore // who has the core
 	failing atomic.Bool      // nothing is kept
@@ -69,7 +69,7 @@ func open(t *testing.T) *desk {
 	system := actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(_ string, cause any, _ []byte) { panic(cause) }})
 	d := &desk{T: t, core: sharestate.New(sharestate.Config{}), keeps: actors.NewSemaphore(), lock: time.Hour.Milliseconds(), letters: make(chan deadletter.Order, 10), ending: make(chan func(int64), 10)}
 	d.trail.tracer = tracing.NewTracer(0, d.trail.record)
-	d.Host = New(Options{Host: system, Runtime: actors.Goroutines{}, State: d.state, Tracer: d.trail.tracer, Letters: func(o deadletter.Order, done func(int64)) {
+	d.Host = New(Options{Host: system, Runtime: actors.Goroutines{}, State: d.state, Tracer: d.trail.tracer, WriteDeadLetters: func(o deadletter.Order, done func(int64)) {
 		upto := d.written.Load() // before the test hears of the order, and sets it for the next
 		d.letters <- o
 		if upto > 0 {
@@ -103,7 +103,7 @@ func open(t *testing.T) *desk {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.at = Place{Key: sharestate.Key{Group: "g", Topic: [16]byte{1}}, Replica: ref, Name: "jobs"}
+	d.at = Target{Key: sharestate.Key{Group: "g", Topic: [16]byte{1}}, Replica: ref, Name: "jobs"}
 	d.until("the replica leads", ref.Watch, func() bool { return ref.View().Role == replica.Leader })
 	return d
 }
@@ -127,21 +127,21 @@ func (d *desk) until(what string, watch func(func()) func(), holds func() bool) 
 	}
 }
 
-func (d *desk) state(c sharestate.Command, done sharestate.Outcome) {
+func (d *desk) state(c sharestate.Command, done sharestate.Callback) {
 	go func() {
 		if d.failing.Load() {
 			done(sharestate.State{}, kerr.CoordinatorNotAvailable)
 			return
 		}
-		if d.crowded.Load() && c.Act == sharestate.Write {
-			done(sharestate.State{}, sharestate.NoRoom)
+		if d.crowded.Load() && c.Op == sharestate.Write {
+			done(sharestate.State{}, sharestate.ErrMemoryLimit)
 			return
 		}
 		d.keeps.AcquireBlocking(actors.Goroutines{})
 		defer d.keeps.Release()
-		d.core.Do(1, c, done)
+		d.core.Execute(1, c, done)
 		d.core.Committed(1, len(d.core.TakeWrites()))
-		if tell := d.changed.Load(); tell != nil && c.Act == sharestate.Write {
+		if tell := d.changed.Load(); tell != nil && c.Op == sharestate.Write {
 			(*tell)()
 		}
 	}()
@@ -172,13 +172,13 @@ func (d *desk) append(records []batch.Record, done func(replica.AppendResult)) {
 }
 
 func (d *desk) settings() Settings {
-	return Settings{Config: sharedelivery.Config{LockMS: d.lock, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true, DelayedDelivery: true}, Earliest: d.ago == 0, Ago: d.ago, Dead: deadletter.Destination{Topic: "dlq"}}
+	return Settings{Config: sharedelivery.Config{LockMS: d.lock, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true, DelayedDelivery: true}, Earliest: d.ago == 0, Lookback: d.ago, DeadLetter: deadletter.Destination{Topic: "dlq"}}
 }
 
 // admit has a member take records, once there may be some.
 func (d *desk) admit(member string) {
 	d.Helper()
-	d.Admit("g", member)
+	d.AddMember("g", member)
 	d.Cleanup(d.Watch(d.at, member, func() {}))
 	d.known(member)
 }
@@ -197,8 +197,8 @@ func (d *desk) known(member string) {
 // take returns what a member gets.
 func (d *desk) take(member string, most int64) []sharedelivery.Batch {
 	d.Helper()
-	got := make(chan Taken, 1)
-	d.Take(d.at, &Take{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: most, Done: func(t Taken) { got <- t }})
+	got := make(chan FetchResult, 1)
+	d.Fetch(d.at, &FetchRequest{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: most, Done: func(t FetchResult) { got <- t }})
 	t := <-got
 	if t.Err != nil {
 		d.Fatalf("%s takes: %v", member, t.Err)
@@ -217,7 +217,7 @@ func (d *desk) judge(member string, v sharedelivery.AckType, first, last int64) 
 
 func (d *desk) report(member string, all []sharedelivery.AckBatch) error {
 	got := make(chan *protocol.Error, 1)
-	d.Report(d.at, &Report{Member: member, Settings: d.settings(), Verdicts: all, Done: func(err *protocol.Error) { got <- err }})
+	d.Acknowledge(d.at, &AckRequest{Member: member, Settings: d.settings(), Acks: all, Done: func(err *protocol.Error) { got <- err }})
 	if err := <-got; err != nil {
 		return err.Kafka
 	}
@@ -249,12 +249,12 @@ func TestMembersLeave(t *testing.T) {
 	if err := d.accept("a", 0, 2); err != nil {
 		t.Error(err)
 	}
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	if err := d.accept("a", 3, 3); err != kerr.NotLeaderForPartition {
 		t.Errorf("a has left, and accepts: %v", err)
 	}
 	d.is("b takes", d.take("b", 100), acquired(3, 5, 2), acquired(8, 9, 1))
-	d.Leave("g", "b")
+	d.RemoveMember("g", "b")
 	d.admit("c")
 	if got := d.take("c", 100); len(got) == 0 || got[0].First != 3 || got[len(got)-1].Last != 9 {
 		t.Errorf("c takes %+v", got)
@@ -267,17 +267,17 @@ func TestNobodyWaitsForTheState(t *testing.T) {
 	d := open(t)
 	d.produce(4)
 	d.keeps.AcquireBlocking(actors.Goroutines{})
-	d.Admit("g", "a")
-	d.Admit("g", "b")
-	told := make(chan Taken, 1)
-	d.Take(d.at, &Take{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t Taken) { told <- t }})
+	d.AddMember("g", "a")
+	d.AddMember("g", "b")
+	told := make(chan FetchResult, 1)
+	d.Fetch(d.at, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t FetchResult) { told <- t }})
 	select {
 	case got := <-told:
 		d.is("a takes what is not known", got.Acquired)
 	case <-time.After(patience):
 		t.Error("a waits for the state")
 	}
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	d.keeps.Release()
 	var got []sharedelivery.Batch
 	d.until("b is told that there are records", func(wake func()) func() { return d.Watch(d.at, "b", wake) }, func() bool {
@@ -292,15 +292,15 @@ func TestWhatIsWrittenAnewIsShared(t *testing.T) {
 	d := open(t)
 	d.produce(4)
 	kept := make(chan *kerr.Error, 1)
-	d.state(sharestate.Command{Act: sharestate.Read, Key: d.at.Key}, func(is sharestate.State, _ *kerr.Error) {
+	d.state(sharestate.Command{Op: sharestate.Read, Key: d.at.Key}, func(is sharestate.State, _ *kerr.Error) {
 		is.Saved = sharedelivery.Saved{Start: 100}
-		d.state(sharestate.Command{Act: sharestate.Write, Key: d.at.Key, Is: is}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
+		d.state(sharestate.Command{Op: sharestate.Write, Key: d.at.Key, State: is}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
 	})
 	if err := <-kept; err != nil {
 		t.Fatal(err)
 	}
 	d.admit("a")
-	d.state(sharestate.Command{Act: sharestate.Look, Key: d.at.Key}, func(is sharestate.State, err *kerr.Error) {
+	d.state(sharestate.Command{Op: sharestate.Describe, Key: d.at.Key}, func(is sharestate.State, err *kerr.Error) {
 		if is.Start != 4 {
 			t.Errorf("records may be had, and the next leader begins at %d", is.Start)
 		}
@@ -319,7 +319,7 @@ func TestAnOffsetAheadIsWaitedFor(t *testing.T) {
 	d := open(t)
 	d.produce(4)
 	kept := make(chan *kerr.Error, 1)
-	d.state(sharestate.Command{Act: sharestate.Set, Key: d.at.Key, Is: sharestate.State{Saved: sharedelivery.Saved{Start: 6}}}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
+	d.state(sharestate.Command{Op: sharestate.Set, Key: d.at.Key, State: sharestate.State{Saved: sharedelivery.Saved{Start: 6}}}, func(_ sharestate.State, err *kerr.Error) { kept <- err })
 	if err := <-kept; err != nil {
 		t.Fatal(err)
 	}
@@ -333,14 +333,14 @@ func TestAnOffsetAheadIsWaitedFor(t *testing.T) {
 func TestWhoMayNotReadTheStateSaysSo(t *testing.T) {
 	d := open(t)
 	next := make(chan *kerr.Error, 1)
-	d.state(sharestate.Command{Act: sharestate.Read, Key: d.at.Key, Is: sharestate.State{LeaderEpoch: 1000}}, func(_ sharestate.State, err *kerr.Error) { next <- err })
+	d.state(sharestate.Command{Op: sharestate.Read, Key: d.at.Key, State: sharestate.State{LeaderEpoch: 1000}}, func(_ sharestate.State, err *kerr.Error) { next <- err })
 	if err := <-next; err != nil {
 		t.Fatal(err)
 	}
-	d.Admit("g", "a")
+	d.AddMember("g", "a")
 	d.until("a is told", func(wake func()) func() { return d.Watch(d.at, "a", wake) }, func() bool {
-		told := make(chan Taken, 1)
-		d.Take(d.at, &Take{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t Taken) { told <- t }})
+		told := make(chan FetchResult, 1)
+		d.Fetch(d.at, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t FetchResult) { told <- t }})
 		err := (<-told).Err
 		return err != nil && err.Kafka == kerr.NotLeaderForPartition
 	})
@@ -401,7 +401,7 @@ func TestLettersAreOrdered(t *testing.T) {
 		t.Fatal(err)
 	}
 	ordered(sharedelivery.Batch{First: 1, Last: 2})
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	d.admit("b")
 	d.written.Store(3)
 	d.is("b takes", d.take("b", 100), acquired(0, 0, 2), acquired(3, 3, 2))
@@ -421,7 +421,7 @@ func TestLettersAreOrdered(t *testing.T) {
 	}
 	d.until("the letters are done with", d.watchStates, func() bool {
 		is := make(chan sharestate.State, 1)
-		d.state(sharestate.Command{Act: sharestate.Look, Key: d.at.Key}, func(s sharestate.State, _ *kerr.Error) { is <- s })
+		d.state(sharestate.Command{Op: sharestate.Describe, Key: d.at.Key}, func(s sharestate.State, _ *kerr.Error) { is <- s })
 		return (<-is).Start == 3
 	})
 }
@@ -450,7 +450,7 @@ func TestWhoWaitsIsWoken(t *testing.T) {
 // time in the log.
 func TestRecordsComeAtTheirTime(t *testing.T) {
 	d := open(t)
-	clock := &stopped{is: d.began}
+	clock := &stopped{is: d.startTime}
 	d.options.Runtime = clock
 	at := func(ms int64) batch.Record {
 		return batch.Record{Headers: []batch.Header{{Key: "other"}, {Key: TimeHeader, Value: strconv.AppendInt(nil, ms, 10)}}}
@@ -465,7 +465,7 @@ func TestRecordsComeAtTheirTime(t *testing.T) {
 	if err := d.accept("a", 3, 3); err != nil {
 		t.Fatal(err)
 	}
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	d.admit("b")
 	clock.ring(199*time.Millisecond, 0)
 	var got []sharedelivery.Batch
@@ -487,13 +487,13 @@ func TestAReplicaThatIsGoneTakesItsActorAlong(t *testing.T) {
 	d.produce(1)
 	d.admit("a")
 	d.is("a takes", d.take("a", 1), acquired(0, 0, 1))
-	d.Forget(d.at.Replica.RaftGroup + 1)
+	d.RemoveRaftGroup(d.at.Replica.RaftGroup + 1)
 	if err := d.accept("a", 0, 0); err != nil {
 		t.Errorf("another shard went, and a accepts: %v", err)
 	}
 	forgotten := func(wake func()) func() {
 		cancel := d.Watch(d.at, "a", wake)
-		d.Forget(d.at.Replica.RaftGroup)
+		d.RemoveRaftGroup(d.at.Replica.RaftGroup)
 		return cancel
 	}
 	d.until("the actor has ended, and who waits is told", forgotten, func() bool {
@@ -509,22 +509,22 @@ func TestWhoComesAtTheEndIsRefused(t *testing.T) {
 	d.admit("a")
 	d.is("a takes nothing", d.take("a", 1))
 	d.Close()
-	d.Admit("h", "b")
+	d.AddMember("h", "b")
 	if err := d.accept("a", 0, 0); err != kerr.NotLeaderForPartition {
 		t.Errorf("a accepts: %v", err)
 	}
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 }
 
 // Markers are not handed out, nor is to who wants what was committed what was aborted.
 func TestWhatIsNoRecordIsPassedOver(t *testing.T) {
-	core := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5}, sharedelivery.Saved{})
-	take, out := &Take{Member: "a", MaxRecords: 100}, Taken{}
+	delivery := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5}, sharedelivery.Saved{})
+	take, out := &FetchRequest{Member: "a", MaxRecords: 100}, FetchResult{}
 	from := int64(0)
 	for _, b := range []batch.Batch{sent(7), sent(8), batch.Marker{ProducerID: 7}.Batch(1), batch.Marker{ProducerID: 8, Commit: true}.Batch(1), sent(7)} {
 		b.SetBaseOffset(from)
 		fetch := &sharedelivery.Fetch{Member: take.Member}
-		if !take.batch(1, core, fetch, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}}, &out) {
+		if !take.acquireFromBatch(1, delivery, fetch, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}}, &out) {
 			t.Fatal("the member has enough")
 		}
 		from = b.NextOffset()
@@ -561,7 +561,7 @@ func TestLateRecordsHoldUpNobody(t *testing.T) {
 	if err := d.accept("a", 25_000, 25_000); err != nil {
 		t.Fatal(err)
 	}
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	d.admit("b")
 	d.is("b takes", d.take("b", 100), acquired(25_001, 25_001, 2))
 }
@@ -582,12 +582,12 @@ func TestShareGroupsAreRead(t *testing.T) {
 	d.is("a takes no more", d.take("a", 0))
 	over, end := context.WithCancel(t.Context())
 	end()
-	if r := d.Read(over); len(r.Groups) != 1 || r.Groups[0].Locked != 2 || r.Groups[0].Oldest != 0 {
+	if r := d.Stats(over); len(r.Groups) != 1 || r.Groups[0].Locked != 2 || r.Groups[0].Oldest != 0 {
 		t.Errorf("though nobody waits any more, ages are read: %+v", r)
 	}
-	d.Read(t.Context())
-	r := d.Read(over) // which remembers
-	if r.First != 3 || r.Again != 1 || len(r.Groups) != 1 || r.Groups[0].Locked != 2 || r.Groups[0].Oldest < time.Hour {
+	d.Stats(t.Context())
+	r := d.Stats(over) // which remembers
+	if r.FirstDeliveries != 3 || r.Redeliveries != 1 || len(r.Groups) != 1 || r.Groups[0].Locked != 2 || r.Groups[0].Oldest < time.Hour {
 		t.Errorf("%+v", r)
 	}
 }
@@ -598,7 +598,7 @@ func TestWhoWaitsForTheStateIsLeftAlone(t *testing.T) {
 	d := open(t)
 	d.keeps.AcquireBlocking(actors.Goroutines{})
 	defer d.keeps.Release()
-	d.Admit("g", "a")
+	d.AddMember("g", "a")
 	var woken atomic.Int64
 	defer d.Watch(d.at, "a", func() { woken.Add(1) })()
 	for range 10 {

@@ -9,51 +9,51 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
-// sought tells where a group begins that has not been here.
-type sought struct {
-	asked  int
-	offset int64
-	err    error
+// seekResult is the result of a start offset lookup by timestamp.
+type seekResult struct {
+	requestID int
+	offset    int64
+	err       error
 }
 
-// seek looks for the first record of so long ago. That may take much reading, and is done aside:
-// the answer comes as a message.
-func (p *actor) seek(ago time.Duration) {
-	p.asked++
+// seekStartOffset finds the first record within lookback of now. The search can be slow, so it runs
+// in the background and sends a seekResult.
+func (p *actor) seekStartOffset(lookback time.Duration) {
+	p.requestID++
 	p.phase = phaseSeeking
-	asked, send, v := p.asked, p.send, p.place.Replica.View()
-	since := p.host.options.Runtime.Now().Add(-ago).UnixMilli()
+	requestID, send, v := p.requestID, p.send, p.target.Replica.View()
+	since := p.host.options.Runtime.Now().Add(-lookback).UnixMilli()
 	p.host.options.Runtime.Go(func() {
 		at, found, err := v.OffsetForTime(since, nil)
 		if !found {
 			at.Offset = v.HighWatermark
 		}
-		send(&sought{asked, at.Offset, err})
+		send(&seekResult{requestID, at.Offset, err})
 	})
 }
 
-// found begins there, or has the next who asks look again.
-func (p *actor) found(s *sought) {
-	if s.asked != p.asked || p.phase != phaseSeeking {
+// onSeekResult initializes delivery at the found offset. After a failure, the next request retries.
+func (p *actor) onSeekResult(s *seekResult) {
+	if s.requestID != p.requestID || p.phase != phaseSeeking {
 		return
 	}
 	if s.err != nil {
-		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "where the group begins cannot be found now: %v", s.err)
-		p.abandon(err)
-		p.unknown = err
+		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "failed to look up the share group start offset: %v", s.err)
+		p.unloadState(err)
+		p.loadErr = err
 		return
 	}
-	p.begin(s.offset)
+	p.initDelivery(s.offset)
 }
 
-// start is where a group begins that has not been here, unless that has to be looked for.
-func (p *actor) start() int64 {
-	v := p.place.Replica.View()
+// defaultStartOffset returns the start offset for the earliest or latest reset policy.
+func (p *actor) defaultStartOffset() int64 {
+	v := p.target.Replica.View()
 	if p.group.Earliest {
 		return v.LogStart
 	}
 	return v.HighWatermark
 }
 
-// seeks reports whether it has to be looked for.
-func (p *actor) seeks() bool { return p.state.Start == sharestate.Unset && p.group.Ago > 0 }
+// needsSeek reports whether the start offset must be looked up by timestamp.
+func (p *actor) needsSeek() bool { return p.state.Start == sharestate.Unset && p.group.Lookback > 0 }

@@ -19,7 +19,7 @@ import (
 //	                  └ dead letter                     decided upon → written, or given up
 type traces struct {
 	tracer *tracing.Tracer // nil while tracing is off
-	place  Place
+	place  Target
 	held   holds // what members have
 	owed   holds // what dead letters are to be written of
 }
@@ -132,7 +132,7 @@ func (t *traces) span(h *hold, name string) tracing.Span {
 }
 
 // acquired follows the traced ones among the records that a member takes.
-func (t *traces) acquired(now int64, by *Take, v *replica.View, out *Taken) {
+func (t *traces) acquired(now int64, by *FetchRequest, v *replica.View, out *FetchResult) {
 	if !v.HasTraces() {
 		return
 	}
@@ -182,15 +182,15 @@ func (e *ended) record(failed string) {
 var verdicts = [...]string{sharedelivery.Gap: "gap", sharedelivery.Accept: "accept", sharedelivery.Release: "release", sharedelivery.Reject: "reject", sharedelivery.Renew: "renew"}
 
 // reported follows a report that counts until its member is told so.
-func (t *traces) reported(now int64, r *Report) {
+func (t *traces) reported(now int64, r *AckRequest) {
 	if len(t.held) > 0 {
 		t.follow(now, r)
 	}
 }
 
-func (t *traces) follow(now int64, r *Report) {
+func (t *traces) follow(now int64, r *AckRequest) {
 	e, at := &ended{traces: t, kind: tracing.Server}, latency.Now()
-	t.held.judged(r.Verdicts, func(first, last int64, v sharedelivery.AckType) {
+	t.held.judged(r.Acks, func(first, last int64, v sharedelivery.AckType) {
 		for _, h := range t.held.cut(first, last) {
 			had := h.since
 			h.since = at
@@ -259,15 +259,15 @@ func (t *traces) lost(name string, s *Settings, which func(*hold) bool) {
 }
 
 // posted ends what dead letters are written of, or will not be.
-func (t *traces) posted(m *posted) {
+func (t *traces) posted(m *deadLetterResult) {
 	if len(t.owed) == 0 {
 		return
 	}
 	e, failed := &ended{traces: t}, ""
-	if m.lost != nil {
-		failed = m.lost.Error()
+	if m.dropErr != nil {
+		failed = m.dropErr.Error()
 	}
-	for _, l := range m.letters {
+	for _, l := range m.ranges {
 		for _, h := range t.owed.cut(l.First, min(l.Last, m.upto-1)) {
 			e.add("dead letter", h)
 		}

@@ -58,15 +58,15 @@ func (d *desk) traced(n int, root tracing.Context) {
 
 // acquire takes records, and returns the spans of the traced ones among them.
 func (d *desk) acquire(member string) []tracing.Span {
-	got := make(chan Taken, 1)
-	d.Take(d.at, &Take{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 100, Done: func(t Taken) { got <- t }})
+	got := make(chan FetchResult, 1)
+	d.Fetch(d.at, &FetchRequest{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 100, Done: func(t FetchResult) { got <- t }})
 	return (<-got).Traced
 }
 
 // One trace leads from a record to everybody who had it, and to what became of it.
 func TestATracedRecordIsShared(t *testing.T) {
 	d := open(t)
-	clock := &stopped{is: d.began}
+	clock := &stopped{is: d.startTime}
 	d.options.Runtime = clock
 	root, below := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, map[tracing.SpanID]string{}
 	know := func(all []tracing.Span, want ...string) {
@@ -101,7 +101,7 @@ func TestATracedRecordIsShared(t *testing.T) {
 
 	<-d.letters
 	(<-d.ending)(4)
-	d.Leave("g", "a")
+	d.RemoveMember("g", "a")
 	d.lock = 50
 	know(d.acquire("b"), "2-2", "4-5")
 	said("acquire 1 dead letter: a has 1 of 3-3", "acquire 1 leave: a has 1 of 4-4")
@@ -134,9 +134,9 @@ func TestADeadLetterIsTraced(t *testing.T) {
 	at.left("a", s)
 	order := []sharedelivery.DeadLetter{{Batch: sharedelivery.Batch{First: 1, Last: 2}}}
 	r.shared(nil)
-	at.posted(&posted{letters: order, upto: 1})
-	at.posted(&posted{letters: order, upto: 2})
-	at.posted(&posted{letters: order, upto: 3, lost: errors.New(" lost")})
+	at.posted(&deadLetterResult{ranges: order, upto: 1})
+	at.posted(&deadLetterResult{ranges: order, upto: 2})
+	at.posted(&deadLetterResult{ranges: order, upto: 3, dropErr: errors.New(" lost")})
 	want := []string{" dead letter: a has 1 of 1-1", " dead letter: a has 1 of 2-2 lost"}
 	if got := r.shared(nil); !slices.Equal(got, want) || len(at.held)+len(at.owed) > 0 {
 		t.Errorf("recorded %q, want %q; left are %v, %v", got, want, at.held, at.owed)
@@ -192,15 +192,15 @@ func TestTracesAreCheap(t *testing.T) {
 		t.Errorf("%d are kept up to %v", len(many), many[len(many)-1])
 	}
 	var none traces
-	view, take, out := &replica.View{}, &Take{Member: "a"}, &Taken{Acquired: []sharedelivery.Batch{acquired(0, 9, 1)}}
-	report := &Report{Member: "a", Verdicts: []sharedelivery.AckBatch{{Last: 9, Types: []int8{1}}}}
+	view, take, out := &replica.View{}, &FetchRequest{Member: "a"}, &FetchResult{Acquired: []sharedelivery.Batch{acquired(0, 9, 1)}}
+	report := &AckRequest{Member: "a", Acks: []sharedelivery.AckBatch{{Last: 9, Types: []int8{1}}}}
 	if n := testing.AllocsPerRun(100, func() {
 		none.trim(5)
 		none.acquired(1, take, view, out)
 		none.reported(1, report)
 		none.expired(1, &report.Settings)
 		none.left("a", &report.Settings)
-		none.posted(&posted{})
+		none.posted(&deadLetterResult{})
 		none.forget()
 	}); n != 0 {
 		t.Errorf("%g allocations for what is not traced", n)

@@ -8,50 +8,50 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is what a share partition is to do, offset by offset.
+// model tracks the expected state of each offset alongside a Partition.
 type model struct {
 	*Partition
-	now     int64
-	holder  map[int64]string
-	until   map[int64]int64
-	count   map[int64]int16
-	over    map[int64]bool // done with
-	owes    map[int64]bool // given up, and without a dead letter
-	log     []int64        // when each record is to be delivered; 0 if it does not say
-	durable Saved
+	now       int64
+	holder    map[int64]string
+	deadlines map[int64]int64
+	count     map[int64]int16
+	completed map[int64]bool // acknowledged or archived
+	archiving map[int64]bool // awaiting a dead-letter write
+	log       []int64        // delivery time by offset; 0 if not delayed
+	durable   Saved
 }
 
-const locked, deliveries, most = 100, 3, 40
+const testLockMS, testMaxDeliveries, testMaxRecords = 100, 3, 40
 
-func newModel(letters, timed bool, pause int64) *model {
+func newModel(deadLetters, timed bool, backoff int64) *model {
 	return &model{
 		now:       1,
-		Partition: New(Config{LockMS: locked, MaxRecords: most, MaxDeliveries: deliveries, DeadLetters: letters, BackoffMS: pause, MaxBackoffMS: 3 * pause, DelayedDelivery: timed}, Saved{}),
-		holder:    map[int64]string{}, until: map[int64]int64{}, count: map[int64]int16{}, over: map[int64]bool{}, owes: map[int64]bool{},
+		Partition: New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: deadLetters, BackoffMS: backoff, MaxBackoffMS: 3 * backoff, DelayedDelivery: timed}, Saved{}),
+		holder:    map[int64]string{}, deadlines: map[int64]int64{}, count: map[int64]int16{}, completed: map[int64]bool{}, archiving: map[int64]bool{},
 	}
 }
 
-func (m *model) free(o int64) {
+func (m *model) releaseOffset(o int64) {
 	delete(m.holder, o)
-	delete(m.until, o)
-	if m.count[o] >= deliveries {
-		m.giveUp(o)
+	delete(m.deadlines, o)
+	if m.count[o] >= testMaxDeliveries {
+		m.archiveOffset(o)
 	} else if ms := m.config.BackoffMS; ms > 0 {
-		m.until[o] = m.now + []int64{ms, 2 * ms}[m.count[o]-1]
+		m.deadlines[o] = m.now + []int64{ms, 2 * ms}[m.count[o]-1]
 	}
 }
 
-func (m *model) giveUp(o int64) {
+func (m *model) archiveOffset(o int64) {
 	delete(m.holder, o)
-	delete(m.until, o)
+	delete(m.deadlines, o)
 	if m.config.DeadLetters {
-		m.owes[o] = true
+		m.archiving[o] = true
 	} else {
-		m.over[o] = true
+		m.completed[o] = true
 	}
 }
 
-// save has all that changed be durable.
+// save persists any changes.
 func (m *model) save() {
 	if s, changed := m.Save(); changed {
 		m.durable = s
@@ -59,34 +59,34 @@ func (m *model) save() {
 	}
 }
 
-// post has the letters written that are below some offset.
-func (m *model) post(t *rapid.T) {
-	letters := m.BeginDeadLetters()
+// writeDeadLetters completes the dead-letter writes below a random offset.
+func (m *model) writeDeadLetters(t *rapid.T) {
+	deadLetters := m.BeginDeadLetters()
 	if len(m.BeginDeadLetters()) > 0 {
-		t.Fatal("letters are given out twice")
+		t.Fatal("BeginDeadLetters returned in-progress ranges again")
 	}
 	upto := rapid.Int64Range(m.start, m.end).Draw(t, "upto")
-	for _, l := range letters {
+	for _, l := range deadLetters {
 		if !slices.ContainsFunc(m.durable.Batches, func(b Batch) bool { return b.State == Archiving && b.First <= l.First && l.Last <= b.Last }) {
-			t.Fatalf("a letter of %+v, and durable is %+v", l, m.durable)
+			t.Fatalf("dead-letter range %+v is not Archiving in the durable state %+v", l, m.durable)
 		}
 		for o := l.First; o <= l.Last; o++ {
-			if !m.owes[o] {
-				t.Fatalf("a letter of offset %d, which is not given up", o)
+			if !m.archiving[o] {
+				t.Fatalf("unexpected dead-letter record for offset %d", o)
 			}
 			if o < upto {
-				delete(m.owes, o)
-				m.over[o] = true
+				delete(m.archiving, o)
+				m.completed[o] = true
 			}
 		}
 	}
 	m.CompleteDeadLetters(upto)
 }
 
-// read returns the times of records, as they are in the log.
-func (m *model) read(t *rapid.T, first, upto int64) (all []DeliveryTime) {
+// deliveryTimes returns the delayed records in [first, upto), extending the log randomly as needed.
+func (m *model) deliveryTimes(t *rapid.T, first, upto int64) (all []DeliveryTime) {
 	for int64(len(m.log)) < upto {
-		at := rapid.SampledFrom([]int64{0, 0, 1, locked, 2 * nearHorizonMS, 3 * nearHorizonMS}).Draw(t, "in ms")
+		at := rapid.SampledFrom([]int64{0, 0, 1, testLockMS, 2 * nearHorizonMS, 3 * nearHorizonMS}).Draw(t, "delay ms")
 		if at > 0 {
 			at += m.now
 		}
@@ -100,7 +100,7 @@ func (m *model) read(t *rapid.T, first, upto int64) (all []DeliveryTime) {
 	return all
 }
 
-// acquire has a member read on from the first record that there is, as the leader does.
+// acquire fetches for member from the next available offset, as the leader does.
 func (m *model) acquire(t *rapid.T, member string) {
 	first, ok := m.Next()
 	if !ok {
@@ -109,7 +109,7 @@ func (m *model) acquire(t *rapid.T, member string) {
 	last := first + rapid.Int64Range(0, 15).Draw(t, "more")
 	limit := rapid.Int64Range(1, 20).Draw(t, "limit")
 	taken, finalAttempt := int64(0), false
-	times, unread := m.read(t, first, last+1), m.NeedsScan(first, last)
+	times, unread := m.deliveryTimes(t, first, last+1), m.NeedsScan(first, last)
 	if unread {
 		m.SetDeliveryTimes(m.now, first, last+1, times)
 	}
@@ -117,21 +117,21 @@ func (m *model) acquire(t *rapid.T, member string) {
 	for _, b := range m.Acquire(m.now, &Fetch{Member: member}, first, last, limit) {
 		for o := b.First; o <= b.Last; o++ {
 			taken++
-			finalAttempt = finalAttempt || b.Count == deliveries
+			finalAttempt = finalAttempt || b.Count == testMaxDeliveries
 			if m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
-				t.Fatalf("at %d offset %d is delivered, which is due at %d", m.now, o, m.log[o])
+				t.Fatalf("at %d: offset %d delivered before its due time %d", m.now, o, m.log[o])
 			}
-			if m.count[o]++; m.over[o] || m.owes[o] || m.until[o] != 0 || b.Count != m.count[o] || o < first || o > last {
-				t.Fatalf("offset %d goes to %s for the %dth time: over %v, with %q, delivered %d times", o, member, b.Count, m.over[o], m.holder[o], m.count[o])
+			if m.count[o]++; m.completed[o] || m.archiving[o] || m.deadlines[o] != 0 || b.Count != m.count[o] || o < first || o > last {
+				t.Fatalf("invalid delivery of offset %d to %s with count %d; model: completed=%v holder=%q count=%d", o, member, b.Count, m.completed[o], m.holder[o], m.count[o])
 			}
-			m.holder[o], m.until[o] = member, m.now+locked
+			m.holder[o], m.deadlines[o] = member, m.now+testLockMS
 		}
 	}
 	if finalAttempt && taken > 1 {
 		t.Fatalf("a final delivery attempt is in a fetch of %d records, want 1", taken)
 	}
 	if taken == 0 && !unread || taken > limit {
-		t.Fatalf("%d of at most %d records from %d on", taken, limit, first)
+		t.Fatalf("acquired %d records, want 1 to %d from offset %d", taken, limit, first)
 	}
 }
 
@@ -146,32 +146,32 @@ func (m *model) acknowledge(t *rapid.T, member string) {
 		n = int(j.Last - j.First + 1)
 	}
 	j.Types = rapid.SliceOfN(rapid.Int8Range(0, 4), n, n).Draw(t, "verdicts")
-	may := true
+	wantOK := true
 	for o := max(j.First, m.start); o <= j.Last; o++ {
-		may = may && m.holder[o] == member
+		wantOK = wantOK && m.holder[o] == member
 	}
 	start := m.start
 	err := m.Acknowledge(m.now, member, []AckBatch{j})
-	if may != (err == nil) || err != nil && err != kerr.InvalidRecordState {
-		t.Fatalf("%s says %v of %d-%d: %v, and may: %v", member, j.Types, j.First, j.Last, err, may)
+	if wantOK != (err == nil) || err != nil && err != kerr.InvalidRecordState {
+		t.Fatalf("%s acknowledged %v for %d-%d: got %v, want success = %v", member, j.Types, j.First, j.Last, err, wantOK)
 	}
-	for o := max(j.First, start); o <= j.Last && may; o++ {
+	for o := max(j.First, start); o <= j.Last && wantOK; o++ {
 		switch j.typeAt(o) {
 		case Renew:
-			m.until[o] = m.now + locked
+			m.deadlines[o] = m.now + testLockMS
 		case Release:
-			m.free(o)
+			m.releaseOffset(o)
 		case Reject:
-			m.giveUp(o)
+			m.archiveOffset(o)
 		default:
 			delete(m.holder, o)
-			delete(m.until, o)
-			m.over[o] = true
+			delete(m.deadlines, o)
+			m.completed[o] = true
 		}
 	}
 }
 
-// drain has all records delivered that there are, and done with.
+// drain delivers and accepts all remaining records.
 func (m *model) drain(t *rapid.T) {
 	for range 100 * (len(m.log) + 1) {
 		m.now += nearHorizonMS
@@ -189,62 +189,62 @@ func (m *model) drain(t *rapid.T) {
 		}
 		last := min(first+9, int64(len(m.log))-1)
 		if m.NeedsScan(first, last) {
-			m.SetDeliveryTimes(m.now, first, last+1, m.read(t, first, last+1))
+			m.SetDeliveryTimes(m.now, first, last+1, m.deliveryTimes(t, first, last+1))
 		}
 		for _, b := range m.Acquire(m.now, &Fetch{Member: "last"}, first, last, 10) {
 			for o := b.First; o <= b.Last; o++ {
-				if m.over[o] || m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
-					t.Fatalf("at %d offset %d is delivered, due at %d, over %v", m.now, o, m.log[o], m.over[o])
+				if m.completed[o] || m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
+					t.Fatalf("at %d: invalid delivery of offset %d: due=%d completed=%v", m.now, o, m.log[o], m.completed[o])
 				}
-				m.over[o] = true
+				m.completed[o] = true
 			}
 			if err := m.Acknowledge(m.now, "last", []AckBatch{{b.First, b.Last, []int8{int8(Accept)}}}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	t.Fatalf("of %d records not all are delivered: %+v", len(m.log), m.runs)
+	t.Fatalf("failed to drain %d records; runs %+v", len(m.log), m.runs)
 }
 
-// check holds a partition against its model.
+// check compares the partition with the model.
 func (m *model) check(t *rapid.T) {
 	at, open := m.start, 0
 	for i, r := range m.runs {
 		if r.First != at || r.Last < r.First || i == 0 && r.State.isComplete() {
-			t.Fatalf("the runs are %+v from %d on", m.runs, m.start)
+			t.Fatalf("invalid runs %+v for start offset %d", m.runs, m.start)
 		}
 		for ; at <= r.Last; at++ {
 			if r.isDeferred() {
-				if m.over[at] != (m.log[at] < r.due) || m.count[at] > 0 && !m.over[at] || m.owes[at] {
-					t.Fatalf("offset %d is due at %d, over %v, and put off by %+v", at, m.log[at], m.over[at], r)
+				if m.completed[at] != (m.log[at] < r.due) || m.count[at] > 0 && !m.completed[at] || m.archiving[at] {
+					t.Fatalf("offset %d (due=%d completed=%v) is inconsistent with deferred run %+v", at, m.log[at], m.completed[at], r)
 				}
 				continue
 			}
-			until := m.until[at]
+			until := m.deadlines[at]
 			if r.due > 0 {
 				until = m.log[at] + clockToleranceMS
 			}
-			if m.holder[at] != "" || m.count[at] > 0 && !m.over[at] {
+			if m.holder[at] != "" || m.count[at] > 0 && !m.completed[at] {
 				open++
 			}
-			if r.State.isComplete() != m.over[at] || (r.State == Archiving) != m.owes[at] || r.member != m.holder[at] || r.Count != m.count[at] && !m.over[at] || r.deadline != until {
-				t.Fatalf("offset %d: %+v, want %q until %d, over %v, after %d", at, r, m.holder[at], until, m.over[at], m.count[at])
+			if r.State.isComplete() != m.completed[at] || (r.State == Archiving) != m.archiving[at] || r.member != m.holder[at] || r.Count != m.count[at] && !m.completed[at] || r.deadline != until {
+				t.Fatalf("offset %d: got %+v, want holder=%q deadline=%d completed=%v count=%d", at, r, m.holder[at], until, m.completed[at], m.count[at])
 			}
 		}
 	}
-	if at != m.end || open > most {
-		t.Fatalf("from %d to %d, known to %d, %d under way, in %d runs", m.start, m.end, at, open, len(m.runs))
+	if at != m.end || open > testMaxRecords {
+		t.Fatalf("inconsistent state: start=%d end=%d, runs end at %d, %d in flight, %d runs", m.start, m.end, at, open, len(m.runs))
 	}
 	for o := range m.start {
-		if !m.over[o] {
-			t.Fatalf("offset %d is lost: the start is %d", o, m.start)
+		if !m.completed[o] {
+			t.Fatalf("incomplete offset %d is below start offset %d", o, m.start)
 		}
 	}
 }
 
-// A record is with one member at a time, is never lost, never comes again once it is done with,
-// and its deliveries are counted; whoever leads next, all that was saved counts.
-func TestRecordsAreDelivered(t *testing.T) {
+// A record has one holder at a time, is never lost or redelivered after completion, and has an
+// accurate delivery count. Saved state survives leader changes.
+func TestPartitionMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(rapid.Bool().Draw(t, "letters"), rapid.Bool().Draw(t, "timed"), rapid.SampledFrom([]int64{0, 0, 20}).Draw(t, "pause"))
 		member := func() string { return rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "member") }
@@ -252,30 +252,30 @@ func TestRecordsAreDelivered(t *testing.T) {
 			"acquire":     func(t *rapid.T) { m.acquire(t, member()) },
 			"acknowledge": func(t *rapid.T) { m.acknowledge(t, member()) },
 			"release": func(*rapid.T) {
-				who := member()
-				m.Release(m.now, who)
+				departed := member()
+				m.Release(m.now, departed)
 				for o, has := range m.holder {
-					if has == who {
-						m.free(o)
+					if has == departed {
+						m.releaseOffset(o)
 					}
 				}
 			},
 			"pass": func(t *rapid.T) {
-				m.now += rapid.OneOf(rapid.Int64Range(1, locked), rapid.Int64Range(nearHorizonMS, 3*nearHorizonMS)).Draw(t, "ms")
+				m.now += rapid.OneOf(rapid.Int64Range(1, testLockMS), rapid.Int64Range(nearHorizonMS, 3*nearHorizonMS)).Draw(t, "ms")
 				due := m.NextDeadline()
 				some := m.Expire(m.now)
-				for o, until := range m.until {
+				for o, until := range m.deadlines {
 					if due == 0 || due > until {
-						t.Fatalf("due at %d, offset %d at %d", due, o, until)
+						t.Fatalf("NextDeadline = %d, but offset %d expires at %d", due, o, until)
 					}
 					if until > m.now {
 						continue
 					}
 					if !some {
-						t.Fatalf("offset %d is not taken back", o)
+						t.Fatalf("offset %d did not expire", o)
 					}
-					if delete(m.until, o); m.holder[o] != "" {
-						m.free(o)
+					if delete(m.deadlines, o); m.holder[o] != "" {
+						m.releaseOffset(o)
 					}
 				}
 			},
@@ -284,14 +284,14 @@ func TestRecordsAreDelivered(t *testing.T) {
 				if !ok {
 					return
 				}
-				last := min(first+rapid.Int64Range(0, 5).Draw(t, "more"), m.start+most-1)
-				m.read(t, first, last+1)
+				last := min(first+rapid.Int64Range(0, 5).Draw(t, "more"), m.start+testMaxRecords-1)
+				m.deliveryTimes(t, first, last+1)
 				m.Skip(first, last)
 				for o := first; o <= last; o++ {
 					m.log[o] = 0
-					if m.holder[o] == "" && !m.owes[o] {
-						delete(m.until, o)
-						m.over[o] = true
+					if m.holder[o] == "" && !m.archiving[o] {
+						delete(m.deadlines, o)
+						m.completed[o] = true
 					}
 				}
 			},
@@ -299,22 +299,22 @@ func TestRecordsAreDelivered(t *testing.T) {
 				if s, changed := m.Save(); changed {
 					m.durable = s
 					m.OnSaved()
-				} else if s := m.saved(); s.Start != m.durable.Start {
-					t.Fatalf("%+v was not saved, but %+v", s, m.durable)
+				} else if s := m.forceSnapshot(); s.Start != m.durable.Start {
+					t.Fatalf("unsaved change: current %+v, durable %+v", s, m.durable)
 				}
 				done := int32(0)
 				for o := m.start; o < m.end; o++ {
-					if m.over[o] {
+					if m.completed[o] {
 						done++
 					}
 				}
 				exact := m.durable.Delay == nil || len(m.durable.Delay.Deferred) == 0
 				if m.durable.Start == m.start && exact && m.durable.Done != done {
-					t.Fatalf("%d are said to be done with, and %d are", m.durable.Done, done)
+					t.Fatalf("got Done = %d, want %d", m.durable.Done, done)
 				}
 				m.Partition = New(m.config, m.durable)
-				m.holder, m.until = map[int64]string{}, map[int64]int64{}
-				for _, r := range m.runs { // a delivery that nothing was written after is not counted
+				m.holder, m.deadlines = map[int64]string{}, map[int64]int64{}
+				for _, r := range m.runs { // deliveries since the last write are not counted
 					for o := r.First; o <= r.Last; o++ {
 						m.count[o] = r.Count
 					}
@@ -331,93 +331,93 @@ func TestRecordsAreDelivered(t *testing.T) {
 				m.Configure(c)
 			},
 			"save": func(*rapid.T) { m.save() },
-			"post": m.post,
+			"post": m.writeDeadLetters,
 			"":     m.check,
 		})
 		m.drain(t)
 	})
 }
 
-func (m *model) saved() Saved {
+func (m *model) forceSnapshot() Saved {
 	again := *m.Partition
 	again.changed = true
 	s, _ := again.Save()
 	return s
 }
 
-// A record that comes back waits, each time longer, and comes then.
-func TestRecordsWait(t *testing.T) {
+// The redelivery delay doubles up to the maximum.
+func TestRetryBackoff(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 9, BackoffMS: 100, MaxBackoffMS: 300}, Saved{})
 	now := int64(1)
 	for _, ms := range []int64{100, 200, 300, 300} {
 		if got := p.Acquire(now, &Fetch{Member: "a"}, 0, 0, 1); len(got) != 1 {
-			t.Fatalf("at %d a gets %+v", now, got)
+			t.Fatalf("at %d: acquired %+v, want one batch", now, got)
 		}
 		p.Release(now, "a")
 		if next, _ := p.Next(); next != 1 || p.NextDeadline() != now+ms || p.Expire(now+ms-1) {
-			t.Errorf("at %d: next is %d, due %d", now, next, p.NextDeadline())
+			t.Errorf("at %d: unexpected next offset %d or deadline %d", now, next, p.NextDeadline())
 		}
 		if now += ms; !p.Expire(now) {
-			t.Errorf("the pause has no end at %d", now)
+			t.Errorf("backoff did not expire at %d", now)
 		}
 	}
 }
 
-// A dead letter is owed once the decision to write it is durable, and until it is written, whoever
-// leads.
-func TestLettersAreOwed(t *testing.T) {
+// A dead-letter write is pending from the time that Archiving is durable until it completes, across
+// leader changes.
+func TestDeadLetterLifecycle(t *testing.T) {
 	c := Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 1, DeadLetters: true}
 	p := New(c, Saved{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 3, 4)
 	if err := p.Acknowledge(1, "a", []AckBatch{{0, 1, []int8{3}}, {2, 2, []int8{2}}, {3, 3, []int8{1}}}); err != nil {
 		t.Fatal(err)
 	}
-	letters := func(what string, p *Partition, want ...DeadLetter) {
+	deadLetters := func(what string, p *Partition, want ...DeadLetter) {
 		t.Helper()
 		if got := p.BeginDeadLetters(); !slices.Equal(got, want) {
-			t.Errorf("%s: %+v, want %+v", what, got, want)
+			t.Errorf("%s: got %+v, want %+v", what, got, want)
 		}
 	}
-	letters("nothing is written", p)
+	deadLetters("before Save", p)
 	s, _ := p.Save()
-	letters("it is being written", p)
+	deadLetters("during save", p)
 	p.OnSaved()
 	rejected, tooOften := DeadLetter{Batch{0, 1, Archiving, 1}, true}, DeadLetter{Batch{2, 2, Archiving, 1}, false}
-	letters("it is written", p, rejected, tooOften)
-	letters("they are under way", p)
+	deadLetters("after OnSaved", p, rejected, tooOften)
+	deadLetters("writes in progress", p)
 	p.CompleteDeadLetters(1)
-	letters("some are written", p, DeadLetter{Batch{1, 1, Archiving, 1}, true}, tooOften)
-	letters("another leads", New(c, s), DeadLetter{Batch{0, 2, Archiving, 1}, false})
+	deadLetters("partially written", p, DeadLetter{Batch{1, 1, Archiving, 1}, true}, tooOften)
+	deadLetters("new leader", New(c, s), DeadLetter{Batch{0, 2, Archiving, 1}, false})
 	p.CompleteDeadLetters(3)
 	if s, _ := p.Save(); s.Start != 4 || len(s.Batches) > 0 {
-		t.Errorf("all is done with, and saved is %+v", s)
+		t.Errorf("got snapshot %+v, want start 4 and no batches", s)
 	}
 }
 
-// The log may begin behind what was acquired: that is given up, whoever has it.
-func TestWhatIsNotInTheLogIsGivenUp(t *testing.T) {
+// Records below the log start offset are discarded even if acquired.
+func TestTrimDiscardsAcquiredRecords(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{Start: 10})
 	p.Acquire(0, &Fetch{Member: "a"}, 10, 19, 100)
 	p.Trim(15)
 	if err := p.Acknowledge(1, "a", []AckBatch{{10, 19, []int8{1}}}); err != nil || p.start != 20 {
-		t.Errorf("%v, from %d on", err, p.start)
+		t.Errorf("got error %v and start %d, want nil and 20", err, p.start)
 	}
 	p.Trim(40)
 	if next, ok := p.Next(); next != 40 || !ok {
-		t.Errorf("next is %d", next)
+		t.Errorf("got next offset %d, want 40", next)
 	}
 	s, changed := p.Save()
 	if !changed || s.Start != 40 || len(s.Batches) != 0 {
-		t.Errorf("saved %+v", s)
+		t.Errorf("got snapshot %+v, want start 40 and no batches", s)
 	}
 }
 
-// The log may end before what is known of it, when what was behind was lost: members get what is
-// written there then, and the next leader knows that too.
-func TestWhatWasLostIsForgotten(t *testing.T) {
+// After log data is lost, new records at the same offsets are delivered, and the truncation is
+// persisted.
+func TestTruncateDiscardsLostOffsets(t *testing.T) {
 	for _, c := range []struct {
 		saved Saved
-		want  Saved // once the log ends at 10
+		want  Saved // after Truncate(10)
 	}{
 		{Saved{Start: 100}, Saved{Start: 10}},
 		{Saved{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}}, Saved{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
@@ -427,19 +427,19 @@ func TestWhatWasLostIsForgotten(t *testing.T) {
 		some := p.Truncate(10)
 		got, changed := p.Save()
 		if !some || !changed || got.Start != c.want.Start || got.Done != c.want.Done || !slices.Equal(got.Batches, c.want.Batches) {
-			t.Errorf("%+v: saved %+v", c.saved, got)
+			t.Errorf("%+v: unexpected snapshot %+v", c.saved, got)
 		}
 		if p.Truncate(10) || p.changed {
-			t.Errorf("%+v: it is cut twice", c.saved)
+			t.Errorf("%+v: second Truncate changed the state", c.saved)
 		}
 		all := p.Acquire(1, &Fetch{Member: "a"}, 10, 12, 10)
 		if len(all) != 1 || all[0] != (Batch{10, 12, Acquired, 1}) {
-			t.Errorf("%+v: handed out %+v", c.saved, all)
+			t.Errorf("%+v: acquired %+v, want offsets 10-12", c.saved, all)
 		}
 	}
 }
 
-func TestVerdictsAreChecked(t *testing.T) {
+func TestValidateAcks(t *testing.T) {
 	for _, all := range [][]AckBatch{
 		{{5, 4, []int8{1}}}, {{-1, 4, []int8{1}}}, {{0, 4, nil}}, {{0, 4, []int8{1, 1}}}, {{0, 4, []int8{5}}}, {{0, 4, []int8{-1}}}, {{0, 4, []int8{4}}},
 		{{0, 4, []int8{1}}, {4, 5, []int8{1}}},
@@ -453,13 +453,13 @@ func TestVerdictsAreChecked(t *testing.T) {
 	}
 }
 
-// What is written says nothing of who has a record, and as little as possible.
-func TestSavedIsShort(t *testing.T) {
+// A snapshot omits lock owners and merges equivalent batches.
+func TestSnapshotOmitsLocks(t *testing.T) {
 	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 9, 5)
 	p.Acquire(0, &Fetch{Member: "b"}, 5, 9, 5)
 	if _, changed := p.Save(); changed {
-		t.Error("a delivery alone is written")
+		t.Error("Acquire alone triggered a state write")
 	}
 	if err := p.Acknowledge(1, "b", []AckBatch{{7, 7, []int8{1}}}); err != nil {
 		t.Fatal(err)
@@ -471,9 +471,9 @@ func TestSavedIsShort(t *testing.T) {
 	}
 }
 
-// A record that is given up has its letter written even if the log does not have it any more.
-func TestTheLogIsCutBeforeTheLettersAreWritten(t *testing.T) {
-	p := New(Config{LockMS: locked, MaxRecords: most, MaxDeliveries: deliveries, DeadLetters: true}, Saved{})
+// A rejected record is written to the dead-letter topic even after retention deletes it.
+func TestTrimRetainsPendingDeadLetters(t *testing.T) {
+	p := New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: true}, Saved{})
 	p.Acquire(1, &Fetch{Member: "a"}, 0, 9, 10)
 	if err := p.Acknowledge(1, "a", []AckBatch{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
 		t.Fatal(err)
@@ -481,18 +481,18 @@ func TestTheLogIsCutBeforeTheLettersAreWritten(t *testing.T) {
 	p.Save()
 	p.Trim(8)
 	p.OnSaved()
-	letters := p.BeginDeadLetters()
-	if len(letters) != 1 || letters[0].First != 2 || letters[0].Last != 3 {
-		t.Fatalf("letters of %+v", letters)
+	deadLetters := p.BeginDeadLetters()
+	if len(deadLetters) != 1 || deadLetters[0].First != 2 || deadLetters[0].Last != 3 {
+		t.Fatalf("got dead-letter ranges %+v, want offsets 2-3", deadLetters)
 	}
 	if next, _ := p.Next(); next < 8 {
-		t.Errorf("offset %d is to be delivered, which is not in the log", next)
+		t.Errorf("got next offset %d, want at least 8", next)
 	}
 	p.CompleteDeadLetters(4)
 	if p.Release(1, "a"); p.start < 8 {
 		p.Trim(8)
 	}
 	if p.start != 8 {
-		t.Errorf("it begins at %d: %+v", p.start, p.runs)
+		t.Errorf("got start %d, want 8; runs %+v", p.start, p.runs)
 	}
 }

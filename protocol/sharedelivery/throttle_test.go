@@ -38,13 +38,13 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 				if len(got) == 0 {
 					t.Fatalf("no records acquired from %+v", p.runs)
 				}
-				first, last, verdict := got[0].First, got[len(got)-1].Last, Accept
+				first, last, ackType := got[0].First, got[len(got)-1].Last, Accept
 				if first <= tc.poison && tc.poison <= last {
-					failed, verdict = append(failed, last-first+1), Release
+					failed, ackType = append(failed, last-first+1), Release
 				} else {
 					accepted += last - first + 1
 				}
-				if err := p.Acknowledge(1, "a", []AckBatch{{first, last, []int8{int8(verdict)}}}); err != nil {
+				if err := p.Acknowledge(1, "a", []AckBatch{{first, last, []int8{int8(ackType)}}}); err != nil {
 					t.Fatal(err)
 				}
 				if tc.reload {

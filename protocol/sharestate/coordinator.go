@@ -1,19 +1,18 @@
-// Package sharestate keeps what share groups have done with partitions (KIP-932): the core over
-// __share_group_state. The leader of a partition reads it when it begins to deliver, and writes it
-// as records are acknowledged.
+// Package sharestate is the share coordinator state machine (KIP-932), backed by
+// __share_group_state. A partition leader reads a group's state before delivering records and
+// writes it as records are acknowledged.
 //
-// # Nouns
+// # Concepts
 //
-//   - A Key names a partition as one group has it, in Kafka's form.
-//   - A State is what is durable of it: sharedelivery.Saved, with two epochs. That of the state grows
-//     when somebody sets the group's offsets; that of the leader is of who may write.
+//   - A Key identifies a share partition in Kafka's format.
+//   - A State is a sharedelivery.Snapshot with fencing epochs. The state epoch increases when the
+//     group's offsets are reset, and the leader epoch identifies the permitted writer.
 //
 // # Invariants
 //
-//   - Who has read a state last is the only one who writes it, each time over what it wrote before.
-//   - A record of the topic is the whole state, so that of each key the newest is enough.
-//
-// Coordinator is a coordination.Core.
+//   - Only the most recent reader may write a state, and each write must be based on the previous
+//     result.
+//   - Each record contains the entire state, so only the latest record of a key is needed.
 package sharestate
 
 import (
@@ -27,187 +26,187 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// State is what is durable of a partition as a group has it.
+// State is the persisted state of a share partition.
 type State struct {
-	sharedelivery.Saved       // Start is Unset before the first leader has decided where the group begins
+	sharedelivery.Saved       // Start is Unset until the first leader chooses a start offset
 	StateEpoch          int32 `json:"StateEpoch"`
 	LeaderEpoch         int32 `json:"LeaderEpoch"`
-	Snapshot            int32 `json:"Snapshot"` // grows with every write
+	SnapshotEpoch       int32 `json:"Snapshot"` // incremented by every write
 
-	created, written int64 // in ms
+	created, written int64 // Unix milliseconds
 }
 
-// Unset is the start of a state in which the group has not begun.
+// Unset is the start offset of a group that has not begun consuming the partition.
 const Unset = -1
 
-// Untouched is how many records are done with, behind the start, of a state that somebody has set
-// and no leader has written since. Its start may lie ahead of the log.
+// Untouched is the Done value of a state that was reset by Set and not written by a leader since.
+// Its start offset may be beyond the end of the log.
 const Untouched = -1
 
 // Uninitialized reports whether the state was created by Read and neither a partition leader nor an
 // administrator has set its start offset yet.
 func (s *State) Uninitialized() bool { return s.Start == Unset && s.Done != Untouched }
 
-// Config is what a coordinator needs to know.
+// Config holds a Coordinator's dependencies.
 type Config struct {
 	Budget coordination.Budget
-	// Gone reports whether there is no topic with an id, as far as is known here.
-	Gone func(topic [16]byte) bool
-	// Check looks whether a state's group has begun to read the partition, and has Forsake called with
-	// the same if not. It must not block.
-	Check func(k Key, snapshot int32)
+	// IsTopicDeleted reports whether the topic ID is absent from the local metadata.
+	IsTopicDeleted func(topic [16]byte) bool
+	// CheckOrphan asynchronously checks whether the group has started consuming the partition, and
+	// arranges a call to DeleteOrphan with the same arguments if not. It must not block.
+	CheckOrphan func(k Key, snapshotEpoch int32)
 }
 
-// Coordinator keeps the states of one partition of the topic; it is a coordination.Core.
+// Coordinator is the state machine of one __share_group_state partition.
 type Coordinator struct {
 	coordination.Uncommitted
 	writer coordination.Writer
 	memory coordination.Account
 	config Config
 	states map[Key]*State
-	// checked is the last key whose group was looked for
-	checked Key
+	// lastChecked is the last key passed to CheckOrphan.
+	lastChecked Key
 }
 
-// New makes a coordinator that knows nothing.
+// New returns an empty Coordinator.
 func New(c Config) *Coordinator {
 	s := &Coordinator{config: c, memory: coordination.NewAccount(c.Budget), states: make(map[Key]*State)}
 	s.writer = coordination.NewWriter(&s.Uncommitted, s.decode, 0)
 	return s
 }
 
-// Outcome is told once what it rests on is committed. Without an error it has the state.
-type Outcome func(State, *kerr.Error)
+// Callback receives a command's result after the writes that it depends on are committed. The state
+// is valid if the error is nil.
+type Callback func(State, *kerr.Error)
 
-// Act is what is to be done with a state.
-type Act int8
+// Op is an operation on a share partition's state.
+type Op int8
 
-// The acts.
+// Operations. The values are part of the RPC format.
 const (
-	// Look tells how a state is, and changes nothing: GROUP_ID_NOT_FOUND if there is none.
-	Look Act = iota
-	// Read tells the leader of a partition where its group is, and has nobody write from then on who
-	// read it before. Of a group that has not been there the state begins with it, unless the command
-	// is for one that is there: then it is GROUP_ID_NOT_FOUND.
+	// Describe returns the state unchanged, or GROUP_ID_NOT_FOUND.
+	Describe Op = iota
+	// Read returns the state to a partition leader and fences all earlier readers. It creates a
+	// missing state, or returns GROUP_ID_NOT_FOUND if MustExist is set.
 	Read
-	// Write takes what the leader who read last has of it now.
+	// Write stores a new snapshot from the most recent reader.
 	Write
-	// Set has a group begin anew at an offset, or, Unset, where its settings say. Who leads the
-	// partition learns of it with its next write.
+	// Set resets the start offset. Unset selects the group's configured reset policy. The partition
+	// leader is fenced at its next write.
 	Set
-	// Delete forgets a state, if there is one.
+	// Delete removes the state if it exists.
 	Delete
 )
 
-// Command has something done with a state.
+// Command is a request to the Coordinator.
 type Command struct {
-	Act Act `json:"Act"`
+	Op  Op  `json:"Act"`
 	Key Key `json:"Key"`
-	// Is is, to Write, the state as it was told last with what has changed since. Read has of it the
-	// leader's epoch alone, and Set the start.
-	Is State `json:"Is"`
-	// There says that a state is read only if there is one. Builds that do not know it make one.
-	There bool `json:"There,omitempty"`
+	// State is, for Write, the last returned state with an updated snapshot. Read uses only
+	// LeaderEpoch, and Set uses only Start.
+	State State `json:"Is"`
+	// MustExist prevents Read from creating a state. Older builds ignore it.
+	MustExist bool `json:"There,omitempty"`
 }
 
-// Do carries out a command.
-func (c *Coordinator) Do(now int64, command Command, done Outcome) {
-	k, is := command.Key, c.states[command.Key]
+// Execute runs command and calls done after commit.
+func (c *Coordinator) Execute(now int64, command Command, done Callback) {
+	k, state := command.Key, c.states[command.Key]
 	var err *kerr.Error
-	switch command.Act {
-	case Look:
-		if is == nil {
+	switch command.Op {
+	case Describe:
+		if state == nil {
 			err = kerr.GroupIDNotFound
 		}
 	case Read:
-		if err = kerr.GroupIDNotFound; is != nil || !command.There {
-			err = c.read(now, k, is, command.Is.LeaderEpoch)
+		if err = kerr.GroupIDNotFound; state != nil || !command.MustExist {
+			err = c.readAndFence(now, k, state, command.State.LeaderEpoch)
 		}
 	case Write:
-		err = c.replace(now, k, is, command.Is)
+		err = c.compareAndWrite(now, k, state, command.State)
 	case Set:
 		next := State{created: now}
-		if is != nil {
-			next = *is
+		if state != nil {
+			next = *state
 			next.StateEpoch++
 		}
-		next.Saved = sharedelivery.Saved{Start: command.Is.Start, Done: Untouched}
+		next.Saved = sharedelivery.Saved{Start: command.State.Start, Done: Untouched}
 		err = c.write(now, k, next)
 	case Delete:
-		if is != nil {
-			err = c.forget(k)
+		if state != nil {
+			err = c.deleteState(k)
 		}
 	default:
 		err = kerr.InvalidRequest
 	}
-	c.answer(k, err, done)
+	c.respondAfterCommit(k, err, done)
 }
 
-func (c *Coordinator) read(now int64, k Key, is *State, leader int32) *kerr.Error {
+func (c *Coordinator) readAndFence(now int64, k Key, state *State, leader int32) *kerr.Error {
 	next := State{Saved: sharedelivery.Saved{Start: Unset}, created: now}
-	if is != nil {
-		next = *is
+	if state != nil {
+		next = *state
 	}
 	if next.LeaderEpoch > leader {
 		return kerr.FencedLeaderEpoch
 	}
 	next.LeaderEpoch = leader
-	if err := c.write(now, k, next); err != NoRoom {
+	if err := c.write(now, k, next); err != ErrMemoryLimit {
 		return err
 	}
-	return kerr.CoordinatorNotAvailable // whoever reads knows nothing, and asks again
+	return kerr.CoordinatorNotAvailable // the reader has no state yet and retries
 }
 
-// replace is Write. A write that was under way for long, and after which the state was read again,
-// does not count any more.
-func (c *Coordinator) replace(now int64, k Key, is *State, by State) *kerr.Error {
+// compareAndWrite implements Write. The epoch checks reject a delayed write that arrives after
+// another read or write.
+func (c *Coordinator) compareAndWrite(now int64, k Key, state *State, update State) *kerr.Error {
 	switch {
-	case is == nil || is.StateEpoch != by.StateEpoch:
+	case state == nil || state.StateEpoch != update.StateEpoch:
 		return kerr.FencedStateEpoch
-	case is.LeaderEpoch != by.LeaderEpoch || is.Snapshot != by.Snapshot:
+	case state.LeaderEpoch != update.LeaderEpoch || state.SnapshotEpoch != update.SnapshotEpoch:
 		return kerr.FencedLeaderEpoch
 	}
-	next := *is
-	next.Saved = by.Saved
+	next := *state
+	next.Saved = update.Saved
 	return c.write(now, k, next)
 }
 
-// answer tells an outcome once all is committed that was decided about a key.
-func (c *Coordinator) answer(k Key, err *kerr.Error, done Outcome) {
-	var is State
+// respondAfterCommit calls done once all pending writes for k are committed.
+func (c *Coordinator) respondAfterCommit(k Key, err *kerr.Error, done Callback) {
+	var state State
 	if s := c.states[k]; s != nil {
-		is = *s
+		state = *s
 	}
 	c.AfterCommit(k.String(), func(failed *kerr.Error) {
 		if err == nil {
 			err = failed
 		}
-		done(is, err)
+		done(state, err)
 	})
 }
 
-// NoRoom refuses to write a state, as there is no memory for what it would grow by. What was
-// written before is kept.
-var NoRoom = kerr.ThrottlingQuotaExceeded
+// ErrMemoryLimit rejects a write whose growth exceeds the memory budget. The previous state is
+// retained.
+var ErrMemoryLimit = kerr.ThrottlingQuotaExceeded
 
-// small is how much a state may take when nothing is left: groups that are there go on as long as
-// few records are done with out of order.
-const small = 4 << 10
+// guaranteedStateBytes is the size to which an existing state can grow when the budget is
+// exhausted. Groups with few out-of-order acknowledgements can thus continue.
+const guaranteedStateBytes = 4 << 10
 
 func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
-	grows := next.size(k)
-	if is := c.states[k]; is != nil {
-		grows -= max(is.size(k), small)
+	growth := next.size(k)
+	if state := c.states[k]; state != nil {
+		growth -= max(state.size(k), guaranteedStateBytes)
 	}
-	if !c.memory.HasCapacity(grows) {
-		return NoRoom
+	if !c.memory.HasCapacity(growth) {
+		return ErrMemoryLimit
 	}
-	next.Snapshot++
+	next.SnapshotEpoch++
 	next.written = now
-	return c.writer.Write(k.String(), []coordination.Record{k.is(&next)})
+	return c.writer.Write(k.String(), []coordination.Record{k.encodeRecord(&next)})
 }
 
-// size is about what a state takes in memory.
+// size estimates the state's memory in bytes.
 func (s *State) size(k Key) int64 {
 	n := 2*len(k.Group) + 32*len(s.Batches) + 256
 	if s.Delay != nil {
@@ -216,28 +215,28 @@ func (s *State) size(k Key) int64 {
 	return int64(n)
 }
 
-// change is what a record says.
+// change is a decoded record.
 type change struct {
-	in  *Coordinator
-	key Key
-	is  *State // nil if it is no more
+	coordinator *Coordinator
+	key         Key
+	state       *State // nil for a tombstone
 }
 
 // Key implements coordination.Change.
 func (c *change) Key() string { return c.key.String() }
 
 // Record implements coordination.Change.
-func (c *change) Record() coordination.Record { return c.key.is(c.is) }
+func (c *change) Record() coordination.Record { return c.key.encodeRecord(c.state) }
 
 // Apply implements coordination.Change.
 func (c *change) Apply() {
-	if before := c.in.states[c.key]; before != nil {
-		c.in.memory.Charge(-before.size(c.key))
-		delete(c.in.states, c.key)
+	if before := c.coordinator.states[c.key]; before != nil {
+		c.coordinator.memory.Charge(-before.size(c.key))
+		delete(c.coordinator.states, c.key)
 	}
-	if c.is != nil {
-		c.in.memory.Charge(c.is.size(c.key))
-		c.in.states[c.key] = c.is
+	if c.state != nil {
+		c.coordinator.memory.Charge(c.state.size(c.key))
+		c.coordinator.states[c.key] = c.state
 	}
 }
 
@@ -246,53 +245,53 @@ func (c *Coordinator) Replay(by coordination.Producer, r coordination.Record) er
 	return c.writer.Replay(by, r)
 }
 
-// goneMS is for how long nobody has written a state before its topic is taken for deleted: what is
-// known here may be late.
-const goneMS = 60 * 60 * 1000
+// minIdleBeforeDeleteMS is the time without writes before retention may delete a state. It allows
+// for stale local metadata.
+const minIdleBeforeDeleteMS = 60 * 60 * 1000
 
-// ApplyRetention implements coordination.Core: states go after their topics, and after their
+// ApplyRetention deletes the idle states of deleted topics and checks other idle states for deleted
 // groups.
 func (c *Coordinator) ApplyRetention(now int64) {
-	var left []Key
+	var idle []Key
 	for _, k := range slices.SortedFunc(maps.Keys(c.states), Key.compare) {
 		switch {
-		case now-c.states[k].written <= goneMS:
-		case !c.config.Gone(k.Topic):
-			left = append(left, k)
-		case c.forget(k) != nil:
-			return // not now
+		case now-c.states[k].written <= minIdleBeforeDeleteMS:
+		case !c.config.IsTopicDeleted(k.Topic):
+			idle = append(idle, k)
+		case c.deleteState(k) != nil:
+			return // retry in the next pass
 		}
 	}
-	c.check(left)
+	c.checkOrphans(idle)
 }
 
-// mostChecked is how many groups are looked for at a time: each takes a question to a coordinator.
-const mostChecked = 100
+// maxOrphanChecks limits the checks per retention pass. Each requires an RPC to a group
+// coordinator.
+const maxOrphanChecks = 100
 
-// check has some groups looked for of whose states nobody has written lately, and the next time
-// those behind them. States are deleted with their groups, unless somebody died over it, or their
-// groups never were: older builds made states for any name.
-func (c *Coordinator) check(idle []Key) {
-	next, _ := slices.BinarySearchFunc(idle, c.checked, func(k, last Key) int {
-		return cmp.Or(k.compare(last), -1) // behind the last one
+// checkOrphans checks the next batch of idle states, round-robin. Orphans result from a crash
+// during group deletion, or from older builds that created states for any group name.
+func (c *Coordinator) checkOrphans(idle []Key) {
+	next, _ := slices.BinarySearchFunc(idle, c.lastChecked, func(k, last Key) int {
+		return cmp.Or(k.compare(last), -1) // resume after lastChecked
 	})
 	idle = append(idle[next:], idle[:next]...)
-	for _, k := range idle[:min(len(idle), mostChecked)] {
-		c.checked = k
-		c.config.Check(k, c.states[k].Snapshot)
+	for _, k := range idle[:min(len(idle), maxOrphanChecks)] {
+		c.lastChecked = k
+		c.config.CheckOrphan(k, c.states[k].SnapshotEpoch)
 	}
 }
 
-// Forsake forgets a state whose group has not begun to read the partition, unless somebody wrote it
-// since that was looked for.
-func (c *Coordinator) Forsake(k Key, snapshot int32) {
-	if is := c.states[k]; is != nil && is.Snapshot == snapshot {
-		_ = c.forget(k) // if not now, the next check finds it again
+// DeleteOrphan deletes a state that its group does not use, unless it was written after the check
+// began.
+func (c *Coordinator) DeleteOrphan(k Key, snapshotEpoch int32) {
+	if state := c.states[k]; state != nil && state.SnapshotEpoch == snapshotEpoch {
+		_ = c.deleteState(k) // on failure, the next check finds it again
 	}
 }
 
-func (c *Coordinator) forget(k Key) *kerr.Error {
-	return c.writer.Write(k.String(), []coordination.Record{k.is(nil)})
+func (c *Coordinator) deleteState(k Key) *kerr.Error {
+	return c.writer.Write(k.String(), []coordination.Record{k.encodeRecord(nil)})
 }
 
 // Abandon implements coordination.Core.
@@ -301,7 +300,7 @@ func (c *Coordinator) Abandon(cause *kerr.Error) {
 	c.memory.Close()
 }
 
-// OnLoaded implements coordination.Core, as do the next three: nothing here is ever due.
+// OnLoaded is a no-op, like the next three methods, because the share coordinator has no deadlines.
 func (c *Coordinator) OnLoaded(int64) {}
 
 // Expire implements coordination.Core.

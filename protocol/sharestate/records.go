@@ -13,14 +13,14 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// Key names a partition as one group has it.
+// Key identifies a share partition by group, topic ID and partition.
 type Key struct {
 	Group     string   `json:"Group"`
 	Topic     [16]byte `json:"Topic"`
 	Partition int32    `json:"Partition"`
 }
 
-// String is the name by which Kafka finds a key's coordinator.
+// String returns the key in the format that Kafka uses to locate its coordinator.
 func (k Key) String() string {
 	return fmt.Sprintf("%s:%s:%d", k.Group, base64.RawURLEncoding.EncodeToString(k.Topic[:]), k.Partition)
 }
@@ -29,19 +29,19 @@ func (k Key) compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Group, o.Group), bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
 }
 
-// snapshotType is the type of Kafka's records with a whole state. Those with what has changed
-// since, of type 1, are not written: of each key the newest record counts.
+// snapshotType is Kafka's record type for a complete state. Incremental updates (type 1) are never
+// written, so the latest record of a key suffices.
 const snapshotType = 0
 
-// is returns the record with which a state is written (ShareSnapshotValue); nil deletes it.
-func (k Key) is(s *State) coordination.Record {
+// encodeRecord encodes s as a ShareSnapshotValue record, or as a tombstone if s is nil.
+func (k Key) encodeRecord(s *State) coordination.Record {
 	key := kbin.AppendString(kbin.AppendInt16(nil, snapshotType), k.Group)
 	r := coordination.Record{Key: kbin.AppendInt32(kbin.AppendUuid(key, k.Topic), k.Partition)}
 	if s == nil {
 		return r
 	}
 	b := kbin.AppendInt16(nil, 0)
-	for _, n := range []int32{s.Snapshot, s.StateEpoch, s.LeaderEpoch} {
+	for _, n := range []int32{s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch} {
 		b = kbin.AppendInt32(b, n)
 	}
 	for _, n := range []int64{s.Start, s.created, s.written} {
@@ -58,18 +58,18 @@ func (k Key) is(s *State) coordination.Record {
 	}
 	r.Value = kbin.AppendInt32(append(b, tags, doneTag, 4), s.Done)
 	if s.Delay != nil {
-		later := appendLater(nil, s.Delay)
-		r.Value = append(kbin.AppendUvarint(kbin.AppendUvarint(r.Value, laterTag), uint32(len(later))), later...)
+		delay := appendDelayState(nil, s.Delay)
+		r.Value = append(kbin.AppendUvarint(kbin.AppendUvarint(r.Value, delayStateTag), uint32(len(delay))), delay...)
 	}
 	return r
 }
 
 const (
-	doneTag  = 0    // DeliveryCompleteCount (KIP-1226)
-	laterTag = 1000 // Troupe's own, of records that are to be delivered later
+	doneTag       = 0    // DeliveryCompleteCount (KIP-1226)
+	delayStateTag = 1000 // Troupe extension for delayed delivery
 )
 
-func appendLater(b []byte, l *sharedelivery.DelayState) []byte {
+func appendDelayState(b []byte, l *sharedelivery.DelayState) []byte {
 	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.DueWatermark), l.EnforcedFrom), len(l.Deferred))
 	for _, p := range l.Deferred {
 		b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(b, p.First), p.Last), p.Due), p.Done)
@@ -77,7 +77,7 @@ func appendLater(b []byte, l *sharedelivery.DelayState) []byte {
 	return b
 }
 
-func readLater(b *kbin.Reader) *sharedelivery.DelayState {
+func readDelayState(b *kbin.Reader) *sharedelivery.DelayState {
 	l := &sharedelivery.DelayState{DueWatermark: b.Int64(), EnforcedFrom: b.Int64()}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		l.Deferred = append(l.Deferred, sharedelivery.DeferredRange{First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64()})
@@ -92,15 +92,15 @@ func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (c
 		return nil, nil
 	}
 	k := Key{Group: b.String(), Topic: b.Uuid(), Partition: b.Int32()}
-	if err := b.Complete(); err != nil || !bytes.Equal(k.is(nil).Key, r.Key) {
-		return nil, fmt.Errorf("share: key of a state: %w", cmp.Or(err, errors.New("it is not what was written")))
+	if err := b.Complete(); err != nil || !bytes.Equal(k.encodeRecord(nil).Key, r.Key) {
+		return nil, fmt.Errorf("share: decode state key: %w", cmp.Or(err, errors.New("non-canonical encoding")))
 	}
 	if r.Value == nil {
 		return &change{c, k, nil}, nil
 	}
 	s, err := readState(r.Value)
 	if err != nil {
-		return nil, fmt.Errorf("share: value of a state: %w", err)
+		return nil, fmt.Errorf("share: decode state value: %w", err)
 	}
 	return &change{c, k, s}, nil
 }
@@ -108,35 +108,35 @@ func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (c
 func readState(value []byte) (*State, error) {
 	b := kbin.Reader{Src: value}
 	if version := b.Int16(); version != 0 {
-		return nil, fmt.Errorf("version %d", version)
+		return nil, fmt.Errorf("unsupported version %d", version)
 	}
-	s := &State{Snapshot: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
+	s := &State{SnapshotEpoch: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
 	s.Start, s.created, s.written = b.Int64(), b.Int64(), b.Int64()
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		s.Batches = append(s.Batches, sharedelivery.Batch{First: b.Int64(), Last: b.Int64(), State: sharedelivery.State(b.Int8()), Count: b.Int16()})
 		readTags(&b, nil)
 	}
-	var bad error
+	var tagErr error
 	readTags(&b, func(tag uint32, in *kbin.Reader) {
 		switch tag {
 		case doneTag:
 			s.Done = in.Int32()
-		case laterTag:
-			s.Delay = readLater(in)
+		case delayStateTag:
+			s.Delay = readDelayState(in)
 		default:
 			return
 		}
-		bad = cmp.Or(bad, in.Complete())
+		tagErr = cmp.Or(tagErr, in.Complete())
 	})
-	return s, cmp.Or(b.Complete(), bad)
+	return s, cmp.Or(b.Complete(), tagErr)
 }
 
-// readTags reads tags, or passes over them.
+// readTags calls read for each tagged field, or skips the fields if read is nil.
 func readTags(b *kbin.Reader, read func(tag uint32, in *kbin.Reader)) {
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
 		if size > uint32(len(b.Src)) {
-			b.Span(len(b.Src) + 1) // it is cut off
+			b.Span(len(b.Src) + 1) // truncated field: force a reader error
 			return
 		}
 		if in := (kbin.Reader{Src: b.Span(int(size))}); read != nil {

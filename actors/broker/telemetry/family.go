@@ -41,7 +41,7 @@ type scrapeData struct {
 	scope          Scope             // for per-partition metrics
 	reportedGroups []node.GroupStats // merged by label; see limitGroups
 	// reportedShareGroups holds the share groups that consume local partitions, merged by label.
-	reportedShareGroups []sharepartition.GroupReading
+	reportedShareGroups []sharepartition.GroupStats
 	// lagScope applies to consumer lag, which can have more series than the node has replicas.
 	lagScope Scope
 }

@@ -46,8 +46,8 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 
 // limitShareGroups is like limitGroups for share groups. Groups with the oldest pending records
 // have priority.
-func limitShareGroups(all []sharepartition.GroupReading) (merged []sharepartition.GroupReading) {
-	sorted := slices.SortedFunc(slices.Values(all), func(a, b sharepartition.GroupReading) int {
+func limitShareGroups(all []sharepartition.GroupStats) (merged []sharepartition.GroupStats) {
+	sorted := slices.SortedFunc(slices.Values(all), func(a, b sharepartition.GroupStats) int {
 		return cmp.Or(-cmp.Compare(a.Oldest, b.Oldest), cmp.Compare(a.Group, b.Group))
 	})
 	indexByLabel := make(map[string]int)

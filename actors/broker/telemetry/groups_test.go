@@ -110,9 +110,9 @@ func TestGroupMetricsByType(t *testing.T) {
 		{Group: "b", Kind: "share", State: "Stable", Members: 3, Epoch: 4, Age: time.Minute},
 		{Group: "c", Kind: "consumer", State: "Reconciling", Members: 1, Epoch: 5, Age: time.Second},
 	}
-	o.Shares = sharepartition.Reading{First: 10, Again: 3, Groups: []sharepartition.GroupReading{{Group: "b", Locked: 8, Oldest: 9 * time.Second}}}
+	o.Shares = sharepartition.Stats{FirstDeliveries: 10, Redeliveries: 3, Groups: []sharepartition.GroupStats{{Group: "b", Locked: 8, Oldest: 9 * time.Second}}}
 	for i := range 2 * maxGroupLabels {
-		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupReading{Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second})
+		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupStats{Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second})
 	}
 	f, _, _ := scrapeMetrics(t, Auto, o)
 	for _, c := range []struct {

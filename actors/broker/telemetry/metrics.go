@@ -119,15 +119,15 @@ var groupFamilies = []metricFamily{
 		p.addValue(float64(r.DeadLetters.Failed), "lost")
 	}},
 	{"troupe_share_deliveries_total", counter, "{record}", []string{"again"}, "Total number of records delivered to share group members. The label again is true for redeliveries.", func(r *scrapeData, p *pointSet) {
-		p.addValue(float64(r.Shares.First), "false")
-		p.addValue(float64(r.Shares.Again), "true")
+		p.addValue(float64(r.Shares.FirstDeliveries), "false")
+		p.addValue(float64(r.Shares.Redeliveries), "true")
 	}},
 	{"troupe_share_locked_records", gauge, "{record}", []string{"group"}, "Number of records currently acquired by share group members in partitions led by " +
 		"this node. Groups beyond the first 1,000 are combined as (others).",
-		readPerShareGroup(func(g *sharepartition.GroupReading) float64 { return float64(g.Locked) })},
+		readPerShareGroup(func(g *sharepartition.GroupStats) float64 { return float64(g.Locked) })},
 	{"troupe_share_oldest_seconds", gauge, "s", []string{"group"}, "Age of the share group's oldest unfinished record in partitions led by this node, in " +
 		"seconds since the record timestamp. Excludes records scheduled for later delivery.",
-		readPerShareGroup(func(g *sharepartition.GroupReading) float64 { return g.Oldest.Seconds() })},
+		readPerShareGroup(func(g *sharepartition.GroupStats) float64 { return g.Oldest.Seconds() })},
 	{"troupe_groups", gauge, "{group}", []string{"state"}, "Number of groups that this node coordinates, by state.", func(r *scrapeData, p *pointSet) {
 		totals := make(map[string]int)
 		for _, g := range r.Groups {
@@ -186,7 +186,7 @@ func sumByGroupType(get func(*node.GroupStats) int) func(*scrapeData, *pointSet)
 }
 
 // readPerShareGroup returns a collector for the share groups that consume local partitions.
-func readPerShareGroup(get func(*sharepartition.GroupReading) float64) func(*scrapeData, *pointSet) {
+func readPerShareGroup(get func(*sharepartition.GroupStats) float64) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {
 		for i := range r.reportedShareGroups {
 			p.addValue(get(&r.reportedShareGroups[i]), r.reportedShareGroups[i].Group)

@@ -30,7 +30,7 @@ func (b *lookupCountingCluster) Replica(storage.RaftGroupID) *replica.Ref {
 	return nil
 }
 
-func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
+func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
 	b.states++
 	b.noopShares.ExecuteStateCommand(c, done)
 }

@@ -126,15 +126,15 @@ func (c *fakeTransactions) WaitForProducerIDs() {}
 // noopShares implements Shares with no records and no state.
 type noopShares struct{}
 
-func (noopShares) Admit(string, string)  {}
-func (noopShares) Leave(string, string)  {}
-func (noopShares) Unread(sharestate.Key) {}
-func (noopShares) Take(_ sharepartition.Place, t *sharepartition.Take) {
-	t.Done(sharepartition.Taken{})
+func (noopShares) AddMember(string, string)    {}
+func (noopShares) RemoveMember(string, string) {}
+func (noopShares) MarkUnused(sharestate.Key)   {}
+func (noopShares) Fetch(_ sharepartition.Target, t *sharepartition.FetchRequest) {
+	t.Done(sharepartition.FetchResult{})
 }
-func (noopShares) Report(_ sharepartition.Place, r *sharepartition.Report)    { r.Done(nil) }
-func (noopShares) Watch(sharepartition.Place, string, func()) (cancel func()) { return func() {} }
-func (noopShares) ExecuteStateCommand(_ sharestate.Command, done sharestate.Outcome) {
+func (noopShares) Acknowledge(_ sharepartition.Target, r *sharepartition.AckRequest) { r.Done(nil) }
+func (noopShares) Watch(sharepartition.Target, string, func()) (cancel func())       { return func() {} }
+func (noopShares) ExecuteStateCommand(_ sharestate.Command, done sharestate.Callback) {
 	done(sharestate.State{}, nil)
 }
 

@@ -89,7 +89,7 @@ func (r *shareAckState) applyAcks() {
 			continue
 		}
 		all = append(all, func(done func()) {
-			r.shares.Report(key, &sharepartition.Report{Member: r.member.member, Settings: r.settings, Verdicts: ack.batches, Done: func(err *protocol.Error) {
+			r.shares.Acknowledge(key, &sharepartition.AckRequest{Member: r.member.member, Settings: r.settings, Acks: ack.batches, Done: func(err *protocol.Error) {
 				ack.err = err
 				done()
 			}})

@@ -150,7 +150,7 @@ func (f *shareFetchState) watchPartitions(wake func()) (cancel func()) {
 // shareFetchResult holds the records acquired from one partition, or an error.
 type shareFetchResult struct {
 	key topicIDPartition
-	sharepartition.Taken
+	sharepartition.FetchResult
 }
 
 // acquireRecords makes one attempt to acquire records from the session's partitions. If no response
@@ -180,7 +180,7 @@ func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvaila
 // acquireFromPartitions acquires records from each partition in order until the byte or record
 // limit is reached. It returns the results that have records or an error. Leadership confirmations
 // run concurrently, so a fetch takes one round trip, or one election timeout if quorums are lost.
-func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition, bytes int, records int64, acquire func(topicIDPartition, *sharepartition.Take)) []shareFetchResult {
+func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition, bytes int, records int64, acquire func(topicIDPartition, *sharepartition.FetchRequest)) []shareFetchResult {
 	var all []*shareFetchResult
 	var completions []chan struct{}
 	for _, p := range partitions {
@@ -189,16 +189,16 @@ func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition
 		}
 		got, held, done := &shareFetchResult{key: p}, make(chan struct{}), make(chan struct{})
 		all, completions = append(all, got), append(completions, done)
-		acquire(p, &sharepartition.Take{
+		acquire(p, &sharepartition.FetchRequest{
 			MaxBytes: bytes, MaxRecords: records,
-			Held: func(t sharepartition.Taken) {
+			OnAcquired: func(t sharepartition.FetchResult) {
 				bytes -= len(t.Records)
 				for _, a := range t.Acquired {
 					records -= a.Last - a.First + 1
 				}
 				close(held)
 			},
-			Done: func(t sharepartition.Taken) { got.Taken = t; close(done) },
+			Done: func(t sharepartition.FetchResult) { got.FetchResult = t; close(done) },
 		})
 		runtime.Wait(actors.Forever, held, done)
 	}
@@ -213,15 +213,15 @@ func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition
 
 // acquireFromPartition adds the member and settings to t and sends it to the share partition. The
 // caller sets t's limits.
-func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *sharepartition.Take) {
+func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *sharepartition.FetchRequest) {
 	target, l, err := f.resolvePartition(p)
 	if err != nil {
-		t.Done(sharepartition.Taken{Err: err})
+		t.Done(sharepartition.FetchResult{Err: err})
 		return
 	}
 	t.Member, t.Settings, t.Aligned = f.member.member, f.settings, f.request.ShareAcquireMode != acquireModeRecordLimit
 	done := t.Done
-	t.Done = func(got sharepartition.Taken) {
+	t.Done = func(got sharepartition.FetchResult) {
 		l.ref.AddFetchedBytes(len(got.Records))
 		done(got)
 	}
@@ -281,16 +281,16 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 
 // resolvePartition checks that the client may read p and that this node leads it, and returns the
 // share partition and its replica.
-func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Place, localPartition, *protocol.Error) {
+func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Target, localPartition, *protocol.Error) {
 	t, err := r.call.Topic("", p.topic, true, authz.Read)
 	if err != nil {
-		return sharepartition.Place{}, localPartition{}, err
+		return sharepartition.Target{}, localPartition{}, err
 	}
 	l, err := lookupLeaderReplica(r.call.Cluster, t, p.partition, -1)
 	if err != nil {
-		return sharepartition.Place{}, l, err
+		return sharepartition.Target{}, l, err
 	}
-	target := sharepartition.Place{Replica: l.ref, Name: t.Name}
+	target := sharepartition.Target{Replica: l.ref, Name: t.Name}
 	target.Group, target.Topic, target.Partition = r.member.group, p.topic, p.partition
 	return target, l, nil
 }

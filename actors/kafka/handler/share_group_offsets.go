@@ -196,7 +196,7 @@ func alterShareGroupOffsets(c *Call) {
 				initialized[topic.Name] = true
 				toInitialize = append(toInitialize, sharegroup.InitializedTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
 			}
-			command := sharestate.Command{Act: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, Is: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
+			command := sharestate.Command{Op: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, State: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
 			updates = append(updates, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.collect(func() {
@@ -337,7 +337,7 @@ func (c *Call) deleteShareState(id string, topics []sharegroup.InitializedTopic,
 	for _, t := range topics {
 		for _, n := range t.Partitions {
 			all.expectOneMore()
-			c.shares.ExecuteStateCommand(sharestate.Command{Act: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
+			c.shares.ExecuteStateCommand(sharestate.Command{Op: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
 						failed = err

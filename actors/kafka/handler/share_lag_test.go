@@ -28,7 +28,7 @@ func (a *remoteLeaderCluster) HighWatermarks(context.Context, []storage.RaftGrou
 	return a.highWatermarks
 }
 
-func (a *remoteLeaderCluster) ExecuteStateCommand(_ sharestate.Command, done sharestate.Outcome) {
+func (a *remoteLeaderCluster) ExecuteStateCommand(_ sharestate.Command, done sharestate.Callback) {
 	done(sharestate.State{Saved: sharedelivery.Saved{Start: 3, Done: 2}}, nil)
 }
 

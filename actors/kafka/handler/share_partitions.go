@@ -16,15 +16,15 @@ import (
 // Shares provides the share partitions that this node leads and the persisted state of all share
 // partitions. It is safe for concurrent use. See sharepartition.Host.
 type Shares interface {
-	Admit(group, member string)
-	Leave(group, member string)
-	Take(at sharepartition.Place, t *sharepartition.Take)
-	Report(at sharepartition.Place, r *sharepartition.Report)
-	Watch(at sharepartition.Place, member string, wake func()) (cancel func())
-	Unread(at sharestate.Key)
+	AddMember(group, member string)
+	RemoveMember(group, member string)
+	Fetch(at sharepartition.Target, t *sharepartition.FetchRequest)
+	Acknowledge(at sharepartition.Target, r *sharepartition.AckRequest)
+	Watch(at sharepartition.Target, member string, wake func()) (cancel func())
+	MarkUnused(at sharestate.Key)
 	// ExecuteStateCommand runs c on the share coordinator that owns the state, which may be on
 	// another node.
-	ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome)
+	ExecuteStateCommand(c sharestate.Command, done sharestate.Callback)
 }
 
 // shareCoordinators describes the coordinators that persist share-partition state.
@@ -53,9 +53,9 @@ func shareGroupSettings(c Cluster, group string) sharepartition.Settings {
 			MaxBackoffMS:    GroupSetting(c, group, "troupe.share.retry.backoff.max.ms"),
 			DelayedDelivery: groupValue(c, group, "troupe.share.delivery.time.enable").Bool(),
 		},
-		Dead:      deadLetter,
-		Earliest:  earliest,
-		Ago:       ago,
-		Committed: groupValue(c, group, "share.isolation.level").Text() == "read_committed",
+		DeadLetter:    deadLetter,
+		Earliest:      earliest,
+		Lookback:      ago,
+		ReadCommitted: groupValue(c, group, "share.isolation.level").Text() == "read_committed",
 	}
 }

@@ -75,7 +75,7 @@ func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*sha
 	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed}
 	s.byMember[id] = session
 	s.counters.Acquire(inflight.Sessions, 1)
-	s.shares.Admit(id.group, id.member)
+	s.shares.AddMember(id.group, id.member)
 	return session, nil
 }
 
@@ -139,19 +139,19 @@ func (s *shareSessions) updatePartitions(session *shareSession, added, removed [
 
 // acquireIfCurrent acquires records unless the request was superseded or its session has ended.
 // Otherwise a member that reconnects with the same ID would hold records that it never received.
-func (s *shareSessions) acquireIfCurrent(superseded <-chan struct{}, target sharepartition.Place, t *sharepartition.Take) {
+func (s *shareSessions) acquireIfCurrent(superseded <-chan struct{}, target sharepartition.Target, t *sharepartition.FetchRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if isClosed(superseded) {
-		t.Done(sharepartition.Taken{})
+		t.Done(sharepartition.FetchResult{})
 		return
 	}
-	s.shares.Take(target, t)
+	s.shares.Fetch(target, t)
 }
 
 // watchIfCurrent calls wake when records may be available. It does nothing if the request was
 // superseded, because the session may no longer include the partition.
-func (s *shareSessions) watchIfCurrent(superseded <-chan struct{}, target sharepartition.Place, member string, wake func()) (cancel func()) {
+func (s *shareSessions) watchIfCurrent(superseded <-chan struct{}, target sharepartition.Target, member string, wake func()) (cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if isClosed(superseded) {
@@ -167,7 +167,7 @@ func (s *shareSessions) addRefsLocked(group string, all []topicIDPartition, delt
 		target := sharestate.Key{Group: group, Topic: p.topic, Partition: p.partition}
 		if s.refCounts[target] += delta; s.refCounts[target] == 0 {
 			delete(s.refCounts, target)
-			s.shares.Unread(target)
+			s.shares.MarkUnused(target)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func (s *shareSessions) removeLocked(session *shareSession) {
 	close(session.superseded)
 	s.counters.Release(inflight.Sessions, 1)
 	s.addBytesLocked(-int64(len(session.partitions)) * partitionBytes)
-	s.shares.Leave(session.group, session.member)
+	s.shares.RemoveMember(session.group, session.member)
 	s.addRefsLocked(session.group, session.partitions, -1)
 }
 

@@ -18,9 +18,9 @@ type memberRecorder struct {
 	members []string
 }
 
-func (d *memberRecorder) Admit(_, member string) { d.members = append(d.members, member) }
+func (d *memberRecorder) AddMember(_, member string) { d.members = append(d.members, member) }
 
-func (d *memberRecorder) Leave(_, member string) {
+func (d *memberRecorder) RemoveMember(_, member string) {
 	d.members = slices.DeleteFunc(d.members, func(m string) bool { return m == member })
 }
 
@@ -30,7 +30,9 @@ type releaseRecorder struct {
 	released []int32
 }
 
-func (w *releaseRecorder) Unread(at sharestate.Key) { w.released = append(w.released, at.Partition) }
+func (w *releaseRecorder) MarkUnused(at sharestate.Key) {
+	w.released = append(w.released, at.Partition)
+}
 
 // A share partition is released when the last session of its group removes it or closes.
 func TestShareSessionReleasesUnusedPartitions(t *testing.T) {
@@ -74,9 +76,9 @@ type acquireCounter struct {
 	acquires int
 }
 
-func (c *acquireCounter) Take(_ sharepartition.Place, t *sharepartition.Take) {
+func (c *acquireCounter) Fetch(_ sharepartition.Target, t *sharepartition.FetchRequest) {
 	c.acquires++
-	t.Done(sharepartition.Taken{})
+	t.Done(sharepartition.FetchResult{})
 }
 
 // A request from a member's previous session must not acquire records, because the new session
@@ -84,7 +86,7 @@ func (c *acquireCounter) Take(_ sharepartition.Place, t *sharepartition.Take) {
 func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
 	shares, callbacks := &acquireCounter{}, 0
 	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	a, request := shareMember{"g", "a"}, &sharepartition.Take{Done: func(sharepartition.Taken) { callbacks++ }}
+	a, request := shareMember{"g", "a"}, &sharepartition.FetchRequest{Done: func(sharepartition.FetchResult) { callbacks++ }}
 	open := func() <-chan struct{} {
 		session, err := s.create(a, make(chan struct{}))
 		if err != nil {
@@ -97,12 +99,12 @@ func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
 		return superseded
 	}
 	before := open()
-	s.acquireIfCurrent(before, sharepartition.Place{}, request)
+	s.acquireIfCurrent(before, sharepartition.Target{}, request)
 	now := open()
-	if s.acquireIfCurrent(before, sharepartition.Place{}, request); shares.acquires != 1 || callbacks != 2 {
+	if s.acquireIfCurrent(before, sharepartition.Target{}, request); shares.acquires != 1 || callbacks != 2 {
 		t.Errorf("got %d acquisitions and %d callbacks, want 1 and 2", shares.acquires, callbacks)
 	}
-	if s.acquireIfCurrent(now, sharepartition.Place{}, request); shares.acquires != 2 || callbacks != 3 {
+	if s.acquireIfCurrent(now, sharepartition.Target{}, request); shares.acquires != 2 || callbacks != 3 {
 		t.Errorf("new session: got %d acquisitions and %d callbacks, want 2 and 3", shares.acquires, callbacks)
 	}
 }

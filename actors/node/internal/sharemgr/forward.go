@@ -23,14 +23,14 @@ const (
 //
 // A missing state is created only if the group consumes the partition, because any other state
 // could never be deleted.
-func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Outcome) {
+func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Callback) {
 	deadline := s.nodeCtx.Now().Add(coordinatorTimeout)
-	if c.Act != sharestate.Read {
+	if c.Op != sharestate.Read {
 		s.sendStateCommand(c, deadline, done)
 		return
 	}
 	first := c
-	first.There = true
+	first.MustExist = true
 	s.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
 		if err == kerr.GroupIDNotFound || err == nil && state.Uninitialized() {
 			s.initialize(c, deadline, done)
@@ -42,7 +42,7 @@ func (s *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Outc
 
 // initialize executes a Read command for a state that is missing or uninitialized. For an added
 // partition, it also persists start offset 0. Otherwise the caller applies the group's reset policy.
-func (s *Manager) initialize(read sharestate.Command, deadline time.Time, done sharestate.Outcome) {
+func (s *Manager) initialize(read sharestate.Command, deadline time.Time, done sharestate.Callback) {
 	s.queryPartitionInit(read.Key, deadline, func(added bool, err *kerr.Error) {
 		if err != nil {
 			done(sharestate.State{}, err)
@@ -54,13 +54,13 @@ func (s *Manager) initialize(read sharestate.Command, deadline time.Time, done s
 				return
 			}
 			state.Start = 0
-			s.sendStateCommand(sharestate.Command{Act: sharestate.Write, Key: read.Key, Is: state}, deadline, done)
+			s.sendStateCommand(sharestate.Command{Op: sharestate.Write, Key: read.Key, State: state}, deadline, done)
 		})
 	})
 }
 
 // sendStateCommand routes a command to its share coordinator, with retries until the deadline.
-func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Outcome) {
+func (s *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Callback) {
 	e := &coordinatorCall[sharestate.State]{
 		Manager: s, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
 		local: func(done func(sharestate.State, *kerr.Error)) { s.executeLocal(c, done) },

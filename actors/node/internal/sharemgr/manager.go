@@ -56,12 +56,12 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	s.states = coordinator.New(coordinator.Kind[*sharestate.Coordinator]{
 		Name: "shares", Topic: metadata.ShareGroupState, Partition: coordination.PartitionOf,
 		New: func(b coordination.Budget) *sharestate.Coordinator {
-			return sharestate.New(sharestate.Config{Budget: b, Gone: s.isTopicDeleted, Check: s.deleteStateIfUnused})
+			return sharestate.New(sharestate.Config{Budget: b, IsTopicDeleted: s.isTopicDeleted, CheckOrphan: s.deleteStateIfUnused})
 		},
 		Retention: retentionInterval, Memory: o.Memory,
 	}, o.Coordinator)
 	s.deadLetters = s.newDeadLetterWriter()
-	s.Host = sharepartition.New(sharepartition.Options{Host: o.Coordinator.Host, Runtime: nodeCtx, State: s.ExecuteStateCommand, Letters: s.deadLetters.Write, Tracer: o.Tracer})
+	s.Host = sharepartition.New(sharepartition.Options{Host: o.Coordinator.Host, Runtime: nodeCtx, State: s.ExecuteStateCommand, WriteDeadLetters: s.deadLetters.Write, Tracer: o.Tracer})
 	return s
 }
 
@@ -72,7 +72,7 @@ func (s *Manager) isTopicDeleted(topic [16]byte) bool { return s.nodeCtx.Image()
 // has left this node.
 func (s *Manager) StopRaftGroup(raftGroup storage.RaftGroupID) {
 	s.states.StopCoordinator(raftGroup)
-	s.Host.Forget(raftGroup)
+	s.Host.RemoveRaftGroup(raftGroup)
 }
 
 // Close stops all share-partitions and share coordinators.
@@ -115,10 +115,10 @@ func (s *Manager) RegisterRPCs(table *rpc.Registry) {
 }
 
 // executeLocal executes a command on the local share coordinator.
-func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Outcome) {
+func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Callback) {
 	run := s.states.Do
-	if c.Act == sharestate.Look { // no write would reveal a newer coordinator, so confirm leadership
+	if c.Op == sharestate.Describe { // no write would reveal a newer coordinator, so confirm leadership
 		run = s.states.DoLinearizable
 	}
-	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Do(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
+	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
 }

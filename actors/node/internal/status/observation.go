@@ -43,9 +43,9 @@ type Observation struct {
 	GroupBytes       int64 // estimated memory used by groups
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
-	Transactions txnmgr.Stats           // coordinated here
-	DeadLetters  deadletter.Written     // dead-letter records for locally led partitions
-	Shares       sharepartition.Reading // locally led share-partitions
+	Transactions txnmgr.Stats         // coordinated here
+	DeadLetters  deadletter.Written   // dead-letter records for locally led partitions
+	Shares       sharepartition.Stats // locally led share-partitions
 
 	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node
 
@@ -111,7 +111,7 @@ func (o *Observer) observe() *Observation {
 	}
 	txns := nodectx.NewCollectorExpecting[txnmgr.Stats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { txns.Add(o.Transactions.Read(ctx)) })
-	shares := nodectx.NewCollectorExpecting[sharepartition.Reading](1)
+	shares := nodectx.NewCollectorExpecting[sharepartition.Stats](1)
 	o.collectAsync(ctx, timestampReadTimeout, func(ctx context.Context) { shares.Add(o.Shares(ctx)) })
 	groups := nodectx.NewCollectorExpecting[GroupStats](1)
 	o.collectAsync(ctx, componentTimeout, func(ctx context.Context) { groups.Add(o.readGroups(ctx)...) })

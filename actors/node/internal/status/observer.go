@@ -86,7 +86,7 @@ type Options struct {
 	// Transactions may be set later, before any task starts.
 	Transactions    TxnManager
 	DeadLetterStats func() deadletter.Written
-	Shares          func(context.Context) sharepartition.Reading
+	Shares          func(context.Context) sharepartition.Stats
 	Quotas          *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.
 	ClientMetrics *clientmetrics.Manager

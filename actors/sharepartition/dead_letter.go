@@ -1,0 +1,102 @@
+package sharepartition
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+)
+
+// deadLetterResult reports that a dead-letter write has finished with all offsets below upto.
+type deadLetterResult struct {
+	delivery *sharedelivery.Partition
+	ranges   []sharedelivery.DeadLetter
+	upto     int64
+	dropErr  error // reason that the records were dropped; nil if written
+}
+
+// writeDeadLetters starts writing the pending dead-letter records. At most one write is in flight.
+func (p *actor) writeDeadLetters() {
+	if p.deadLettersInFlight || !p.isActive() {
+		return
+	}
+	pending := p.delivery.BeginDeadLetters()
+	if m := p.priorDeadLetters; m != nil && len(pending) > 0 {
+		p.delivery.CompleteDeadLetters(m.completedPrefix(pending))
+		pending = p.delivery.BeginDeadLetters()
+	}
+	if p.priorDeadLetters = nil; len(pending) == 0 {
+		return
+	}
+	p.deadLettersInFlight = true
+	ref, epoch := p.target.Replica, p.epoch
+	p.host.submitDeadLetters(p, p.delivery, deadletter.Order{
+		Key: p.target.Key, To: p.group.DeadLetter, Letters: pending, Read: func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
+		Leads: func() bool { v := ref.View(); return v.Role == replica.Leader && v.Epoch == epoch },
+	})
+}
+
+// submitDeadLetters starts a dead-letter write and sends the result to requester. If a previous
+// actor's write for the partition is in flight, requester receives that result instead. Otherwise
+// each rejoining member would add a duplicate while the dead-letter topic is unavailable.
+func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Partition, o deadletter.Order) {
+	h.mu.Lock()
+	waiting, busy := h.deadLetterWaiters[o.Key]
+	h.deadLetterWaiters[o.Key] = append(waiting, requester)
+	h.mu.Unlock()
+	if busy {
+		return
+	}
+	var dropErr error
+	o.Lost = func(err error) { dropErr = err }
+	h.options.WriteDeadLetters(o, func(upto int64) {
+		h.mu.Lock()
+		all := h.deadLetterWaiters[o.Key]
+		delete(h.deadLetterWaiters, o.Key)
+		h.mu.Unlock()
+		for _, p := range all {
+			p.send(&deadLetterResult{delivery, o.Letters, upto, dropErr})
+		}
+	})
+}
+
+// onDeadLetterResult applies a write result. If the state was reloaded meanwhile and still lists
+// the records as pending, the result is saved for the next writeDeadLetters call.
+func (p *actor) onDeadLetterResult(m *deadLetterResult) {
+	if p.deadLettersInFlight = false; m.delivery == p.delivery {
+		p.delivery.CompleteDeadLetters(m.upto)
+		p.traces.posted(m)
+		return
+	}
+	if p.priorDeadLetters = m; p.isLoaded() {
+		p.delivery.CompleteDeadLetters(0) // this state's ranges were not written; requeue them
+	}
+}
+
+// completedPrefix returns the offset below which m covers all of pending.
+func (m *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) int64 {
+	for _, l := range pending {
+		for offset := l.First; offset <= l.Last; {
+			i := slices.IndexFunc(m.ranges, func(w sharedelivery.DeadLetter) bool { return w.First <= offset && offset <= w.Last })
+			if i < 0 || offset >= m.upto {
+				return offset
+			}
+			offset = min(m.ranges[i].Last+1, m.upto)
+		}
+	}
+	return pending[len(pending)-1].Last + 1
+}
+
+// batchAt returns the first batch that ends at or after offset, or nil.
+func batchAt(ref *replica.Ref, offset int64) (batch.Batch, error) {
+	v := ref.View()
+	chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark})
+	if err != nil || len(chunks) == 0 {
+		return nil, err
+	}
+	b, _, _ := batch.Next(chunks[0])
+	return b, nil
+}

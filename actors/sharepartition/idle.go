@@ -1,0 +1,35 @@
+package sharepartition
+
+import "github.com/troupe-mq/troupe/protocol/sharestate"
+
+// MarkUnused records that no member fetches from a share partition. Its actor stops once no records
+// are locked. Otherwise a long-lived group would retain an actor for every partition that it ever
+// read.
+func (h *Host) MarkUnused(key sharestate.Key) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s := h.lookupLocked(key); s != nil {
+		s.unused = true
+		s.Send(partitionUnused{})
+	}
+}
+
+// stopIfStillUnused stops p unless a member has used it since it was marked unused.
+func (h *Host) stopIfStillUnused(p *actor) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.lookupLocked(p.target.Key)
+	if s == nil || s.actor != p || !s.unused {
+		return
+	}
+	delete(h.groups[p.target.Group].actors, p.target.Key)
+	h.stopLocked(p)
+}
+
+// lookupLocked returns the actor for key, or nil. The caller must hold h.mu.
+func (h *Host) lookupLocked(key sharestate.Key) *actorHandle {
+	if a := h.groups[key.Group]; a != nil {
+		return a.actors[key]
+	}
+	return nil
+}

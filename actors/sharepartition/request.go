@@ -1,0 +1,211 @@
+package sharepartition
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/instrument/tracing"
+	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/replica/logreader"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+	"github.com/troupe-mq/troupe/raft/partition"
+)
+
+// Settings is the group configuration at the time of a request.
+type Settings struct {
+	sharedelivery.Config
+	// Earliest starts a new group at the log start offset, and Lookback at the first record within
+	// that duration. The default is the high watermark.
+	Earliest      bool
+	Lookback      time.Duration
+	ReadCommitted bool // use read_committed isolation
+	DeadLetter    deadletter.Destination
+}
+
+// FetchRequest acquires records for a member.
+type FetchRequest struct {
+	Member string
+	Settings
+	MaxBytes   int // batch size limit; the first batch may exceed it
+	MaxRecords int64
+	// Aligned allows exceeding MaxRecords to deliver the last batch in full.
+	Aligned bool
+	// OnAcquired, if set, receives a non-empty result before leadership is confirmed and Done is
+	// called. It must not block or expose the result to the member.
+	OnAcquired func(FetchResult)
+	// Done is called once. It must not block.
+	Done func(FetchResult)
+
+	arrival
+}
+
+// FetchResult holds the records acquired by a fetch, if any.
+type FetchResult struct {
+	Err      *protocol.Error
+	Records  []byte // complete batches that contain the acquired records
+	Acquired []sharedelivery.Batch
+	Traced   []tracing.Span // spans of traced records; the responder sets their start time
+}
+
+// AckRequest acknowledges records that a member holds.
+type AckRequest struct {
+	Member string
+	Settings
+	Acks []sharedelivery.AckBatch
+	// Done is called once. It must not block.
+	Done func(*protocol.Error)
+
+	arrival
+}
+
+func (t *FetchRequest) settings() Settings { return t.Settings }
+
+// fail completes the fetch without records. Transient errors become an empty result, because
+// clients treat errors that Kafka does not return here as fatal.
+func (t *FetchRequest) fail(err *protocol.Error) {
+	switch err.Kafka {
+	case kerr.CoordinatorNotAvailable, kerr.OffsetNotAvailable, kerr.OffsetOutOfRange:
+		err = nil
+	}
+	t.Done(FetchResult{Err: err})
+}
+
+// OnUndelivered implements actors.Request.
+func (t *FetchRequest) OnUndelivered() { t.fail(errNotLeader) }
+
+// onNotReady completes the fetch immediately, because the member's locks on other partitions would
+// expire while it waited. Watch signals when records are available.
+func (t *FetchRequest) onNotReady(p *actor) {
+	err := p.loadErr
+	if p.loadErr = nil; err != nil {
+		t.fail(err)
+		return
+	}
+	t.Done(FetchResult{})
+}
+
+func (r *AckRequest) settings() Settings       { return r.Settings }
+func (r *AckRequest) fail(err *protocol.Error) { r.Done(err) }
+
+// OnUndelivered implements actors.Request.
+func (r *AckRequest) OnUndelivered() { r.fail(errNotLeader) }
+
+// onNotReady queues the request, because the member needs a definite result.
+func (r *AckRequest) onNotReady(p *actor) { p.queuedAcks = append(p.queuedAcks, r) }
+
+func (r *AckRequest) run(now int64, p *actor) {
+	if err := p.delivery.Acknowledge(now, r.Member, r.Acks); err != nil {
+		r.fail(&protocol.Error{Kafka: err})
+		return
+	}
+	p.traces.reported(now, r)
+	p.confirmRenewal(r)
+	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true
+}
+
+// maxReadsPerFetch limits the log reads of a fetch that finds no deliverable records.
+const maxReadsPerFetch = 16
+
+func (t *FetchRequest) run(now int64, p *actor) {
+	v := p.target.Replica.View()
+	p.delivery.Trim(v.LogStart)
+	p.traces.trim(v.LogStart)
+	var out FetchResult
+	for range maxReadsPerFetch {
+		more, err := t.readAndAcquire(now, p, v, &out)
+		if err != nil {
+			t.fail(err)
+			return
+		}
+		if !more || len(out.Acquired) > 0 {
+			p.traces.acquired(now, t, v, &out)
+			p.confirmAndDeliver(t, out)
+			return
+		}
+	}
+	p.wakeWaiters = true // the next fetch continues the scan
+	t.Done(out)
+}
+
+// readAndAcquire reads from the next available offset and adds acquired records to out. It reports
+// whether more records may follow.
+func (t *FetchRequest) readAndAcquire(now int64, p *actor, v *replica.View, out *FetchResult) (more bool, _ *protocol.Error) {
+	limits := logreader.Limits{MaxBytes: t.MaxBytes, MinOne: true, Upto: v.HighWatermark}
+	if t.ReadCommitted {
+		limits.Upto = v.LastStable
+	}
+	next, ok := p.delivery.Next()
+	if !ok || next >= limits.Upto {
+		return false, nil
+	}
+	var chunks []logreader.Chunk
+	var aborted []partition.Aborted
+	var err error
+	if t.ReadCommitted {
+		chunks, aborted, err = v.ReadCommitted(next, limits)
+	} else {
+		chunks, err = v.Read(next, limits)
+	}
+	if err != nil {
+		return false, protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err)
+	}
+	fetch := &sharedelivery.Fetch{Member: t.Member}
+	for _, c := range chunks {
+		for rest := []byte(c); len(rest) > 0; {
+			b, after, whole := batch.Next(rest)
+			if !whole || !t.acquireFromBatch(now, p.delivery, fetch, b, next, aborted, out) {
+				return whole && t.remainingRecords(out) > 0, nil
+			}
+			next, rest = b.NextOffset(), after
+		}
+	}
+	return len(chunks) > 0, nil
+}
+
+// remainingRecords returns the number of records that the fetch may still acquire.
+func (t *FetchRequest) remainingRecords(out *FetchResult) int64 {
+	remaining := t.MaxRecords
+	for _, a := range out.Acquired {
+		remaining -= a.Last - a.First + 1
+	}
+	return remaining
+}
+
+// acquireFromBatch acquires the available records of b starting at offset from. It returns false if
+// the fetch is full or b needs another scan.
+func (t *FetchRequest) acquireFromBatch(
+	now int64, delivery *sharedelivery.Partition, fetch *sharedelivery.Fetch,
+	b batch.Batch, from int64, aborted []partition.Aborted, out *FetchResult,
+) bool {
+	if b.BaseOffset() > from { // log compaction removed the offsets in between
+		delivery.Skip(from, b.BaseOffset()-1)
+		from = b.BaseOffset()
+	}
+	if b.Control() || b.Count() == 0 || wasAborted(b, aborted) {
+		delivery.Skip(from, b.LastOffset())
+		return true
+	}
+	upto := scanDeliveryTimes(now, delivery, b, from)
+	remaining := t.remainingRecords(out)
+	if remaining <= 0 {
+		return false
+	}
+	if t.Aligned {
+		remaining = max(remaining, b.LastOffset()-from+1)
+	}
+	if got := delivery.Acquire(now, fetch, from, upto-1, remaining); len(got) > 0 {
+		out.Records, out.Acquired = append(out.Records, b...), append(out.Acquired, got...)
+	}
+	return upto == b.NextOffset() && !fetch.Full()
+}
+
+func wasAborted(b batch.Batch, aborted []partition.Aborted) bool {
+	return b.Transactional() && slices.ContainsFunc(aborted, func(a partition.Aborted) bool {
+		return a.ProducerID == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() < a.Last
+	})
+}

@@ -1,0 +1,93 @@
+package sharepartition
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+)
+
+// Stats is a snapshot of a node's share partition metrics. Groups is unordered.
+type Stats struct {
+	FirstDeliveries int64        `json:"First"`
+	Redeliveries    int64        `json:"Again"` // total deliveries after a record's first
+	Groups          []GroupStats `json:"Groups"`
+}
+
+// GroupStats aggregates one group's share partitions.
+type GroupStats struct {
+	Group  string `json:"Group"`
+	Locked int64  `json:"Locked"` // number of acquired records
+	// Oldest is the age of the oldest record that is neither complete nor delayed.
+	Oldest time.Duration `json:"Oldest"`
+}
+
+// deliveryCounts totals all groups, because client-chosen group names are unbounded.
+type deliveryCounts struct{ firstDeliveries, redeliveries atomic.Int64 }
+
+func (c *deliveryCounts) recordDeliveries(all []sharedelivery.Batch) {
+	for _, b := range all {
+		if n := b.Last - b.First + 1; b.Count > 1 {
+			c.redeliveries.Add(n)
+		} else {
+			c.firstDeliveries.Add(n)
+		}
+	}
+}
+
+// Stats returns the metrics of the loaded share partitions. After ctx is canceled, it omits ages
+// that would require a store read.
+func (h *Host) Stats(ctx context.Context) Stats {
+	r := Stats{FirstDeliveries: h.firstDeliveries.Load(), Redeliveries: h.redeliveries.Load()}
+	h.mu.Lock()
+	running := make([]*actor, 0, len(h.running))
+	for p := range h.running {
+		running = append(running, p)
+	}
+	h.mu.Unlock()
+	now := h.options.Runtime.Now()
+	groupIndex := make(map[string]int)
+	for _, p := range running {
+		s := p.progress.Load()
+		if s == nil {
+			continue
+		}
+		i, known := groupIndex[p.target.Group]
+		if !known {
+			i = len(r.Groups)
+			groupIndex[p.target.Group], r.Groups = i, append(r.Groups, GroupStats{Group: p.target.Group})
+		}
+		g := &r.Groups[i]
+		g.Locked += s.Locked
+		if ms, ok := p.timestampAt(ctx, s.Oldest); ok {
+			g.Oldest = max(g.Oldest, now.Sub(time.UnixMilli(ms)))
+		}
+	}
+	return r
+}
+
+// offsetTimestamp is the timestamp of the record at an offset.
+type offsetTimestamp struct{ offset, ms int64 }
+
+// timestampAt returns the timestamp of the first record at or after offset, if any. It caches the
+// last result, so a stalled partition causes no reads.
+func (p *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok bool) {
+	v := p.target.Replica.View()
+	if offset >= v.HighWatermark {
+		return 0, false
+	}
+	offset = max(offset, v.LogStart)
+	if known := p.oldestTimestamp.Load(); known != nil && known.offset == offset {
+		return known.ms, true
+	}
+	if ctx.Err() != nil {
+		return 0, false
+	}
+	ms, ok, err := v.TimeAt(offset)
+	if !ok || err != nil {
+		return 0, false
+	}
+	p.oldestTimestamp.Store(&offsetTimestamp{offset, ms})
+	return ms, true
+}
