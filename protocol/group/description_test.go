@@ -155,7 +155,7 @@ func TestDescriptionValidation(t *testing.T) {
 		many.Subtopologies[0].Nodes = append(many.Subtopologies[0].Nodes, topology.Node{NodeType: 2})
 	}
 	const failed = 135
-	for what, test := range map[string]struct {
+	for label, test := range map[string]struct {
 		got  error
 		want int16
 	}{
@@ -169,7 +169,7 @@ func TestDescriptionValidation(t *testing.T) {
 		"too many bytes":    {d.sendDescription("g", "a", 0, newDescription(strings.Repeat("x", 1<<20))), failed},
 	} {
 		if test.got != kerr.ErrorForCode(test.want) {
-			t.Errorf("%s: got %v, want %v", what, test.got, kerr.ErrorForCode(test.want))
+			t.Errorf("%s: got %v, want %v", label, test.got, kerr.ErrorForCode(test.want))
 		}
 	}
 	d.budget.available = 100
@@ -201,18 +201,18 @@ func TestDescriptionRejectedUnlessRequested(t *testing.T) {
 // Kafka clients cannot parse responses with strings longer than 32,767 bytes.
 func TestDescriptionRejectsOversizedNames(t *testing.T) {
 	d, long := descriptionHarness{newScript(), t}, strings.Repeat("x", 1<<15)
-	for what, n := range map[string]topology.Node{
+	for label, n := range map[string]topology.Node{
 		"node": {Name: long}, "source": {SourceTopics: []string{long}}, "sink": {SinkTopic: &long},
 		"store": {Stores: []string{long}}, "successor": {Successors: []string{long}}, "subtopology": {},
 	} {
 		invalid := newDescription("count")
-		if n.NodeType = 2; what == "subtopology" {
+		if n.NodeType = 2; label == "subtopology" {
 			invalid.Subtopologies[0].SubtopologyID = long
 		}
 		invalid.GlobalStores[0].Processor = n
 		d.joinWithTopology("a", 0)
 		if err := d.sendDescription("g", "a", 0, invalid); err != kerr.InvalidRequest {
-			t.Errorf("oversized %s name: got %v, want INVALID_REQUEST", what, err)
+			t.Errorf("oversized %s name: got %v, want INVALID_REQUEST", label, err)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 		}
 	}
 	next.Assigned = member.NewPartitions(retained, func(p member.Partition) int32 {
-		if epoch, had := m.Assigned.Epoch(p); had {
+		if epoch, owned := m.Assigned.Epoch(p); owned {
 			return epoch
 		}
 		return g.targetEpoch.Epoch
