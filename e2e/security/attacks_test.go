@@ -34,7 +34,7 @@ func dial(t testing.TB, address string) rawConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitTimeout))
 	return rawConn{c, t}
 }
 
@@ -140,7 +140,7 @@ func logIn(t *testing.T, address string, auth sasl.Mechanism, more ...kgo.Opt) e
 		t.Fatal(err)
 	}
 	defer client.Close()
-	return client.Ping(within(t, patience))
+	return client.Ping(timeoutContext(t, waitTimeout))
 }
 
 // For every mechanism, a wrong password and an unknown user produce the same error.
@@ -187,11 +187,11 @@ func TestUnauthenticatedConnectionsDoNotBlockLogin(t *testing.T) {
 	for range 500 { // Send nearly 20 MiB against a 16 MiB budget.
 		_, _ = dial(t, addr).Write(partialFrame) // The connection may already have been evicted.
 	}
-	until(t, "pre-authentication memory budget was not exhausted", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
+	waitFor(t, "pre-authentication memory budget was not exhausted", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
 	if err := logIn(t, addr, alice); err != nil {
 		t.Errorf("login with exhausted pre-authentication memory: %v", err)
 	}
-	works(t, c.Addresses())
+	checkProduceConsume(t, c.Addresses())
 }
 
 // Passwords never appear in the broker log, regardless of the authentication outcome.

@@ -36,7 +36,7 @@ func (s tokenCluster) isResponsive(node *kgo.Broker) bool {
 
 // A connection is closed when its token is removed or reaches a shortened expiry time.
 func TestTokenExpiryClosesConnections(t *testing.T) {
-	s, ctx := startTokenCluster(t), within(t, patience)
+	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	for _, after := range []time.Duration{-time.Millisecond, time.Millisecond} {
 		token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
 		if err != nil {
@@ -53,7 +53,7 @@ func TestTokenExpiryClosesConnections(t *testing.T) {
 // A principal with ALTER on the cluster can force-expire any token but cannot extend it. A standard
 // expiry request from a non-owner is rejected, as in Kafka.
 func TestAdminCanForceTokenExpiry(t *testing.T) {
-	s, ctx := startTokenCluster(t), within(t, patience)
+	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestAdminCanForceTokenExpiry(t *testing.T) {
 // A deleted user cannot create a token on an existing connection, which would allow new
 // connections.
 func TestDeletedUserCannotCreateToken(t *testing.T) {
-	s, ctx := startTokenCluster(t), within(t, patience)
+	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	alter := func(deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) {
 		t.Helper()
 		done, err := s.users["alice"].AlterUserSCRAMs(ctx, deletions, upserts)

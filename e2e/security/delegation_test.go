@@ -49,7 +49,7 @@ func startTokenCluster(t *testing.T) tokenCluster {
 // waitFor polls ok while metadata propagates, and fails with the given message on timeout.
 func (s tokenCluster) waitFor(failure string, ok func() bool) {
 	s.Helper()
-	for deadline := time.Now().Add(patience); !ok(); <-time.After(5 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !ok(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.Fatal(failure)
 		}
@@ -58,7 +58,7 @@ func (s tokenCluster) waitFor(failure string, ok func() bool) {
 
 // A delegation token authenticates as its owner on every node until it expires (KIP-48).
 func TestDelegationTokens(t *testing.T) {
-	s, ctx := startTokenCluster(t), within(t, patience)
+	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	token, err := s.users["alice"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: "bob"}}, MaxLifetime: time.Hour})
 	if err != nil || token.Owner.Name != "alice" || token.MaxTimestamp.Sub(token.IssueTimestamp) != time.Hour || token.ExpiryTimestamp != token.MaxTimestamp {
 		t.Fatalf("%+v, %v", token, err)
@@ -68,7 +68,7 @@ func TestDelegationTokens(t *testing.T) {
 		for _, address := range s.addrs {
 			s.waitFor("token authentication did not succeed", func() bool { return logIn(t, address, by) == nil })
 		}
-		works(t, s.addrs, kgo.SASL(by))
+		checkProduceConsume(t, s.addrs, kgo.SASL(by))
 	}
 	withoutTokenFlag := credentials
 	withoutTokenFlag.IsToken = false
@@ -104,7 +104,7 @@ func TestDelegationTokens(t *testing.T) {
 // Only owners and authorized principals can describe or change a token, or create one for another
 // user (KIP-373).
 func TestDelegationTokenAuthorization(t *testing.T) {
-	s, ctx := startTokenCluster(t), within(t, patience)
+	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	alice := kadm.Principal{Type: "User", Name: "alice"}
 	createReq := kadm.CreateDelegationToken{Owner: &alice}
 	if _, err := s.users["nobody"].CreateDelegationToken(ctx, createReq); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {

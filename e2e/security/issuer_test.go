@@ -34,7 +34,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	}
 	awaitLogin := func(auth sasl.Mechanism) {
 		t.Helper()
-		for deadline := time.Now().Add(patience); !authenticates(auth); <-time.After(50 * time.Millisecond) {
+		for deadline := time.Now().Add(waitTimeout); !authenticates(auth); <-time.After(50 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("published signing key was not fetched")
 			}
@@ -45,7 +45,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	i.Rotate()
 	second := token()
 	awaitLogin(second)
-	works(t, addrs, kgo.SASL(second))
+	checkProduceConsume(t, addrs, kgo.SASL(second))
 	i.SetDown(true)
 	i.Rotate()
 	third := token()

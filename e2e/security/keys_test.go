@@ -19,7 +19,7 @@ import (
 func (w *writers) awaitProgress() {
 	w.t.Helper()
 	before := w.written.Load()
-	until(w.t, "writers made no progress", func() bool { return w.written.Load() > before+20 })
+	waitFor(w.t, "writers made no progress", func() bool { return w.written.Load() > before+20 })
 }
 
 // Rotating a SCRAM password and an OAuth signing key under load causes no client errors after
@@ -36,7 +36,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	admin := kadm.NewClient(c.Client())
 	change := func(deletions []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		t.Helper()
-		if all, err := admin.AlterUserSCRAMs(within(t, patience), deletions, set); err != nil || all["alice"].Err != nil {
+		if all, err := admin.AlterUserSCRAMs(timeoutContext(t, waitTimeout), deletions, set); err != nil || all["alice"].Err != nil {
 			t.Fatal(all, err)
 		}
 	}
@@ -46,7 +46,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	awaitLogin := func(m sasl.Mechanism) {
 		t.Helper()
 		for _, addr := range c.ListenerAddresses("SASL_PLAINTEXT") {
-			until(t, "credentials were not accepted", func() bool { return logIn(t, addr, m) == nil })
+			waitFor(t, "credentials were not accepted", func() bool { return logIn(t, addr, m) == nil })
 		}
 	}
 	old, next := scram.Auth{User: "alice", Pass: "old"}.AsSha256Mechanism(), scram.Auth{User: "alice", Pass: "new"}.AsSha512Mechanism()

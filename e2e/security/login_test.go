@@ -12,18 +12,19 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// patience is how long anything may take that must happen.
-const patience = 2 * time.Minute
+// waitTimeout bounds operations that are expected to succeed.
+const waitTimeout = 2 * time.Minute
 
-func within(t testing.TB, d time.Duration) context.Context {
+func timeoutContext(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// works produces and consumes a record through a listener, on the partition of every broker.
-func works(t *testing.T, addresses []string, opts ...kgo.Opt) {
+// checkProduceConsume produces and consumes a record in each of three partitions through the given
+// listener.
+func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 	t.Helper()
 	opts = append([]kgo.Opt{kgo.SeedBrokers(addresses...), kgo.ConsumeTopics("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts...)
 	client, err := kgo.NewClient(opts...)
@@ -31,7 +32,7 @@ func works(t *testing.T, addresses []string, opts ...kgo.Opt) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx := within(t, patience)
+	ctx := timeoutContext(t, waitTimeout)
 	for p := range int32(3) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("hello")}).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -40,15 +41,15 @@ func works(t *testing.T, addresses []string, opts ...kgo.Opt) {
 	for seen := map[int32]bool{}; len(seen) < 3; {
 		fetched := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatal("the records were not read")
+			t.Fatal("timed out consuming the records")
 		}
 		fetched.EachRecord(func(r *kgo.Record) { seen[r.Partition] = true })
 	}
 }
 
-// A client gets through every kind of listener, and by its certificate too; the brokers send it on
-// to each other's address at the same listener.
-func TestEveryProtocol(t *testing.T) {
+// Clients work through every listener type, including mTLS. Metadata must direct them to the same
+// listener on other brokers.
+func TestAllSecurityProtocols(t *testing.T) {
 	ca := newTestCA(t)
 	users := ca.write("users", []byte("# users\nalice:secret of alice\n"))
 	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
@@ -57,15 +58,15 @@ func TestEveryProtocol(t *testing.T) {
 		troupetest.Setting("listener.name.mutual.ssl.client.auth", "required"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
 	)...)
-	_, own := ca.issue(certs.Request{Name: "client"})
+	_, clientCert := ca.issue(certs.Request{Name: "client"})
 	alice := kgo.SASL(plain.Auth{User: "alice", Pass: "secret of alice"}.AsMechanism())
 	for listener, opts := range map[string][]kgo.Opt{
 		"SSL":            {kgo.DialTLSConfig(ca.clientTLSConfig())},
-		"MUTUAL":         {kgo.DialTLSConfig(ca.clientTLSConfig(own))},
+		"MUTUAL":         {kgo.DialTLSConfig(ca.clientTLSConfig(clientCert))},
 		"SASL_PLAINTEXT": {alice},
 		"SASL_SSL":       {alice, kgo.DialTLSConfig(ca.clientTLSConfig())},
 	} {
-		t.Run(listener, func(t *testing.T) { works(t, c.ListenerAddresses(listener), opts...) })
+		t.Run(listener, func(t *testing.T) { checkProduceConsume(t, c.ListenerAddresses(listener), opts...) })
 	}
-	works(t, c.Addresses())
+	checkProduceConsume(t, c.Addresses())
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// writers write all the while: one by the same connections, whose logins are renewed, and one that
-// comes anew for every record. Their errors are those that are left after a client's own retries.
+// writers runs two continuous producers: one reauthenticates on persistent connections, and the
+// other reconnects for each record. Only errors that survive client retries are counted.
 type writers struct {
 	t       *testing.T
 	opts    []kgo.Opt
@@ -38,12 +38,12 @@ func (w *writers) write(ctx context.Context, client *kgo.Client) {
 func (w *writers) client() *kgo.Client {
 	client, err := kgo.NewClient(w.opts...)
 	if err != nil {
-		panic(err) // the same options made one before
+		panic(err) // The options are fixed and known to be valid.
 	}
 	return client
 }
 
-// start lets them write until the function that it returns is called.
+// start runs the producers until stop is called.
 func (w *writers) start() (stop func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var all sync.WaitGroup
@@ -64,20 +64,20 @@ func (w *writers) start() (stop func()) {
 	return func() { cancel(); all.Wait() }
 }
 
-func until(t *testing.T, what string, ok func() bool) {
+func waitFor(t *testing.T, failure string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !ok(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal(what)
+			t.Fatal(failure)
 		}
 	}
 }
 
-// rights allows alice to write to orders, by a pattern of a kind, or takes that away.
-func rights(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResourcePatternType, allowed bool) {
+// setWriteACL grants or revokes alice's write access to a topic pattern.
+func setWriteACL(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResourcePatternType, allowed bool) {
 	t.Helper()
 	b := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics(name).ResourcePatternType(kind).Operations(kmsg.ACLOperationWrite)
-	admin, ctx := kadm.NewClient(c.Client()), within(t, patience)
+	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
 	var err error
 	if allowed {
 		_, err = admin.CreateACLs(ctx, b)
@@ -89,11 +89,10 @@ func rights(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResou
 	}
 }
 
-// Certificate, password and ACLs are replaced while clients write, and no client sees an error that
-// its own retries do not absorb.
+// Rotating the certificate, password and ACLs under load causes no client errors after retries.
 func TestRotationUnderLoad(t *testing.T) {
 	longtest.Require(t)
-	t.Parallel() // it waits for files to be looked at
+	t.Parallel() // Most of the time is spent waiting for file reloads.
 	ca := newTestCA(t)
 	issue := func() *tls.Certificate {
 		_, pair := ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
@@ -105,7 +104,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS"),
 		troupetest.Setting("connections.max.reauth.ms", "2000"), troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
-	rights(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, true)
+	setWriteACL(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, true)
 	at := c.ListenerAddresses("SASL_SSL")
 	var password atomic.Value
 	password.Store("old")
@@ -115,32 +114,32 @@ func TestRotationUnderLoad(t *testing.T) {
 	w := &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(at...), kgo.SASL(login), kgo.DialTLSConfig(ca.clientTLSConfig())}}
 	stop := w.start()
 	defer stop()
-	until(t, "nothing is written", func() bool { return w.written.Load() > 10 })
+	waitFor(t, "writers made no progress", func() bool { return w.written.Load() > 10 })
 
 	next := issue()
 	ca.write("users", []byte("alice:old\nalice:new\n"))
-	getsIn := func(at, password string) bool {
+	authenticates := func(at, password string) bool {
 		return logIn(t, at, plain.Auth{User: "alice", Pass: password}.AsMechanism(), kgo.DialTLSConfig(ca.clientTLSConfig())) == nil
 	}
 	for _, address := range at {
-		until(t, "the next certificate is not shown", func() bool { return shows(t, ca, address, next) })
-		until(t, "the next password does not count", func() bool { return getsIn(address, "new") })
+		waitFor(t, "new certificate is not served", func() bool { return servesCertificate(t, ca, address, next) })
+		waitFor(t, "new password is not accepted", func() bool { return authenticates(address, "new") })
 	}
 	password.Store("new")
-	rights(t, c, "ord", kmsg.ACLResourcePatternTypePrefixed, true)
-	rights(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, false)
+	setWriteACL(t, c, "ord", kmsg.ACLResourcePatternTypePrefixed, true)
+	setWriteACL(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, false)
 	ca.write("users", []byte("alice:new\n"))
 	for _, address := range at {
-		until(t, "the old password still counts", func() bool { return !getsIn(address, "old") })
+		waitFor(t, "old password is still accepted", func() bool { return !authenticates(address, "old") })
 	}
 	before := w.written.Load()
-	until(t, "nothing is written any more", func() bool { return w.written.Load() > before+10 })
+	waitFor(t, "writers made no progress after the rotation", func() bool { return w.written.Load() > before+10 })
 	stop()
 	t.Logf("%d records, %d errors", w.written.Load(), w.failed.Load())
 }
 
-// shows reports whether a broker has a certificate.
-func shows(t *testing.T, ca *testCA, address string, want *tls.Certificate) bool {
+// servesCertificate reports whether the broker presents want.
+func servesCertificate(t *testing.T, ca *testCA, address string, want *tls.Certificate) bool {
 	t.Helper()
 	conn, err := tls.Dial("tcp", address, ca.clientTLSConfig())
 	if err != nil {

@@ -169,7 +169,7 @@ func (a securedBroker) testRemovedCA() {
 	}
 	next, _ := other.PEM()
 	a.ca.write("ca.pem", next)
-	until(a.T, "new CA was not loaded", func() bool { accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); return accepted })
+	waitFor(a.T, "new CA was not loaded", func() bool { accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); return accepted })
 	if accepted, resumed := a.tryClientCertificate(attacker); accepted {
 		a.Errorf("certificate from the removed CA was accepted (resumed=%t)", resumed)
 	}
@@ -184,7 +184,7 @@ func TestSecuredBrokerResistsAttacks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a.T = t
 			attack(a)
-			works(t, []string{a.saslAddr}, kgo.SASL(a.alice), a.tlsOpt)
+			checkProduceConsume(t, []string{a.saslAddr}, kgo.SASL(a.alice), a.tlsOpt)
 		})
 	}
 }

@@ -16,55 +16,55 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// Users of the cluster log in by every mechanism with passwords, at any of its nodes, and no more
-// once they are deleted. The first of them come from a file.
-func TestUsers(t *testing.T) {
+// Users can authenticate on any node with every password mechanism until their credentials are
+// deleted. The initial users come from a file.
+func TestSCRAMUserLifecycle(t *testing.T) {
 	ca := newTestCA(t)
 	first := ca.write("first", []byte("root:first secret\n"))
 	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.scram.first.users.file", first),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)...)
-	at, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.clientTLSConfig())
+	addrs, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.clientTLSConfig())
 	awaitUser(t, c, "root")
-	root := c.Client(kgo.SeedBrokers(at...), tls, kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
-	admin, ctx := kadm.NewClient(root), within(t, patience)
+	root := c.Client(kgo.SeedBrokers(addrs...), tls, kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
+	admin, ctx := kadm.NewClient(root), timeoutContext(t, waitTimeout)
 	var set []kadm.UpsertSCRAM
-	for _, by := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-		set = append(set, kadm.UpsertSCRAM{User: "alice", Mechanism: by, Iterations: 4096, Password: "secret"})
+	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		set = append(set, kadm.UpsertSCRAM{User: "alice", Mechanism: mechanism, Iterations: 4096, Password: "secret"})
 	}
 	if all, err := admin.AlterUserSCRAMs(ctx, nil, set); err != nil || all["alice"].Err != nil {
 		t.Fatal(all, err)
 	}
-	for name, by := range map[string]sasl.Mechanism{
+	for name, mechanism := range map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: "alice", Pass: "secret"}.AsMechanism(),
 		"SCRAM-SHA-256": scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism(),
 		"SCRAM-SHA-512": scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism(),
 	} {
-		t.Run(name, func(t *testing.T) { works(t, at, tls, kgo.SASL(by)) })
+		t.Run(name, func(t *testing.T) { checkProduceConsume(t, addrs, tls, kgo.SASL(mechanism)) })
 	}
 	described, err := admin.DescribeUserSCRAMs(ctx)
 	if err != nil || len(described) != 2 || len(described["alice"].CredInfos) != 2 || described["alice"].CredInfos[0].Iterations != 4096 {
 		t.Errorf("%+v, %v", described, err)
 	}
-	gone := []kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}, {User: "nobody", Mechanism: kadm.ScramSha256}}
-	if all, err := admin.AlterUserSCRAMs(ctx, gone, nil); err != nil || all["alice"].Err != nil || all["nobody"].Err == nil {
+	deletions := []kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}, {User: "nobody", Mechanism: kadm.ScramSha256}}
+	if all, err := admin.AlterUserSCRAMs(ctx, deletions, nil); err != nil || all["alice"].Err != nil || all["nobody"].Err == nil {
 		t.Errorf("%+v, %v", all, err)
 	}
-	was := scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()
-	for deadline := time.Now().Add(patience); !errors.Is(logIn(t, at[0], was, tls), kerr.SaslAuthenticationFailed); <-time.After(time.Millisecond) {
-		if time.Now().After(deadline) { // the node has heard of it by then
-			t.Fatal("who was deleted logs in")
+	deletedAuth := scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()
+	for deadline := time.Now().Add(waitTimeout); !errors.Is(logIn(t, addrs[0], deletedAuth, tls), kerr.SaslAuthenticationFailed); <-time.After(time.Millisecond) {
+		if time.Now().After(deadline) { // The deletion must have propagated by now.
+			t.Fatal("deleted credentials still authenticate")
 		}
 	}
 }
 
-// awaitUser waits until every broker knows a user.
+// awaitUser waits until every broker reports the user.
 func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 	t.Helper()
 	for _, address := range c.Addresses() {
 		admin := kadm.NewClient(c.Client(kgo.SeedBrokers(address)))
-		for ctx := within(t, patience); ; <-time.After(time.Millisecond) {
+		for ctx := timeoutContext(t, waitTimeout); ; <-time.After(time.Millisecond) {
 			all, err := admin.DescribeUserSCRAMs(ctx, user)
 			if err != nil {
 				t.Fatal(err)
@@ -76,17 +76,17 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 	}
 }
 
-// Logins are renewed on the same connections while clients work (KIP-368).
-func TestLoginsAreRenewed(t *testing.T) {
+// Active clients reauthenticate on their existing connections (KIP-368).
+func TestSASLReauthentication(t *testing.T) {
 	c, _ := startAuthCluster(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
 	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
-	ctx := within(t, patience)
+	ctx := timeoutContext(t, waitTimeout)
 	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if log := c.Log(1); strings.Contains(log, "expired") {
-		t.Errorf("a login was not renewed:\n%s", log)
+		t.Errorf("a session expired without reauthentication:\n%s", log)
 	}
 }

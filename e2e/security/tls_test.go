@@ -15,24 +15,24 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// A certificate is replaced while clients work and others connect: none of them fails, and those
-// that come later are shown the new one.
+// Replacing the broker certificate does not disrupt clients, and new connections receive the new
+// certificate.
 func TestCertificatesChangeUnderLoad(t *testing.T) {
 	ca := newTestCA(t)
 	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
-	at := c.ListenerAddresses("SSL")[0]
-	shown := func() string {
-		conn, err := tls.Dial("tcp", at, ca.clientTLSConfig())
+	addr := c.ListenerAddresses("SSL")[0]
+	servedSerial := func() string {
+		conn, err := tls.Dial("tcp", addr, ca.clientTLSConfig())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
-	client, first, ctx := c.Client(kgo.SeedBrokers(at), kgo.DialTLSConfig(ca.clientTLSConfig())), shown(), within(t, patience)
-	// into the same file
+	client, first, ctx := c.Client(kgo.SeedBrokers(addr), kgo.DialTLSConfig(ca.clientTLSConfig())), servedSerial(), timeoutContext(t, waitTimeout)
+	// Overwrite the keystore file.
 	ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
-	for shown() == first {
+	for servedSerial() == first {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -43,16 +43,15 @@ func TestCertificatesChangeUnderLoad(t *testing.T) {
 	}
 }
 
-// A handshake is made once for a connection: clients that ask for another could have the node do
-// nothing else.
-func TestNothingIsRenegotiated(t *testing.T) {
+// Renegotiation is rejected because repeated handshakes could exhaust the node's CPU.
+func TestTLSRenegotiationRejected(t *testing.T) {
 	longtest.Require(t)
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
 		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
 	c, ca := startAuthCluster(t)
-	client := exec.CommandContext(within(t, patience), openssl, "s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
+	client := exec.CommandContext(timeoutContext(t, waitTimeout), openssl, "s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
 	client.Stdin = strings.NewReader("R\nR\n")
 	out, err := client.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("RENEGOTIATING")) || !bytes.Contains(out, []byte("Verify return code: 0")) {
