@@ -103,7 +103,7 @@ tasks:
     deps: [build]
     cmds:
       - go test -tags clients -timeout 40m -v ./e2e/clients/...
-      - go test -tags kafka -count=1 -timeout 5m -v -run TestKafkaRefusesTheSame ./e2e/transactions
+      - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
 
   bench:
     desc: Measure produce and fetch throughput and latency (RF 3, acks=all, fsync)

@@ -11,14 +11,14 @@ tasks:
     summary: Test the CLI against an Apache Kafka cluster (requires Java and Maven)
     cmds:
       - >-
-        go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptsPrintAsKafkas'
+        go test -tags kafka -count=1 -timeout 20m -v -run 'TestCommandsOnKafka|TestScriptOutputMatchesKafka'
         ./e2e/cli {{.CLI_ARGS}}
 
   e2e:groups:
     summary: Compare the output of Kafka's group tools with Apache Kafka (requires Java and Maven)
     cmds:
       - >-
-        go test -tags kafka -count=1 -timeout 30m -v -run 'TestToolsSayTheSame|TestMigrationPolicies'
+        go test -tags kafka -count=1 -timeout 30m -v -run 'TestToolOutputMatchesKafka|TestMigrationPolicies'
         ./e2e/groups {{.CLI_ARGS}}
 
   e2e:topics:

@@ -55,7 +55,7 @@ func testKafkaScripts(s shell) {
 		expect{line: "kafka-console-producer --topic placed --property parse.colour=true", in: "x", err: "parse.colour is not supported", code: 2},
 		expect{line: "kafka-console-consumer --topic book-1 --timeout-ms 1", err: "a total of 0 messages"},
 		expect{line: "kafka-console-consumer --topic nothing", err: "UNKNOWN_TOPIC_OR_PARTITION", code: 1},
-		expect{line: "kafka-console-producer --topic book-1 --producer-property acks=most", in: "x", err: `not "most"`, code: 2},
+		expect{line: "kafka-console-producer --topic book-1 --producer-property acks=most", in: "x", err: `got "most"`, code: 2},
 		expect{line: "kafka-console-producer --topic book-1 --producer.config nowhere.properties", in: "x", err: "open nowhere.properties: " + noSuchFile, code: 2},
 		expect{line: "kafka-get-offsets --topic book-1 --time earliest", out: "book-1:0:0 book-1:1:0 book-1:2:0"},
 		expect{line: "kafka-get-offsets --topic-partitions book-1:1-3 --time earliest", out: "book-1:1:0 book-1:2:0"},
