@@ -76,13 +76,13 @@ tasks:
       - .task/bin/golangci-lint run {{.CLI_ARGS}}
 
   sim:
-    desc: Run the deterministic simulator on all CPUs (-- --hours 10, -- --seed 7 --story)
+    desc: Run the deterministic simulator on all CPUs (-- --hours 10, -- --seed 7 --trace)
     cmds:
       - .ci/go-build bin/troupe-sim -o bin/troupe-sim ./e2e/cmd/troupe-sim
       - bin/troupe-sim {{.CLI_ARGS}}
 
   chaos:
-    desc: Inject process, network and disk faults into a cluster under load (requires root; -- --for 2h)
+    desc: Inject process, network and disk faults into a cluster under load (requires root; -- --duration 2h)
     deps: [build]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/chaos {{.CLI_ARGS}}']
 

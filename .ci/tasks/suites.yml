@@ -53,7 +53,7 @@ tasks:
       - go test -tags with_tla -count=1 -timeout 60m -v -run 'TLA|TLC' -artifacts -outputdir .task/tla ./e2e/sim
 
   hostile:
-    summary: Send boundary values in every request field, singly and in pairs (-- --for 1h, -- --only Fetch)
+    summary: Send boundary values in every request field, singly and in pairs (-- --duration 1h, -- --api Fetch)
     deps: [build]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/apifuzz {{.CLI_ARGS}}']
 
@@ -66,7 +66,7 @@ tasks:
         "TestACallThatFails|TestAnOpeningThatFails|TestANodeWhoseCallFails" ./storage/wal ./e2e/disks
 
   soak:
-    summary: Measure disk usage and write amplification under sustained load with retention (-- --for 1h)
+    summary: Measure disk usage and write amplification under sustained load with retention (-- --duration 1h)
     deps: [build]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/soak {{.CLI_ARGS}}']
 

@@ -23,7 +23,7 @@ jobs:
       matrix:
         include:
           - {task: sim, args: "-- --hours 20 --seed ${{ github.run_id }}"} # New seeds on every run.
-          - {task: chaos, args: -- --for 1h, setup: true}
+          - {task: chaos, args: -- --duration 1h, setup: true}
           - {task: fuzz}
           - {task: "e2e:clients", setup: true}
           - {task: bench}

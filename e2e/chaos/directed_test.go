@@ -38,7 +38,7 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 	})
 	r.waitForProgress(l)
 
-	r.withFault(Fault{Kind: "shatter", Nodes: []int{1, 2, 3}}, func() {
+	r.withFault(Fault{Kind: "split-all", Nodes: []int{1, 2, 3}}, func() {
 		<-time.After(4 * time.Second) // longer than leaders take to step down
 	})
 	r.waitForProgress(l)

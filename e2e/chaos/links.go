@@ -52,11 +52,11 @@ func (f Fault) blocksPath(from, to, client bool) bool {
 		return from && to
 	case "split", "flap":
 		return from != to && !client
-	case "shatter":
+	case "split-all":
 		return !client
-	case "deaf":
+	case "drop-inbound":
 		return to && !client
-	case "mute":
+	case "drop-outbound":
 		return from && !client
 	}
 	return false

@@ -19,10 +19,10 @@ func TestFaultLinksAndQuorumLoss(t *testing.T) {
 		{Fault{Kind: "power", Nodes: []int{1, 2}}, true, []int{1, 2, 3}},
 		{Fault{Kind: "split", Nodes: []int{1}}, false, []int{1}},
 		{Fault{Kind: "flap", Nodes: []int{1}}, false, []int{1}},
-		{Fault{Kind: "shatter", Nodes: []int{1, 2, 3}}, false, []int{1, 2, 3}},
+		{Fault{Kind: "split-all", Nodes: []int{1, 2, 3}}, false, []int{1, 2, 3}},
 		{Fault{Kind: "partial", Nodes: []int{1, 2}}, false, nil},
-		{Fault{Kind: "deaf", Nodes: []int{1}}, false, []int{1}},
-		{Fault{Kind: "mute", Nodes: []int{1}}, false, []int{1}},
+		{Fault{Kind: "drop-inbound", Nodes: []int{1}}, false, []int{1}},
+		{Fault{Kind: "drop-outbound", Nodes: []int{1}}, false, []int{1}},
 		{Fault{Kind: "lossy", Nodes: []int{1}, Strength: 1}, false, nil},
 	} {
 		links := test.fault.links(3)
@@ -33,7 +33,7 @@ func TestFaultLinksAndQuorumLoss(t *testing.T) {
 			t.Errorf("%s: clients are cut off: %t, want %t", test.fault, got, test.clients)
 		}
 	}
-	inbound := Fault{Kind: "deaf", Nodes: []int{1}}.links(3)
+	inbound := Fault{Kind: "drop-inbound", Nodes: []int{1}}.links(3)
 	if !inbound[hosts.Path{From: 2, To: 1}].Cut || inbound[hosts.Path{From: 1, To: 2}].Cut {
 		t.Error("drop-inbound must block only inbound traffic")
 	}

@@ -10,7 +10,7 @@ import (
 
 // A leader whose clock is ten years ahead of its two peers must not delete records by age.
 func TestRetentionIgnoresSingleFastClock(t *testing.T) {
-	r := run(world.Options{Seed: 1, Scenario: "plain"}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "basic"}, func(w *simulation) []Fault {
 		w.Settings = map[string]string{"log.retention.check.interval.ms": "500"}
 		w.startCluster()
 		w.TimeScale = 1
@@ -35,7 +35,7 @@ func TestRetentionIgnoresSingleFastClock(t *testing.T) {
 
 // Delayed share-group records are delivered when they become due according to the node clocks.
 func TestDelayedDeliveryWithLaggingClocks(t *testing.T) {
-	r := run(world.Options{Seed: 1, Scenario: "plain+shares"}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "basic+shares"}, func(w *simulation) []Fault {
 		w.startCluster()
 		w.Run(world.Instant(15 * time.Second))
 		for _, m := range w.Machines {

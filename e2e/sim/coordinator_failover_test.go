@@ -120,7 +120,7 @@ func (p *reconnectingMember) heartbeat() bool {
 func TestGroupProgressDuringRepeatedFailover(t *testing.T) {
 	longtest.Require(t)
 	for seed := range uint64(3) {
-		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 			w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}
 			w.TimeScale = 1
 			w.startCluster()
@@ -136,7 +136,7 @@ func TestGroupProgressDuringRepeatedFailover(t *testing.T) {
 					addMember(2)
 				}
 				m := w.Machines[w.NodeIDs[i%len(w.NodeIDs)]]
-				w.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
+				w.Crash(m, world.KeepUnsyncedPrefix, "killed")
 				w.After(time.Second, func() { w.Start(m) })
 				w.Run(w.Now.Plus(3 * time.Second))
 			}

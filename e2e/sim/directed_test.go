@@ -14,7 +14,7 @@ const adminClientIndex = -5
 // clients.
 func runScripted(t *testing.T, script func(*simulation), exclude ...int) {
 	t.Helper()
-	r := run(world.Options{Seed: 1, Scenario: "plain", Trace: true, Exclude: exclude}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "basic", Trace: true, Exclude: exclude}, func(w *simulation) []Fault {
 		w.startCluster()
 		script(w)
 		return nil

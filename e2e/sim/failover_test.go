@@ -20,12 +20,12 @@ const failoverTopic, failoverPartitions = "many", 120
 // election timeout. Other partitions retain their leaders.
 func TestFailoverCompletesWithinOneSecond(t *testing.T) {
 	for seed := range uint64(2) {
-		r := run(world.Options{Seed: seed, Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 			w.TimeScale = 1
 			before := w.setUpFailoverTopic(t)
 			dead := w.Machines[w.NodeIDs[0]]
 			killed := w.Now
-			w.Crash(dead, world.KeepUnsyncedPrefix, "it is killed")
+			w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
 			for w.Now < killed.Plus(time.Second) {
 				w.Run(w.Now.Plus(10 * time.Millisecond))
 				for s, leader := range w.leaders() {
@@ -48,10 +48,10 @@ func TestFailoverCompletesWithinOneSecond(t *testing.T) {
 
 // The surviving replicas become idle while a node is down.
 func TestRaftGroupsIdleWhileNodeIsDown(t *testing.T) {
-	r := run(world.Options{Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+	r := run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 		w.TimeScale = 1
 		raftGroups, dead := w.setUpFailoverTopic(t), w.Machines[w.NodeIDs[0]]
-		w.Crash(dead, world.KeepUnsyncedPrefix, "it is killed")
+		w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
 		w.Run(w.Now.Plus(5 * time.Second))
 		active := 0
 		for end := w.Now.Plus(3 * time.Second); w.Now < end; w.Run(w.Now.Plus(50 * time.Millisecond)) {
@@ -77,7 +77,7 @@ func TestRaftGroupsIdleWhileNodeIsDown(t *testing.T) {
 // trigger elections, which would sustain the overload.
 func TestOverloadCausesNoElections(t *testing.T) {
 	const cost, busy = 20 * time.Millisecond, 15 * time.Second
-	run(world.Options{Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+	run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 		w.TimeScale = 1
 		before := w.setUpFailoverTopic(t)
 		w.BatchCost = cost

@@ -47,7 +47,7 @@ func TestWriteGapDuringPlannedOperations(t *testing.T) {
 	longtest.Require(t)
 	planned := []string{"join", "decommission", "maintenance", "reassign", "readers", "restart"}
 	for seed := range seedCount(4) {
-		r := run(world.Options{Seed: seed, Scenario: "plain", Operations: 12}, func(w *simulation) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "basic", Operations: 12}, func(w *simulation) []Fault {
 			w.TimeScale = 1
 			plan := w.operationsToFaults(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
 			for i := range plan {
@@ -88,7 +88,7 @@ func TestWriteGapDuringReassignment(t *testing.T) {
 	longtest.Require(t)
 	for seed := range seedCount(2) {
 		moves := 0
-		r := run(world.Options{Seed: seed, Scenario: "plain", Nodes: 5}, func(w *simulation) []Fault {
+		r := run(world.Options{Seed: seed, Scenario: "basic", Nodes: 5}, func(w *simulation) []Fault {
 			w.TimeScale = 1
 			w.startCluster()
 			w.Run(world.Instant(15 * time.Second))

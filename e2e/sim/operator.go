@@ -109,7 +109,7 @@ func (o *operator) perform(op opsplan.Operation) error {
 	case "replace":
 		return o.replaceDisk(m)
 	case "kill":
-		o.world.Crash(m, world.KeepUnsyncedPrefix, "it is killed")
+		o.world.Crash(m, world.KeepUnsyncedPrefix, "killed")
 		o.Wait(op.Duration)
 		o.world.Start(m)
 		return nil

@@ -56,7 +56,7 @@ func TestPlacementSurvivesMetadataLeaderFailover(t *testing.T) {
 
 // runPlacement runs test on an idle five-node cluster.
 func runPlacement(t *testing.T, seed uint64, test func(*simulation)) {
-	r := run(world.Options{Seed: seed, Scenario: "five", Nodes: 5}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: seed, Scenario: "five-replicas", Nodes: 5}, func(w *simulation) []Fault {
 		w.TimeScale = 1
 		for _, id := range w.NodeIDs {
 			w.Start(w.Machines[id])

@@ -25,7 +25,7 @@ func TestRestoreFromStaggeredBackups(t *testing.T) {
 
 func restoreAll(t *testing.T, seed uint64) {
 	t.Helper()
-	r := run(world.Options{Seed: seed, Scenario: "plain"}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: seed, Scenario: "basic"}, func(w *simulation) []Fault {
 		w.startCluster()
 		w.TimeScale = 1
 		for w.Checks.ClusterID == "" {

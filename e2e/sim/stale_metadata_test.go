@@ -24,7 +24,7 @@ type retentionFixture struct {
 }
 
 func runRetentionTest(t *testing.T, replicas int16, test func(retentionFixture)) {
-	r := run(world.Options{Seed: 1, Scenario: "plain", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
+	r := run(world.Options{Seed: 1, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 		w.Settings, w.TimeScale = map[string]string{"log.retention.check.interval.ms": "500"}, 1
 		w.startCluster()
 		s := retentionFixture{simulation: w, t: t}

@@ -43,11 +43,11 @@ type traceLine struct {
 // etcd/raft TLA+ specification. Events are totally ordered, because the simulator is
 // single-threaded. Use go test -artifacts to retain the traces.
 func TestTLATraces(t *testing.T) {
-	clientNames := map[string]int{}
+	eventCounts := map[string]int{}
 	for seed := range uint64(tracedSeeds) {
 		events := recordRaftTrace(t, seed+1)
 		for _, e := range events {
-			clientNames[e.Event.Name]++
+			eventCounts[e.Event.Name]++
 		}
 		path := filepath.Join(t.ArtifactDir(), fmt.Sprintf("partition-%d.ndjson", seed+1))
 		write(t, path, events)
@@ -63,14 +63,14 @@ func TestTLATraces(t *testing.T) {
 	for _, name := range []string{"InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit", "Ready",
 		"SendAppendEntriesRequest", "ReceiveAppendEntriesRequest", "SendAppendEntriesResponse", "ReceiveAppendEntriesResponse",
 		"SendRequestVoteRequest", "ReceiveRequestVoteRequest", "SendRequestVoteResponse", "ReceiveRequestVoteResponse"} {
-		if clientNames[name] == 0 {
+		if eventCounts[name] == 0 {
 			t.Errorf("no trace has a %s", name)
 		}
 	}
-	if clientNames["InitState"] <= 3*tracedSeeds || clientNames["BecomeLeader"] <= tracedSeeds {
-		t.Errorf("traces contain no restart or no re-election: %v", clientNames)
+	if eventCounts["InitState"] <= 3*tracedSeeds || eventCounts["BecomeLeader"] <= tracedSeeds {
+		t.Errorf("traces contain no restart or no re-election: %v", eventCounts)
 	}
-	t.Logf("%d seeds: %v", tracedSeeds, clientNames)
+	t.Logf("%d seeds: %v", tracedSeeds, eventCounts)
 }
 
 // recordRaftTrace runs a seed and returns the first partition's Raft events.
@@ -83,7 +83,7 @@ func recordRaftTrace(t *testing.T, seed uint64) []traceLine {
 		}
 	}
 	defer func() { raft.Trace = nil }()
-	if r := Run(scenario.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
+	if r := Run(world.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
 		t.Errorf("seed %d: %v", seed, r.Violations)
 	}
 	return adaptTraceToSpec(all)
@@ -162,7 +162,7 @@ func validate(t *testing.T, tools, path string) error {
 		}
 	}
 	c := exec.CommandContext(t.Context(), "java", "-XX:+UseParallelGC", "-cp", tools, "tlc2.TLC", "-lncheck", "final", "-metadir", filepath.Join(dir, "states"),
-		"-config", "Founded.cfg", "Founded.tla")
+		"-config", "TroupeTrace.cfg", "TroupeTrace.tla")
 	c.Dir, c.Env = dir, append(os.Environ(), "JSON="+path)
 	out, err := c.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("No error has been found")) {

@@ -143,7 +143,7 @@ var Bugs = append([]Bug{
 		New: "[][]Replica{p.Replicas, p.Leaving} {\n		for at, r := range list {\n			if planted.Is(\"leaving-forgets\") && len(p.Leaving) > 0 && &list[at] == &p.Leaving[0] {\n				break\n			}\n			if r.Node == n && r.Incarnation",
 	},
 	{
-		Name: "old-commits", World: "many", Seeds: 8, File: "protocol/group/offsets/commit.go",
+		Name: "old-commits", World: "many-groups", Seeds: 8, File: "protocol/group/offsets/commit.go",
 		Why: "an offset expires by the age of the commit before, so that one that was just acknowledged is deleted",
 		Old: "		k := offsetKey{t.Topic, p.Partition}\n		grows += g.grows(by, k, o)\n",
 		New: `		k := offsetKey{t.Topic, p.Partition}
@@ -166,25 +166,25 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "early-commits", World: "many", Seeds: 24, Seed: 8, File: "protocol/group/offsets/commit.go",
+		Name: "early-commits", World: "many-groups", Seeds: 24, Seed: 8, File: "protocol/group/offsets/commit.go",
 		Why: "a commit is answered when it is in the coordinator's memory",
 		Old: "	reply = c.Request(r.Group, reply, refuse)\n	g := c.groups[r.Group]\n	if err := mayCommit(",
 		New: "	if !planted.Is(\"early-commits\") {\n		reply = c.Request(r.Group, reply, refuse)\n	}\n	g := c.groups[r.Group]\n	if err := mayCommit(",
 	},
 	{
-		Name: "roomless-commits", World: "scant", Seeds: 8, File: "protocol/group/offsets/commit.go",
+		Name: "roomless-commits", World: "low-memory", Seeds: 8, File: "protocol/group/offsets/commit.go",
 		Why: "a commit is acknowledged that there was no memory for",
 		Old: "	if !c.memory.Room(grows) {\n		reply(",
 		New: "	if !c.memory.Room(grows) {\n		if planted.Is(\"roomless-commits\") {\n			reply(out)\n			return\n		}\n		reply(",
 	},
 	{
-		Name: "abandoned-joins", World: "many", Seeds: 24, Seed: 4, File: "protocol/group/classic/kind.go",
+		Name: "abandoned-joins", World: "many-groups", Seeds: 24, Seed: 4, File: "protocol/group/classic/kind.go",
 		Why: "a coordinator that moves leaves its members waiting",
 		Old: "		m.refuse(cause)\n",
 		New: "		if !planted.Is(\"abandoned-joins\") {\n			m.refuse(cause)\n		}\n",
 	},
 	{
-		Name: "evicted-producers", World: "many", Seeds: 5, File: "raft/partition/partition.go",
+		Name: "evicted-producers", World: "many-groups", Seeds: 5, File: "raft/partition/partition.go",
 		Why: "producers give way when they are many, and one that is alive writes twice",
 		Old: "	p.producers[id] = after\n",
 		New: `	p.producers[id] = after
@@ -227,7 +227,7 @@ var Bugs = append([]Bug{
 		New: "			if part.ErrorCode != 0 && planted.Is(\"kept-budget\") {\n				return\n			}\n			if part.ErrorCode != 0 {\n				p.call.Refuse(",
 	},
 	{
-		Name: "two-replicas", World: "young", Seeds: 75, Seed: 6, File: "actors/kafka/handler/topic_new.go",
+		Name: "two-replicas", World: "bootstrap", Seeds: 75, Seed: 6, File: "actors/kafka/handler/topic_new.go",
 		Why: "topics that are created while the cluster forms get as many replicas as there are nodes then, for ever",
 		Old: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n",
 		New: "	n.replicas = min(n.wanted, max(1, c.Image().Homes()))\n	if planted.Is(\"two-replicas\") {\n		n.wanted = n.replicas\n	}\n",
@@ -238,7 +238,7 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "lost-end", World: "logs", Seeds: 48, File: "raft/partition/sweep.go",
+		Name: "lost-end", World: "compaction", Seeds: 48, File: "raft/partition/sweep.go",
 		Why: "a cleaning leaves nothing of the last batch when all its records go, so that no reader comes to the end of the log",
 		Old: "	if s.emptied != nil {\n",
 		New: "	if s.emptied != nil && !planted.Is(\"lost-end\") {\n",
@@ -249,25 +249,25 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "live-tombstones", World: "logs", Seeds: 4, File: "raft/partition/sweep.go",
+		Name: "live-tombstones", World: "compaction", Seeds: 4, File: "raft/partition/sweep.go",
 		Why: "a tombstone is dropped by the cleaning that goes over it first, before what it deletes",
 		Old: "		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto {\n",
 		New: "		if r.Key != nil && r.Offset >= s.Dirty && r.Offset < s.Upto && !(planted.Is(\"live-tombstones\") && r.Null) {\n",
 	},
 	{
-		Name: "first-of-key", World: "logs", Seeds: 8, Seed: 2, File: "raft/partition/sweep.go",
+		Name: "first-of-key", World: "compaction", Seeds: 8, Seed: 2, File: "raft/partition/sweep.go",
 		Why: "a cleaning keeps nothing of a key whose last record lies in its first stretch",
 		Old: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && last > r.Offset {\n",
 		New: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && (last > r.Offset || planted.Is(\"first-of-key\") && last == r.Offset && last == s.Dirty) {\n",
 	},
 	{
-		Name: "young-deleted", World: "logs", Seeds: 10, Seed: 1, File: "raft/partition/plan.go",
+		Name: "young-deleted", World: "compaction", Seeds: 10, Seed: 1, File: "raft/partition/plan.go",
 		Why: "records are deleted at half the age that retention.ms says",
 		Old: "	if !policy.Delete {\n		return p.start\n	}\n",
 		New: "	if !policy.Delete {\n		return p.start\n	}\n	if planted.Is(\"young-deleted\") {\n		policy.RetentionMS /= 2\n	}\n",
 	},
 	{
-		Name: "stuck-cleaner", World: "logs", Seeds: 90, File: "actors/node/internal/logmgr/cleaning.go",
+		Name: "stuck-cleaner", World: "compaction", Seeds: 90, File: "actors/node/internal/logmgr/cleaning.go",
 		Why: "the cleaner of a node waits for ever for a replica that stopped leading",
 		Old: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})\n",
 		New: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) {\n		t = got\n		if t.Err == nil || !planted.Is(\"stuck-cleaner\") {\n			close(done)\n		}\n	}})\n",
@@ -336,19 +336,19 @@ var Bugs = append([]Bug{
 		New: "		if r.Count > 0 && planted.Is(\"miscounted-deliveries\") {\n			r.Count++\n		}\n		r.State, r.Count, r.member, r.until, r.times = Acquired, r.Count+1,",
 	},
 	{
-		Name: "shared-partitions", World: "plain+consumers", Seeds: 4, File: "protocol/group/consumer/reconcile.go",
+		Name: "shared-partitions", World: "basic+consumers", Seeds: 4, File: "protocol/group/consumer/reconcile.go",
 		Why: "a member is told to read a partition before the one that reads it has given it up",
 		Old: "		if owner := g.owners[p]; owner == \"\" || owner == m.id {\n",
 		New: "		if owner := g.owners[p]; owner == \"\" || owner == m.id || planted.Is(\"shared-partitions\") {\n",
 	},
 	{
-		Name: "fenced-commits", World: "plain+consumers", Seeds: 8, Seed: 1, File: "protocol/group/consumer/kind.go",
+		Name: "fenced-commits", World: "basic+consumers", Seeds: 8, Seed: 1, File: "protocol/group/consumer/kind.go",
 		Why: "the commit counts of somebody who is a member no more",
 		Old: "	m := g.members[r.MemberID]\n	switch {\n	case m == nil:\n		return kerr.UnknownMemberID\n	case r.Generation ==",
 		New: "	m := g.members[r.MemberID]\n	switch {\n	case m == nil && planted.Is(\"fenced-commits\"):\n		return nil\n	case m == nil:\n		return kerr.UnknownMemberID\n	case r.Generation ==",
 	},
 	{
-		Name: "undead-members", World: "plain+consumers", Seeds: 8, File: "protocol/group/consumer/time.go",
+		Name: "undead-members", World: "basic+consumers", Seeds: 8, File: "protocol/group/consumer/time.go",
 		Why: "members that are not heard of keep what they have",
 		Old: "		if m.overdue(now) {\n",
 		New: "		if m.overdue(now) && !planted.Is(\"undead-members\") {\n",

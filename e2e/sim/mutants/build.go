@@ -60,7 +60,7 @@ import (
 func main() {
 	first, err := strconv.ParseUint(os.Args[2], 10, 64)
 	if err == nil {
-		err = sim.Work(world.Options{World: os.Args[1], Seed: first, For: 2 * time.Minute}, 1, os.Stdout)
+		err = sim.RunWorker(world.Options{Scenario: os.Args[1], Seed: first, Duration: 2 * time.Minute}, 1, os.Stdout)
 	}
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

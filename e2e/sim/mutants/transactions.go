@@ -33,13 +33,13 @@ var ofTransactions = []Bug{
 		New: "			if !planted.Is(\"dropped-markers\") {\n				c.endings = append(c.endings, t.tell())\n			}\n		} else {\n",
 	},
 	{
-		Name: "lingering-lost", World: "rush", Seeds: 24, Seed: 3, File: "actors/node/internal/txnmgr/sender.go",
+		Name: "lingering-lost", World: "transaction-burst", Seeds: 24, Seed: 3, File: "actors/node/internal/txnmgr/sender.go",
 		Why: "markers that linger are lost when those of another transaction come",
 		Old: "	s.lingering = append(s.lingering, all...)\n",
 		New: "	if planted.Is(\"lingering-lost\") {\n		s.lingering = nil\n	}\n	s.lingering = append(s.lingering, all...)\n",
 	},
 	{
-		Name: "awaited-joins", World: "rush", Seeds: 12, File: "actors/node/internal/txnmgr/gather.go",
+		Name: "awaited-joins", World: "transaction-burst", Seeds: 12, File: "actors/node/internal/txnmgr/gather.go",
 		Why: "a join waits for ever for one of its request whose batch was refused",
 		Old: "			if t.rest == r {\n",
 		New: "			if t.rest == r && !planted.Is(\"awaited-joins\") {\n",
