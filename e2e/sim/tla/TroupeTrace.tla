@@ -1,16 +1,17 @@
----- MODULE Founded ----
-(* Traces of Troupe's replicas for Traceetcdraft, the trace specification in tla/ of the module go.etcd.io/raft/v3. Two things differ from what it expects:
+---- MODULE TroupeTrace ----
+(* Adapts Traceetcdraft, the trace specification of go.etcd.io/raft/v3, to Troupe. There are two
+   differences:
 
-   A shard is founded, not bootstrapped: every log begins with the same entries of term 5 (raft.Founding).
-
-   Storage is written asynchronously. A Ready hands a write out, and a crash may find it undone: what a replica restarts with is anything from a beginning of its
-   log and an older commit index on. Whether enough was durable is not asked here but by the invariants: if something that others count on was lost, they fail. *)
+   1. Every log starts with the same entries in term 5, instead of the etcd/raft bootstrap entries.
+   2. Storage writes are asynchronous, so a crash can lose a write that Ready already issued. A
+      replica may restart with any prefix of its log and an older commit index. The invariants fail
+      if the lost state was required for safety. *)
 EXTENDS Traceetcdraft
 
-FoundingEntry(i) == [term |-> 5, type |-> "ConfigEntry", value |-> [newconf |-> BootstrappedConfig(i), learners |-> {}]]
+TroupeInitialEntry(i) == [term |-> 5, type |-> "ConfigEntry", value |-> [newconf |-> BootstrappedConfig(i), learners |-> {}]]
 
-FoundedInitLogVars ==
-    /\ log = [i \in Server |-> [index \in 1..LastBootstrapLog[i].event.log |-> FoundingEntry(i)]]
+TroupeInitLogVars ==
+    /\ log = [i \in Server |-> [index \in 1..LastBootstrapLog[i].event.log |-> TroupeInitialEntry(i)]]
     /\ commitIndex = [i \in Server |-> LastBootstrapLog[i].event.state.commit]
 
 \* Server i crashes and restarts in a term, with a vote, with the first n entries of its log and a commit index.
@@ -33,12 +34,12 @@ Crash(i, term, vote, n, commit) ==
         [currentTerm |-> term, votedFor |-> vote, log |-> n, commitIndex |-> commit, config |-> @.config]]
     /\ UNCHANGED <<messages, reconfigCount>>
 
-FoundedRestartIfLogged(i) ==
+TroupeRestartIfLogged(i) ==
     /\ LoglineIsNodeEvent("InitState", i)
     /\ LET s == logline.event IN Crash(i, s.state.term, s.state.vote, s.log, s.state.commit)
     /\ ValidatePostStates(i)
 
-\* What is implemented: etcd/raft's steps, and crashes.
-FoundedSpec ==
+\* Allowed transitions: etcd/raft's steps, and crashes.
+TroupeSpec ==
     Init /\ [][NextDynamic \/ \E i \in Server : Crash(i, currentTerm'[i], votedFor'[i], Len(log'[i]), commitIndex'[i])]_vars
 ====
