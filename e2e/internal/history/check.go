@@ -166,7 +166,7 @@ func (c *checker) checkMinorityAcks() {
 }
 
 // checkMonotonic verifies that no query returns less than an observation that completed before it
-// started. A deposed leader may be stale, so observations from later epochs are ignored.
+// started. A former leader may be stale, so observations from later epochs are ignored.
 func (c *checker) checkMonotonic(kind, name string, observations, queries []OffsetObservation) {
 	byReturn := slices.SortedFunc(slices.Values(observations), func(a, b OffsetObservation) int { return a.Returned.Compare(b.Returned) })
 	byInvocation := slices.SortedFunc(slices.Values(queries), func(a, b OffsetObservation) int { return a.Invoked.Compare(b.Invoked) })

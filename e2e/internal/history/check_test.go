@@ -64,7 +64,7 @@ func TestCheckDetectsViolations(t *testing.T) {
 		{"watermark regresses", History{Watermarks: map[Partition][]OffsetObservation{p0: {{5, 0, at(0), at(1)}, {4, 0, at(2), at(3)}}}}, nil, []string{"HighWatermark"}},
 		{"watermark regresses within an epoch", History{Watermarks: map[Partition][]OffsetObservation{p0: {{5, 3, at(0), at(1)}, {4, 3, at(2), at(3)}}}}, nil, []string{"HighWatermark"}},
 		{"watermark regresses in a later epoch", History{Watermarks: map[Partition][]OffsetObservation{p0: {{5, 3, at(0), at(1)}, {4, 4, at(2), at(3)}}}}, nil, []string{"HighWatermark"}},
-		{"stale read from deposed leader", History{Watermarks: map[Partition][]OffsetObservation{p0: {{5, 3, at(0), at(1)}, {4, 2, at(2), at(3)}}}}, nil, nil},
+		{"stale read from former leader", History{Watermarks: map[Partition][]OffsetObservation{p0: {{5, 3, at(0), at(1)}, {4, 2, at(2), at(3)}}}}, nil, nil},
 		{"acknowledged by a minority", History{Sends: []Send{send("1", 10, 20, 0)}, QuorumLosses: []QuorumLoss{{0, at(0), at(100)}}}, log[:1], []string{"Minority"}},
 		{"acknowledged by the isolated node", History{Sends: []Send{toNode2(send("1", 10, 20, 0))}, QuorumLosses: []QuorumLoss{{2, at(0), at(100)}}}, log[:1], []string{"Minority"}},
 		{"acknowledged by another node", History{Sends: []Send{toNode2(send("1", 10, 20, 0))}, QuorumLosses: []QuorumLoss{{1, at(0), at(100)}}}, log[:1], nil},

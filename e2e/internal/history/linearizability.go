@@ -28,7 +28,7 @@ type partitionState struct {
 }
 
 // partitionModel is the sequential specification of a partition. Appends extend the log and reads
-// return its length. A deposed leader may return a stale length but cannot append.
+// return its length. A former leader may return a stale length but cannot append.
 //
 // The model omits record values, which Check verifies (see Reused), so its state is small and
 // porcupine is fast.

@@ -40,8 +40,8 @@ func TestLinearizable(t *testing.T) {
 		{"unknown, and it happened late", []Send{send("a", 0, 0, -1), send("b", 2, 3, 0), send("c", 4, 5, 2)}, observations{{3, 1, at(6), at(7)}},
 			finalLog([]int32{1, 1, 1}, "b", "a", "c"), true},
 		{"unknown, and it never happened", []Send{send("a", 0, 0, -1), send("b", 2, 3, 0)}, observations{{1, 1, at(4), at(5)}}, finalLog([]int32{1}, "b"), true},
-		{"stale read from deposed leader", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, observations{{1, 1, at(4), at(5)}}, finalLog([]int32{1, 2}, "a", "b"), true},
-		{"stale read from deposed leader after read from successor", []Send{send("a", 0, 1, 0), send("b", 2, 0, -1)},
+		{"stale read from former leader", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, observations{{1, 1, at(4), at(5)}}, finalLog([]int32{1, 2}, "a", "b"), true},
+		{"stale read from former leader after read from successor", []Send{send("a", 0, 1, 0), send("b", 2, 0, -1)},
 			observations{{2, 2, at(4), at(5)}, {1, 1, at(6), at(7)}}, finalLog([]int32{1, 1}, "a", "b"), true},
 
 		// The remaining histories are invalid.
@@ -53,9 +53,9 @@ func TestLinearizable(t *testing.T) {
 		{"later sent, earlier in the log", []Send{send("a", 0, 1, 1), send("b", 2, 3, 0)}, nil, finalLog([]int32{1, 1}, "b", "a"), false},
 		{"read includes future append", []Send{send("a", 0, 1, 0), send("b", 4, 5, 1)}, observations{{2, 1, at(2), at(3)}}, finalLog([]int32{1, 1}, "a", "b"), false},
 		{"high watermark regresses", []Send{send("a", 0, 0, -1)}, observations{{1, 1, at(1), at(2)}, {0, 1, at(3), at(4)}}, finalLog([]int32{1}, "a"), false},
-		{"deposed leader reads past log end", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, observations{{3, 1, at(4), at(5)}}, finalLog([]int32{1, 2}, "a", "b"), false},
-		{"a deposed leader appends", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, nil, finalLog([]int32{2, 1}, "a", "b"), false},
-		{"a deposed leader appends after its successor was seen", []Send{send("a", 4, 5, 0)}, observations{{0, 2, at(0), at(1)}}, finalLog([]int32{1}, "a"), false},
+		{"former leader reads past log end", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, observations{{3, 1, at(4), at(5)}}, finalLog([]int32{1, 2}, "a", "b"), false},
+		{"a former leader appends", []Send{send("a", 0, 1, 0), send("b", 2, 3, 1)}, nil, finalLog([]int32{2, 1}, "a", "b"), false},
+		{"a former leader appends after its successor was seen", []Send{send("a", 4, 5, 0)}, observations{{0, 2, at(0), at(1)}}, finalLog([]int32{1}, "a"), false},
 	} {
 		h := History{Sends: test.sends, Watermarks: map[Partition][]OffsetObservation{p0: test.reads}}
 		if err := Linearizable(h, test.final, p0, time.Minute); (err == nil) != test.want {

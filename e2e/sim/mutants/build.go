@@ -20,7 +20,7 @@ type Bug struct {
 	Old  string // stands there once
 	New  string // takes its place; `planted.Is("name")` reports whether it is on
 	Also []Bug  // other places that are part of it: File, Old and New
-	// World is the kind of worlds that it is looked for in; "plain" if empty.
+	// World is the kind of worlds that it is looked for in; "basic" if empty.
 	World string
 	// Seeds is within how many seeds of such worlds, from 0 on, it is found.
 	Seeds int
