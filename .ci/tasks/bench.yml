@@ -26,20 +26,20 @@ tasks:
     deps: [build]
     cmds: ['go run ./e2e/bench scale {{.CLI_ARGS}}']
 
-  bench:distance:
-    summary: Measure performance with 2, 10 and 50 ms of latency between nodes (-- --apart 10ms)
+  bench:network-delay:
+    summary: Measure performance with 2, 10 and 50 ms of latency between nodes (-- --rtt 10ms)
     deps: [build]
-    cmds: ['go run ./e2e/bench distance {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/bench network-delay {{.CLI_ARGS}}']
 
-  bench:doors:
-    summary: Measure the cost of TLS and ACLs, and the isolation between clients (-- --only TLS,open)
+  bench:security:
+    summary: Measure the cost of TLS and ACLs, and the isolation between clients (-- --only TLS,plaintext)
     deps: [build]
-    cmds: ['go run ./e2e/bench doors {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/bench security {{.CLI_ARGS}}']
 
-  bench:storm:
+  bench:rebalance:
     summary: Measure rebalances with 10,000 members in 100 groups (-- --groups 8 --members 1250)
     deps: [build]
-    cmds: ['go run ./e2e/bench storm {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/bench rebalance {{.CLI_ARGS}}']
 
   bench:footprint:
     summary: Measure the size, startup time and idle memory of the release binary
@@ -47,10 +47,10 @@ tasks:
       - go build -ldflags '-s -w' -o .task/bin/troupe-stripped ./cmd/troupe
       - go run ./e2e/bench footprint --binary .task/bin/troupe-stripped {{.CLI_ARGS}}
 
-  bench:hour:
+  bench:endurance:
     summary: Report p99.9 latency per minute for a one-hour mixed workload (-- --plot hour.svg)
     deps: [build]
-    cmds: ['go run ./e2e/bench hour {{.CLI_ARGS}}']
+    cmds: ['go run ./e2e/bench endurance {{.CLI_ARGS}}']
 
   bench:restart:
     summary: Measure crash recovery with 10 GB in 1,000 partitions (-- --nodes 3 --gib 2)

@@ -70,8 +70,8 @@ tasks:
       - >-
         go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
         $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
-      - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only flood,consume,one,rate
-      - go run ./e2e/bench hour --for 1s --rate 500
+      - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only throughput,consume,sequential,rate
+      - go run ./e2e/bench endurance --for 1s --rate 500
 
   vulncheck:
     summary: Scan for known vulnerabilities using the pinned database (-- -db https://vuln.go.dev uses the latest)

@@ -27,11 +27,11 @@ no drift and no latency above 250 ms.`
 
 // EnduranceReport holds the results of a long mixed-workload run.
 type EnduranceReport struct {
-	Machine  measure.Machine  `json:"machine"`
-	Versions measure.Versions `json:"versions"`
-	Plan     mixedload.Plan   `json:"plan"`
-	Result   *mixedload.Day   `json:"day"`
-	Nodes    []measure.Usage  `json:"nodes"`
+	Machine  measure.Machine   `json:"machine"`
+	Versions measure.Versions  `json:"versions"`
+	Plan     mixedload.Plan    `json:"plan"`
+	Result   *mixedload.Result `json:"day"`
+	Nodes    []measure.Usage   `json:"nodes"`
 }
 
 // EnduranceCommand returns the command that checks for latency drift and stalls in a long run.
@@ -50,9 +50,9 @@ func EnduranceCommand() *cobra.Command {
 			return errors.Join(measure.Save(o.JSON, h), h.writePlot(plot))
 		},
 	}
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	f := c.Flags()
-	o.For, f.Lookup("for").DefValue = time.Hour, time.Hour.String()
+	o.Duration, f.Lookup("for").DefValue = time.Hour, time.Hour.String()
 	f.IntVar(&h.Plan.Rate, "rate", 2000, "records produced per second")
 	f.DurationVar(&h.Plan.Linger, "linger", 5*time.Millisecond, "producer linger time, included in latencies")
 	f.StringVar(&o.JSON, "json", "", "write per-window results to this JSON file")
@@ -69,16 +69,16 @@ func (h *EnduranceReport) measure(ctx context.Context, o *measure.Options) (err 
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	h.Machine = measure.ThisMachine(o.Dir)
-	if h.Versions, err = measure.VersionsOf(o.Binary); err != nil {
+	h.Machine = measure.DescribeMachine(o.Dir)
+	if h.Versions, err = measure.ReadVersions(o.Binary); err != nil {
 		return err
 	}
 	p := &h.Plan
-	p.Members, p.Backlog, p.Window = min(4, int(o.Partitions)), 256<<20, o.For/60
-	p.Pause, p.Retention = o.For/12, max(o.For/6, time.Minute) // allow time to consume the backlog
+	p.Members, p.Backlog, p.Window = min(4, int(o.Partitions)), 256<<20, o.Duration/60
+	p.Pause, p.Retention = o.Duration/12, max(o.Duration/6, time.Minute) // allow time to consume the backlog
 	return measure.WithHost(func(host *measure.Host) error {
 		b := measure.NewBench(o, cluster.Start(host, 3, cluster.NoVerify()))
-		s, err := b.Measure(ctx, measure.Planned{Run: func(ctx context.Context, b *measure.Bench) (_ *measure.Sample, err error) {
+		s, err := b.Measure(ctx, measure.Workload{Run: func(ctx context.Context, b *measure.Bench) (_ *measure.Sample, err error) {
 			h.Result, err = p.Run(ctx, b)
 			return &measure.Sample{}, err
 		}}, false)
@@ -91,8 +91,8 @@ func (h *EnduranceReport) measure(ctx context.Context, o *measure.Options) (err 
 
 // print reports the median window percentiles and maximum latency for each sixth of the run.
 func (h *EnduranceReport) print(w io.Writer) {
-	fmt.Fprintf(w, "troupe %s; %s, %d cores; %d records acknowledged and read; catching up at %.0f MiB/s\n\n", h.Versions.Troupe, h.Machine.CPU, h.Machine.Cores, h.Result.Records, h.Result.CaughtUp)
-	t := measure.Table(w)
+	fmt.Fprintf(w, "troupe %s; %s, %d cores; %d records acknowledged and read; catching up at %.0f MiB/s\n\n", h.Versions.Troupe, h.Machine.CPU, h.Machine.Cores, h.Result.Records, h.Result.CatchUpMiBPerSec)
+	t := measure.NewTable(w)
 	fmt.Fprintln(t, "until\tacknowledged: p50, ms\tp99\tp99.9\tmax\tread: p50\tp99\tp99.9\tmax\t")
 	const windows = 10
 	for at := 0; at < len(h.Result.Acknowledged); at += windows {
@@ -100,8 +100,8 @@ func (h *EnduranceReport) print(w io.Writer) {
 		fmt.Fprintf(t, "%v\t%s\t%s\t\n", (time.Duration(to) * h.Plan.Window).Round(time.Second), formatWindows(h.Result.Acknowledged[at:to]), formatWindows(h.Result.Read[at:to]))
 	}
 	t.Flush()
-	stalled := slices.DeleteFunc(slices.Clone(h.Result.Acknowledged), func(l *measure.Latency) bool { return l.Max <= mixedload.Stall })
-	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n", len(stalled), len(h.Result.Acknowledged), mixedload.Stall)
+	stalled := slices.DeleteFunc(slices.Clone(h.Result.Acknowledged), func(l *measure.Latency) bool { return l.Max <= mixedload.StallThresholdMS })
+	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n", len(stalled), len(h.Result.Acknowledged), mixedload.StallThresholdMS)
 }
 
 // formatWindows formats the median percentiles and maximum latency of windows as table cells.

@@ -46,7 +46,7 @@ func FootprintCommand() *cobra.Command {
 			return runFootprint(ctx, &o, c.OutOrStdout())
 		},
 	}
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	c.Flags().IntVar(&o.Runs, "runs", 5, "number of starts per cluster size")
 	return c
 }
@@ -65,7 +65,7 @@ func runFootprint(ctx context.Context, o *measure.Options, out io.Writer) error 
 		for i := range all {
 			measure.Logf("%d nodes, start %d of %d", nodes, i+1, len(all))
 			if err := measure.WithHost(func(h *measure.Host) error {
-				return all[i].measure(ctx, cluster.New(h, nodes, cluster.NoVerify()), o.For)
+				return all[i].measure(ctx, cluster.New(h, nodes, cluster.NoVerify()), o.Duration)
 			}); err != nil {
 				return err
 			}

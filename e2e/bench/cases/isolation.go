@@ -38,7 +38,7 @@ const maxP99Ratio = 1.2
 // producer that sends rate records per second.
 func runIsolation(ctx context.Context, o *measure.Options, d *securityProfile, rate int, out io.Writer) error {
 	for _, x := range interferences {
-		if !o.Wanted(x.name) {
+		if !o.IsSelected(x.name) {
 			continue
 		}
 		var all runPairs
@@ -61,16 +61,16 @@ func runIsolation(ctx context.Context, o *measure.Options, d *securityProfile, r
 // measurePairs measures the probe with and without x. The order alternates to cancel drift in disk
 // speed. Topics are reused so that the partition count stays constant.
 func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *measure.Bench, rate, runs int) (all runPairs, err error) {
-	probeTopic, loadTopic := b.Topic(b.Partitions), b.Topic(b.Partitions)
-	b = b.With(func(o *measure.Options) { o.For = max(o.For, x.minDuration) })
+	probeTopic, loadTopic := b.CreateTopic(b.Partitions), b.CreateTopic(b.Partitions)
+	b = b.With(func(o *measure.Options) { o.Duration = max(o.Duration, x.minDuration) })
 	probe := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, probeTopic, rate, 0) }
 	for run := range runs {
 		var p runPair
 		steps := []func() (err error){
 			func() (err error) {
-				before := measure.ReadTicks()
+				before := measure.ReadCPUTicks()
 				p.baseline, err = p99Of(probe())
-				p.idle = measure.ReadTicks().IdleSince(before)
+				p.idle = measure.ReadCPUTicks().IdleSince(before)
 				return err
 			},
 			func() (err error) { p.loaded, err = p99Of(x.measureDuring(ctx, d, b, loadTopic, probe)); return err },
@@ -78,13 +78,13 @@ func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *m
 		if run%2 == 1 {
 			slices.Reverse(steps)
 		}
-		before := measure.ReadTicks()
+		before := measure.ReadCPUTicks()
 		for _, step := range steps {
 			if err := step(); err != nil {
 				return nil, err
 			}
 		}
-		p.stolen = measure.ReadTicks().StolenSince(before)
+		p.stolen = measure.ReadCPUTicks().StolenSince(before)
 		all = append(all, p)
 		measure.Logf("%-16s p99 %.2f ms baseline, %.2f ms with interference; CPU steal %.0f %%", x.name, p.baseline, p.loaded, 100*p.stolen)
 	}

@@ -49,9 +49,9 @@ func NetworkDelayCommand() *cobra.Command {
 			return runNetworkDelay(ctx, &o, trips, c.OutOrStdout())
 		},
 	}
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	f := c.Flags()
-	o.Batch, f.Lookup("batch").DefValue = 1<<20, strconv.Itoa(1<<20)
+	o.BatchBytes, f.Lookup("batch").DefValue = 1<<20, strconv.Itoa(1<<20)
 	f.IntVar(&o.Runs, "runs", 1, "number of runs per round-trip time")
 	f.StringSliceVar(&o.Only, "only", nil, "workloads to run: sequential, throughput, single-partition")
 	f.DurationSliceVar(&trips, "rtt", []time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond}, "round-trip times between nodes")
@@ -75,9 +75,9 @@ func runNetworkDelay(ctx context.Context, o *measure.Options, trips []time.Durat
 			}
 		}
 	}
-	t := measure.Table(out)
+	t := measure.NewTable(out)
 	fmt.Fprintln(t, "RTT\techo: p50, ms\tsequential: p50\tp99\tthroughput, MiB/s\ts/GiB\tsingle-partition, MiB/s\ts/GiB\t")
-	speed, cost := (*measure.Sample).MiBPerSec, (*measure.Sample).CpuPerGiB
+	speed, cost := (*measure.Sample).MiBPerSec, (*measure.Sample).CPUPerGiB
 	p50, p99 := func(s *measure.Sample) float64 { return s.Latency.P50 }, func(s *measure.Sample) float64 { return s.Latency.P99 }
 	for _, a := range all {
 		fmt.Fprintln(t, strings.Join([]string{a.rtt.String(), a.formatMedian("echo", p50), a.formatMedian("sequential", p50), a.formatMedian("sequential", p99),
@@ -111,15 +111,15 @@ func (a *delayResults) measure(ctx context.Context, o *measure.Options) error {
 			return err
 		}
 		onOne := b.With(func(o *measure.Options) { o.Partitions = 1 })
-		return errors.Join(a.run(ctx, onOne, "sequential", measure.OneByOne), a.run(ctx, b, "throughput", measure.ThroughputWorkload(0)), a.run(ctx, onOne, "single-partition", measure.ThroughputWorkload(0)))
+		return errors.Join(a.run(ctx, onOne, "sequential", measure.ProduceSequentially), a.run(ctx, b, "throughput", measure.ThroughputWorkload(0)), a.run(ctx, onOne, "single-partition", measure.ThroughputWorkload(0)))
 	})
 }
 
 func (a *delayResults) run(ctx context.Context, b *measure.Bench, workload string, run func(context.Context, *measure.Bench) (*measure.Sample, error)) error {
-	if !b.Wanted(workload) {
+	if !b.IsSelected(workload) {
 		return nil
 	}
-	s, err := b.Measure(ctx, measure.Planned{Title: workload, Run: run}, false)
+	s, err := b.Measure(ctx, measure.Workload{Title: workload, Run: run}, false)
 	if err != nil {
 		return fmt.Errorf("%s: %w", workload, err)
 	}
@@ -132,5 +132,5 @@ func (a *delayResults) run(ctx context.Context, b *measure.Bench, workload strin
 func measureEchoLatency(ctx context.Context, rtt time.Duration) (measure.Latency, error) {
 	var between compare.Relays
 	defer between.Close()
-	return measure.RoundTrips(ctx, func(to string) (string, error) { return between.DelayedAddress(to, rtt) })
+	return measure.MeasureRoundTrips(ctx, func(to string) (string, error) { return between.DelayedAddress(to, rtt) })
 }

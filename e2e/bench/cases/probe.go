@@ -34,7 +34,7 @@ func startProbe(ctx context.Context, b *measure.Bench, rate int) (*latencyProbe,
 		return nil, err
 	}
 	o := &latencyProbe{process: exec.CommandContext(ctx, "nice", "-n", "-10", self, probeCommandName,
-		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--topic", b.Topic(b.Partitions), "--rate", strconv.Itoa(rate))}
+		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--topic", b.CreateTopic(b.Partitions), "--rate", strconv.Itoa(rate))}
 	o.process.Stderr = os.Stderr
 	if o.in, err = o.process.StdinPipe(); err != nil {
 		return nil, err

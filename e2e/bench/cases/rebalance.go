@@ -51,7 +51,7 @@ func RebalanceCommand() *cobra.Command {
 			return g.run(ctx, c.OutOrStdout())
 		},
 	}
-	g.AddTo(c)
+	g.AddCommonFlags(c)
 	f := c.Flags()
 	f.IntVar(&g.groups, "groups", 100, "number of groups, distributed across --kinds")
 	f.IntVar(&g.members, "members", 100, "members per group and topic partition count (at most 200 for share groups)")
@@ -91,7 +91,7 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 		requireResponse bool // every member must receive a response after the phase starts
 		do              func(context.Context)
 	}{
-		{"baseline", false, func(ctx context.Context) { sleepContext(ctx, c.For) }},
+		{"baseline", false, func(ctx context.Context) { sleepContext(ctx, c.Duration) }},
 		{fmt.Sprintf("%d join", c.config.groups*c.config.members), false, func(ctx context.Context) { c.addMembers(ctx, c.config.members) }},
 		{"half of them leave", false, func(ctx context.Context) { c.removeMembers(ctx, c.config.members/2) }},
 		{"replacements join", false, func(ctx context.Context) { c.addMembers(ctx, c.config.members/2) }},

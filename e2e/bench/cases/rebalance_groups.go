@@ -27,12 +27,12 @@ type groupFleet struct {
 
 // newGroupFleet creates a topic and empty groups that subscribe to it.
 func (g *rebalanceConfig) newGroupFleet(ctx context.Context, b *measure.Bench) (*groupFleet, error) {
-	cl, err := b.Client()
+	cl, err := b.NewClient()
 	if err != nil {
 		return nil, err
 	}
 	c := &groupFleet{Bench: b, config: g, admin: kadm.NewClient(cl)}
-	name := b.Topic(int32(g.members))
+	name := b.CreateTopic(int32(g.members))
 	found, err := c.admin.ListTopics(ctx, name)
 	if err != nil {
 		return nil, err
@@ -111,5 +111,5 @@ func (l *latencyRecorder) drain() *measure.Latency {
 	defer l.mu.Unlock()
 	all := l.all
 	l.all = nil
-	return measure.LatencyOf(all)
+	return measure.SummarizeLatencies(all)
 }

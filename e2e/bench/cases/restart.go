@@ -75,7 +75,7 @@ func RestartCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	o.Partitions, f.Lookup("partitions").DefValue = 1000, "1000"
 	f.Float64Var(&gibs, "gib", 10e9/measure.GiB, "GiB of values on every node; the default is 10 GB")
 	f.IntVar(&nodes, "nodes", 1, "number of nodes and replication factor: 1 or 3")
@@ -100,9 +100,9 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	r := &RestartReport{Machine: measure.ThisMachine(o.Dir), Nodes: nodes, Partitions: o.Partitions}
+	r := &RestartReport{Machine: measure.DescribeMachine(o.Dir), Nodes: nodes, Partitions: o.Partitions}
 	var err error
-	if r.Versions, err = measure.VersionsOf(o.Binary); err != nil {
+	if r.Versions, err = measure.ReadVersions(o.Binary); err != nil {
 		return nil, err
 	}
 	err = measure.WithHost(func(h *measure.Host) error {
@@ -118,7 +118,7 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
 	compare.StartCluster(b)
 	measure.Logf("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
-	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.Record) < bytes })
+	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.RecordBytes) < bytes })
 	if err != nil {
 		return err
 	}
@@ -168,13 +168,13 @@ func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restart
 	}
 	ctx, cancel := context.WithTimeout(ctx, measure.ConsumeTimeout)
 	defer cancel()
-	base := append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.RecordRetries(1<<20), kgo.DefaultProduceTopic(b.Flooded.Topic))
-	producer, err := b.Client(append(base, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	base := append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.RecordRetries(1<<20), kgo.DefaultProduceTopic(b.Dataset.Topic))
+	producer, err := b.NewClient(append(base, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return nil, err
 	}
 	defer producer.Close()
-	consumer, err := b.Client(append(base, kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	consumer, err := b.NewClient(append(base, kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +252,7 @@ func (r *RestartReport) print(w io.Writer) {
 		r.Machine.Memory, r.Machine.Kernel, r.Machine.FileSystem, r.Machine.Load)
 	fmt.Fprintf(w, "kill -9 of %d of %d nodes with %.1f GiB in %d partitions each (written in %.0f s), seconds from the start; goal: serving within %g\n\n",
 		r.Nodes, r.Nodes, float64(r.Bytes)/measure.GiB, r.Partitions, r.FillSeconds, restartGoal)
-	t := measure.Table(w)
+	t := measure.NewTable(w)
 	fmt.Fprintln(t, strings.Join([]string{"pages", "ready", "acknowledged", "all partitions", "fetched", "serving", "resident MiB", ""}, "\t"))
 	for _, s := range r.Starts {
 		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t\n", s.Pages, s.Ready, s.Acknowledged, s.All, s.Fetched, s.timeToServe(), s.Resident)

@@ -51,7 +51,7 @@ func ScaleCommand() *cobra.Command {
 			return errors.Join(err, measure.Save(o.JSON, s))
 		},
 	}
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	c.Flags().IntSliceVar(&sizes, "sizes", []int{1000, 3000, 10000}, "partition counts to measure")
 	c.Flags().StringVar(&o.JSON, "json", "", "write the results to this JSON file")
 	return c
@@ -63,9 +63,9 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 	}
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
-	s := &ScaleReport{Machine: measure.ThisMachine(o.Dir)}
+	s := &ScaleReport{Machine: measure.DescribeMachine(o.Dir)}
 	var err error
-	if s.Versions, err = measure.VersionsOf(o.Binary); err != nil {
+	if s.Versions, err = measure.ReadVersions(o.Binary); err != nil {
 		return nil, err
 	}
 	for _, n := range sizes {
@@ -80,10 +80,10 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 			if err != nil {
 				return err
 			}
-			for name, v := range crowded.Figures {
-				formed.Figures[name] = v
+			for name, v := range crowded.Metrics {
+				formed.Metrics[name] = v
 			}
-			s.Sizes = append(s.Sizes, &ScaleSample{n, formed.Figures})
+			s.Sizes = append(s.Sizes, &ScaleSample{n, formed.Metrics})
 			return nil
 		})
 		if err != nil {
@@ -97,7 +97,7 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 func (s *ScaleReport) print(w io.Writer) {
 	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n\n", s.Versions.Troupe, s.Versions.Go, s.Machine.CPU, s.Machine.Cores,
 		s.Machine.Memory, s.Machine.Kernel, s.Machine.FileSystem, s.Machine.Load)
-	t := measure.Table(w)
+	t := measure.NewTable(w)
 	fmt.Fprint(t, "partitions\t")
 	for _, size := range s.Sizes {
 		fmt.Fprintf(t, "%d\t", size.Partitions)
@@ -107,7 +107,7 @@ func (s *ScaleReport) print(w io.Writer) {
 		for _, f := range r.Metrics {
 			fmt.Fprintf(t, "%s, %s\t", f.Title, f.Unit)
 			for _, size := range s.Sizes {
-				fmt.Fprintf(t, "%s\t", strconv.FormatFloat(f.Value(&measure.Sample{Figures: size.Figures}), 'f', 2, 64))
+				fmt.Fprintf(t, "%s\t", strconv.FormatFloat(f.Value(&measure.Sample{Metrics: size.Figures}), 'f', 2, 64))
 			}
 			fmt.Fprintln(t)
 		}

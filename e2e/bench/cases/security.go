@@ -121,7 +121,7 @@ func SecurityCommand() *cobra.Command {
 			return runSecurity(ctx, &o, probeRate, c.OutOrStdout())
 		},
 	}
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	c.Flags().IntVar(&o.Runs, "runs", 3, "number of runs per profile or workload")
 	c.Flags().IntVar(&probeRate, "probe-rate", 1000, "records per second sent by the latency probe")
 	c.Flags().StringSliceVar(&o.Only, "only", nil, "names of the profiles and workloads to run")
@@ -147,7 +147,7 @@ func runSecurity(ctx context.Context, o *measure.Options, probeRate int, out io.
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
 	clientTLS := all[slices.IndexFunc(all, func(d securityProfile) bool { return d.name == profileTLS })]
-	if err := compareThroughput(ctx, o, slices.DeleteFunc(all, func(d securityProfile) bool { return !o.Wanted(d.name) }), out); err != nil {
+	if err := compareThroughput(ctx, o, slices.DeleteFunc(all, func(d securityProfile) bool { return !o.IsSelected(d.name) }), out); err != nil {
 		return err
 	}
 	return runIsolation(ctx, o, &clientTLS, probeRate, out)
@@ -169,7 +169,7 @@ func compareThroughput(ctx context.Context, o *measure.Options, all []securityPr
 	}
 	for _, d := range all {
 		speed := measure.Median(runs[d.name], (*measure.Sample).MiBPerSec)
-		fmt.Fprintf(out, "%-9s %6.1f MiB/s  %5.1f s/GiB", d.name, speed, measure.Median(runs[d.name], (*measure.Sample).CpuPerGiB))
+		fmt.Fprintf(out, "%-9s %6.1f MiB/s  %5.1f s/GiB", d.name, speed, measure.Median(runs[d.name], (*measure.Sample).CPUPerGiB))
 		if of := runs[d.baseline]; d.baseline != d.name && of != nil {
 			fmt.Fprintf(out, "  %.2f× %s (goal %.2f×)", speed/measure.Median(of, (*measure.Sample).MiBPerSec), d.baseline, d.goal)
 		}
@@ -188,7 +188,7 @@ func (d *securityProfile) withCluster(ctx context.Context, o *measure.Options, f
 		}
 		flavor = cluster.Kafka{Jars: jars, Stock: true}
 	}
-	if o.Wanted(profileKafkaTLS) {
+	if o.IsSelected(profileKafkaTLS) {
 		warm = (*measure.Bench).WarmUpLong // required for JIT compilation
 	}
 	var login []kgo.Opt
@@ -219,7 +219,7 @@ const kafkaVersion = "4.4.0"
 // measureThroughput measures maximum produce throughput on a new cluster.
 func (d *securityProfile) measureThroughput(ctx context.Context, o *measure.Options) (s *measure.Sample, err error) {
 	err = d.withCluster(ctx, o, func(b *measure.Bench) (err error) {
-		s, err = b.Measure(ctx, measure.Planned{Title: "throughput", Run: measure.ThroughputWorkload(0)}, false)
+		s, err = b.Measure(ctx, measure.Workload{Title: "throughput", Run: measure.ThroughputWorkload(0)}, false)
 		return err
 	})
 	return s, err

@@ -11,11 +11,11 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Producers that commit one transaction after the other, as those of transactions.go do. It prints
- * how long each commit took, and how long all of it, in nanoseconds.
+ * Commits back-to-back transactions, like the workload in transactions.go. It prints
+ * each commit latency and the total duration, in nanoseconds.
  *
- * <p>Arguments: brokers, topic, its partitions, producers, records of a transaction, bytes of a
- * record, transactions to warm up with, and how many transactions and milliseconds count at least.
+ * <p>Arguments: brokers, topic, partitions, producers, records per transaction, bytes per
+ * record, warm-up transactions, minimum transactions, and minimum duration in milliseconds.
  */
 public class Transact {
     record Work(String topic, int partitions, int records, byte[] value) {}
@@ -43,7 +43,7 @@ public class Transact {
         return producer;
     }
 
-    /** Has all commit until together they have done so often, and for so long. */
+    /** Runs all producers until the minimum commit count and duration are reached. */
     static List<Long> transact(List<KafkaProducer<byte[], byte[]>> all, Work work, int least, long nanos) throws Exception {
         long begin = System.nanoTime();
         List<Callable<List<Long>>> each = new ArrayList<>();
@@ -68,7 +68,7 @@ public class Transact {
         }
     }
 
-    /** Writes records and commits them, and returns how long the commit took. */
+    /** Writes records and commits them, and returns the commit latency. */
     static long transaction(KafkaProducer<byte[], byte[]> producer, Work work) {
         producer.beginTransaction();
         int first = ThreadLocalRandom.current().nextInt(work.partitions);
@@ -77,7 +77,7 @@ public class Transact {
         }
         producer.flush();
         long begin = System.nanoTime();
-        producer.commitTransaction(); // throws if a record was refused
+        producer.commitTransaction(); // throws if a record was rejected
         return System.nanoTime() - begin;
     }
 }

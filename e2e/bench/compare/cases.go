@@ -57,11 +57,11 @@ var loadGroups = []caseGroup{
 		{"rate-2000", atRate(2000, 0), []metric{
 			{"open loop, 2,000/s, 16 partitions: p50", "ms", p50, false, []goal{{kafkaName, 0.4}, {"", 1.5}}},
 			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.25}, {"", 5}}},
-			{"  broker CPU time per request", "ms", (*measure.Sample).CpuPerRequest, false, []goal{{"", 0.3}}},
-			{"  per record", "ms", (*measure.Sample).CpuPerRecord, false, nil},
-			{"  write amplification per node", "B", (*measure.Sample).WrittenPerGiB, false, []goal{{"", 2.3}}},
+			{"  broker CPU time per request", "ms", (*measure.Sample).CPUPerRequest, false, []goal{{"", 0.3}}},
+			{"  per record", "ms", (*measure.Sample).CPUPerRecord, false, nil},
+			{"  write amplification per node", "B", (*measure.Sample).WriteAmplification, false, []goal{{"", 2.3}}},
 		}},
-		{"sequential", measure.OneByOne, []metric{
+		{"sequential", measure.ProduceSequentially, []metric{
 			{"one record at a time: p50", "ms", p50, false, []goal{{kafkaName, 1}, {"", 0.6}}},
 			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.5}, {"", 2}}},
 		}},
@@ -89,10 +89,10 @@ var loadGroups = []caseGroup{
 	{"throughput", []benchCase{
 		{"throughput", measure.ThroughputWorkload(0), []metric{
 			{throughputTitle, "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {flushedName, 2}, {"", 200}}},
-			{"  broker CPU time", "s/GiB", (*measure.Sample).CpuPerGiB, false, []goal{{kafkaName, 0.45}, {"", 7}}},
-			{"  write amplification per node", "B", (*measure.Sample).WrittenPerGiB, false, []goal{{"", 1.15}}},
-			{"  resident memory of the largest node", "MiB", (*measure.Sample).Resident, false, []goal{{"", 600}}},
-			{"  anonymous memory", "MiB", (*measure.Sample).Memory, false, []goal{{"", 200}}},
+			{"  broker CPU time", "s/GiB", (*measure.Sample).CPUPerGiB, false, []goal{{kafkaName, 0.45}, {"", 7}}},
+			{"  write amplification per node", "B", (*measure.Sample).WriteAmplification, false, []goal{{"", 1.15}}},
+			{"  resident memory of the largest node", "MiB", (*measure.Sample).MaxResidentMiB, false, []goal{{"", 600}}},
+			{"  anonymous memory", "MiB", (*measure.Sample).MaxAnonymousMiB, false, []goal{{"", 200}}},
 		}},
 		{"consume", measure.Consume, []metric{
 			{"consume from the start, just written", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {"", 1100}}},
@@ -130,19 +130,19 @@ var loadGroups = []caseGroup{
 		}},
 	}},
 	{"10ms", []benchCase{
-		{"sequential-10ms", measure.OneByOne, []metric{
+		{"sequential-10ms", measure.ProduceSequentially, []metric{
 			{"10 ms RTT, one record at a time: p50", "ms", p50, false, []goal{{"", 11}}},
 		}},
 	}},
 	{"50ms", []benchCase{
-		{"throughput-50ms", withOptions(measure.ThroughputWorkload(0), func(o *measure.Options) { o.Partitions, o.Batch = 1, 1_000_000 }), []metric{
+		{"throughput-50ms", withOptions(measure.ThroughputWorkload(0), func(o *measure.Options) { o.Partitions, o.BatchBytes = 1, 1_000_000 }), []metric{
 			{"50 ms RTT, throughput of one partition, batches of 1 MB", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{"", 50}}},
 		}},
 	}},
 	{"memory-limit", []benchCase{
 		{"throughput-memory-limit", measure.ThroughputWorkload(0), []metric{
 			{"throughput, 256 MiB nodes in 512 MiB cgroups", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{throughputTitle, 0.7}}},
-			{"  resident memory of the largest node", "MiB", (*measure.Sample).Resident, false, nil},
+			{"  resident memory of the largest node", "MiB", (*measure.Sample).MaxResidentMiB, false, nil},
 		}},
 	}},
 	{"transactions", []benchCase{
@@ -175,7 +175,7 @@ var loadGroups = []caseGroup{
 	{"java", []benchCase{
 		{"java-produce", javaProduce, []metric{
 			{"Kafka's ProducerPerformance, 16 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}}},
-			{"  broker CPU time", "s/GiB", (*measure.Sample).CpuPerGiB, false, []goal{{kafkaName, 0.45}}},
+			{"  broker CPU time", "s/GiB", (*measure.Sample).CPUPerGiB, false, []goal{{kafkaName, 0.45}}},
 			{"  p99", "ms", p99, false, nil},
 		}},
 		{"java-consume", javaConsume, []metric{
@@ -193,7 +193,7 @@ var loadGroups = []caseGroup{
 func throughputMetrics(label string) []metric {
 	return []metric{
 		{"throughput, " + label, "MiB/s", (*measure.Sample).MiBPerSec, true, nil},
-		{"  broker CPU time", "s/GiB", (*measure.Sample).CpuPerGiB, false, nil},
+		{"  broker CPU time", "s/GiB", (*measure.Sample).CPUPerGiB, false, nil},
 	}
 }
 
@@ -256,7 +256,7 @@ func withOnePartition(r workload) workload {
 func withSmallRecords(r workload) workload { return withRecordSize(256, r) }
 
 func withRecordSize(bytes int, r workload) workload {
-	return withOptions(r, func(o *measure.Options) { o.Record = bytes })
+	return withOptions(r, func(o *measure.Options) { o.RecordBytes = bytes })
 }
 
 func withCodec(codec string, r workload) workload {

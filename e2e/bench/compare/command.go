@@ -77,7 +77,7 @@ func Command() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	o.AddTo(c)
+	o.AddCommonFlags(c)
 	f.IntVar(&o.Rounds, "rounds", 1, "number of runs per case group; 0 only prints the results in --json")
 	f.StringVar(&o.JSON, "json", "", "append results to this JSON file after each case group")
 	f.StringVar(&o.Plot, "plot", "", "write a chart of the ratios to this SVG file")
@@ -115,14 +115,14 @@ func (o *compareOptions) openComparison(ctx context.Context) (*Comparison, error
 	if o.Profile != "" && !slices.Equal(o.Systems, []string{troupeName}) {
 		return nil, fmt.Errorf("--profile requires --systems %s", troupeName)
 	}
-	d := &Comparison{Machine: measure.ThisMachine(o.Dir)}
+	d := &Comparison{Machine: measure.DescribeMachine(o.Dir)}
 	if err := d.load(o.JSON); err != nil {
 		return nil, fmt.Errorf("--json: %w", err)
 	}
 	if o.Rounds == 0 { // retain the recorded versions and settings
 		return d, nil
 	}
-	v, err := measure.VersionsOf(o.Binary)
+	v, err := measure.ReadVersions(o.Binary)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (o *compareOptions) openComparison(ctx context.Context) (*Comparison, error
 	d.Settings = map[string]string{
 		"cluster":   "three nodes and the clients on one machine; a new cluster for each case group",
 		"topics":    "replication factor 3, min.insync.replicas 2",
-		"producer":  fmt.Sprintf("acks=all, idempotent, records of %d random bytes round robin, batches up to %d KiB, %s a run", o.Record, o.Batch>>10, o.For),
+		"producer":  fmt.Sprintf("acks=all, idempotent, records of %d random bytes round robin, batches up to %d KiB, %s a run", o.RecordBytes, o.BatchBytes>>10, o.Duration),
 		"Troupe":    "defaults: synced by a majority before it is acknowledged",
 		"Kafka":     "defaults, KRaft with every node broker and controller, -Xmx1G and the start script's JVM options; not synced",
 		flushedName: "the same with log.flush.interval.messages=1",

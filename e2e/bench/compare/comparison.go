@@ -23,11 +23,11 @@ type Comparison struct {
 
 // GroupRun is one run of a case group against every system.
 type GroupRun struct {
-	When       time.Time    `json:"when"`
-	Group      string       `json:"group"`
-	Load       string       `json:"load"` // load averages before the run
-	Raw        measure.Raw  `json:"raw"`
-	SystemRuns []*SystemRun `json:"turns"` // in execution order
+	When       time.Time                `json:"when"`
+	Group      string                   `json:"group"`
+	Load       string                   `json:"load"` // load averages before the run
+	Raw        measure.HardwareBaseline `json:"raw"`
+	SystemRuns []*SystemRun             `json:"turns"` // in execution order
 }
 
 // SystemRun is one system's part of a GroupRun, measured on a new cluster.

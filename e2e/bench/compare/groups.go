@@ -79,14 +79,14 @@ func populateGroups(ctx context.Context, b *measure.Bench, f map[string]float64)
 // newGroupFleet starts the cluster and returns an empty fleet.
 func newGroupFleet(b *measure.Bench) (*groupFleet, error) {
 	StartCluster(b)
-	reader, err := b.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	reader, err := b.NewClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	return &groupFleet{groups: map[groupSize][]*members.Group{}, reader: reader}, err
 }
 
 // createGroups creates and fills the groups of one size. It returns the maximum time to stabilize.
 func (c *groupFleet) createGroups(ctx context.Context, b *measure.Bench, s groupSize) (time.Duration, error) {
-	name := b.Topic(int32(s.members))
-	topic, err := members.Describe(ctx, c.reader, name)
+	name := b.CreateTopic(int32(s.members))
+	topic, err := members.PrepareTopic(ctx, c.reader, name)
 	if err != nil {
 		return 0, err
 	}
@@ -117,7 +117,7 @@ func awaitStable(ctx context.Context, groups []*members.Group, since time.Time) 
 	var waiting sync.WaitGroup
 	for i, g := range groups {
 		waiting.Go(func() {
-			at, err := g.Settled(ctx)
+			at, err := g.AwaitStable(ctx)
 			first.Set(err)
 			all[i] = at.Sub(since)
 		})
@@ -152,9 +152,9 @@ func measureMemberLoss(ctx context.Context, b *measure.Bench, times int, lose fu
 		}
 	}
 	for s, all := range elapsed {
-		f[s.name()] = measure.LatencyOf(all).P50 / 1000
+		f[s.name()] = measure.SummarizeLatencies(all).P50 / 1000
 	}
-	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Figures: f}, nil
+	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Metrics: f}, nil
 }
 
 func (c *groupFleet) removeOneFromEach(ctx context.Context, lose func(*members.Group) error, elapsed map[groupSize][]time.Duration) error {
@@ -204,5 +204,5 @@ func measureIdleGroups(ctx context.Context, b *measure.Bench) (*measure.Sample, 
 		return nil, err
 	}
 	f := map[string]float64{"cpu": after.cpu, "cpu_before": before.cpu, "resident": after.resident - before.resident}
-	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Figures: f}, nil
+	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Metrics: f}, nil
 }

@@ -22,10 +22,10 @@ const kafkaVersion = "4.4.0"
 const javaRecords = 300_000
 
 func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	topic := b.Topic(b.Partitions)
+	topic := b.CreateTopic(b.Partitions)
 	out, err := runJava(ctx, b, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", strconv.Itoa(javaRecords),
-		"--record-size", strconv.Itoa(b.Record), "--throughput", "-1", "--producer-props", "bootstrap.servers="+bootstrapServers(b), "acks=all",
-		"batch.size="+strconv.Itoa(int(b.Batch)), "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner")
+		"--record-size", strconv.Itoa(b.RecordBytes), "--throughput", "-1", "--producer-props", "bootstrap.servers="+bootstrapServers(b), "acks=all",
+		"batch.size="+strconv.Itoa(int(b.BatchBytes)), "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner")
 	if err != nil {
 		return nil, err
 	}
@@ -33,15 +33,15 @@ func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 	if err != nil {
 		return nil, err
 	}
-	*b.Flooded = measure.Dataset{Topic: topic, Records: int64(n[0])}
+	*b.Dataset = measure.Dataset{Topic: topic, Records: int64(n[0])}
 	return &measure.Sample{
-		Records: int64(n[0]), Bytes: int64(n[0]) * int64(b.Record), Seconds: n[0] / n[1],
+		Records: int64(n[0]), Bytes: int64(n[0]) * int64(b.RecordBytes), Seconds: n[0] / n[1],
 		Latency: &measure.Latency{Max: n[2], P50: n[3], P99: n[4], P999: n[5]},
 	}, nil
 }
 
 func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	out, err := runJava(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Flooded.Topic, "--num-records", strconv.Itoa(int(b.Flooded.Records)),
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Dataset.Topic, "--num-records", strconv.Itoa(int(b.Dataset.Records)),
 		"--bootstrap-server", bootstrapServers(b), "--hide-header", "--timeout", "60000")
 	if err != nil {
 		return nil, err
@@ -52,13 +52,13 @@ func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 	if err != nil {
 		return nil, err
 	}
-	return &measure.Sample{Records: int64(n[1]), Bytes: int64(n[1]) * int64(b.Record), Seconds: n[2] / 1000}, nil
+	return &measure.Sample{Records: int64(n[1]), Bytes: int64(n[1]) * int64(b.RecordBytes), Seconds: n[2] / 1000}, nil
 }
 
 func javaLatency(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	const records = 3000
-	out, err := runJava(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", bootstrapServers(b), "--topic", b.Topic(1),
-		"--num-records", strconv.Itoa(records), "--producer-acks", "all", "--record-size", strconv.Itoa(b.Record))
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", bootstrapServers(b), "--topic", b.CreateTopic(1),
+		"--num-records", strconv.Itoa(records), "--producer-acks", "all", "--record-size", strconv.Itoa(b.RecordBytes))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func javaLatency(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 		return nil, err
 	}
 	return &measure.Sample{
-		Records: records, Bytes: records * int64(b.Record), Seconds: records * mean[0] / 1000,
+		Records: records, Bytes: records * int64(b.RecordBytes), Seconds: records * mean[0] / 1000,
 		Latency: &measure.Latency{P50: n[0], P99: n[1], P999: n[2]},
 	}, nil
 }

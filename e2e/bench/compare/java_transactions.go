@@ -29,8 +29,8 @@ func javaTransactionWorkload(producers, records int) workload {
 		if err := os.WriteFile(program, transactSource, 0o600); err != nil {
 			return nil, err
 		}
-		args := []string{bootstrapServers(b), b.Topic(b.Partitions)}
-		for _, n := range []int{int(b.Partitions), producers, records, b.Record, warmTransactions, minCommits, int(b.For.Milliseconds())} {
+		args := []string{bootstrapServers(b), b.CreateTopic(b.Partitions)}
+		for _, n := range []int{int(b.Partitions), producers, records, b.RecordBytes, warmTransactions, minCommits, int(b.Duration.Milliseconds())} {
 			args = append(args, strconv.Itoa(n))
 		}
 		out, err := runJava(ctx, b, program, args...)

@@ -15,7 +15,7 @@ import (
 
 // customMetric returns an accessor for a workload-specific value in a sample.
 func customMetric(name string) func(*measure.Sample) float64 {
-	return func(s *measure.Sample) float64 { return s.Figures[name] }
+	return func(s *measure.Sample) float64 { return s.Metrics[name] }
 }
 
 // LifecycleCases measure bootstrap, idle cost, failover and restart. The first case starts the
@@ -80,13 +80,13 @@ func MeasureBootstrap(ctx context.Context, b *measure.Bench) (*measure.Sample, e
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("first")).FirstErr(); err != nil {
 		return nil, err
 	}
-	s := &measure.Sample{Seconds: time.Since(begin).Seconds(), Figures: map[string]float64{"form": time.Since(begin).Seconds()}}
-	b.Topic(15)
+	s := &measure.Sample{Seconds: time.Since(begin).Seconds(), Metrics: map[string]float64{"form": time.Since(begin).Seconds()}}
+	b.CreateTopic(15)
 	idle, err := measureIdle(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	s.Figures["idle_resident"], s.Figures["idle_cpu"] = idle.resident, idle.cpu
+	s.Metrics["idle_resident"], s.Metrics["idle_cpu"] = idle.resident, idle.cpu
 	return s, nil
 }
 
@@ -142,7 +142,7 @@ func PartitionScaleWorkload(n int32) workload {
 		f := map[string]float64{}
 		b = b.With(func(o *measure.Options) { o.Partitions = n })
 		begin := time.Now()
-		topic := b.Topic(n)
+		topic := b.CreateTopic(n)
 		f["create"] = time.Since(begin).Seconds()
 		idle, err := measureIdle(ctx, b)
 		if err != nil {
@@ -150,11 +150,11 @@ func PartitionScaleWorkload(n int32) workload {
 		}
 		f["resident"], f["anonymous"], f["cpu"] = idle.resident, idle.anonymous, idle.cpu
 		measure.Logf("    created in %.1f s; per node: %.0f MiB (%.0f anonymous), %.1f %% CPU", f["create"], idle.resident, idle.anonymous, idle.cpu)
-		load, err := produceAtRate(ctx, b, topic, 1000, max(b.For, timeForTwoPasses(n)), func() {})
+		load, err := produceAtRate(ctx, b, topic, 1000, max(b.Duration, timeForTwoPasses(n)), func() {})
 		if err != nil {
 			return nil, err
 		}
-		l := measure.LatencyOf(load.all())
+		l := measure.SummarizeLatencies(load.all())
 		f["p50"], f["p99"] = l.P50, l.P99
 		measure.Logf("    1,000/s: p50 %.1f p99 %.1f ms", l.P50, l.P99)
 		if err := measureFailover(ctx, b, topic, f); err != nil {
@@ -164,7 +164,7 @@ func PartitionScaleWorkload(n int32) workload {
 		begin = time.Now()
 		b.Cluster.Nodes[0].Restart()
 		f["restart"] = time.Since(begin).Seconds()
-		return &measure.Sample{Seconds: b.For.Seconds(), Figures: f}, nil
+		return &measure.Sample{Seconds: b.Duration.Seconds(), Metrics: f}, nil
 	}
 }
 
@@ -198,7 +198,7 @@ func measureFailover(ctx context.Context, b *measure.Bench, topic string, f map[
 			f["gap_others"]++
 		}
 	}
-	l := measure.LatencyOf(gaps)
+	l := measure.SummarizeLatencies(gaps)
 	f["gap_p50"], f["gap_p99"], f["gap_max"] = l.P50, l.P99, l.Max
 	return nil
 }
@@ -218,13 +218,13 @@ const killAfter = 2 * time.Second
 // produceAtRate produces round-robin at rate records per second with fast leader discovery. It
 // calls event once, after killAfter.
 func produceAtRate(ctx context.Context, b *measure.Bench, topic string, rate int, duration time.Duration, event func()) (partitionLatencies, error) {
-	cl, err := b.Client(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20),
+	cl, err := b.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20),
 		kgo.RecordRetries(1000))...)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	if err := measure.Connect(ctx, cl, b); err != nil {
+	if err := measure.PrimeProducer(ctx, cl, b); err != nil {
 		return nil, err
 	}
 	var mu sync.Mutex

@@ -120,10 +120,10 @@ func (d *Comparison) print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "hardware baseline, median of %d runs: append + fdatasync of 16 KiB %.2f ms, of 1 MiB "+
 		"%.0f MiB/s; loopback round trip %.3f ms\n\n", len(d.GroupRuns),
-		d.baselineMedian(func(r *measure.Raw) float64 { return r.Disk[0].Latency.P50 }), d.baselineMedian(func(r *measure.Raw) float64 { return r.Disk[2].MiBs }),
-		d.baselineMedian(func(r *measure.Raw) float64 { return r.Loopback.P50 }))
+		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[0].Latency.P50 }), d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[2].MiBs }),
+		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Loopback.P50 }))
 	d.printCPUSteal(w)
-	t := measure.Table(w)
+	t := measure.NewTable(w)
 	all := d.metricResults()
 	others := []string{kafkaName, flushedName}
 	if slices.ContainsFunc(all, func(c *metricResult) bool { return c.runs[beforeName] > 0 }) {
@@ -159,7 +159,7 @@ func (d *Comparison) printCPUSteal(w io.Writer) {
 }
 
 // baselineMedian returns the median of a hardware baseline value across group runs.
-func (d *Comparison) baselineMedian(of func(*measure.Raw) float64) float64 {
+func (d *Comparison) baselineMedian(of func(*measure.HardwareBaseline) float64) float64 {
 	var values []float64
 	for _, h := range d.GroupRuns {
 		values = append(values, of(&h.Raw))

@@ -58,7 +58,7 @@ func (o *compareOptions) selectedGroups() (wanted []caseGroup) {
 		all = slices.Concat([]caseGroup{{"lifecycle", LifecycleCases}, tenThousandPartitions}, membershipGroups)
 	}
 	for _, g := range all {
-		g.cases = slices.DeleteFunc(slices.Clone(g.cases), func(r benchCase) bool { return !o.Wanted(r.name) })
+		g.cases = slices.DeleteFunc(slices.Clone(g.cases), func(r benchCase) bool { return !o.IsSelected(r.name) })
 		if len(g.cases) > 0 {
 			wanted = append(wanted, g)
 		}
@@ -90,9 +90,9 @@ func RunOrder[T any](all []T, round int) []T {
 // no system produced a sample.
 func (o *compareOptions) runGroup(ctx context.Context, g caseGroup, all []system) (*GroupRun, error) {
 	SyncDisks()
-	h := &GroupRun{When: time.Now().UTC(), Group: g.name, Load: measure.LineOf("/proc/loadavg", "")}
+	h := &GroupRun{When: time.Now().UTC(), Group: g.name, Load: measure.ReadProcField("/proc/loadavg", "")}
 	var err error
-	if h.Raw, err = measure.MeasureRaw(ctx, o.Dir); err != nil {
+	if h.Raw, err = measure.MeasureBaseline(ctx, o.Dir); err != nil {
 		return nil, err
 	}
 	var failed []error
@@ -171,7 +171,7 @@ func (o *compareOptions) runCase(ctx context.Context, b *measure.Bench, r benchC
 	if o.Lifecycle || r.name == "consume-cold" {
 		return r.run(ctx, b)
 	}
-	return b.Measure(ctx, measure.Planned{Title: r.name, Run: r.run}, o.Profile != "")
+	return b.Measure(ctx, measure.Workload{Title: r.name, Run: r.run}, o.Profile != "")
 }
 
 // StartCluster starts all nodes and waits until they are ready.

@@ -32,7 +32,7 @@ func shareThroughputWorkload(consumers int) workload {
 		}
 		begin, before := time.Now(), c.consumed.Load()
 		err = c.runOnMembers(func(cl *kgo.Client) error {
-			for time.Since(begin) < b.For && c.consumed.Load()-before < shareBacklogRecords {
+			for time.Since(begin) < b.Duration && c.consumed.Load()-before < shareBacklogRecords {
 				if err := c.poll(ctx, cl); err != nil {
 					return err
 				}
@@ -41,7 +41,7 @@ func shareThroughputWorkload(consumers int) workload {
 			return cl.FlushAcks(ctx)
 		})
 		n := c.consumed.Load() - before
-		return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds()}, err
+		return &measure.Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds()}, err
 	}
 }
 
@@ -62,10 +62,10 @@ func shareAckWorkload(consumers int) workload {
 		begin, before := time.Now(), c.consumed.Load()
 		var writing sync.WaitGroup
 		writing.Go(func() {
-			c.failed.Set(measure.Pace(ctx, shareAckRate, b.For, func(time.Time) { c.produce(ctx, b) }))
+			c.failed.Set(measure.Pace(ctx, shareAckRate, b.Duration, func(time.Time) { c.produce(ctx, b) }))
 		})
 		err = c.runOnMembers(func(cl *kgo.Client) error {
-			for time.Since(begin) < b.For {
+			for time.Since(begin) < b.Duration {
 				if err := c.poll(ctx, cl); err != nil {
 					return err
 				}
@@ -78,7 +78,7 @@ func shareAckWorkload(consumers int) workload {
 		})
 		writing.Wait()
 		n := c.consumed.Load() - before
-		return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(times.drain())}, errors.Join(err, c.failed.Get())
+		return &measure.Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: measure.SummarizeLatencies(times.drain())}, errors.Join(err, c.failed.Get())
 	}
 }
 
@@ -118,18 +118,18 @@ type shareGroup struct {
 // newShareGroup creates a topic and a share group. It returns after each member has received a
 // record.
 func newShareGroup(ctx context.Context, b *measure.Bench, consumers int, more ...kgo.Opt) (*shareGroup, error) {
-	topic := b.Topic(b.Partitions)
+	topic := b.CreateTopic(b.Partitions)
 	if err := setResetToEarliest(ctx, b, topic); err != nil {
 		return nil, err
 	}
 	c := &shareGroup{}
 	onAck := func(_ *kgo.Client, all kgo.ShareAckResults) { c.failed.Set(all.Error()) }
 	var err error
-	if c.producer, err = b.Client(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20)); err != nil {
+	if c.producer, err = b.NewClient(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20)); err != nil {
 		return nil, err
 	}
 	for range consumers {
-		cl, err := b.Client(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(onAck))...)
+		cl, err := b.NewClient(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(onAck))...)
 		if err != nil {
 			c.close()
 			return nil, err

@@ -23,10 +23,10 @@ const minCommits = 100
 // the commit, after the records are acknowledged.
 func transactionWorkload(producers, records, rate int) workload {
 	return func(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-		topic := b.Topic(b.Partitions)
+		topic := b.CreateTopic(b.Partitions)
 		var all []*kgo.Client
 		for i := range producers {
-			cl, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(fmt.Sprintf("%s-%d", topic, i)))
+			cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(fmt.Sprintf("%s-%d", topic, i)))
 			if err != nil {
 				return nil, err
 			}
@@ -53,8 +53,8 @@ func transactionWorkload(producers, records, rate int) workload {
 func transactionSample(b *measure.Bench, commits []time.Duration, records int, elapsed time.Duration) *measure.Sample {
 	n := int64(len(commits) * records)
 	return &measure.Sample{
-		Records: n, Bytes: n * int64(b.Record), Seconds: elapsed.Seconds(), Latency: measure.LatencyOf(commits),
-		Figures: map[string]float64{"transactions": float64(len(commits)) / elapsed.Seconds()},
+		Records: n, Bytes: n * int64(b.RecordBytes), Seconds: elapsed.Seconds(), Latency: measure.SummarizeLatencies(commits),
+		Metrics: map[string]float64{"transactions": float64(len(commits)) / elapsed.Seconds()},
 	}
 }
 
@@ -121,20 +121,20 @@ const (
 // measureReadCommitted measures the time from a transaction's scheduled start until a
 // read_committed consumer receives its records.
 func measureReadCommitted(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	topic := b.Topic(b.Partitions)
-	producer, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic))
+	topic := b.CreateTopic(b.Partitions)
+	producer, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic))
 	if err != nil {
 		return nil, err
 	}
 	defer producer.Close()
-	consumer, err := b.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	consumer, err := b.NewClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return nil, err
 	}
 	defer consumer.Close()
 	began := time.Now()
 	write := func(due time.Time) error {
-		_, err := runTransaction(ctx, producer, committedRecords, func() []byte { return b.Payload.Timed(int64(due.Sub(began))) })
+		_, err := runTransaction(ctx, producer, committedRecords, func() []byte { return b.Payload.NextWithTimestamp(int64(due.Sub(began))) })
 		return err
 	}
 	for range warmTransactions / 4 {
@@ -150,17 +150,17 @@ func measureReadCommitted(ctx context.Context, b *measure.Bench) (*measure.Sampl
 	begin := time.Now()
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		_ = measure.Pace(ctx, committedRate, b.For, func(due time.Time) {
+		_ = measure.Pace(ctx, committedRate, b.Duration, func(due time.Time) {
 			if err := write(due); err != nil {
 				stop(err)
 			}
 		})
 	})
-	latencies, err := measure.ConsumeLatencies(ctx, consumer, int(b.For.Seconds()*committedRate)*committedRecords, began)
+	latencies, err := measure.ConsumeLatencies(ctx, consumer, int(b.Duration.Seconds()*committedRate)*committedRecords, began)
 	writing.Wait()
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	n := int64(len(latencies))
-	return &measure.Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: measure.LatencyOf(latencies)}, nil
+	return &measure.Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: measure.SummarizeLatencies(latencies)}, nil
 }

@@ -20,7 +20,7 @@ func ColdConsume(ctx context.Context, b *Bench) (*Sample, error) {
 		n.Start()
 	}
 	b.Cluster.WaitReady()
-	b.Cluster.WaitInSync(b.Flooded.Topic)
+	b.Cluster.WaitInSync(b.Dataset.Topic)
 	return Consume(ctx, b)
 }
 

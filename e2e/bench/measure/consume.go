@@ -19,27 +19,27 @@ var errNoDataset = errors.New("no data to consume: also select a throughput work
 // Consume reads the last throughput run's topic from the start. It fails if the record count
 // differs from the acknowledged count.
 func Consume(ctx context.Context, b *Bench) (*Sample, error) {
-	if b.Flooded.Topic == "" {
+	if b.Dataset.Topic == "" {
 		return nil, errNoDataset
 	}
-	return consumeExactly(ctx, b, b.Flooded.Records, kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	return consumeExactly(ctx, b, b.Dataset.Records, kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 }
 
 // ConsumeEach is like Consume but uses one client per partition.
 func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
-	if b.Flooded.Topic == "" {
+	if b.Dataset.Topic == "" {
 		return nil, errNoDataset
 	}
-	ends, err := b.Cluster.Admin().ListEndOffsets(ctx, b.Flooded.Topic)
+	ends, err := b.Cluster.Admin().ListEndOffsets(ctx, b.Dataset.Topic)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		return nil, err
 	}
 	var all sync.WaitGroup
 	var records, bytes atomic.Int64
 	first, begin := FirstError{}, time.Now()
-	for p, end := range ends[b.Flooded.Topic] {
+	for p, end := range ends[b.Dataset.Topic] {
 		all.Go(func() {
-			s, err := consumeExactly(ctx, b, end.Offset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Flooded.Topic: {p: kgo.NewOffset().AtStart()}}))
+			s, err := consumeExactly(ctx, b, end.Offset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Dataset.Topic: {p: kgo.NewOffset().AtStart()}}))
 			if err != nil {
 				first.Set(err)
 				return
@@ -49,8 +49,8 @@ func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 		})
 	}
 	all.Wait()
-	if records.Load() != b.Flooded.Records {
-		first.Set(fmt.Errorf("consumed %d records, want %d acknowledged records", records.Load(), b.Flooded.Records))
+	if records.Load() != b.Dataset.Records {
+		first.Set(fmt.Errorf("consumed %d records, want %d acknowledged records", records.Load(), b.Dataset.Records))
 	}
 	return &Sample{Records: records.Load(), Bytes: bytes.Load(), Seconds: time.Since(begin).Seconds()}, first.Get()
 }
@@ -60,7 +60,7 @@ func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 func consumeExactly(ctx context.Context, b *Bench, records int64, opts ...kgo.Opt) (*Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConsumeTimeout)
 	defer cancel()
-	cl, err := b.Client(opts...)
+	cl, err := b.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -12,18 +12,18 @@ const endToEndRate = 1000
 // endToEnd measures the time from each record's scheduled send until a consumer in this process
 // receives it.
 func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
-	topic := b.Topic(b.Partitions)
-	producer, err := b.Client(kgo.DefaultProduceTopic(topic))
+	topic := b.CreateTopic(b.Partitions)
+	producer, err := b.NewClient(kgo.DefaultProduceTopic(topic))
 	if err != nil {
 		return nil, err
 	}
 	defer producer.Close()
-	consumer, err := b.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	consumer, err := b.NewClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return nil, err
 	}
 	defer consumer.Close()
-	if err := Connect(ctx, producer, b); err != nil {
+	if err := PrimeProducer(ctx, producer, b); err != nil {
 		return nil, err
 	}
 	if _, err := ConsumeLatencies(ctx, consumer, int(b.Partitions), time.Now()); err != nil {
@@ -33,13 +33,13 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	got := make(chan []time.Duration, 1)
 	failed := make(chan error, 2)
 	go func() {
-		latencies, err := ConsumeLatencies(ctx, consumer, int(b.For.Seconds()*endToEndRate), begin)
+		latencies, err := ConsumeLatencies(ctx, consumer, int(b.Duration.Seconds()*endToEndRate), begin)
 		failed <- err
 		got <- latencies
 	}()
 	first := FirstError{}
-	err = Pace(ctx, endToEndRate, b.For, func(due time.Time) {
-		producer.Produce(ctx, &kgo.Record{Value: b.Payload.Timed(int64(due.Sub(begin)))}, func(_ *kgo.Record, err error) {
+	err = Pace(ctx, endToEndRate, b.Duration, func(due time.Time) {
+		producer.Produce(ctx, &kgo.Record{Value: b.Payload.NextWithTimestamp(int64(due.Sub(begin)))}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				first.Set(err)
 			}
@@ -59,7 +59,7 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	}
 	latencies := <-got
 	n := int64(len(latencies))
-	return &Sample{Records: n, Bytes: n * int64(b.Record), Seconds: time.Since(begin).Seconds(), Latency: LatencyOf(latencies)}, nil
+	return &Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: SummarizeLatencies(latencies)}, nil
 }
 
 // ConsumeLatencies consumes at least n records and returns their end-to-end latencies. Each value
@@ -74,7 +74,7 @@ func ConsumeLatencies(ctx context.Context, cl *kgo.Client, n int, begin time.Tim
 		if err := fetches.Err(); err != nil {
 			return nil, err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { latencies = append(latencies, now-time.Duration(TimeOf(r.Value))) })
+		fetches.EachRecord(func(r *kgo.Record) { latencies = append(latencies, now-time.Duration(ParseTimestamp(r.Value))) })
 	}
 	return latencies, nil
 }

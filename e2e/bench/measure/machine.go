@@ -11,27 +11,27 @@ import (
 	"time"
 )
 
-// Machine is where it was measured.
+// Machine describes the benchmark host.
 type Machine struct {
 	CPU        string `json:"cpu"`
 	Cores      int    `json:"cores"`
 	Memory     string `json:"memory"`
 	Kernel     string `json:"kernel"`
-	FileSystem string `json:"file_system"` // of the nodes' data
-	Load       string `json:"load"`        // averages when it began: who else was at work
+	FileSystem string `json:"file_system"` // type of the data directory's file system
+	Load       string `json:"load"`        // load averages at the start
 }
 
-// ThisMachine is the machine that this process runs on, and the disk that dir is on.
-func ThisMachine(dir string) Machine {
+// DescribeMachine describes the local host and the file system that contains dir.
+func DescribeMachine(dir string) Machine {
 	return Machine{
-		CPU: LineOf("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), Memory: LineOf("/proc/meminfo", "MemTotal"),
-		Kernel: LineOf("/proc/sys/kernel/osrelease", ""), FileSystem: fileSystem(dir), Load: LineOf("/proc/loadavg", ""),
+		CPU: ReadProcField("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), Memory: ReadProcField("/proc/meminfo", "MemTotal"),
+		Kernel: ReadProcField("/proc/sys/kernel/osrelease", ""), FileSystem: fileSystem(dir), Load: ReadProcField("/proc/loadavg", ""),
 	}
 }
 
-// LineOf returns the first line of a file that begins with a name, without it; empty where there is
-// none.
-func LineOf(path, name string) string {
+// ReadProcField returns the remainder of the first line that starts with name, or "" if the file or
+// line is missing.
+func ReadProcField(path, name string) string {
 	text, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, name); ok {
@@ -41,9 +41,8 @@ func LineOf(path, name string) string {
 	return ""
 }
 
-// Ticks are the time of all processors since the machine started, and what of it was stolen: the
-// host of a virtual machine gave it to others though there was work here.
-type Ticks struct {
+// CPUTicks holds cumulative total, idle and steal time across all CPUs.
+type CPUTicks struct {
 	all, idle, stolen int64
 	at                time.Time
 }
@@ -51,15 +50,15 @@ type Ticks struct {
 // tick is the unit of /proc/stat (USER_HZ).
 const tick = 10 * time.Millisecond
 
-// muchStolen is the share of stolen time from which on a run says so.
-const muchStolen = 0.05
+// stealWarningThreshold is the CPU steal fraction at which progress output includes a warning.
+const stealWarningThreshold = 0.05
 
-// ReadTicks asks /proc; they are zero where there is none.
-func ReadTicks() (t Ticks) {
-	// columns; those behind steal count time of the first ones again, see proc_stat(5)
+// ReadCPUTicks reads /proc/stat. The counters are zero if it is unavailable.
+func ReadCPUTicks() (t CPUTicks) {
+	// Column indexes. Columns after steal are included in earlier ones; see proc_stat(5).
 	const idle, iowait, steal = 3, 4, 7
 	t.at = time.Now()
-	fields := strings.Fields(LineOf("/proc/stat", "cpu "))
+	fields := strings.Fields(ReadProcField("/proc/stat", "cpu "))
 	for i, field := range fields[:min(steal+1, len(fields))] {
 		t.stolen, _ = strconv.ParseInt(field, 10, 64)
 		if t.all += t.stolen; i == idle || i == iowait {
@@ -69,20 +68,18 @@ func ReadTicks() (t Ticks) {
 	return t
 }
 
-// StolenSince is the share of the time since then that was stolen, 0 to 1.
-func (t Ticks) StolenSince(before Ticks) float64 {
+// StolenSince returns the CPU steal fraction since before, from 0 to 1.
+func (t CPUTicks) StolenSince(before CPUTicks) float64 {
 	return float64(t.stolen-before.stolen) / float64(max(t.all-before.all, 1))
 }
 
-// IdleSince is the share of the time since then in which processors had nothing to do, 0 to 1.
-// It goes by the clock: the kernel only samples the other kinds of time, and an even rate of work
-// can fall between the samples.
-func (t Ticks) IdleSince(before Ticks) float64 {
+// IdleSince returns the idle CPU fraction since before, from 0 to 1. It divides by wall-clock time
+// because the kernel only samples busy time and can miss periodic work.
+func (t CPUTicks) IdleSince(before CPUTicks) float64 {
 	return float64(time.Duration(t.idle-before.idle)*tick) / float64(t.at.Sub(before.at)) / float64(runtime.NumCPU())
 }
 
-// fileSystem returns the type of the file system that holds a directory: that of the longest mount
-// point above it.
+// fileSystem returns the file system type of the innermost mount that contains dir.
 func fileSystem(dir string) (kind string) {
 	mounts, _ := os.ReadFile("/proc/self/mounts")
 	best := ""
@@ -96,16 +93,16 @@ func fileSystem(dir string) (kind string) {
 	return kind
 }
 
-// Versions are of what was measured and of what measured it.
+// Versions identifies the server and client builds.
 type Versions struct {
 	Troupe string `json:"troupe"`
 	Go     string `json:"go"`
 	Client string `json:"client"`
 }
 
-// VersionsOf reads them from the binaries: the server says which commit it was built from, and
-// whether something was changed since.
-func VersionsOf(binary string) (v Versions, err error) {
+// ReadVersions reads the build information of the server binary and this process, including the
+// server's commit and modified state.
+func ReadVersions(binary string) (v Versions, err error) {
 	b, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return v, fmt.Errorf("--binary: %w", err)
@@ -116,7 +113,7 @@ func VersionsOf(binary string) (v Versions, err error) {
 		case s.Key == "vcs.revision":
 			v.Troupe = s.Value[:min(12, len(s.Value))]
 		case s.Key == "vcs.modified" && s.Value == "true":
-			v.Troupe += " and changes"
+			v.Troupe += " (modified)"
 		}
 	}
 	if me, ok := debug.ReadBuildInfo(); ok {

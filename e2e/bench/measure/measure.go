@@ -12,41 +12,42 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// moment is what the processes had used and done at one time.
-type moment struct {
+// usageSnapshot holds cumulative resource and stage counters at one point in time.
+type usageSnapshot struct {
 	nodes  []Usage
 	client Usage
 	stages []latency.Snapshot
-	ticks  Ticks
+	ticks  CPUTicks
 }
 
-// Measure runs once, between two looks at the processes.
-func (b *Bench) Measure(ctx context.Context, p Planned, profiled bool) (*Sample, error) {
-	before, err := b.look(ctx)
+// Measure runs p once and adds resource use and stage timings to its sample. If profiled is true,
+// it also saves CPU profiles.
+func (b *Bench) Measure(ctx context.Context, p Workload, profiled bool) (*Sample, error) {
+	before, err := b.snapshotUsage(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var written <-chan error
 	if profiled {
-		written = b.profile(ctx, p.Title)
+		written = b.startProfiles(ctx, p.Title)
 	}
 	s, err := p.Run(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	after, err := b.look(ctx)
+	after, err := b.snapshotUsage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.fill(before, after)
+	s.setUsageDelta(before, after)
 	if profiled {
 		err = <-written
 	}
 	return s, err
 }
 
-// fill adds what happened between two moments.
-func (s *Sample) fill(before, after *moment) {
+// setUsageDelta stores the difference between two snapshots in s.
+func (s *Sample) setUsageDelta(before, after *usageSnapshot) {
 	s.Client = after.client.since(before.client)
 	s.Stages, s.Stolen = latency.Snapshot{}, after.ticks.StolenSince(before.ticks)
 	for i := range after.nodes {
@@ -55,8 +56,8 @@ func (s *Sample) fill(before, after *moment) {
 	}
 }
 
-func (b *Bench) look(ctx context.Context) (*moment, error) {
-	m := &moment{ticks: ReadTicks()}
+func (b *Bench) snapshotUsage(ctx context.Context) (*usageSnapshot, error) {
+	m := &usageSnapshot{ticks: ReadCPUTicks()}
 	for _, n := range b.Cluster.Nodes {
 		u, err := ReadUsage(n.Pid())
 		if err != nil {
@@ -67,7 +68,7 @@ func (b *Bench) look(ctx context.Context) (*moment, error) {
 			m.stages = append(m.stages, latency.Snapshot{})
 			continue
 		}
-		body, err := ask(ctx, n, "/debug/stages")
+		body, err := getDebugEndpoint(ctx, n, "/debug/stages")
 		if err != nil {
 			return nil, err
 		}
@@ -82,8 +83,8 @@ func (b *Bench) look(ctx context.Context) (*moment, error) {
 	return m, err
 }
 
-// ask reads from a node's metrics address.
-func ask(ctx context.Context, n *cluster.Node, path string) ([]byte, error) {
+// getDebugEndpoint sends an HTTP GET to a node's metrics port and returns the body.
+func getDebugEndpoint(ctx context.Context, n *cluster.Node, path string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d%s", n.Ports.Metrics, path), nil)
 	if err != nil {
 		return nil, err

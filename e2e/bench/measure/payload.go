@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// payload gives values without making each: they are windows into random bytes that do not repeat
-// within a batch, incompressible unless they are made regular.
+// payload returns record values without allocating. They are slices of a random buffer large enough
+// not to repeat within a batch.
 type payload struct {
 	random []byte
 	size   int
@@ -23,12 +23,12 @@ func newPayload(size int, compressible bool) *payload {
 	copy(seed[:], "the same bytes in every run")
 	rand.NewChaCha8(seed).Read(p.random) // never fails
 	if compressible {
-		regular(p.random)
+		makeCompressible(p.random)
 	}
 	return p
 }
 
-// Next returns another value; not to be written.
+// Next returns the next value. The caller must not modify it.
 func (p *payload) Next() []byte {
 	if p.at+p.size > len(p.random) {
 		p.at = (p.at + 1) % 64
@@ -38,26 +38,26 @@ func (p *payload) Next() []byte {
 	return v
 }
 
-// timeBytes is how many bytes at a value's beginning hold a time.
+// timeBytes is the size of the timestamp prefix in a value.
 const timeBytes = 8
 
-// Timed returns another value that begins with a time.
-func (p *payload) Timed(at int64) []byte {
+// NextWithTimestamp returns a copy of the next value with at in its first timeBytes bytes.
+func (p *payload) NextWithTimestamp(at int64) []byte {
 	v := append([]byte(nil), p.Next()...)
 	binary.BigEndian.PutUint64(v, uint64(at))
 	return v
 }
 
-// TimeOf is the time that a value of Timed begins with.
-func TimeOf(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) }
+// ParseTimestamp returns the timestamp written by NextWithTimestamp.
+func ParseTimestamp(value []byte) int64 { return int64(binary.BigEndian.Uint64(value)) }
 
-// words are what is the same in every line of a log.
-const words = `","level":"info","took_us":"`
+// repeatedText imitates the constant part of a log line.
+const repeatedText = `","level":"info","took_us":"`
 
-// regular makes bytes compress to about a half, in any codec.
-func regular(b []byte) {
-	for at := len(words); at < len(b); at += 2 * len(words) {
-		copy(b[at:], words)
+// makeCompressible overwrites half of b with repeatedText, for a ratio near 2:1 with any codec.
+func makeCompressible(b []byte) {
+	for at := len(repeatedText); at < len(b); at += 2 * len(repeatedText) {
+		copy(b[at:], repeatedText)
 	}
 }
 

@@ -8,17 +8,17 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 )
 
-// Report is everything that was measured, and what it is true for.
+// Report holds all results and the environment that produced them.
 type Report struct {
-	When     time.Time `json:"when"`
-	Machine  Machine   `json:"machine"`
-	Versions Versions  `json:"versions"`
-	Settings Settings  `json:"settings"`
-	Raw      Raw       `json:"raw"`
-	Results  []*Result `json:"results"`
+	When     time.Time        `json:"when"`
+	Machine  Machine          `json:"machine"`
+	Versions Versions         `json:"versions"`
+	Settings Settings         `json:"settings"`
+	Raw      HardwareBaseline `json:"raw"`
+	Results  []*Result        `json:"results"`
 }
 
-// Settings are what the figures hold for.
+// Settings records the benchmark and cluster configuration.
 type Settings struct {
 	Options
 	Nodes       int    `json:"nodes"`
@@ -34,35 +34,35 @@ func newReport(o *Options) (*Report, error) {
 		Sync: "before every acknowledgement, on a majority of the replicas",
 	}}
 	var err error
-	r.Machine = ThisMachine(o.Dir)
-	r.Versions, err = VersionsOf(o.Binary)
+	r.Machine = DescribeMachine(o.Dir)
+	r.Versions, err = ReadVersions(o.Binary)
 	return r, err
 }
 
-// Result is a measurement: its runs, and the median of each figure over them.
+// Result holds a workload's samples and their medians.
 type Result struct {
 	Name   string           `json:"name"`
-	Median Figures          `json:"median"`
-	Stages latency.Snapshot `json:"-"` // of all runs together
+	Median Summary          `json:"median"`
+	Stages latency.Snapshot `json:"-"` // aggregated over all runs
 	Runs   []*Sample        `json:"runs"`
 }
 
-// Figures are what the table shows of a measurement.
-type Figures struct {
+// Summary holds the metrics in the result table.
+type Summary struct {
 	RecordsPerSecond float64  `json:"records_per_second"`
 	MiBPerSecond     float64  `json:"mib_per_second"`
 	Latency          *Latency `json:"latency_ms,omitempty"`
-	NodeCPUPerGiB    float64  `json:"node_cpu_seconds_per_gib"`   // of the three together
-	ClientCPUPerGiB  float64  `json:"client_cpu_seconds_per_gib"` // of this process
-	WrittenPerByte   float64  `json:"written_per_byte"`           // by one node, in the mean
-	MemoryMiB        float64  `json:"anonymous_memory_mib"`       // of the largest node
+	NodeCPUPerGiB    float64  `json:"node_cpu_seconds_per_gib"`   // total across nodes
+	ClientCPUPerGiB  float64  `json:"client_cpu_seconds_per_gib"` // benchmark process
+	WrittenPerByte   float64  `json:"written_per_byte"`           // mean write amplification per node
+	MemoryMiB        float64  `json:"anonymous_memory_mib"`       // maximum across nodes
 }
 
 func (r *Result) summarize() {
 	m := func(f func(*Sample) float64) float64 { return Median(r.Runs, f) }
-	r.Median = Figures{
-		RecordsPerSecond: m((*Sample).Rate), MiBPerSecond: m((*Sample).MiBPerSec), NodeCPUPerGiB: m((*Sample).CpuPerGiB),
-		ClientCPUPerGiB: m((*Sample).clientPerGiB), WrittenPerByte: m((*Sample).WrittenPerGiB), MemoryMiB: m((*Sample).Memory),
+	r.Median = Summary{
+		RecordsPerSecond: m((*Sample).Rate), MiBPerSecond: m((*Sample).MiBPerSec), NodeCPUPerGiB: m((*Sample).CPUPerGiB),
+		ClientCPUPerGiB: m((*Sample).clientPerGiB), WrittenPerByte: m((*Sample).WriteAmplification), MemoryMiB: m((*Sample).MaxAnonymousMiB),
 	}
 	if r.Runs[0].Latency != nil {
 		r.Median.Latency = &Latency{
@@ -78,7 +78,7 @@ func (r *Result) summarize() {
 	}
 }
 
-// Median is that of one figure of several runs.
+// Median returns the median of f over runs, which must not be empty.
 func Median[Run any](runs []Run, f func(Run) float64) float64 {
 	values := make([]float64, len(runs))
 	for i, s := range runs {

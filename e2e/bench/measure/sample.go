@@ -12,21 +12,20 @@ import (
 // Sample is one run of a measurement.
 type Sample struct {
 	Records int64    `json:"records"` // acknowledged or received
-	Bytes   int64    `json:"bytes"`   // of their values
-	Seconds float64  `json:"seconds"` // from the first record to the last answer
+	Bytes   int64    `json:"bytes"`   // total value size
+	Seconds float64  `json:"seconds"` // from the first record to the last response
 	Latency *Latency `json:"latency_ms,omitempty"`
-	// Requests are those that carried the records, where they were counted.
+	// Requests is the number of Produce requests, or 0 if not counted.
 	Requests int64 `json:"requests,omitempty"`
-	// Figures are what else was measured, by name.
-	Figures map[string]float64 `json:"figures,omitempty"`
+	// Metrics holds workload-specific values by name.
+	Metrics map[string]float64 `json:"figures,omitempty"`
 
-	// Stolen is the share of the processors' time, 0 to 1, that the host of this virtual machine gave
-	// to others meanwhile. Latencies are the host's from a few hundredths on.
+	// Stolen is the CPU steal fraction, from 0 to 1. A few percent is enough to dominate latencies.
 	Stolen float64 `json:"stolen,omitempty"`
 
 	Nodes  []Usage          `json:"nodes"`  // by node id
 	Client Usage            `json:"client"` // this process
-	Stages latency.Snapshot `json:"stages"` // of all nodes together
+	Stages latency.Snapshot `json:"stages"` // aggregated across nodes
 }
 
 // Latency is the distribution of a run's latencies in ms.
@@ -37,8 +36,8 @@ type Latency struct {
 	Max  float64 `json:"max"`
 }
 
-// LatencyOf sorts all.
-func LatencyOf(all []time.Duration) *Latency {
+// SummarizeLatencies returns the percentiles of all, which it sorts in place.
+func SummarizeLatencies(all []time.Duration) *Latency {
 	if len(all) == 0 {
 		return &Latency{}
 	}
@@ -60,19 +59,20 @@ func (s *Sample) Rate() float64      { return float64(s.Records) / s.Seconds }
 func (s *Sample) MiBPerSec() float64 { return float64(s.Bytes) / MiB / s.Seconds }
 func (s *Sample) gib() float64       { return float64(s.Bytes) / GiB }
 
-// CpuPerGiB are the CPU seconds of all nodes for a GiB of values.
-func (s *Sample) CpuPerGiB() float64 { return s.cpu() / s.gib() }
+// CPUPerGiB returns total node CPU seconds per GiB of values.
+func (s *Sample) CPUPerGiB() float64 { return s.cpu() / s.gib() }
 
-// CpuPerRequest are the CPU milliseconds of all nodes for a request; NaN if none were counted.
-func (s *Sample) CpuPerRequest() float64 {
+// CPUPerRequest returns total node CPU milliseconds per request, or NaN if requests were not
+// counted.
+func (s *Sample) CPUPerRequest() float64 {
 	if s.Requests == 0 {
 		return math.NaN()
 	}
 	return 1000 * s.cpu() / float64(s.Requests)
 }
 
-// CpuPerRecord are the CPU milliseconds of all nodes for a record.
-func (s *Sample) CpuPerRecord() float64 { return 1000 * s.cpu() / float64(s.Records) }
+// CPUPerRecord returns total node CPU milliseconds per record.
+func (s *Sample) CPUPerRecord() float64 { return 1000 * s.cpu() / float64(s.Records) }
 
 func (s *Sample) cpu() (seconds float64) {
 	for _, n := range s.Nodes {
@@ -81,11 +81,11 @@ func (s *Sample) cpu() (seconds float64) {
 	return seconds
 }
 
-// clientPerGiB are the CPU seconds of this process for a GiB of values.
+// clientPerGiB returns client CPU seconds per GiB of values.
 func (s *Sample) clientPerGiB() float64 { return s.Client.CPU / s.gib() }
 
-// WrittenPerGiB is how many bytes one node wrote for a byte of values, in the mean.
-func (s *Sample) WrittenPerGiB() float64 {
+// WriteAmplification returns the mean bytes written per node for each value byte.
+func (s *Sample) WriteAmplification() float64 {
 	var written int64
 	for _, n := range s.Nodes {
 		written += n.Written
@@ -93,36 +93,36 @@ func (s *Sample) WrittenPerGiB() float64 {
 	return float64(written) / float64(len(s.Nodes)) / float64(s.Bytes)
 }
 
-// Resident is the largest resident memory of a node at the end of the run, in MiB.
-func (s *Sample) Resident() float64 {
-	var most int64
+// MaxResidentMiB returns the highest node RSS at the end of the run.
+func (s *Sample) MaxResidentMiB() float64 {
+	var maxBytes int64
 	for _, n := range s.Nodes {
-		most = max(most, n.Resident)
+		maxBytes = max(maxBytes, n.Resident)
 	}
-	return float64(most) / MiB
+	return float64(maxBytes) / MiB
 }
 
-// Memory is the largest anonymous memory of a node at the end of the run, in MiB.
-func (s *Sample) Memory() float64 {
-	var most int64
+// MaxAnonymousMiB returns the highest node anonymous memory at the end of the run.
+func (s *Sample) MaxAnonymousMiB() float64 {
+	var maxBytes int64
 	for _, n := range s.Nodes {
-		most = max(most, n.Anonymous)
+		maxBytes = max(maxBytes, n.Anonymous)
 	}
-	return float64(most) / MiB
+	return float64(maxBytes) / MiB
 }
 
-// String is the run in a line of progress.
+// String returns a one-line summary for progress output.
 func (s *Sample) String() string {
 	if s.Records == 0 {
-		return fmt.Sprint(s.Figures)
+		return fmt.Sprint(s.Metrics)
 	}
 	line := fmt.Sprintf("%.0f records/s, %.1f MiB/s", s.Rate(), s.MiBPerSec())
 	if l := s.Latency; l != nil {
 		line += fmt.Sprintf(", p50 %.2f p99 %.2f p99.9 %.2f ms", l.P50, l.P99, l.P999)
 	}
-	line += fmt.Sprintf(", %.1f CPU s/GiB of the nodes", s.CpuPerGiB())
-	if s.Stolen >= muchStolen {
-		line += fmt.Sprintf("; THE HOST TOOK %.0f %% OF THE PROCESSORS", 100*s.Stolen)
+	line += fmt.Sprintf(", node CPU %.1f s/GiB", s.CPUPerGiB())
+	if s.Stolen >= stealWarningThreshold {
+		line += fmt.Sprintf("; WARNING: CPU steal %.0f %%", 100*s.Stolen)
 	}
 	return line
 }

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Save writes what was measured to the file of --json; nothing without a path. What was there
-// before is there until the new is whole.
+// Save atomically replaces path with the JSON encoding of measured. It does nothing if path is
+// empty.
 func Save(path string, measured any) error {
 	if path == "" {
 		return nil

@@ -28,18 +28,18 @@ func ThroughputWorkload(linger time.Duration) func(context.Context, *Bench) (*Sa
 type continueFunc func(since time.Duration, sent int) bool
 
 // WithinDuration is a continueFunc that stops after the configured run duration.
-func (b *Bench) WithinDuration(since time.Duration, _ int) bool { return since < b.For }
+func (b *Bench) WithinDuration(since time.Duration, _ int) bool { return since < b.Duration }
 
 // RunThroughput produces to a new topic as fast as possible with concurrent clients, and saves it
 // as b's dataset.
 func RunThroughput(ctx context.Context, b *Bench, clients int, linger time.Duration, shouldContinue continueFunc) (*Sample, error) {
-	topic := b.Topic(b.Partitions)
+	topic := b.CreateTopic(b.Partitions)
 	var acked atomic.Int64
 	var all sync.WaitGroup
 	first := FirstError{}
 	begin := time.Now()
 	for range clients {
-		cl, err := b.Client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger), kgo.MaxBufferedRecords(bufferLimit(clients, b.Record)))
+		cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger), kgo.MaxBufferedRecords(bufferLimit(clients, b.RecordBytes)))
 		if err != nil {
 			return nil, err
 		}
@@ -57,14 +57,14 @@ func RunThroughput(ctx context.Context, b *Bench, clients int, linger time.Durat
 	if err := first.Get(); err != nil {
 		return nil, err
 	}
-	*b.Flooded = Dataset{topic, acked.Load()}
-	return &Sample{Records: acked.Load(), Bytes: acked.Load() * int64(b.Record), Seconds: time.Since(begin).Seconds()}, nil
+	*b.Dataset = Dataset{topic, acked.Load()}
+	return &Sample{Records: acked.Load(), Bytes: acked.Load() * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds()}, nil
 }
 
 // bufferLimit returns the maximum buffered records per client. The total is limited to 64 MiB
 // because draining the buffers extends the run.
 func bufferLimit(clients, record int) int {
-	return max(min(mostBuffered, 64*MiB/record/clients), 1)
+	return max(min(maxBufferedRecords, 64*MiB/record/clients), 1)
 }
 
 // recordsPerClockCheck is the number of records produced between checks of the stop condition.

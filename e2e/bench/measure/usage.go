@@ -9,16 +9,16 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// Usage is what a process used: in a Sample over a run, from readUsage since the process began.
-// Memory is of the moment.
+// Usage is a process's resource use. CPU and Written cover one run in a Sample, and the process
+// lifetime when returned by ReadUsage. Memory values are instantaneous.
 type Usage struct {
 	CPU       float64 `json:"cpu_seconds"`   // user and system
-	Written   int64   `json:"written_bytes"` // of files, pages dirtied through maps included
+	Written   int64   `json:"written_bytes"` // includes pages dirtied through mmap
 	Anonymous int64   `json:"anonymous_bytes"`
-	Resident  int64   `json:"resident_bytes"` // pages of mapped files included
+	Resident  int64   `json:"resident_bytes"` // includes mapped files
 }
 
-// ReadUsage asks /proc.
+// ReadUsage reads a process's resource use from /proc.
 func ReadUsage(pid int) (u Usage, err error) {
 	used, err := cluster.CPUTime(pid)
 	if err != nil {
@@ -38,7 +38,7 @@ func ReadUsage(pid int) (u Usage, err error) {
 	return u, nil
 }
 
-// procNumber returns the number behind a name in a file of /proc.
+// procNumber parses the number after name in /proc/pid/file.
 func procNumber(pid int, file, name string) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	if err != nil {
@@ -52,7 +52,7 @@ func procNumber(pid int, file, name string) (int64, error) {
 	return 0, fmt.Errorf("/proc/%d/%s has no %s", pid, file, name)
 }
 
-// since is what was used since an earlier moment.
+// since returns u with the CPU and write counters relative to before.
 func (u Usage) since(before Usage) Usage {
 	u.CPU -= before.CPU
 	u.Written -= before.Written

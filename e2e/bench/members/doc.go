@@ -1,8 +1,7 @@
-// Package members holds members of consumer groups (KIP-848) that speak the protocol themselves:
-// one connection each, and one more to every node for what all of them read. So a thousand fit
-// beside the cluster that they measure, which a thousand whole clients do not.
+// Package members implements lightweight KIP-848 consumer group members. Each has one coordinator
+// connection and shares a fetch client, so a thousand can run on the same machine as the cluster.
 //
-// They do what Kafka's consumer does, in its order and at its times: a heartbeat as often as the
-// coordinator says, and one at once when they have given up or taken a partition. A member reads a
-// partition once it has a record of it.
+// Members follow the Java consumer's timing: they heartbeat at the coordinator's interval and
+// immediately after an assignment change. A partition counts as consumed after its owner fetches a
+// record.
 package members

@@ -14,15 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Topic is what members read: each of its partitions holds a record.
+// Topic describes a topic with at least one record per partition.
 type Topic struct {
 	Name    string
 	id      [16]byte
 	leaders []int32 // by partition
 }
 
-// Describe looks a topic up and writes a record to each of its partitions.
-func Describe(ctx context.Context, cl *kgo.Client, name string) (*Topic, error) {
+// PrepareTopic looks up a topic and produces one record to each partition.
+func PrepareTopic(ctx context.Context, cl *kgo.Client, name string) (*Topic, error) {
 	found, err := kadm.NewClient(cl).ListTopics(ctx, name)
 	if err != nil {
 		return nil, err
@@ -46,12 +46,12 @@ type Group struct {
 
 	mu      sync.Mutex
 	members []*member
-	readers []*member // by partition: who reads it
-	settled chan time.Time
+	readers []*member // current consumer of each partition
+	stable  chan time.Time
 	failed  error
 }
 
-// NewGroup finds the coordinator of a group that nobody is in.
+// NewGroup returns an empty group after finding its coordinator.
 func NewGroup(ctx context.Context, cl *kgo.Client, name string, t *Topic) (*Group, error) {
 	g := &Group{name: name, topic: t, reader: cl, readers: make([]*member, len(t.leaders))}
 	for ctx.Err() == nil {
@@ -63,12 +63,12 @@ func NewGroup(ctx context.Context, cl *kgo.Client, name string, t *Topic) (*Grou
 		if !kerr.IsRetriable(found.Err) {
 			return nil, found.Err
 		}
-		wait(ctx, 50*time.Millisecond)
+		sleepContext(ctx, 50*time.Millisecond)
 	}
 	return nil, ctx.Err()
 }
 
-// Join has so many members come at once. They live until they are taken away or ctx ends.
+// Join starts n members concurrently. They run until they are removed or ctx is done.
 func (g *Group) Join(ctx context.Context, n int) error {
 	all := make([]*member, n)
 	for i := range all {
@@ -81,29 +81,29 @@ func (g *Group) Join(ctx context.Context, n int) error {
 	g.members = append(g.members, all...)
 	g.mu.Unlock()
 	for _, m := range all {
-		m.begin(ctx)
+		m.start(ctx)
 	}
 	return nil
 }
 
-// Leave has a member say that it leaves, as one does that is told to end.
+// Leave stops the oldest member and sends its leave heartbeat.
 func (g *Group) Leave(ctx context.Context) error {
-	m := g.take()
-	m.end()
+	m := g.removeOldest()
+	m.stopAndWait()
 	defer m.cl.Close()
-	_, err := m.beat(ctx, m.says(leaves))
+	_, err := m.sendHeartbeat(ctx, m.newHeartbeat(leaveEpoch))
 	return err
 }
 
-// Kill has a member end without a word: its connection closes, as the kernel does it for a process.
+// Kill simulates a crash of the oldest member by closing its connection without leaving.
 func (g *Group) Kill() {
-	m := g.take()
-	m.end()
+	m := g.removeOldest()
+	m.stopAndWait()
 	m.cl.Close()
 }
 
-// take removes the oldest member from those who read.
-func (g *Group) take() *member {
+// removeOldest removes the oldest member and marks its partitions as unconsumed.
+func (g *Group) removeOldest() *member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.members[0]
@@ -116,13 +116,13 @@ func (g *Group) take() *member {
 	return m
 }
 
-// Settled returns when everybody reads: every partition is read by a member, and every member reads
-// some.
-func (g *Group) Settled(ctx context.Context) (time.Time, error) {
+// AwaitStable waits until every partition has a consumer and every member consumes a partition, and
+// returns that time.
+func (g *Group) AwaitStable(ctx context.Context) (time.Time, error) {
 	g.mu.Lock()
-	g.settled = make(chan time.Time, 1)
-	settled := g.settled
-	g.look()
+	g.stable = make(chan time.Time, 1)
+	settled := g.stable
+	g.notifyIfStableLocked()
 	g.mu.Unlock()
 	select {
 	case at := <-settled:
@@ -134,17 +134,18 @@ func (g *Group) Settled(ctx context.Context) (time.Time, error) {
 	}
 }
 
-// look tells who waits if everybody reads, by mu.
-func (g *Group) look() {
-	if g.settled == nil || g.failed == nil && g.idle() > 0 {
+// notifyIfStableLocked wakes AwaitStable if the group is stable or has failed. The caller must hold
+// g.mu.
+func (g *Group) notifyIfStableLocked() {
+	if g.stable == nil || g.failed == nil && g.idleCountLocked() > 0 {
 		return
 	}
-	g.settled <- time.Now()
-	g.settled = nil
+	g.stable <- time.Now()
+	g.stable = nil
 }
 
-// idle counts partitions that nobody reads and members that read nothing, by mu.
-func (g *Group) idle() (n int) {
+// idleCountLocked counts unconsumed partitions and idle members. The caller must hold g.mu.
+func (g *Group) idleCountLocked() (n int) {
 	reading := make(map[*member]bool, len(g.members))
 	for _, m := range g.readers {
 		if m == nil {
@@ -163,21 +164,21 @@ func (g *Group) idle() (n int) {
 func (g *Group) state() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return fmt.Sprintf("%d members, %d of them or of %d partitions idle", len(g.members), g.idle(), len(g.readers))
+	return fmt.Sprintf("%d members; %d idle members or partitions; %d partitions", len(g.members), g.idleCountLocked(), len(g.readers))
 }
 
-// reads notes that a member reads partitions, or does not any more.
-func (g *Group) reads(m *member, partitions []int32, does bool) {
+// setConsuming records whether m is consuming the given partitions.
+func (g *Group) setConsuming(m *member, partitions []int32, consuming bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range partitions {
-		if does {
+		if consuming {
 			g.readers[p] = m
 		} else if g.readers[p] == m {
 			g.readers[p] = nil
 		}
 	}
-	g.look()
+	g.notifyIfStableLocked()
 }
 
 func (g *Group) fail(err error) {
@@ -186,10 +187,10 @@ func (g *Group) fail(err error) {
 	if g.failed == nil {
 		g.failed = err
 	}
-	g.look()
+	g.notifyIfStableLocked()
 }
 
-// Close ends all members without a word.
+// Close stops all members without sending leave heartbeats.
 func (g *Group) Close() {
 	g.mu.Lock()
 	all := g.members
@@ -199,12 +200,12 @@ func (g *Group) Close() {
 		m.stop()
 	}
 	for _, m := range all {
-		m.end()
+		m.stopAndWait()
 		m.cl.Close()
 	}
 }
 
-func wait(ctx context.Context, d time.Duration) {
+func sleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

@@ -13,24 +13,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Epochs that are none.
+// Special member epochs in heartbeat requests.
 const (
-	joins  = 0
-	leaves = -1
+	joinEpoch  = 0
+	leaveEpoch = -1
 )
 
-// member is one of a group.
+// member is a lightweight consumer group member.
 type member struct {
 	g     *Group
 	cl    *kgo.Client // with a connection to the coordinator only
 	id    string
 	epoch int32
 
-	mu  sync.Mutex
-	has []int32 // partitions, in order
+	mu         sync.Mutex
+	assignment []int32 // sorted partitions
 
-	stop   func()
-	living sync.WaitGroup // its heartbeats, and what it reads
+	stop    func()
+	running sync.WaitGroup // heartbeat and fetch goroutines
 }
 
 func (g *Group) newMember() (*member, error) {
@@ -38,49 +38,49 @@ func (g *Group) newMember() (*member, error) {
 	return &member{g: g, cl: cl, id: rand.Text(), stop: func() {}}, err
 }
 
-func (m *member) begin(ctx context.Context) {
+func (m *member) start(ctx context.Context) {
 	ctx, m.stop = context.WithCancel(ctx)
-	m.living.Go(func() {
-		if err := m.live(ctx); err != nil && ctx.Err() == nil {
-			m.g.fail(fmt.Errorf("a member of %s: %w", m.g.name, err))
+	m.running.Go(func() {
+		if err := m.heartbeatLoop(ctx); err != nil && ctx.Err() == nil {
+			m.g.fail(fmt.Errorf("heartbeat in group %s: %w", m.g.name, err))
 		}
 	})
 }
 
-// end has a member do nothing any more.
-func (m *member) end() {
+// stopAndWait cancels the member's goroutines and waits for them.
+func (m *member) stopAndWait() {
 	m.stop()
-	m.living.Wait()
+	m.running.Wait()
 }
 
-// live sends heartbeats until ctx ends.
-func (m *member) live(ctx context.Context) error {
-	r := m.says(joins)
+// heartbeatLoop sends heartbeats until ctx is done, rejoining if the member is fenced.
+func (m *member) heartbeatLoop(ctx context.Context) error {
+	r := m.newHeartbeat(joinEpoch)
 	for {
-		got, err := m.beat(ctx, r)
+		got, err := m.sendHeartbeat(ctx, r)
 		switch {
 		case err == kerr.FencedMemberEpoch || err == kerr.UnknownMemberID:
-			m.take(ctx, nil)
-			r = m.says(joins)
+			m.applyAssignment(ctx, nil)
+			r = m.newHeartbeat(joinEpoch)
 			continue
 		case kerr.IsRetriable(err):
-			wait(ctx, 100*time.Millisecond)
+			sleepContext(ctx, 100*time.Millisecond)
 			continue
 		case err != nil:
 			return err
 		}
-		m.epoch, r = got.MemberEpoch, m.says(got.MemberEpoch)
-		if got.Assignment != nil && m.take(ctx, m.assigned(got.Assignment)) {
-			r.Topics = m.owned()
+		m.epoch, r = got.MemberEpoch, m.newHeartbeat(got.MemberEpoch)
+		if got.Assignment != nil && m.applyAssignment(ctx, m.assignedPartitions(got.Assignment)) {
+			r.Topics = m.ownedPartitions()
 			continue
 		}
-		if wait(ctx, time.Duration(got.HeartbeatIntervalMillis)*time.Millisecond); ctx.Err() != nil {
+		if sleepContext(ctx, time.Duration(got.HeartbeatIntervalMillis)*time.Millisecond); ctx.Err() != nil {
 			return nil
 		}
 	}
 }
 
-func (m *member) beat(ctx context.Context, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+func (m *member) sendHeartbeat(ctx context.Context, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	got, err := r.RequestWith(ctx, m.cl.SeedBrokers()[0])
 	if err != nil {
 		return nil, err
@@ -88,26 +88,26 @@ func (m *member) beat(ctx context.Context, r *kmsg.ConsumerGroupHeartbeatRequest
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
-// says is a heartbeat of an epoch: what does not change is left out, and who joins says all.
-func (m *member) says(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
+// newHeartbeat builds a heartbeat request. Only a join includes the subscription.
+func (m *member) newHeartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = m.g.name, m.id, epoch
-	if epoch == joins {
+	if epoch == joinEpoch {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics = 60_000, []string{m.g.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	return r
 }
 
-func (m *member) owned() []kmsg.ConsumerGroupHeartbeatRequestTopic {
+func (m *member) ownedPartitions() []kmsg.ConsumerGroupHeartbeatRequestTopic {
 	t := kmsg.NewConsumerGroupHeartbeatRequestTopic()
-	t.TopicID, t.Partitions = m.g.topic.id, m.has
-	if len(m.has) == 0 {
+	t.TopicID, t.Partitions = m.g.topic.id, m.assignment
+	if len(m.assignment) == 0 {
 		return []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	return []kmsg.ConsumerGroupHeartbeatRequestTopic{t}
 }
 
-func (m *member) assigned(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (all []int32) {
+func (m *member) assignedPartitions(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (all []int32) {
 	for _, t := range a.Topics {
 		all = append(all, t.Partitions...)
 	}
@@ -115,30 +115,32 @@ func (m *member) assigned(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (all
 	return all
 }
 
-// take has a member read these partitions and no others, and reports whether that is something new.
-func (m *member) take(ctx context.Context, all []int32) bool {
+// applyAssignment replaces the assignment, starts fetching added partitions and reports whether it
+// changed.
+func (m *member) applyAssignment(ctx context.Context, all []int32) bool {
 	m.mu.Lock()
-	had := m.has
-	m.has = all
+	previous := m.assignment
+	m.assignment = all
 	m.mu.Unlock()
-	if slices.Equal(had, all) {
+	if slices.Equal(previous, all) {
 		return false
 	}
-	m.g.reads(m, without(had, all), false)
-	m.living.Go(func() {
-		if err := m.read(ctx, without(all, had)); err != nil && ctx.Err() == nil {
-			m.g.fail(fmt.Errorf("a member of %s reads: %w", m.g.name, err))
+	m.g.setConsuming(m, subtractSorted(previous, all), false)
+	m.running.Go(func() {
+		if err := m.fetchFirstRecords(ctx, subtractSorted(all, previous)); err != nil && ctx.Err() == nil {
+			m.g.fail(fmt.Errorf("fetch in group %s: %w", m.g.name, err))
 		}
 	})
 	return true
 }
 
-func without(all, some []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(all), func(p int32) bool { _, there := slices.BinarySearch(some, p); return there })
+func subtractSorted(all, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(all), func(p int32) bool { _, found := slices.BinarySearch(some, p); return found })
 }
 
-// read asks where the group has read to, and has a record of each partition.
-func (m *member) read(ctx context.Context, partitions []int32) error {
+// fetchFirstRecords requests the committed offsets, then fetches until each partition returns a
+// record.
+func (m *member) fetchFirstRecords(ctx context.Context, partitions []int32) error {
 	if len(partitions) == 0 {
 		return nil
 	}
@@ -158,13 +160,13 @@ func (m *member) read(ctx context.Context, partitions []int32) error {
 			if err != nil {
 				return err
 			}
-			led = without(led, got)
+			led = subtractSorted(led, got)
 		}
 	}
 	return nil
 }
 
-// fetch returns the partitions of which records came, which are those that their member reads.
+// fetch returns the partitions that returned records and marks those still assigned as consumed.
 func (m *member) fetch(ctx context.Context, leader int32, partitions []int32) (got []int32, err error) {
 	r, t := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic()
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = 500, 1, 50<<20
@@ -175,11 +177,11 @@ func (m *member) fetch(ctx context.Context, leader int32, partitions []int32) (g
 		t.Partitions = append(t.Partitions, one)
 	}
 	r.Topics = append(r.Topics, t)
-	answer, err := r.RequestWith(ctx, m.g.reader.Broker(int(leader)))
+	resp, err := r.RequestWith(ctx, m.g.reader.Broker(int(leader)))
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range answer.Topics {
+	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return nil, err
@@ -192,6 +194,6 @@ func (m *member) fetch(ctx context.Context, leader int32, partitions []int32) (g
 	slices.Sort(got)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.g.reads(m, slices.DeleteFunc(slices.Clone(got), func(p int32) bool { _, has := slices.BinarySearch(m.has, p); return !has }), true)
+	m.g.setConsuming(m, slices.DeleteFunc(slices.Clone(got), func(p int32) bool { _, has := slices.BinarySearch(m.assignment, p); return !has }), true)
 	return got, nil
 }

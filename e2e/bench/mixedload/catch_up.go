@@ -9,13 +9,13 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// catchUp reads the topic from its start as fast as it can, pauses, and does it again, until ctx is
-// done. It tells the MiB a second that it had while it read.
+// catchUp repeatedly reads the entire topic and pauses, until ctx is done. It returns the
+// throughput in MiB/s, excluding pauses.
 func catchUp(ctx context.Context, b *measure.Bench, pause time.Duration) (float64, error) {
 	var all measure.Sample
 	for ctx.Err() == nil {
 		begin := time.Now()
-		bytes, err := readToNow(ctx, b)
+		bytes, err := readToHighWatermark(ctx, b)
 		if err != nil && ctx.Err() == nil {
 			return 0, err
 		}
@@ -28,9 +28,9 @@ func catchUp(ctx context.Context, b *measure.Bench, pause time.Duration) (float6
 	return all.MiBPerSec(), nil
 }
 
-// readToNow reads every partition from its start to the end that it is first told.
-func readToNow(ctx context.Context, b *measure.Bench) (bytes int64, err error) {
-	cl, err := b.Client(kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+// readToHighWatermark reads each partition from its start to the first high watermark observed.
+func readToHighWatermark(ctx context.Context, b *measure.Bench) (bytes int64, err error) {
+	cl, err := b.NewClient(kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return 0, err
 	}

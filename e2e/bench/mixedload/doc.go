@@ -1,5 +1,4 @@
-// Package mixedload is the load of an ordinary day, all at once: a producer at a steady rate, a group
-// whose members read what it writes and commit their offsets, and a reader who catches up from the
-// start of the log now and then. A short one is a row beside Kafka; a long one shows whether
-// latency drifts or stalls as logs grow, are trimmed and their space is given back.
+// Package mixedload concurrently runs a fixed-rate producer, a consumer group that commits offsets,
+// and periodic catch-up reads from the log start. Short runs are used in the Kafka comparison. Long
+// runs reveal latency drift or stalls during log growth, trimming and space reclamation.
 package mixedload

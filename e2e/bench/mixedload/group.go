@@ -12,58 +12,61 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// Group is a classic consumer group that reads the topic of the last flood from its start and
-// commits as franz-go does by itself. Safe for any goroutine.
+// Group is a classic consumer group that reads the bench's dataset from the start with auto-commit.
+// It is safe for concurrent use.
 type Group struct {
 	members []*kgo.Client
 	reading sync.WaitGroup
 	first   measure.FirstError
-	changed chan struct{} // holds a token after one of the fields below has
+	changed chan struct{} // signaled when a field guarded by mu changes
 
-	mu    sync.Mutex
-	holds []int           // partitions, by member
-	next  map[int32]int64 // offsets behind what was read: what comes again is not counted again
-	count int64           // the sum of next
-	watch func(*kgo.Record)
+	mu             sync.Mutex
+	assignedCounts []int           // partition count per member
+	next           map[int32]int64 // next expected offset per partition; used to ignore duplicates
+	count          int64           // the sum of next
+	watch          func(*kgo.Record)
 }
 
-// Join starts members, and returns when every partition has one and every member a partition.
+// Join starts the members and waits until all partitions are assigned and each member has at least
+// one.
 func Join(ctx context.Context, b *measure.Bench, members int) (*Group, error) {
 	if members < 1 || members > int(b.Partitions) {
-		return nil, fmt.Errorf("a group of %d members: one is needed, and a partition for each", members)
+		return nil, fmt.Errorf("invalid group size %d: must be between 1 and the partition count", members)
 	}
-	g := &Group{changed: make(chan struct{}, 1), holds: make([]int, members), next: make(map[int32]int64), watch: func(*kgo.Record) {}}
+	g := &Group{changed: make(chan struct{}, 1), assignedCounts: make([]int, members), next: make(map[int32]int64), watch: func(*kgo.Record) {}}
 	for i := range members {
-		cl, err := b.Client(kgo.ConsumerGroup(b.Flooded.Topic), kgo.ConsumeTopics(b.Flooded.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-			kgo.OnPartitionsAssigned(g.hands(i, +1)), kgo.OnPartitionsRevoked(g.hands(i, -1)), kgo.OnPartitionsLost(g.hands(i, -1)))
+		cl, err := b.NewClient(kgo.ConsumerGroup(b.Dataset.Topic), kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.OnPartitionsAssigned(g.assignmentCallback(i, +1)), kgo.OnPartitionsRevoked(g.assignmentCallback(i, -1)), kgo.OnPartitionsLost(g.assignmentCallback(i, -1)))
 		if err != nil {
 			g.Close()
 			return nil, err
 		}
 		g.members = append(g.members, cl)
-		g.reading.Go(func() { g.read(ctx, cl) })
+		g.reading.Go(func() { g.pollLoop(ctx, cl) })
 	}
-	if err := g.until(ctx, func() bool { return g.settled(int(b.Partitions)) }); err != nil {
+	if err := g.awaitCondition(ctx, func() bool { return g.isStableLocked(int(b.Partitions)) }); err != nil {
 		g.Close()
-		return nil, fmt.Errorf("%d members wait for their partitions: %w", members, err)
+		return nil, fmt.Errorf("wait for assignment of %d members: %w", members, err)
 	}
 	return g, nil
 }
 
-// hands counts the partitions that a member is given, or gives up.
-func (g *Group) hands(member, sign int) func(context.Context, *kgo.Client, map[string][]int32) {
+// assignmentCallback returns a rebalance callback that adjusts a member's partition count. sign is
+// +1 for assignment and -1 for revocation.
+func (g *Group) assignmentCallback(member, sign int) func(context.Context, *kgo.Client, map[string][]int32) {
 	return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
-		g.change(func() {
+		g.updateAndNotify(func() {
 			for _, partitions := range topics {
-				g.holds[member] += sign * len(partitions)
+				g.assignedCounts[member] += sign * len(partitions)
 			}
 		})
 	}
 }
 
-// settled reports whether the partitions are spread over all members. The caller holds mu.
-func (g *Group) settled(partitions int) bool {
-	for _, n := range g.holds {
+// isStableLocked reports whether all partitions are assigned and no member is idle. The caller must
+// hold g.mu.
+func (g *Group) isStableLocked(partitions int) bool {
+	for _, n := range g.assignedCounts {
 		if n == 0 {
 			return false
 		}
@@ -72,27 +75,28 @@ func (g *Group) settled(partitions int) bool {
 	return partitions == 0
 }
 
-// read is a member's goroutine.
-func (g *Group) read(ctx context.Context, cl *kgo.Client) {
+// pollLoop consumes records until the client closes or ctx is done.
+func (g *Group) pollLoop(ctx context.Context, cl *kgo.Client) {
 	for {
 		fetches := cl.PollFetches(ctx)
 		if fetches.IsClientClosed() || ctx.Err() != nil {
 			return
 		}
-		g.change(func() {
+		g.updateAndNotify(func() {
 			if err := fetches.Err(); err != nil {
 				g.first.Set(err)
 			}
-			fetches.EachRecord(g.take)
+			fetches.EachRecord(g.countRecordLocked)
 		})
 	}
 }
 
-// take counts a record. The caller holds mu.
-func (g *Group) take(r *kgo.Record) {
+// countRecordLocked counts a new record and records an error for an offset gap. The caller must
+// hold g.mu.
+func (g *Group) countRecordLocked(r *kgo.Record) {
 	switch next := g.next[r.Partition]; {
 	case r.Offset > next:
-		g.first.Set(fmt.Errorf("%s-%d: the group is given offset %d where %d is next", r.Topic, r.Partition, r.Offset, next))
+		g.first.Set(fmt.Errorf("%s-%d: got offset %d, want %d", r.Topic, r.Partition, r.Offset, next))
 	case r.Offset == next:
 		g.next[r.Partition]++
 		g.count++
@@ -100,7 +104,7 @@ func (g *Group) take(r *kgo.Record) {
 	}
 }
 
-func (g *Group) change(f func()) {
+func (g *Group) updateAndNotify(f func()) {
 	g.mu.Lock()
 	f()
 	g.mu.Unlock()
@@ -110,45 +114,45 @@ func (g *Group) change(f func()) {
 	}
 }
 
-// Watch has f called with every record that is read for the first time from now on, one at a time.
-func (g *Group) Watch(f func(*kgo.Record)) { g.change(func() { g.watch = f }) }
+// Watch registers f to be called serially for each subsequent record, excluding duplicates.
+func (g *Group) Watch(f func(*kgo.Record)) { g.updateAndNotify(func() { g.watch = f }) }
 
-// Count is how many different records were read.
+// Count returns the number of distinct records consumed.
 func (g *Group) Count() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.count
 }
 
-// Await waits until so many different records were read. One may wait at a time.
+// Await waits until Count reaches records. It supports only one waiter at a time.
 func (g *Group) Await(ctx context.Context, records int64) error {
-	if err := g.until(ctx, func() bool { return g.count >= records }); err != nil {
+	if err := g.awaitCondition(ctx, func() bool { return g.count >= records }); err != nil {
 		return fmt.Errorf("the group has read %d of %d records: %w", g.Count(), records, err)
 	}
 	return nil
 }
 
-// until waits for something, which is looked at under mu.
-func (g *Group) until(ctx context.Context, is func() bool) error {
-	late := time.After(measure.ConsumeTimeout)
+// awaitCondition waits for condition, which it evaluates with g.mu held.
+func (g *Group) awaitCondition(ctx context.Context, condition func() bool) error {
+	timeout := time.After(measure.ConsumeTimeout)
 	for {
 		g.mu.Lock()
-		so := is()
+		met := condition()
 		g.mu.Unlock()
-		if err := g.first.Get(); so || err != nil {
+		if err := g.first.Get(); met || err != nil {
 			return err
 		}
 		select {
 		case <-g.changed:
-		case <-late:
-			return errors.New("it takes too long")
+		case <-timeout:
+			return errors.New("timed out waiting for the consumer group")
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// Close has all members leave.
+// Close closes all members, which leave the group.
 func (g *Group) Close() {
 	for _, cl := range g.members {
 		g.reading.Go(cl.Close)

@@ -9,17 +9,17 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// Stall is the longest that a record is to wait for its acknowledgement, in ms.
-const Stall = 250
+// StallThresholdMS is the target maximum acknowledgement latency.
+const StallThresholdMS = 250
 
-// The plot's frame in pixels, and the powers of ten that it spans from 1 ms on.
+// Plot area in pixels, and the number of decades on the y axis, starting at 1 ms.
 const (
 	plotLeft, plotWidth = 70, 720
 	plotTop, plotHeight = 60, 300
 	plotDecades         = 3
 )
 
-// curves are what is drawn of every window.
+// curves lists the plotted latency series.
 var curves = []struct {
 	name, colour string
 	of           func(*measure.Latency) float64
@@ -27,19 +27,19 @@ var curves = []struct {
 	{"p50", "#a9c6e2", func(l *measure.Latency) float64 { return l.P50 }},
 	{"p99", "#3b75af", func(l *measure.Latency) float64 { return l.P99 }},
 	{"p99.9", "#000000", func(l *measure.Latency) float64 { return l.P999 }},
-	{"longest", "#e08a1e", func(l *measure.Latency) float64 { return l.Max }},
+	{"max", "#e08a1e", func(l *measure.Latency) float64 { return l.Max }},
 }
 
-// Plot draws how long acknowledgements took, window by window on a logarithmic scale, as SVG.
-func (d *Day) Plot(p Plan) string {
+// Plot returns an SVG chart of acknowledgement latency per window on a logarithmic scale.
+func (d *Result) Plot(p Plan) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`+"\n", plotLeft+plotWidth+30, plotTop+plotHeight+40)
 	fmt.Fprintln(&b, `<rect width="100%" height="100%" fill="white"/>`)
-	fmt.Fprintf(&b, `<text x="10" y="20" font-size="14" font-weight="bold">Until a record is acknowledged, at %d a second beside a group and a reader who catches up</text>`+"\n", p.Rate)
+	fmt.Fprintf(&b, `<text x="10" y="20" font-size="14" font-weight="bold">Produce latency at %d records/s with a consumer group and catch-up reads</text>`+"\n", p.Rate)
 	for _, ms := range []float64{1, 10, 100, 1000} {
-		drawLevel(&b, ms, "#dddddd")
+		drawGridLine(&b, ms, "#dddddd")
 	}
-	drawLevel(&b, Stall, "#c0392b")
+	drawGridLine(&b, StallThresholdMS, "#c0392b")
 	for i, c := range curves {
 		fmt.Fprintf(&b, `<rect x="%d" y="32" width="12" height="10" fill="%s"/><text x="%d" y="42">%s</text>`+"\n", plotLeft+90*i, c.colour, plotLeft+90*i+17, c.name)
 		fmt.Fprintf(&b, `<polyline fill="none" stroke="%s" stroke-width="1.5" points="`, c.colour)
@@ -54,18 +54,18 @@ func (d *Day) Plot(p Plan) string {
 	return b.String() + "</svg>\n"
 }
 
-func drawLevel(b *strings.Builder, ms float64, colour string) {
+func drawGridLine(b *strings.Builder, ms float64, colour string) {
 	y := plotY(ms)
 	fmt.Fprintf(b, `<line x1="%d" y1="%.1f" x2="%d" y2="%.1f" stroke="%s"/><text x="%d" y="%.1f" text-anchor="end">%g ms</text>`+"\n",
 		plotLeft, y, plotLeft+plotWidth, y, colour, plotLeft-6, y+4, ms)
 }
 
-// plotX places the end of so many windows.
-func (d *Day) plotX(windows int) float64 {
+// plotX returns the x coordinate after the given number of windows.
+func (d *Result) plotX(windows int) float64 {
 	return plotLeft + plotWidth*float64(windows)/float64(len(d.Acknowledged))
 }
 
-// plotY places a latency; what is beyond the scale lies on its edge.
+// plotY returns the y coordinate of a latency, clamped to the axis.
 func plotY(ms float64) float64 {
 	return plotTop + plotHeight*(1-min(max(math.Log10(ms)/plotDecades, 0), 1))
 }

@@ -8,54 +8,54 @@ import (
 	"github.com/troupe-mq/troupe/e2e/bench/measure"
 )
 
-// windows are latencies by when their records were due. Safe for any goroutine.
-type windows struct {
+// latencyWindows groups latencies by scheduled send time. It is safe for concurrent use.
+type latencyWindows struct {
 	begin time.Time
-	each  time.Duration
+	width time.Duration
 
-	mu   sync.Mutex
-	took [][]time.Duration
+	mu      sync.Mutex
+	samples [][]time.Duration
 }
 
-func newWindows(begin time.Time, each time.Duration) *windows {
-	return &windows{begin: begin, each: each}
+func newWindows(begin time.Time, width time.Duration) *latencyWindows {
+	return &latencyWindows{begin: begin, width: width}
 }
 
-// of is the number of the window that a moment lies in.
-func (w *windows) of(at time.Time) int { return int(at.Sub(w.begin) / w.each) }
+// indexOf returns the index of the window that contains at.
+func (w *latencyWindows) indexOf(at time.Time) int { return int(at.Sub(w.begin) / w.width) }
 
-// add notes that a record has come as far as is measured.
-func (w *windows) add(due time.Time) {
-	took, at := time.Since(due), w.of(due)
+// add records the time elapsed since due.
+func (w *latencyWindows) add(due time.Time) {
+	elapsed, at := time.Since(due), w.indexOf(due)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.took) <= at {
-		w.took = append(w.took, nil)
+	for len(w.samples) <= at {
+		w.samples = append(w.samples, nil)
 	}
-	w.took[at] = append(w.took[at], took)
+	w.samples[at] = append(w.samples[at], elapsed)
 }
 
-// latency sorts a copy, so that no record waits for that.
-func (w *windows) latency(at int) *measure.Latency {
+// latency summarizes one window. It sorts a copy outside the lock to avoid blocking add.
+func (w *latencyWindows) latency(at int) *measure.Latency {
 	var some []time.Duration
 	w.mu.Lock()
-	if at < len(w.took) {
-		some = slices.Clone(w.took[at])
+	if at < len(w.samples) {
+		some = slices.Clone(w.samples[at])
 	}
 	w.mu.Unlock()
-	return measure.LatencyOf(some)
+	return measure.SummarizeLatencies(some)
 }
 
-// tell writes a line of progress.
-func (w *windows) tell(at int, stolen float64) {
+// logProgress prints one window's latencies and CPU steal.
+func (w *latencyWindows) logProgress(at int, stolen float64) {
 	l := w.latency(at)
-	measure.Logf("%8v  acknowledged: p50 %.1f, p99 %.1f, p99.9 %.1f, longest %.1f ms; the host took %.0f %% of the processors",
-		(time.Duration(at+1) * w.each).Round(time.Second), l.P50, l.P99, l.P999, l.Max, 100*stolen)
+	measure.Logf("%8v  acknowledged: p50 %.1f, p99 %.1f, p99.9 %.1f, max %.1f ms; CPU steal %.0f %%",
+		(time.Duration(at+1) * w.width).Round(time.Second), l.P50, l.P99, l.P999, l.Max, 100*stolen)
 }
 
-// latencies are those of all windows, once nothing is added any more.
-func (w *windows) latencies() []*measure.Latency {
-	all := make([]*measure.Latency, len(w.took))
+// latencies summarizes all windows. It must not run concurrently with add.
+func (w *latencyWindows) latencies() []*measure.Latency {
+	all := make([]*measure.Latency, len(w.samples))
 	for at := range all {
 		all[at] = w.latency(at)
 	}
