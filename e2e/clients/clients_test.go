@@ -8,67 +8,67 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// TestClients runs all clients against one cluster, one after the other: each finds what those
-// before it left.
+// TestClients runs all clients sequentially against one cluster, so each sees the state left by
+// earlier clients.
 func TestClients(t *testing.T) {
 	c := cluster.Start(t, 3)
-	for topic, partitions := range bystanders {
+	for topic, partitions := range unusedTopics {
 		c.CreateTopic(topic, partitions, 3)
 	}
-	for _, client := range inTurn {
+	for _, client := range clientTests {
 		t.Run(client.name, func(t *testing.T) { client.test(t, c) })
 	}
 }
 
-// What several clients do; docs/reference/compatibility.md explains the words.
+// Coverage descriptions shared by several clients. See docs/reference/compatibility.md.
 const (
-	theContract     = "the contract"
-	theContractAnew = "the contract by the consumer protocol"
-	inTransactions  = "transactions"
+	coversContract         = "contract test"
+	coversConsumerProtocol = "contract test with KIP-848"
+	coversTransactions     = "transactions"
 )
 
-// inTurn are the parts of TestClients.
-var inTurn = []struct {
+// clientTests lists the subtests of TestClients.
+var clientTests = []struct {
 	name string
 	test func(*testing.T, *cluster.Cluster)
-	deed
+	coverage
 }{
-	{"readme", readme, does("the README's program", byJava, byConfluent, byKafkaJS, byFranz, byKcat)},
-	{"kcat", kcat, does(theContract, byKcat)},
-	{"java", java, does(theContract, byJava)},
-	{"java-consumer-protocol", javaConsumerProtocol, does(theContractAnew, byJava)},
-	{"java-migration", javaMigration, does("from one protocol of groups to the other and back", byJava)},
-	{"java-share", javaShare, does("a share group", byJava, byTools)},
-	{"java-verifiable", verifiable, does("the verifiable consumers while nodes are killed", byTools)},
-	{"console", console, does(theContract, byTools)},
-	{"tools", tools, does("the life of a topic and of a group", byTools)},
-	{"formatters", formatters, does("the formatters of internal topics", byTools)},
-	{"kafka-python", kafkaPython, does(theContract, byKafkaPython)},
-	{"confluent-kafka-python", confluentKafka, does(theContract, byConfluent)},
-	{"confluent-kafka-consumer-protocol", confluentKafkaConsumerProtocol, does(theContractAnew, byConfluent)},
-	{"kafkajs", kafkaJS, does(theContract, byKafkaJS)},
-	{"platformatic", platformatic, does(theContract, byPlatformatic)},
-	{"platformatic-consumer-protocol", platformaticConsumerProtocol, does(theContractAnew, byPlatformatic)},
-	{"sarama", sarama, does(theContract, bySarama)},
-	{"kafka-go", kafkaGo, does(theContract, byKafkaGo)},
-	{"kafka-python-2.0.2", kafkaPython202, does(theContract, byKafkaPythonOld)},
-	{"franz-go", franz, does(theContract, byFranz)},
-	{"confluent-kafka-transactions", confluentTransactions, does(inTransactions, byConfluent)},
-	{"aiokafka-transactions", aiokafkaTransactions, does(inTransactions, byAiokafka)},
-	{"kafkajs-transactions", kafkaJSTransactions, does(inTransactions, byKafkaJS)},
-	{"sarama-transactions", saramaTransactions, does(inTransactions, bySarama)},
-	{"franz-go-transactions", franzTransactions, does(inTransactions, byFranz)},
-	{"java-transactions", javaTransactions, does("copies a topic in transactions while it and a node are killed", byJava)},
-	{"message-copier", messageCopier, does("`TransactionalMessageCopier` while each of three nodes is killed", byTools)},
-	{"kafka-connect", connect, does("a source, exactly once, while its worker and a node are killed", byConnect)},
-	{"kafka-streams", streams, does("counts words exactly once while an instance and a node are killed", byStreams)},
-	{"kafka-streams-protocol", streamsProtocol, does("counts words in a streams group, from one instance to four", byStreams)},
-	{"kafka-streams-scale", streamsScale, does("tasks move when their state is there", byStreams)},
-	{"flink-incrementing", flinkIncrementing, does("its exactly-once sink while the job fails and a node is killed", byFlink)},
-	{"flink-pooling", flinkPooling, does("that sink with a pool of transactional ids", byFlink)},
-	{"spring-kafka", spring, does("a listener with transactions, some of which fail, while a node is killed", bySpring)},
+	{"readme", readme, covers("quick start example", byJava, byConfluent, byKafkaJS, byFranz, byKcat)},
+	{"kcat", testKcat, covers(coversContract, byKcat)},
+	{"java", testJava, covers(coversContract, byJava)},
+	{"java-consumer-protocol", testJavaConsumerProtocol, covers(coversConsumerProtocol, byJava)},
+	{"java-migration", testJavaMigration, covers("group protocol upgrade and downgrade", byJava)},
+	{"java-share", javaShare, covers("share groups", byJava, byTools)},
+	{"java-verifiable", verifiable, covers("verifiable consumers with node crashes", byTools)},
+	{"console", testConsoleClients, covers(coversContract, byTools)},
+	{"tools", tools, covers("topic and group administration", byTools)},
+	{"formatters", testFormatters, covers("internal topic formatters", byTools)},
+	{"kafka-python", kafkaPython, covers(coversContract, byKafkaPython)},
+	{"confluent-kafka-python", confluentKafka, covers(coversContract, byConfluent)},
+	{"confluent-kafka-consumer-protocol", confluentKafkaConsumerProtocol, covers(coversConsumerProtocol, byConfluent)},
+	{"kafkajs", testKafkaJS, covers(coversContract, byKafkaJS)},
+	{"platformatic", platformatic, covers(coversContract, byPlatformatic)},
+	{"platformatic-consumer-protocol", platformaticConsumerProtocol, covers(coversConsumerProtocol, byPlatformatic)},
+	{"sarama", testSarama, covers(coversContract, bySarama)},
+	{"kafka-go", testKafkaGo, covers(coversContract, byKafkaGo)},
+	{"kafka-python-2.0.2", kafkaPython202, covers(coversContract, byKafkaPythonOld)},
+	{"franz-go", testFranz, covers(coversContract, byFranz)},
+	{"confluent-kafka-transactions", confluentTransactions, covers(coversTransactions, byConfluent)},
+	{"aiokafka-transactions", aiokafkaTransactions, covers(coversTransactions, byAiokafka)},
+	{"kafkajs-transactions", kafkaJSTransactions, covers(coversTransactions, byKafkaJS)},
+	{"sarama-transactions", saramaTransactions, covers(coversTransactions, bySarama)},
+	{"franz-go-transactions", franzTransactions, covers(coversTransactions, byFranz)},
+	{"java-transactions", testJavaTransactions, covers("transactional copy with client and node crashes", byJava)},
+	{"message-copier", testMessageCopier, covers("`TransactionalMessageCopier` with node crashes", byTools)},
+	{"kafka-connect", testConnect, covers("exactly-once source with worker and node crashes", byConnect)},
+	{"kafka-streams", testStreams, covers("exactly-once word count with instance and node crashes", byStreams)},
+	{"kafka-streams-protocol", streamsProtocol, covers("word count with KIP-1071", byStreams)},
+	{"kafka-streams-scale", streamsScale, covers("scaling with warm-up tasks", byStreams)},
+	{"flink-incrementing", testFlinkIncrementing, covers("exactly-once sink with job failures and a node crash", byFlink)},
+	{"flink-pooling", testFlinkPooling, covers("exactly-once sink with pooled transactional IDs", byFlink)},
+	{"spring-kafka", testSpring, covers("transactional listener with aborts and a node crash", bySpring)},
 }
 
-// bystanders are topics that nobody uses and that every client has to see, with names of every kind
-// that Kafka allows.
-var bystanders = map[string]int32{"plain": 1, "with.dots": 3, "with_underscores": 2, "with-dashes-123": 12, "UPPER": 1}
+// unusedTopics maps topics that every client must list to their partition counts. The names cover
+// all character classes that Kafka allows.
+var unusedTopics = map[string]int32{"plain": 1, "with.dots": 3, "with_underscores": 2, "with-dashes-123": 12, "UPPER": 1}

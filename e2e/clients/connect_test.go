@@ -16,9 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// connectWorker are the settings of a worker, but for its brokers, its address and where plugins
-// are.
-const connectWorker = `group.id=connect
+// connectWorkerConfig is the worker configuration without the bootstrap and listener addresses.
+const connectWorkerConfig = `group.id=connect
 config.storage.topic=connect-configs
 offset.storage.topic=connect-offsets
 status.storage.topic=connect-status
@@ -32,57 +31,57 @@ heartbeat.interval.ms=1000
 scheduled.rebalance.max.delay.ms=0
 `
 
-// connect has a worker of Kafka Connect write what a source counts, exactly once, while the worker
-// and a node are killed.
-func connect(t *testing.T, c *cluster.Cluster) {
+// testConnect checks that a Kafka Connect source writes each record exactly once despite worker and
+// node crashes.
+func testConnect(t *testing.T, c *cluster.Cluster) {
 	const records, topic = 6000, "connected"
 	j, dir := newJVM(t, c), t.TempDir()
-	classes := j.compiled("java/Counter.java")
+	classes := j.compileProgram("java/Counter.java")
 	c.CreateTopic(topic, 1, 3)
 	worker := func() *member {
 		address := "http://127.0.0.1:" + strconv.Itoa(cluster.FreeRange(t, 1))
 		settings := filepath.Join(dir, "worker.properties")
-		text := connectWorker + "bootstrap.servers=" + j.brokers + "\nlisteners=" + address + "\n"
+		text := connectWorkerConfig + "bootstrap.servers=" + j.brokers + "\nlisteners=" + address + "\n"
 		if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m := join(t, j.main(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
-		cluster.Eventually(t, 3*settleWithin, "the worker takes a connector", func(ctx context.Context) error {
+		m := join(t, j.javaCommand(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
+		cluster.Eventually(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
 			if m.ended() {
-				t.Fatalf("the worker ended: %s", m)
+				t.Fatalf("worker exited: %s", m)
 			}
-			return counts(ctx, address, topic, records)
+			return startCounterConnector(ctx, address, topic, records)
 		})
 		return m
 	}
-	killBoth(t, c, topic, records/12, worker(), worker)
-	all := committed(t, c, topic, records)
+	killClientAndNode(t, c, topic, records/12, worker(), worker)
+	all := readCommitted(t, c, topic, records)
 	if end := c.EndOffset(topic, 0); end <= records {
-		t.Errorf("%d records end at offset %d: there are no markers of transactions", records, end)
+		t.Errorf("transaction markers are missing: %d records end at offset %d", records, end)
 	}
 	for i, r := range all {
 		if string(r.Value) != strconv.Itoa(i) {
-			t.Fatalf("offset %d holds %q, which is number %d of what is committed", r.Offset, r.Value, i)
+			t.Fatalf("offset %d: got %q, want %d", r.Offset, r.Value, i)
 		}
 	}
 }
 
-// counts has a worker run the source.
-func counts(ctx context.Context, address, topic string, records int) error {
+// startCounterConnector creates or updates the Counter source through the worker's REST API.
+func startCounterConnector(ctx context.Context, address, topic string, records int) error {
 	body := fmt.Sprintf(`{"connector.class":"Counter","tasks.max":"1","exactly.once.support":"required","topic":%q,"end":"%d"}`, topic, records)
 	r, err := http.NewRequestWithContext(ctx, http.MethodPut, address+"/connectors/counter/config", strings.NewReader(body))
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode/100 != 2 {
-		said, _ := io.ReadAll(answer.Body)
-		return fmt.Errorf("%s: %s", answer.Status, said)
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		output, _ := io.ReadAll(resp.Body)
+		return fmt.Errorf("%s: %s", resp.Status, output)
 	}
 	return nil
 }

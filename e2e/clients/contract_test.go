@@ -18,36 +18,37 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// client is a client under test: the command line of each thing it must do.
+// client builds the commands that exercise a client under test.
 type client struct {
-	// codecs are the compressions it can produce, by Kafka's names. Each is used for a produce of its
-	// own.
+	// codecs lists the supported compression codecs by their Kafka names. Each is tested in a
+	// separate producer run.
 	codecs []string
-	// topics prints the name of every topic on a line of its own; other words may follow on the line.
+	// topics prints one line per topic, starting with the topic name.
 	topics func() *exec.Cmd
-	// create makes a topic of 3 partitions with 3 replicas. Nil if the client has no such call.
+	// create creates a topic with 3 partitions and 3 replicas. It is nil if unsupported.
 	create func(topic string) *exec.Cmd
-	// produce sends its standard input with acks=all: lines of key, tab, value.
+	// produce sends tab-separated key-value lines from standard input with acks=all.
 	produce func(topic, codec string) *exec.Cmd
-	// consume is one member of a group, and begins at the start of what the group has not committed.
-	// It prints each record on a line: partition, offset, key, value, with tabs between. At SIGTERM it
-	// commits what it has printed, leaves and ends.
+	// consume joins a group and starts at the committed or earliest offset. It prints each record's
+	// partition, offset, key and value, separated by tabs. On SIGTERM it commits, leaves the group
+	// and exits.
 	consume func(topic, group string) *exec.Cmd
-	// verb is a command of any other kind. Nil if the client is no program of testdata.
-	verb func(args ...string) *exec.Cmd
+	// command runs any driver subcommand. It is nil if the client has no driver program.
+	command func(args ...string) *exec.Cmd
 }
 
 const (
-	perCodec     = 400 // records of each produce; four codecs and none make 2,000
-	partitions   = 3
-	settleWithin = 60 * time.Second // joining, electing, and the start of a JVM on a busy machine
+	recordsPerCodec = 400 // 2,000 records across all five codecs
+	partitions      = 3
+	waitTimeout     = 60 * time.Second // covers group joins, elections and JVM startup under load
 )
 
-// every codec that Kafka has.
+// allCodecs lists Kafka's compression codecs in order of their IDs.
 var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// keepsContract is what every client has to do.
-func keepsContract(t *testing.T, c *cluster.Cluster, cl client) {
+// runContractTest checks that cl can create and list topics, produce with each codec, consume in a
+// two-member group and commit offsets.
+func runContractTest(t *testing.T, c *cluster.Cluster, cl client) {
 	t.Helper()
 	name := t.Name()[strings.LastIndex(t.Name(), "/")+1:]
 	topic, group := "topic.of."+name, "group-of-"+name
@@ -57,13 +58,13 @@ func keepsContract(t *testing.T, c *cluster.Cluster, cl client) {
 	} else {
 		c.CreateTopic(topic, partitions, 3)
 	}
-	seesEveryTopic(t, c, cl)
+	checkTopicList(t, c, cl)
 
 	members := []*member{join(t, cl.consume(topic, group)), join(t, cl.consume(topic, group))}
 	waitForMembers(t, c, group, members)
 	var sent []record
 	for _, codec := range cl.codecs {
-		batch := makeRecords(codec, perCodec)
+		batch := makeRecords(codec, recordsPerCodec)
 		run(t, cl.produce(topic, codec), lines(batch))
 		sent = append(sent, batch...)
 	}
@@ -73,12 +74,12 @@ func keepsContract(t *testing.T, c *cluster.Cluster, cl client) {
 		m.stop()
 	}
 	wantReceived(t, members, sent)
-	wantCommitted(t, c, topic, group)
+	checkCommittedOffsets(t, c, topic, group)
 }
 
-// seesEveryTopic compares what the client lists with what the cluster holds; internal topics may be
-// left out.
-func seesEveryTopic(t *testing.T, c *cluster.Cluster, cl client) {
+// checkTopicList checks that the client lists exactly the cluster's topics, ignoring internal
+// topics.
+func checkTopicList(t *testing.T, c *cluster.Cluster, cl client) {
 	t.Helper()
 	details, err := c.Admin().ListTopics(context.Background())
 	if err != nil {
@@ -93,12 +94,13 @@ func seesEveryTopic(t *testing.T, c *cluster.Cluster, cl client) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		t.Errorf("it sees the topics\n%q\nthere are\n%q", got, want)
+		t.Errorf("got topics\n%q\nwant\n%q", got, want)
 	}
 }
 
-// share tells why a group of the consumer protocol is not one whose members all have partitions.
-func share(ctx context.Context, c *cluster.Cluster, group string, members int) error {
+// checkConsumerGroupAssigned returns an error unless the KIP-848 group is stable and has the given
+// number of members, each with an assignment.
+func checkConsumerGroupAssigned(ctx context.Context, c *cluster.Cluster, group string, members int) error {
 	groups, err := c.Admin().DescribeConsumerGroups(ctx, group)
 	if err != nil {
 		return err
@@ -109,20 +111,20 @@ func share(ctx context.Context, c *cluster.Cluster, group string, members int) e
 	}
 	for _, m := range g.Members {
 		if len(m.Assignment) != 1 {
-			return fmt.Errorf("member %s has nothing", m.MemberID)
+			return fmt.Errorf("member %s has no assigned partitions", m.MemberID)
 		}
 	}
 	return nil
 }
 
-// waitForMembers waits until both members have partitions: a member that had none would prove
-// nothing.
+// waitForMembers waits until every member has assigned partitions, so that the test exercises all
+// of them.
 func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*member) {
 	t.Helper()
-	cluster.Eventually(t, settleWithin, "two members with partitions in "+group, func(ctx context.Context) error {
+	cluster.Eventually(t, waitTimeout, "two members with partitions in "+group, func(ctx context.Context) error {
 		for _, m := range members {
 			if m.ended() {
-				t.Fatalf("a member ended: %s", m)
+				t.Fatalf("consumer exited: %s", m)
 			}
 		}
 		groups, err := c.Admin().DescribeGroups(ctx, group)
@@ -131,33 +133,33 @@ func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*m
 		}
 		g := groups[group]
 		if errors.Is(g.Err, kerr.GroupIDNotFound) {
-			return share(ctx, c, group, len(members))
+			return checkConsumerGroupAssigned(ctx, c, group, len(members))
 		}
 		if g.State != "Stable" || len(g.Members) != len(members) {
 			return fmt.Errorf("%s, %d members, %v", g.State, len(g.Members), g.Err)
 		}
 		for _, m := range g.Members {
 			if a, ok := m.Assigned.AsConsumer(); !ok || len(a.Topics) != 1 || len(a.Topics[0].Partitions) == 0 {
-				return fmt.Errorf("member %s has nothing", m.MemberID)
+				return fmt.Errorf("member %s has no assigned partitions", m.MemberID)
 			}
 		}
 		return nil
 	})
 }
 
-// waitForRecords waits until the members have printed n records, however long that takes while some
-// still come.
+// waitForRecords waits until the members have printed n records. The timeout restarts whenever a
+// record arrives.
 func waitForRecords(t *testing.T, members []*member, n int) {
 	t.Helper()
 	var before int
 	for {
 		var now int
-		cluster.Eventually(t, settleWithin, fmt.Sprintf("%d records", n), func(context.Context) error {
+		cluster.Eventually(t, waitTimeout, fmt.Sprintf("%d records", n), func(context.Context) error {
 			now = 0
 			for _, m := range members {
 				now += len(m.records())
 				if m.ended() {
-					t.Fatalf("a member ended: %s", m)
+					t.Fatalf("consumer exited: %s", m)
 				}
 			}
 			if now == before && now < n {
@@ -172,12 +174,13 @@ func waitForRecords(t *testing.T, members []*member, n int) {
 	}
 }
 
-// wantCommitted wants the group empty, and to have committed the end of every partition.
-func wantCommitted(t *testing.T, c *cluster.Cluster, topic, group string) {
+// checkCommittedOffsets checks that the group is empty and has committed the end offset of every
+// partition.
+func checkCommittedOffsets(t *testing.T, c *cluster.Cluster, topic, group string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	groups, err := c.Admin().ListGroups(ctx) // of every protocol
+	groups, err := c.Admin().ListGroups(ctx) // includes all group protocols
 	if err != nil || groups[group].State != "Empty" {
 		t.Errorf("group %s is %q after its members left, want Empty; %v", group, groups[group].State, err)
 	}
@@ -188,10 +191,10 @@ func wantCommitted(t *testing.T, c *cluster.Cluster, topic, group string) {
 	for p := range int32(partitions) {
 		o, ok := committed.Lookup(topic, p)
 		if end := c.EndOffset(topic, p); !ok || o.At != end {
-			t.Errorf("%s/%d: %s committed %d (%t), the end is %d", topic, p, group, o.At, ok, end)
+			t.Errorf("%s/%d: group %s committed offset %d (found: %t), want %d", topic, p, group, o.At, ok, end)
 		}
 	}
 }
 
-// terminate is how a client is told to end.
-const terminate = syscall.SIGTERM
+// stopSignal requests a graceful client shutdown.
+const stopSignal = syscall.SIGTERM

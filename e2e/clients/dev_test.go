@@ -19,9 +19,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// secureDev starts `troupe dev --secure` in a directory, and returns the file of what it prints. It
-// ends with the test.
-func secureDev(t *testing.T, dir string) (log string) {
+// startSecureDev runs `troupe dev --secure` in dir until the test ends and returns the path of its
+// output file.
+func startSecureDev(t *testing.T, dir string) (log string) {
 	t.Helper()
 	bin, err := cluster.Binary()
 	if err != nil {
@@ -34,7 +34,7 @@ func secureDev(t *testing.T, dir string) (log string) {
 	defer out.Close()
 	cmd := in(dir, bin, "dev", "--secure", "--data", "data", "--topic", "greetings:1", "--ports", "auto", "--until-stdin-closes")
 	cmd.Stdout, cmd.Stderr = out, out
-	alive, err := cmd.StdinPipe()
+	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
 	}
@@ -42,31 +42,31 @@ func secureDev(t *testing.T, dir string) (log string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		alive.Close()
+		stdin.Close()
 		if err := cmd.Wait(); err != nil || t.Failed() {
-			said, _ := os.ReadFile(out.Name()) // without it the test fails all the same
-			t.Errorf("troupe dev ended: %v\n%s", err, said)
+			output, _ := os.ReadFile(out.Name()) // best-effort diagnostics
+			t.Errorf("troupe dev exited: %v\n%s", err, output)
 		}
 	})
 	return out.Name()
 }
 
-// printed waits for a line in a file, and returns what the groups of its pattern match.
-func printed(t *testing.T, log, pattern string) (found []string) {
+// waitForLine waits for a line matching pattern in the log file and returns its submatches.
+func waitForLine(t *testing.T, log, pattern string) (found []string) {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^ *` + pattern + `\n`)
 	cluster.Eventually(t, runWithin, pattern, func(context.Context) error {
-		said, err := os.ReadFile(log)
-		if found = line.FindStringSubmatch(string(said)); found == nil {
-			return errors.Join(errors.New("no such line is printed"), err)
+		output, err := os.ReadFile(log)
+		if found = line.FindStringSubmatch(string(output)); found == nil {
+			return errors.Join(errors.New("no matching line in output"), err)
 		}
 		return nil
 	})
 	return found[1:]
 }
 
-// awaitUsers waits until every node has heard of the first users, which are made a moment after the
-// cluster says that it is ready. A client that is refused once gives up.
+// awaitUsers waits until every node has the initial SCRAM users. They are created shortly after the
+// cluster reports readiness, and clients do not retry failed authentication.
 func awaitUsers(t *testing.T, plain []string) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(plain...))
@@ -75,33 +75,33 @@ func awaitUsers(t *testing.T, plain []string) {
 	}
 	defer client.Close()
 	for _, node := range client.SeedBrokers() {
-		cluster.Eventually(t, runWithin, "the first users", func(ctx context.Context) error {
+		cluster.Eventually(t, runWithin, "initial SCRAM users", func(ctx context.Context) error {
 			all, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, node)
 			if err == nil && len(all.Results) == 0 {
-				err = errors.New("a node knows none")
+				err = errors.New("node has no SCRAM users")
 			}
 			return err
 		})
 	}
 }
 
-// Who runs the commands that `troupe dev --secure` prints writes a record, and reads it with the
-// same files and nothing else: by librdkafka, which kcat is made of, and by Java.
+// TestDevSecure checks that the commands and configuration files from `troupe dev --secure` are
+// sufficient to produce and consume with kcat (librdkafka) and Java.
 func TestDevSecure(t *testing.T) {
-	kcat, j := tool(t, "kcat", "apt-get install kcat"), jvmFor(t, nil)
-	log := secureDev(t, t.TempDir())
-	awaitUsers(t, strings.Split(printed(t, log, `ready in .* Bootstrap servers: (.*)`)[0], ","))
-	run(t, exec.Command("sh", "-ec", printed(t, log, `(echo hello \| kcat -F .*)`)[0]), "")
-	producer := printed(t, log, `kafka-console-producer.sh (--bootstrap-server (\S+) --producer.config (\S+) .*)`)
-	run(t, j.main("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")
+	kcat, j := requireTool(t, "kcat", "apt-get install kcat"), newKafkaJVM(t, nil)
+	log := startSecureDev(t, t.TempDir())
+	awaitUsers(t, strings.Split(waitForLine(t, log, `ready in .* Bootstrap servers: (.*)`)[0], ","))
+	run(t, exec.Command("sh", "-ec", waitForLine(t, log, `(echo hello \| kcat -F .*)`)[0]), "")
+	producer := waitForLine(t, log, `kafka-console-producer.sh (--bootstrap-server (\S+) --producer.config (\S+) .*)`)
+	run(t, j.javaCommand("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")
 	j.brokers = producer[1]
-	javas, librdkafkas := producer[2], printed(t, log, `librdkafka: use the settings in (.*)`)[0]
+	javaConfig, librdkafkaConfig := producer[2], waitForLine(t, log, `librdkafka: use the settings in (.*)`)[0]
 	for name, cmd := range map[string]*exec.Cmd{
-		"kcat": exec.Command(kcat, "-F", librdkafkas, "-t", "greetings", "-C", "-q", "-c", "2"),
-		"Java": j.tool(kafkaConsoleConsumer, "--command-config", javas, "--topic", "greetings", "--from-beginning", "--max-messages", "2"),
+		"kcat": exec.Command(kcat, "-F", librdkafkaConfig, "-t", "greetings", "-C", "-q", "-c", "2"),
+		"Java": j.toolCommand(kafkaConsoleConsumer, "--command-config", javaConfig, "--topic", "greetings", "--from-beginning", "--max-messages", "2"),
 	} {
 		if got := strings.Fields(run(t, cmd, "")); !slices.Equal(got, []string{"hello", "hallo"}) {
-			t.Errorf("%s reads %q", name, got)
+			t.Errorf("%s consumed %q, want hello and hallo", name, got)
 		}
 	}
 }

@@ -1,11 +1,12 @@
-// Package clients runs unchanged Kafka clients of many languages against a cluster: what users run,
-// in the versions they install, without a word of ours between them and the broker.
+// Package clients tests unmodified Kafka clients in several languages against a Troupe cluster.
 //
-// Every client keeps the same contract (see contract_test.go). The tests are behind the build tag
-// clients, because they download what they run, once, into .task/clients; `task e2e:clients` runs
-// them. A tool that the machine lacks fails the test that needs it, and the failure says what to
-// install. One client alone: go test -tags clients -run TestClients/kcat ./e2e/clients
+// The clients share the contract test in contract_test.go. The tests require the clients build tag
+// because they download clients into .task/clients on first use. Run them with `./task
+// e2e:clients`. If a system tool is missing, the test fails with installation instructions. To test
+// one client:
 //
-// The table of clients in docs/reference/compatibility.md is written from the tables of these tests and from
-// what pins the clients' versions (documented_test.go).
+//	go test -tags clients -run TestClients/kcat ./e2e/clients
+//
+// client_table_test.go generates the client table in docs/reference/compatibility.md from the test
+// definitions and pinned versions.
 package clients

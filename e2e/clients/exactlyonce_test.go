@@ -16,37 +16,36 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// exactly compiles the programs that work in transactions, and returns what starts them.
-func exactly(t *testing.T, c *cluster.Cluster) func(args ...string) *exec.Cmd {
+// compileExactlyOnce compiles ExactlyOnce.java and returns a function that builds its commands.
+func compileExactlyOnce(t *testing.T, c *cluster.Cluster) func(args ...string) *exec.Cmd {
 	t.Helper()
 	j := newJVM(t, c)
-	classes := j.compiled("java/ExactlyOnce.java")
+	classes := j.compileProgram("java/ExactlyOnce.java")
 	return func(args ...string) *exec.Cmd {
-		return j.main(classes, "ExactlyOnce", append([]string{args[0], j.brokers}, args[1:]...)...)
+		return j.javaCommand(classes, "ExactlyOnce", append([]string{args[0], j.brokers}, args[1:]...)...)
 	}
 }
 
-// javaTransactions copies a topic with the Java client, while one of its programs and a node are
-// killed.
-func javaTransactions(t *testing.T, c *cluster.Cluster) {
+// testJavaTransactions copies a topic transactionally while a Java client and a node are killed.
+func testJavaTransactions(t *testing.T, c *cluster.Cluster) {
 	const records = 3000
-	start := exactly(t, c)
+	start := compileExactlyOnce(t, c)
 	c.CreateTopic("copied.in", partitions, 3)
 	c.CreateTopic("copied.out", partitions, 3)
-	write(t, c, "copied.in", records, strconv.Itoa)
-	one := join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
+	produceNumbered(t, c, "copied.in", records, strconv.Itoa)
+	first := join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
 	join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-2"))
-	killBoth(t, c, "copied.out", records/10, one, func() *member {
+	killClientAndNode(t, c, "copied.out", records/10, first, func() *member {
 		return join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
 	})
-	copied(t, c, "copied.out", records)
+	checkCopiedOnce(t, c, "copied.out", records)
 }
 
-// copied checks that a topic holds each of so many numbers once, and nothing else.
-func copied(t *testing.T, c *cluster.Cluster, topic string, records int) {
+// checkCopiedOnce checks that the topic contains exactly the numbers in [0, records), once each.
+func checkCopiedOnce(t *testing.T, c *cluster.Cluster, topic string, records int) {
 	t.Helper()
 	seen := map[string]int{}
-	for _, r := range committed(t, c, topic, records) {
+	for _, r := range readCommitted(t, c, topic, records) {
 		seen[string(r.Value)]++
 	}
 	for i := range records {
@@ -55,35 +54,36 @@ func copied(t *testing.T, c *cluster.Cluster, topic string, records int) {
 		}
 	}
 	if len(seen) != records {
-		t.Errorf("%d different records are there, not %d", len(seen), records)
+		t.Errorf("got %d distinct records, want %d", len(seen), records)
 	}
 }
 
-// streams counts words with Kafka Streams, while one of its programs and a node are killed. Of each
-// word every number is told once, in order.
-func streams(t *testing.T, c *cluster.Cluster) {
+// testStreams checks an exactly-once Kafka Streams word count while an instance and a node are
+// killed.
+func testStreams(t *testing.T, c *cluster.Cluster) {
 	const lines, words = 1500, 40
-	start := exactly(t, c)
+	start := compileExactlyOnce(t, c)
 	c.CreateTopic("words.in", partitions, 3)
 	c.CreateTopic("words.out", partitions, 3)
-	write(t, c, "words.in", lines, func(i int) string { return fmt.Sprintf("w%d w%d", i%words, (i/words)%words) })
+	produceNumbered(t, c, "words.in", lines, func(i int) string { return fmt.Sprintf("w%d w%d", i%words, (i/words)%words) })
 	count := func(name string) *member {
 		return join(t, start("words", "word-count", "words.in", "words.out", filepath.Join(t.TempDir(), name), "classic"))
 	}
-	one := count("one")
+	first := count("one")
 	count("two")
-	killBoth(t, c, "words.out", lines/10, one, func() *member { return count("three") })
-	counted(t, c, "words.out", lines, words)
+	killClientAndNode(t, c, "words.out", lines/10, first, func() *member { return count("three") })
+	checkWordCounts(t, c, "words.out", lines, words)
 }
 
-// counted checks that of each word every number is told once, in order.
-func counted(t *testing.T, c *cluster.Cluster, out string, lines, words int) {
+// checkWordCounts checks that each word's count increases by one per record and reaches the
+// expected total.
+func checkWordCounts(t *testing.T, c *cluster.Cluster, out string, lines, words int) {
 	t.Helper()
 	last := map[string]int{}
-	for _, r := range committed(t, c, out, 2*lines) {
+	for _, r := range readCommitted(t, c, out, 2*lines) {
 		n, err := strconv.Atoi(string(r.Value))
 		if err != nil || n != last[string(r.Key)]+1 {
-			t.Errorf("partition %d offset %d: %s is counted %q after %d", r.Partition, r.Offset, r.Key, r.Value, last[string(r.Key)])
+			t.Errorf("partition %d offset %d: non-consecutive count for %s: got %q after %d", r.Partition, r.Offset, r.Key, r.Value, last[string(r.Key)])
 		}
 		last[string(r.Key)] = n
 	}
@@ -94,51 +94,52 @@ func counted(t *testing.T, c *cluster.Cluster, out string, lines, words int) {
 	}
 	for word, n := range want {
 		if last[word] != n {
-			t.Errorf("%s was there %d times, and counted %d times", word, n, last[word])
+			t.Errorf("count of %s: want %d, got %d", word, n, last[word])
 		}
 	}
 }
 
-// write writes n numbered records.
-func write(t *testing.T, c *cluster.Cluster, topic string, n int, value func(int) string) {
+// produceNumbered produces n records with key i and value value(i).
+func produceNumbered(t *testing.T, c *cluster.Cluster, topic string, n int, value func(int) string) {
 	t.Helper()
 	var records []*kgo.Record
 	for i := range n {
 		records = append(records, &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: []byte(value(i))})
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := c.Client().ProduceSync(ctx, records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// killBoth kills a program when it has come some way, and then a node.
-func killBoth(t *testing.T, c *cluster.Cluster, out string, some int, one *member, another func() *member) {
+// killClientAndNode kills and replaces a client once topic out has step committed records. It kills
+// node 2 at 2*step records and restarts it at 4*step.
+func killClientAndNode(t *testing.T, c *cluster.Cluster, out string, step int, first *member, startReplacement func() *member) {
 	t.Helper()
-	committed(t, c, out, some)
-	_ = one.cmd.Process.Kill()
-	<-one.done.Done()
-	another()
-	committed(t, c, out, 2*some)
+	readCommitted(t, c, out, step)
+	_ = first.cmd.Process.Kill()
+	<-first.done.Done()
+	startReplacement()
+	readCommitted(t, c, out, 2*step)
 	victim := c.Node(2)
 	victim.Kill()
-	committed(t, c, out, 4*some)
+	readCommitted(t, c, out, 4*step)
 	victim.Restart()
 }
 
-// committed reads a topic from its start until it has given at least n records of committed
-// transactions, and for a while longer: there may be too many.
-func committed(t *testing.T, c *cluster.Cluster, topic string, n int) (got []*kgo.Record) {
+// readCommitted reads at least n committed records from the start of topic, then polls once more to
+// detect extra records.
+func readCommitted(t *testing.T, c *cluster.Cluster, topic string, n int) (got []*kgo.Record) {
 	t.Helper()
 	reader := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer reader.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*waitTimeout)
 	defer cancel()
 	for len(got) < n {
 		got = append(got, reader.PollFetches(ctx).Records()...)
 		if ctx.Err() != nil {
-			t.Fatalf("%d of %d records of %s are committed", len(got), n, topic)
+			t.Fatalf("timed out after reading %d of %d committed records from %s", len(got), n, topic)
 		}
 	}
 	more, done := context.WithTimeout(ctx, time.Second)

@@ -11,8 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// TestExamples runs the examples of tests in other languages, each with its own cluster, as whoever
-// copies them would.
+// TestExamples runs a copy of each test framework example. Each example starts its own cluster.
 func TestExamples(t *testing.T) {
 	binary, err := cluster.Binary()
 	if err != nil {
@@ -25,18 +24,18 @@ func TestExamples(t *testing.T) {
 			return exec.Command(python, "-m", "pytest", "-q", "-p", "no:cacheprovider", dir)
 		},
 		"node": func(t *testing.T, dir string) *exec.Cmd {
-			node, modules := nodeWithKafkaJS(t)
+			node, modules := installKafkaJS(t)
 			cmd := exec.Command(node, "--test", filepath.Join(dir, "orders.test.js"))
 			cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 			return cmd
 		},
 		"junit": func(t *testing.T, dir string) *exec.Cmd {
-			mvn := tool(t, "mvn", "apt-get install maven")
+			mvn := requireTool(t, "mvn", "apt-get install maven")
 			return exec.Command(mvn, "-q", "-B", "-f", filepath.Join(dir, "pom.xml"), "test")
 		},
 		"rust": func(t *testing.T, dir string) *exec.Cmd {
-			cargo := tool(t, "cargo", "apt-get install cargo")
-			return exec.Command(cargo, "test", "--quiet", "--manifest-path", filepath.Join(dir, "Cargo.toml"), "--target-dir", built(t, "rust"))
+			cargo := requireTool(t, "cargo", "apt-get install cargo")
+			return exec.Command(cargo, "test", "--quiet", "--manifest-path", filepath.Join(dir, "Cargo.toml"), "--target-dir", exampleBuildDir(t, "rust"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -52,8 +51,8 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// built is a directory for what is built from an example; it is kept.
-func built(t *testing.T, name string) string {
+// exampleBuildDir returns an example's build directory, which persists across runs.
+func exampleBuildDir(t *testing.T, name string) string {
 	t.Helper()
 	root, err := cluster.Root()
 	if err != nil {

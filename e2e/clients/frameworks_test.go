@@ -9,45 +9,46 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-func flinkIncrementing(t *testing.T, c *cluster.Cluster) { flink(t, c, "INCREMENTING") }
-func flinkPooling(t *testing.T, c *cluster.Cluster)      { flink(t, c, "POOLING") }
+func testFlinkIncrementing(t *testing.T, c *cluster.Cluster) { testFlink(t, c, "INCREMENTING") }
+func testFlinkPooling(t *testing.T, c *cluster.Cluster)      { testFlink(t, c, "POOLING") }
 
-// flink copies a topic with Flink's exactly-once sink, which names its transactions in one of two
-// ways. The job fails twice, and a node is killed.
-func flink(t *testing.T, c *cluster.Cluster, naming string) {
+// testFlink copies a topic with Flink's exactly-once sink and the given transaction naming
+// strategy. The job fails twice and a node is killed.
+func testFlink(t *testing.T, c *cluster.Cluster, naming string) {
 	const records = 4000
 	in, out := "flink.in."+naming, "flink.out."+naming
-	j := jvmWith(t, "flink", c.Seeds())
+	j := newJVMFromPOM(t, "flink", c.Seeds())
 	c.CreateTopic(in, partitions, 3)
 	c.CreateTopic(out, partitions, 3)
-	write(t, c, in, records, strconv.Itoa)
-	job := join(t, j.main(j.compiled("flink/Flink.java"), "Flink", j.brokers, in, out, naming, strconv.Itoa(records/4)))
-	outlives(t, c, out, records/2)
-	committed(t, c, out, records)
+	produceNumbered(t, c, in, records, strconv.Itoa)
+	job := join(t, j.javaCommand(j.compileProgram("flink/Flink.java"), "Flink", j.brokers, in, out, naming, strconv.Itoa(records/4)))
+	crashNodeAfterRecords(t, c, out, records/2)
+	readCommitted(t, c, out, records)
 	if <-job.done.Done(); job.cmd.ProcessState.ExitCode() != 0 {
-		t.Errorf("the job ended: %s", job)
+		t.Errorf("Flink job failed: %s", job)
 	}
-	copied(t, c, out, records)
+	checkCopiedOnce(t, c, out, records)
 }
 
-// spring copies a topic with a listener of Spring Kafka, whose transactions fail now and then, as
-// do those that write the topic. A node is killed.
-func spring(t *testing.T, c *cluster.Cluster) {
+// testSpring copies a topic with a Spring Kafka listener while a node is killed. Some input and
+// output transactions abort.
+func testSpring(t *testing.T, c *cluster.Cluster) {
 	const records = 2000
-	j := jvmWith(t, "spring", c.Seeds())
+	j := newJVMFromPOM(t, "spring", c.Seeds())
 	c.CreateTopic("spring.in", partitions, 3)
 	c.CreateTopic("spring.out", partitions, 3)
-	join(t, j.main(j.compiled("spring/Spring.java"), "Spring", j.brokers, "spring.in", "spring.out", strconv.Itoa(records)))
-	outlives(t, c, "spring.out", records/4)
-	copied(t, c, "spring.out", records)
+	join(t, j.javaCommand(j.compileProgram("spring/Spring.java"), "Spring", j.brokers, "spring.in", "spring.out", strconv.Itoa(records)))
+	crashNodeAfterRecords(t, c, "spring.out", records/4)
+	checkCopiedOnce(t, c, "spring.out", records)
 }
 
-// outlives kills a node when some records have come, and restarts it when half as many more have.
-func outlives(t *testing.T, c *cluster.Cluster, out string, some int) {
+// crashNodeAfterRecords kills node 2 once topic out has count committed records, and restarts it
+// after count/2 more.
+func crashNodeAfterRecords(t *testing.T, c *cluster.Cluster, out string, count int) {
 	t.Helper()
-	committed(t, c, out, some)
+	readCommitted(t, c, out, count)
 	victim := c.Node(2)
 	victim.Kill()
-	committed(t, c, out, some+some/2)
+	readCommitted(t, c, out, count+count/2)
 	victim.Restart()
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// franz is franz-go at the version of Troupe's own go.mod, with its defaults: the tests of e2e tune
-// it.
-func franz(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, franzClient(t, c)) }
+// testFranz tests the franz-go version in go.mod with default options. The other e2e tests use
+// tuned options.
+func testFranz(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, franzClient(t, c)) }
 
 func franzClient(t *testing.T, c brokers) client {
 	t.Helper()

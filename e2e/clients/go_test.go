@@ -10,9 +10,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// goProgram builds a program of the module in the directory go, which has its own dependencies so
-// that Troupe's do not grow.
-func goProgram(t *testing.T, c brokers, name string) client {
+// buildGoClient builds a driver in ./go, a separate module that keeps client dependencies out of
+// Troupe's go.mod.
+func buildGoClient(t *testing.T, c brokers, name string) client {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), name)
 	build := exec.Command("go", "build", "-o", bin, "./"+name)
@@ -23,11 +23,13 @@ func goProgram(t *testing.T, c brokers, name string) client {
 	return cl
 }
 
-func sarama(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, saramaClient(t, c)) }
+func testSarama(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, saramaClient(t, c)) }
 
 func saramaClient(t *testing.T, c brokers) client {
 	t.Helper()
-	return goProgram(t, c, "sarama")
+	return buildGoClient(t, c, "sarama")
 }
 
-func kafkaGo(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, goProgram(t, c, "kafka-go")) }
+func testKafkaGo(t *testing.T, c *cluster.Cluster) {
+	runContractTest(t, c, buildGoClient(t, c, "kafka-go"))
+}

@@ -12,8 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// jvm runs what Maven Central has of Kafka: the Java client, and the tools that the distribution's
-// scripts start.
+// jvm runs Java clients and Kafka tools with JARs from Maven Central.
 type jvm struct {
 	t       *testing.T
 	java    string
@@ -23,66 +22,67 @@ type jvm struct {
 
 func newJVM(t *testing.T, c brokers) jvm {
 	t.Helper()
-	return jvmFor(t, c.Seeds())
+	return newKafkaJVM(t, c.Seeds())
 }
 
-// jvmFor is a jvm with the jars of Kafka.
-func jvmFor(t *testing.T, brokers []string) jvm {
+// newKafkaJVM returns a jvm with Kafka's JARs on its class path.
+func newKafkaJVM(t *testing.T, brokers []string) jvm {
 	t.Helper()
-	return jvmWith(t, "java", brokers)
+	return newJVMFromPOM(t, "java", brokers)
 }
 
-// jvmWith installs the jars that testdata/NAME/pom.xml names, at its versions.
-func jvmWith(t *testing.T, name string, brokers []string) jvm {
+// newJVMFromPOM installs the dependencies in testdata/NAME/pom.xml and returns a jvm that uses
+// them.
+func newJVMFromPOM(t *testing.T, name string, brokers []string) jvm {
 	t.Helper()
-	const how = "a JDK of version 17 or later (Debian: apt-get install openjdk-17-jdk-headless)"
-	java, recipe := tool(t, "java", how), source(t, name+"/pom.xml")
+	const installHint = "a JDK of version 17 or later (Debian: apt-get install openjdk-17-jdk-headless)"
+	java, recipe := requireTool(t, "java", installHint), testdataPath(t, name+"/pom.xml")
 	pom, err := os.ReadFile(recipe)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := installed(t, name, string(pom), func(dir string) {
-		mvn := tool(t, "mvn", "apt-get install maven")
+	dir := ensureInstalled(t, name, string(pom), func(dir string) {
+		mvn := requireTool(t, "mvn", "apt-get install maven")
 		run(t, exec.Command(mvn, "-q", "-B", "-f", recipe, "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir), "")
 	})
 	return jvm{t, java, filepath.Join(dir, "*"), strings.Join(brokers, ",")}
 }
 
-// compiled are the classes of a program in testdata.
-func (j jvm) compiled(program string) (classes string) {
+// compileProgram compiles a Java file in testdata and returns the class directory.
+func (j jvm) compileProgram(program string) (classes string) {
 	j.t.Helper()
 	classes = j.t.TempDir()
-	javac := tool(j.t, "javac", "a JDK of version 17 or later (Debian: apt-get install openjdk-17-jdk-headless)")
-	run(j.t, exec.Command(javac, "-cp", j.jars, "-d", classes, source(j.t, program)), "")
+	javac := requireTool(j.t, "javac", "a JDK of version 17 or later (Debian: apt-get install openjdk-17-jdk-headless)")
+	run(j.t, exec.Command(javac, "-cp", j.jars, "-d", classes, testdataPath(j.t, program)), "")
 	return classes
 }
 
-// main is a Java program; more is in front of the jars on its class path.
-func (j jvm) main(more, class string, args ...string) *exec.Cmd {
-	options := []string{"-XX:TieredStopAtLevel=1", "-Xmx256m", "-Dlog4j2.configurationFile=" + source(j.t, "java/log4j2.xml"), "-cp", j.jars}
-	if more != "" {
-		options[len(options)-1] = more + string(filepath.ListSeparator) + j.jars
+// javaCommand returns a command that runs class. classPath, if set, precedes the JARs.
+func (j jvm) javaCommand(classPath, class string, args ...string) *exec.Cmd {
+	options := []string{"-XX:TieredStopAtLevel=1", "-Xmx256m", "-Dlog4j2.configurationFile=" + testdataPath(j.t, "java/log4j2.xml"), "-cp", j.jars}
+	if classPath != "" {
+		options[len(options)-1] = classPath + string(filepath.ListSeparator) + j.jars
 	}
 	return exec.Command(j.java, append(append(options, class), args...)...)
 }
 
-// java is the client that defines what a client is.
-func java(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, javaClient(t, c)) }
+// testJava runs the contract test with the reference Java client.
+func testJava(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, javaClient(t, c)) }
 
-// javaConsumerProtocol is the same with groups whose coordinator assigns the work (KIP-848), as
-// Kafka's console tool shows them.
-func javaConsumerProtocol(t *testing.T, c *cluster.Cluster) {
-	keepsContract(t, c, javaClient(t, c).byConsumerProtocol())
+// testJavaConsumerProtocol runs the contract test with KIP-848 and checks the group with
+// kafka-consumer-groups.
+func testJavaConsumerProtocol(t *testing.T, c *cluster.Cluster) {
+	runContractTest(t, c, javaClient(t, c).byConsumerProtocol())
 	j := newJVM(t, c)
-	j.says(t, j.tool(kafkaConsumerGroups, "--list", "--type", "consumer", "--state"), "group-of-java-consumer-protocol Consumer Empty")
-	j.says(t, j.tool(kafkaConsumerGroups, "--describe", "--group", "group-of-java-consumer-protocol", "--state"), "uniform Empty 0")
+	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--list", "--type", "consumer", "--state"), "group-of-java-consumer-protocol Consumer Empty")
+	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", "group-of-java-consumer-protocol", "--state"), "uniform Empty 0")
 }
 
 func javaClient(t *testing.T, c brokers) client {
 	t.Helper()
 	j := newJVM(t, c)
-	classes := j.compiled("java/Client.java")
-	cl := program(c, func(args ...string) *exec.Cmd { return j.main(classes, "Client", args...) })
+	classes := j.compileProgram("java/Client.java")
+	cl := program(c, func(args ...string) *exec.Cmd { return j.javaCommand(classes, "Client", args...) })
 	cl.codecs = allCodecs
 	return cl
 }

@@ -11,22 +11,24 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// nodeWithKafkaJS is Node.js, and where it finds the client and codecs of pure JavaScript.
-func nodeWithKafkaJS(t *testing.T) (node, modules string) {
+// installKafkaJS installs KafkaJS and pure JavaScript codecs. It returns the paths of node and
+// node_modules.
+func installKafkaJS(t *testing.T) (node, modules string) {
 	t.Helper()
-	return nodeWith(t, "kafkajs")
+	return installNodeModules(t, "kafkajs")
 }
 
-// nodeWith is Node.js, and where it finds what testdata/NAME/package.json names.
-func nodeWith(t *testing.T, name string) (node, modules string) {
+// installNodeModules installs the dependencies in testdata/NAME/package.json. It returns the paths
+// of node and node_modules.
+func installNodeModules(t *testing.T, name string) (node, modules string) {
 	t.Helper()
-	node = tool(t, "node", "Node.js 20 or later (Debian: apt-get install nodejs)")
-	manifest, err := os.ReadFile(source(t, name+"/package.json"))
+	node = requireTool(t, "node", "Node.js 20 or later (Debian: apt-get install nodejs)")
+	manifest, err := os.ReadFile(testdataPath(t, name+"/package.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := installed(t, name, string(manifest), func(dir string) {
-		npm := tool(t, "npm", "apt-get install npm")
+	dir := ensureInstalled(t, name, string(manifest), func(dir string) {
+		npm := requireTool(t, "npm", "apt-get install npm")
 		if err := os.WriteFile(filepath.Join(dir, "package.json"), manifest, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -35,14 +37,14 @@ func nodeWith(t *testing.T, name string) (node, modules string) {
 	return node, filepath.Join(dir, "node_modules")
 }
 
-// kafkaJS is the client of Node.js.
-func kafkaJS(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, kafkaJSClient(t, c)) }
+// testKafkaJS runs the contract test with KafkaJS.
+func testKafkaJS(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, kafkaJSClient(t, c)) }
 
 func kafkaJSClient(t *testing.T, c brokers) client {
 	t.Helper()
-	node, modules := nodeWithKafkaJS(t)
+	node, modules := installKafkaJS(t)
 	cl := program(c, func(args ...string) *exec.Cmd {
-		cmd := exec.Command(node, append([]string{source(t, "kafkajs/client.js")}, args...)...)
+		cmd := exec.Command(node, append([]string{testdataPath(t, "kafkajs/client.js")}, args...)...)
 		cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 		return cmd
 	})

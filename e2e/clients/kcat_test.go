@@ -10,11 +10,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// kcat has no installer but the system's: it is used as it is found.
-func kcat(t *testing.T, c *cluster.Cluster) {
-	bin := tool(t, "kcat", "apt-get install kcat")
+// testKcat runs the contract test with the system's kcat, whose version is not pinned.
+func testKcat(t *testing.T, c *cluster.Cluster) {
+	bin := requireTool(t, "kcat", "apt-get install kcat")
 	brokers := strings.Join(c.Seeds(), ",")
-	keepsContract(t, c, client{
+	runContractTest(t, c, client{
 		codecs: allCodecs,
 		topics: func() *exec.Cmd {
 			return exec.Command("sh", "-c", `"$0" -b "$1" -L | sed -n 's/^ *topic "\(.*\)" with.*/\1/p'`, bin, brokers)

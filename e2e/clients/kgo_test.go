@@ -15,43 +15,42 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// kgoSkips are franz-go's tests that run by themselves: that of transactions (TestFranzGoItself),
-// and that of share groups. Both have minutes to be done, however busy the machine is.
+// kgoSkips matches the franz-go tests that run separately because they have fixed deadlines
+// regardless of machine load.
 const kgoSkips = "^(TestTxnEtl|TestShareGroupETL)$"
 
-// kgoMust are the tests that are the point: they have to have run, and none may skip itself.
-var kgoMust = []string{
+// kgoRequiredTests must pass without being skipped.
+var kgoRequiredTests = []string{
 	"TestGroupETL/range", "TestGroupETL/cooperative-sticky", "TestGroupETL/cooperative-sticky/static",
 	"TestGroupETL/range/848", "TestGroupETL/sticky/848", "TestGroupETL/sticky/848/static", "Test848RegexBrokerResolves",
 	"TestShareGroup", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin", "TestConsumeRegexShareSkipsInternal",
 	"TestGroupSimple", "TestConsumeRegex", "TestPing", "TestUnknownGroupOffsetFetchPinned", "TestClient_ProduceLargeMessages",
 }
 
-// TestKgo runs franz-go's own tests, at the version of go.mod and with their default of 500,000
-// records, against a cluster of ours. TestGroupETL and TestShareGroupETL are the heart of them:
-// groups hand a topic on from one to the next while members come and go. No record may be lost, and
-// none reordered or consumed twice, but in share groups.
+// TestKgo runs franz-go's test suite with its default of 500,000 records. TestGroupETL and
+// TestShareGroupETL copy records through a chain of groups with changing membership. No record may
+// be lost, and only share groups may reorder or duplicate records.
 func TestKgo(t *testing.T) {
 	c := cluster.Start(t, 3)
-	source := franzSource(t)
-	kgoTests(t, c, source, kgoMust, "-skip", kgoSkips)
-	kgoTests(t, c, source, []string{"TestShareGroupETL"}, "-run", "^TestShareGroupETL$")
+	source := copyFranzSource(t)
+	runKgoTests(t, c, source, kgoRequiredTests, "-skip", kgoSkips)
+	runKgoTests(t, c, source, []string{"TestShareGroupETL"}, "-run", "^TestShareGroupETL$")
 }
 
-// kgoTests runs some of franz-go's tests, of which some must have run.
-func kgoTests(t *testing.T, c *cluster.Cluster, source string, must []string, which ...string) {
+// runKgoTests runs the franz-go tests selected by flags and checks that the required tests passed.
+func runKgoTests(t *testing.T, c *cluster.Cluster, source string, required []string, flags ...string) {
 	t.Helper()
-	test := exec.Command("go", slices.Concat([]string{"test", "-count=1", "-v", "-timeout", "15m"}, which, []string{"./pkg/kgo"})...)
+	test := exec.Command("go", slices.Concat([]string{"test", "-count=1", "-v", "-timeout", "15m"}, flags, []string{"./pkg/kgo"})...)
 	test.Dir = source
 	test.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(c.Seeds(), ","), "KGO_LOG_LEVEL=none", "GOFLAGS=-mod=mod")
-	out, err := test.CombinedOutput() // its own limit ends it
+	out, err := test.CombinedOutput() // bounded by -timeout
 	results := regexp.MustCompile(`(?m)^ *--- (PASS|FAIL|SKIP): .*$`).FindAllString(string(out), -1)
 	if err != nil {
 		log := filepath.Join(os.TempDir(), "troupe-kgo.log")
 		_ = os.WriteFile(log, out, 0o644)
-		t.Fatalf("%v\n%s\nall of it is in %s", err, strings.Join(results, "\n"), log)
+		t.Fatalf("%v\n%s\nfull output: %s", err, strings.Join(results, "\n"), log)
 	}
-	for _, name := range must {
+	for _, name := range required {
 		if !strings.Contains(string(out), "--- PASS: "+name+" (") {
 			t.Errorf("%s did not run:\n%s", name, strings.Join(results, "\n"))
 		}
@@ -59,8 +58,8 @@ func kgoTests(t *testing.T, c *cluster.Cluster, source string, must []string, wh
 	t.Log(strings.Join(results, "\n"))
 }
 
-// franzSource is a copy of franz-go, because the module cache is read-only.
-func franzSource(t *testing.T) string {
+// copyFranzSource copies franz-go out of the read-only module cache and returns the directory.
+func copyFranzSource(t *testing.T) string {
 	t.Helper()
 	const module = "github.com/twmb/franz-go"
 	version := strings.TrimSpace(run(t, exec.Command("go", "list", "-m", "-f", "{{.Version}}", module), ""))

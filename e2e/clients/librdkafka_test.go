@@ -17,37 +17,37 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// librdkafkaSource is the package of Debian with the source, as apt-get names it, and where it is.
+// The Debian source package of librdkafka and its APT repository.
 const (
 	librdkafkaSource = "librdkafka=2.8.0-1"
 	debianSources    = "deb-src http://deb.debian.org/debian trixie main\n"
 )
 
-// TestLibrdkafkaItself runs librdkafka's own tests of rights, logins and administration.
-func TestLibrdkafkaItself(t *testing.T) {
-	dir := librdkafkaTests(t)
-	// These call kafka-acls.sh, which is Troupe's here, and without a login.
+// TestLibrdkafkaSuite runs librdkafka's ACL, authentication and admin tests.
+func TestLibrdkafkaSuite(t *testing.T) {
+	dir := buildLibrdkafkaTests(t)
+	// These tests call kafka-acls.sh, a symlink to troupe, without authenticating.
 	open := func(t *testing.T, nodes int) []string {
 		c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 		return []string{"bootstrap.servers=" + c.Address(1)}
 	}
-	t.Run("rights", func(t *testing.T) { librdkafkaRun(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth") })
-	t.Run("administration", func(t *testing.T) { librdkafkaRun(t, dir, open(t, 3), "0081_admin") })
+	t.Run("acls", func(t *testing.T) { runLibrdkafkaTests(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth") })
+	t.Run("administration", func(t *testing.T) { runLibrdkafkaTests(t, dir, open(t, 3), "0081_admin") })
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-512"} {
 		t.Run(mechanism, func(t *testing.T) {
-			h := newHouse(t, troupetest.Setting("connections.max.reauth.ms", "5000"))
-			client := []string{"bootstrap.servers=" + h.at[0], "security.protocol=SASL_SSL", "ssl.ca.location=" + h.ca, "sasl.mechanism=" + mechanism, "sasl.username=alice", "sasl.password=" + password}
-			librdkafkaRun(t, dir, client, "0135_sasl_credentials", "0142_reauthentication")
+			h := startSecureCluster(t, troupetest.Setting("connections.max.reauth.ms", "5000"))
+			client := []string{"bootstrap.servers=" + h.addresses[0], "security.protocol=SASL_SSL", "ssl.ca.location=" + h.caFile, "sasl.mechanism=" + mechanism, "sasl.username=alice", "sasl.password=" + password}
+			runLibrdkafkaTests(t, dir, client, "0135_sasl_credentials", "0142_reauthentication")
 		})
 	}
 }
 
-// librdkafkaTests returns the directory of librdkafka's tests, built.
-func librdkafkaTests(t *testing.T) string {
+// buildLibrdkafkaTests builds librdkafka's tests and returns their directory.
+func buildLibrdkafkaTests(t *testing.T) string {
 	t.Helper()
-	tool(t, "apt-get", "the source of librdkafka is Debian's")
-	tool(t, "g++", "apt-get install g++ make libssl-dev zlib1g-dev")
-	dir := installed(t, "librdkafka", debianSources+librdkafkaSource+librdkafkaBuild, func(dir string) {
+	requireTool(t, "apt-get", "use Debian, which provides the librdkafka source package")
+	requireTool(t, "g++", "apt-get install g++ make libssl-dev zlib1g-dev")
+	dir := ensureInstalled(t, "librdkafka", debianSources+librdkafkaSource+librdkafkaBuild, func(dir string) {
 		if err := os.WriteFile(filepath.Join(dir, "sources.list"), []byte(debianSources), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +60,7 @@ func librdkafkaTests(t *testing.T) string {
 	return filepath.Join(dir, "source", "tests")
 }
 
-// librdkafkaBuild fetches the source by lists of its own, so that the system's stay as they are.
+// librdkafkaBuild downloads and builds librdkafka without modifying the system's APT lists.
 const librdkafkaBuild = `
 mkdir lists source
 apt() {
@@ -76,9 +76,9 @@ make -j "$2" libs
 make -j "$2" -C tests build
 `
 
-// librdkafkaRun runs some of librdkafka's tests with the settings of a client. All have to pass,
-// and none may skip itself.
-func librdkafkaRun(t *testing.T, dir string, client []string, tests ...string) {
+// runLibrdkafkaTests runs the named tests with the given client properties. All must pass without
+// being skipped.
+func runLibrdkafkaTests(t *testing.T, dir string, client []string, tests ...string) {
 	t.Helper()
 	kafka := t.TempDir()
 	conf := filepath.Join(kafka, "test.conf")
@@ -97,17 +97,17 @@ func librdkafkaRun(t *testing.T, dir string, client []string, tests ...string) {
 	}
 	run := exec.CommandContext(t.Context(), "./test-runner")
 	run.Dir = dir
-	// CI: it has more patience
+	// CI=1 relaxes librdkafka's timing checks.
 	run.Env = append(os.Environ(), "CI=1", "TESTS="+strings.Join(tests, ","), "TEST_KAFKA_VERSION=4.0.0", "RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+kafka,
 		"LD_LIBRARY_PATH="+filepath.Join(dir, "..", "src")+":"+filepath.Join(dir, "..", "src-cpp"))
 	out, err := run.CombinedOutput()
-	said := string(out[max(0, len(out)-8000):])
+	output := string(out[max(0, len(out)-8000):])
 	if err != nil {
-		t.Errorf("%v\n%s", err, said)
+		t.Errorf("%v\n%s", err, output)
 	}
 	for _, name := range tests {
-		if !regexp.MustCompile(`\b` + name + ` +\| +PASSED\b`).MatchString(said) {
-			t.Errorf("%s did not pass:\n%s", name, said)
+		if !regexp.MustCompile(`\b` + name + ` +\| +PASSED\b`).MatchString(output) {
+			t.Errorf("%s did not pass:\n%s", name, output)
 		}
 	}
 }

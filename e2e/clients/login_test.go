@@ -24,28 +24,28 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// login is how a client gets in over SASL_SSL. Programs read it from their environment, where it is
-// a mechanism and whatever that needs.
+// login holds a SASL_SSL mechanism and its credentials as environment variables for a driver
+// program.
 type login struct {
 	name string
 	env  []string
 }
 
-// house is a cluster of one whose door for clients has every lock.
-type house struct {
+// secureCluster is a single-node cluster with TLS, ACLs and all SASL mechanisms enabled.
+type secureCluster struct {
 	*troupetest.Cluster
-	t      *testing.T
-	ca     string   // file
-	at     []string // SASL_SSL
-	logins []login
+	t         *testing.T
+	caFile    string   // path of the CA certificate
+	addresses []string // SASL_SSL listener addresses
+	logins    []login
 }
 
-// Seeds implements brokers.
-func (h *house) Seeds() []string { return h.at }
+// Seeds returns the SASL_SSL bootstrap addresses.
+func (h *secureCluster) Seeds() []string { return h.addresses }
 
 const password = "secret of alice"
 
-func newHouse(t *testing.T, more ...troupetest.Option) *house {
+func startSecureCluster(t *testing.T, more ...troupetest.Option) *secureCluster {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name string, parts ...[]byte) string {
@@ -78,13 +78,13 @@ func newHouse(t *testing.T, more ...troupetest.Option) *house {
 		options = append(options, troupetest.Setting(name, value))
 	}
 	c := troupetest.Start(t, append(options, more...)...)
-	h := &house{Cluster: c, t: t, ca: write("ca.pem", public), at: c.ListenerAddresses("SASL_SSL")}
-	h.admit(kadm.NewClient(c.Client()), tokens)
+	h := &secureCluster{Cluster: c, t: t, caFile: write("ca.pem", public), addresses: c.ListenerAddresses("SASL_SSL")}
+	h.createCredentials(kadm.NewClient(c.Client()), tokens)
 	return h
 }
 
-// admit makes what alice gets in by.
-func (h *house) admit(admin *kadm.Client, tokens *oauthserver.Issuer) {
+// createCredentials adds a login for user alice with each mechanism.
+func (h *secureCluster) createCredentials(admin *kadm.Client, tokens *oauthserver.Issuer) {
 	h.t.Helper()
 	var set []kadm.UpsertSCRAM
 	for _, by := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -94,26 +94,26 @@ func (h *house) admit(admin *kadm.Client, tokens *oauthserver.Issuer) {
 		h.t.Fatal(all, err)
 	}
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		h.logins = append(h.logins, h.by(mechanism, "alice", password))
+		h.logins = append(h.logins, h.newLogin(mechanism, "alice", password))
 	}
-	bearer := h.by("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"), "SASL_TOKEN_URL="+tokens.TokenURL())
-	h.logins = append(h.logins, bearer, h.lent())
+	bearer := h.newLogin("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"), "SASL_TOKEN_URL="+tokens.TokenURL())
+	h.logins = append(h.logins, bearer, h.newDelegationTokenLogin())
 }
 
-func (h *house) by(mechanism, user, password string, more ...string) login {
-	return login{mechanism, append(more, "SASL_MECHANISM="+mechanism, "SASL_USER="+user, "SASL_PASSWORD="+password, "SSL_CA="+h.ca)}
+func (h *secureCluster) newLogin(mechanism, user, password string, more ...string) login {
+	return login{mechanism, append(more, "SASL_MECHANISM="+mechanism, "SASL_USER="+user, "SASL_PASSWORD="+password, "SSL_CA="+h.caFile)}
 }
 
-// lent is a login by a delegation token.
-func (h *house) lent() login {
+// newDelegationTokenLogin creates a delegation token for alice and returns a login that uses it.
+func (h *secureCluster) newDelegationTokenLogin() login {
 	h.t.Helper()
-	text, err := os.ReadFile(h.ca)
+	text, err := os.ReadFile(h.caFile)
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(text)
-	alice, err := kgo.NewClient(kgo.SeedBrokers(h.at...), kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}))
+	alice, err := kgo.NewClient(kgo.SeedBrokers(h.addresses...), kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}))
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -122,15 +122,15 @@ func (h *house) lent() login {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	l := h.by("SCRAM-SHA-256", token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), "SASL_BY_TOKEN=true")
+	l := h.newLogin("SCRAM-SHA-256", token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), "SASL_BY_TOKEN=true")
 	l.name = "delegation-token"
 	return l
 }
 
-// getsIn has a client write some records and read them in a group, by one of the logins.
-func (h *house) getsIn(t *testing.T, cl client, l login, topic string) {
+// checkLogin checks that cl can produce and consume in a group when authenticated with l.
+func (h *secureCluster) checkLogin(t *testing.T, cl client, l login, topic string) {
 	t.Helper()
-	with := func(cmd *exec.Cmd) *exec.Cmd {
+	withLogin := func(cmd *exec.Cmd) *exec.Cmd {
 		if cmd.Env == nil {
 			cmd.Env = os.Environ()
 		}
@@ -139,18 +139,18 @@ func (h *house) getsIn(t *testing.T, cl client, l login, topic string) {
 	}
 	h.CreateTopic(topic, 2)
 	sent := makeRecords(l.name, 20)
-	run(t, with(cl.produce(topic, "none")), lines(sent))
-	m := join(t, with(cl.consume(topic, strings.ReplaceAll(t.Name(), "/", "-"))))
+	run(t, withLogin(cl.produce(topic, "none")), lines(sent))
+	m := join(t, withLogin(cl.consume(topic, strings.ReplaceAll(t.Name(), "/", "-"))))
 	waitForRecords(t, []*member{m}, len(sent))
 	m.stop()
 }
 
-// loggingIn are the clients of TestLogins.
-var loggingIn = []struct {
+// loginClients lists the clients tested by TestLogins.
+var loginClients = []struct {
 	name   string
 	by     *pinned
 	client func(*testing.T, brokers) client
-	tokens bool // whether it can say that what it shows is a delegation token
+	tokens bool // supports delegation tokens
 }{
 	{"java", byJava, javaClient, true},
 	{"franz-go", byFranz, franzClient, true},
@@ -160,17 +160,17 @@ var loggingIn = []struct {
 	{"kafkajs", byKafkaJS, kafkaJSClient, false},
 }
 
-// TestLogins has every client get in over SASL_SSL by every mechanism that it has.
+// TestLogins authenticates each client over SASL_SSL with every mechanism it supports.
 func TestLogins(t *testing.T) {
-	h := newHouse(t)
-	for _, one := range loggingIn {
-		t.Run(one.name, func(t *testing.T) {
-			cl := one.client(t, h)
+	h := startSecureCluster(t)
+	for _, tc := range loginClients {
+		t.Run(tc.name, func(t *testing.T) {
+			cl := tc.client(t, h)
 			for _, l := range h.logins {
-				if l.name == "delegation-token" && !one.tokens {
+				if l.name == "delegation-token" && !tc.tokens {
 					continue
 				}
-				t.Run(l.name, func(t *testing.T) { h.getsIn(t, cl, l, fmt.Sprintf("of-%s-%s", one.name, l.name)) })
+				t.Run(l.name, func(t *testing.T) { h.checkLogin(t, cl, l, fmt.Sprintf("of-%s-%s", tc.name, l.name)) })
 			}
 		})
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// javaMigration has the members of groups go from the classic protocol to the consumer protocol and
-// back, as KIP-848 describes it: one after the other is restarted with the other `group.protocol`,
-// while records are written. Each is read once, and the group is of the type that Kafka tells.
-func javaMigration(t *testing.T, c *cluster.Cluster) {
-	for name, g := range map[string]migration{
+// testJavaMigration migrates groups from the classic to the consumer protocol and back (KIP-848)
+// with rolling restarts under load. Each record must be consumed once, and the group type must
+// match Kafka's behavior.
+func testJavaMigration(t *testing.T, c *cluster.Cluster) {
+	for name, g := range map[string]migratingGroup{
 		"by-name":    {topics: []string{"migrating"}, subscription: "migrating"},
 		"by-pattern": {topics: []string{"matched.one", "matched.two"}, subscription: `^matched\..*`},
 		"static":     {topics: []string{"seated"}, subscription: "seated", static: true},
@@ -33,8 +33,8 @@ func javaMigration(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// migration is a group of two.
-type migration struct {
+// migratingGroup is a two-member group that changes protocol.
+type migratingGroup struct {
 	*cluster.Cluster
 	client       client
 	group        string
@@ -43,43 +43,43 @@ type migration struct {
 	static       bool // members have a group.instance.id
 
 	members [2]*member
-	all     []*member // those that were, too
+	all     []*member // includes stopped members
 }
 
-func (g *migration) run(t *testing.T) {
-	end := flows(t, g.Cluster, g.topics)
+func (g *migratingGroup) run(t *testing.T) {
+	end := produceContinuously(t, g.Cluster, g.topics)
 	for i := range g.members {
-		g.start(t, i, "classic")
+		g.startMember(t, i, "classic")
 	}
-	g.settles(t, "classic")
+	g.waitStable(t, "classic")
 	for _, step := range []struct {
 		member   int
 		protocol string
-		kind     string // of the group, afterwards
+		kind     string // expected group type after the step
 	}{{0, "consumer", "consumer"}, {1, "consumer", "consumer"}, {0, "classic", "consumer"}, {1, "classic", "classic"}} {
 		g.members[step.member].stop()
-		g.start(t, step.member, step.protocol)
-		g.settles(t, step.kind)
+		g.startMember(t, step.member, step.protocol)
+		g.waitStable(t, step.kind)
 	}
 	written := end()
-	cluster.Eventually(t, settleWithin, fmt.Sprintf("%d records", written), func(context.Context) error {
-		if read := len(g.read()); read < written {
-			return fmt.Errorf("%d were read", read)
+	cluster.Eventually(t, waitTimeout, fmt.Sprintf("%d records", written), func(context.Context) error {
+		if read := len(g.deliveryCounts()); read < written {
+			return fmt.Errorf("consumed %d records", read)
 		}
 		return nil
 	})
 	for _, m := range g.members {
 		m.stop()
 	}
-	for value, times := range g.read() {
+	for value, times := range g.deliveryCounts() {
 		if times != 1 {
 			t.Errorf("record %s was read %d times", value, times)
 		}
 	}
 }
 
-// start starts the group's first or second member.
-func (g *migration) start(t *testing.T, i int, protocol string) {
+// startMember starts member i with the given group protocol.
+func (g *migratingGroup) startMember(t *testing.T, i int, protocol string) {
 	t.Helper()
 	cmd := g.client.consume(g.subscription, g.group)
 	cmd.Env = append(cmd.Environ(), "GROUP_PROTOCOL="+protocol)
@@ -90,47 +90,47 @@ func (g *migration) start(t *testing.T, i int, protocol string) {
 	g.all = append(g.all, g.members[i])
 }
 
-// settles waits until the group is of a type and stable, and then until both members read: who does
-// knows of its assignment, and can commit.
-func (g *migration) settles(t *testing.T, kind string) {
+// waitStable waits until the group is stable with type kind and both members consume a record,
+// which shows that they have their assignments and can commit.
+func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 	t.Helper()
 	var before [len(g.members)]int
-	cluster.Eventually(t, settleWithin, "a stable group of type "+kind, func(ctx context.Context) error {
-		g.goOn(t)
+	cluster.Eventually(t, waitTimeout, "a stable group of type "+kind, func(ctx context.Context) error {
+		g.requireRunning(t)
 		groups, err := g.Admin().ListGroupsByType(ctx, []string{kind})
 		if state := groups[g.group].State; err != nil || state != "Stable" {
 			return fmt.Errorf("%q, %v", state, err)
 		}
 		for i, m := range g.members {
 			if before[i] = len(m.records()); before[i] == 0 {
-				return fmt.Errorf("a member has read nothing: %s", m)
+				return fmt.Errorf("member has consumed no records: %s", m)
 			}
 		}
 		return nil
 	})
-	cluster.Eventually(t, settleWithin, "both members to read", func(context.Context) error {
-		g.goOn(t)
+	cluster.Eventually(t, waitTimeout, "both members to read", func(context.Context) error {
+		g.requireRunning(t)
 		for i, m := range g.members {
 			if len(m.records()) == before[i] {
-				return fmt.Errorf("one does not: %s", m)
+				return fmt.Errorf("member has consumed no new records: %s", m)
 			}
 		}
 		return nil
 	})
 }
 
-// goOn ends the test if a member has ended.
-func (g *migration) goOn(t *testing.T) {
+// requireRunning fails the test if a member has exited.
+func (g *migratingGroup) requireRunning(t *testing.T) {
 	t.Helper()
 	for _, m := range g.members {
 		if m.ended() {
-			t.Fatalf("a member ended: %s", m)
+			t.Fatalf("consumer exited: %s", m)
 		}
 	}
 }
 
-// read counts how often each record was read.
-func (g *migration) read() map[string]int {
+// deliveryCounts returns the number of deliveries of each record value.
+func (g *migratingGroup) deliveryCounts() map[string]int {
 	times := map[string]int{}
 	for _, m := range g.all {
 		for _, r := range m.records() {
@@ -140,10 +140,11 @@ func (g *migration) read() map[string]int {
 	return times
 }
 
-// flows writes numbered records to topics in turn, until it is told to end; it then says how many.
-func flows(t *testing.T, c *cluster.Cluster, topics []string) (end func() int) {
+// produceContinuously produces numbered records to topics in round-robin order. The returned
+// function stops it and returns the record count.
+func produceContinuously(t *testing.T, c *cluster.Cluster, topics []string) (end func() int) {
 	t.Helper()
-	client := c.Client(kgo.RecordDeliveryTimeout(settleWithin))
+	client := c.Client(kgo.RecordDeliveryTimeout(waitTimeout))
 	ctx, stop := context.WithCancel(context.Background())
 	done, written := make(chan struct{}), 0
 	go func() {

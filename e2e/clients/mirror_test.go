@@ -22,54 +22,54 @@ import (
 
 const mirrorMaker = "org.apache.kafka.connect.mirror.MirrorMaker"
 
-// mirroredKafka is the version of the cluster that is moved from.
+// mirroredKafka is the Kafka version of the source cluster.
 const mirroredKafka = "4.4.0"
 
-// TestMirrorMaker moves what a Kafka cluster holds to one of ours, by MirrorMaker 2 and the file
-// that docs/guides/migration.md shows, while producers still write to the old one.
+// TestMirrorMaker migrates a Kafka cluster to Troupe with the MirrorMaker 2 configuration in
+// docs/guides/migration.md while producers write to the source.
 func TestMirrorMaker(t *testing.T) {
 	const topic, group, first, all, done = "orders", "billing", 900, 1200, 250
 	jars, err := cluster.KafkaJars(t.Context(), mirroredKafka)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rights := []cluster.Option{cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
-	old := cluster.Start(t, 1, append(rights, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
-	c := cluster.Start(t, 3, rights...)
+	aclOptions := []cluster.Option{cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
+	old := cluster.Start(t, 1, append(aclOptions, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
+	c := cluster.Start(t, 3, aclOptions...)
 
 	retention := "7200000"
-	made, err := old.Admin().CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": &retention}, topic)
-	if err := errors.Join(err, made.Err); err != nil {
+	created, err := old.Admin().CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": &retention}, topic)
+	if err := errors.Join(err, created.Err); err != nil {
 		t.Fatal(err)
 	}
-	sells(t, old, topic, 0, first)
-	where := kadm.Offsets{}
+	produceOrders(t, old, topic, 0, first)
+	offsets := kadm.Offsets{}
 	for p := range int32(partitions) {
-		where.AddOffset(topic, p, done, -1)
+		offsets.AddOffset(topic, p, done, -1)
 	}
-	cluster.Eventually(t, settleWithin, "the group's offsets", func(ctx context.Context) error {
-		return old.Admin().CommitAllOffsets(ctx, group, where) // once Kafka has a coordinator for it
+	cluster.Eventually(t, waitTimeout, "the group's offsets", func(ctx context.Context) error {
+		return old.Admin().CommitAllOffsets(ctx, group, offsets) // fails until Kafka has a coordinator
 	})
 	auditor := kadm.NewACLs().Topics(topic).Allow("User:auditor").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
 	if _, err := old.Admin().CreateACLs(t.Context(), auditor); err != nil {
 		t.Fatal(err)
 	}
 
-	mirror := join(t, jvmWith(t, "mirror", c.Seeds()).main("", mirrorMaker, mirrorSettings(t, old, c)))
-	committed(t, c, topic, first)
-	sells(t, old, topic, first, all)
-	if is, was := perPartition(committed(t, c, topic, all)), perPartition(committed(t, old, topic, all)); !reflect.DeepEqual(is, was) {
-		t.Errorf("the copy holds\n%.2000v\nand there was\n%.2000v", is, was)
+	mirror := join(t, newJVMFromPOM(t, "mirror", c.Seeds()).javaCommand("", mirrorMaker, writeMirrorConfig(t, old, c)))
+	readCommitted(t, c, topic, first)
+	produceOrders(t, old, topic, first, all)
+	if got, want := formatByPartition(readCommitted(t, c, topic, all)), formatByPartition(readCommitted(t, old, topic, all)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got mirrored records\n%.2000v\nwant\n%.2000v", got, want)
 	}
-	cluster.Eventually(t, settleWithin, "the group, the topic's setting and who may read it", func(ctx context.Context) error {
-		return errors.Join(followed(ctx, c, group, where), configured(ctx, c, topic, retention), allowed(ctx, c, auditor))
+	cluster.Eventually(t, waitTimeout, "mirrored offsets, topic configuration and ACL", func(ctx context.Context) error {
+		return errors.Join(checkMirroredOffsets(ctx, c, group, offsets), checkMirroredRetention(ctx, c, topic, retention), checkMirroredACL(ctx, c, auditor))
 	})
 	mirror.stop()
 }
 
-// mirrorSettings writes the document's file, with the addresses of two clusters. Changes are looked
-// for each second: the test does not wait a minute, as the document says.
-func mirrorSettings(t *testing.T, old, c *cluster.Cluster) (file string) {
+// writeMirrorConfig writes the migration guide's configuration with the test clusters' addresses
+// and one-second sync intervals.
+func writeMirrorConfig(t *testing.T, old, c *cluster.Cluster) (file string) {
 	t.Helper()
 	root, err := cluster.Root()
 	if err != nil {
@@ -81,11 +81,11 @@ func mirrorSettings(t *testing.T, old, c *cluster.Cluster) (file string) {
 	}
 	found := regexp.MustCompile("(?s)```properties\n(.*?)```").FindSubmatch(text)
 	if found == nil {
-		t.Fatal("the document has no file for MirrorMaker")
+		t.Fatal("migration guide has no properties block")
 	}
 	lines := strings.NewReplacer("old.example:9092", old.Seeds()[0], "new.example:9092", strings.Join(c.Seeds(), ",")).Replace(string(found[1]))
-	for _, what := range []string{"emit.checkpoints", "sync.group.offsets", "sync.topic.configs", "sync.topic.acls"} {
-		lines += what + ".interval.seconds = 1\n"
+	for _, prefix := range []string{"emit.checkpoints", "sync.group.offsets", "sync.topic.configs", "sync.topic.acls"} {
+		lines += prefix + ".interval.seconds = 1\n"
 	}
 	file = filepath.Join(t.TempDir(), "mm2.properties")
 	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
@@ -94,22 +94,22 @@ func mirrorSettings(t *testing.T, old, c *cluster.Cluster) (file string) {
 	return file
 }
 
-// sells writes numbered records to a topic's partitions in turn.
-func sells(t *testing.T, c *cluster.Cluster, topic string, from, to int) {
+// produceOrders produces the records numbered [from, to) across partitions in round-robin order.
+func produceOrders(t *testing.T, c *cluster.Cluster, topic string, from, to int) {
 	t.Helper()
 	var records []*kgo.Record
 	for i := from; i < to; i++ {
 		headers := []kgo.RecordHeader{{Key: "till", Value: fmt.Append(nil, i%7)}}
 		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: fmt.Append(nil, i), Value: fmt.Append(nil, "order ", i), Headers: headers})
 	}
-	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(settleWithin))
+	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(waitTimeout))
 	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// perPartition is all that a consumer sees of records, in their order.
-func perPartition(records []*kgo.Record) map[int32][]string {
+// formatByPartition formats the consumer-visible fields of each record, preserving partition order.
+func formatByPartition(records []*kgo.Record) map[int32][]string {
 	all := map[int32][]string{}
 	for _, r := range records {
 		all[r.Partition] = append(all[r.Partition], fmt.Sprintf("%d %s %s %s %d", r.Offset, r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
@@ -117,36 +117,37 @@ func perPartition(records []*kgo.Record) map[int32][]string {
 	return all
 }
 
-// followed tells why a group does not go on where it was, or not far before it.
-func followed(ctx context.Context, c *cluster.Cluster, group string, where kadm.Offsets) error {
+// checkMirroredOffsets returns an error unless each committed offset is between half the source
+// offset and the source offset.
+func checkMirroredOffsets(ctx context.Context, c *cluster.Cluster, group string, offsets kadm.Offsets) error {
 	committed, err := c.Admin().FetchOffsets(ctx, group)
 	if err != nil {
 		return err
 	}
-	for _, was := range where.Sorted() {
-		if is, _ := committed.Lookup(was.Topic, was.Partition); is.At < was.At/2 || is.At > was.At {
-			return fmt.Errorf("partition %d: the group was at %d and is at %d", was.Partition, was.At, is.At)
+	for _, want := range offsets.Sorted() {
+		if got, _ := committed.Lookup(want.Topic, want.Partition); got.At < want.At/2 || got.At > want.At {
+			return fmt.Errorf("partition %d: source offset is %d, mirrored offset is %d", want.Partition, want.At, got.At)
 		}
 	}
 	return nil
 }
 
-// configured tells why a topic does not have its setting.
-func configured(ctx context.Context, c *cluster.Cluster, topic, retention string) error {
+// checkMirroredRetention returns an error if the topic's retention.ms differs from retention.
+func checkMirroredRetention(ctx context.Context, c *cluster.Cluster, topic, retention string) error {
 	described, err := c.Admin().DescribeTopicConfigs(ctx, topic)
 	if err != nil {
 		return err
 	}
-	for _, one := range described[0].Configs {
-		if one.Key == "retention.ms" && one.MaybeValue() != retention {
-			return fmt.Errorf("retention.ms is %s", one.MaybeValue())
+	for _, config := range described[0].Configs {
+		if config.Key == "retention.ms" && config.MaybeValue() != retention {
+			return fmt.Errorf("retention.ms is %s", config.MaybeValue())
 		}
 	}
 	return nil
 }
 
-// allowed tells why there is not exactly one ACL of a kind.
-func allowed(ctx context.Context, c *cluster.Cluster, acl *kadm.ACLBuilder) error {
+// checkMirroredACL returns an error unless exactly one ACL matches acl.
+func checkMirroredACL(ctx context.Context, c *cluster.Cluster, acl *kadm.ACLBuilder) error {
 	found, err := c.Admin().DescribeACLs(ctx, acl.AllowHosts())
 	if err != nil || len(found) != 1 || len(found[0].Described) != 1 {
 		return fmt.Errorf("%+v, %v", found, err)

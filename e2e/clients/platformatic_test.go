@@ -15,23 +15,23 @@ import (
 // that runs on the machine's Node.js, of the two that package.json names.
 func platformatic(t *testing.T, c *cluster.Cluster) {
 	cl := platformaticClient(t, c)
-	keepsContract(t, c, cl)
-	said := run(t, cl.verb("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
-	if said != "7200000 empty\ndeleted true\n" {
-		t.Errorf("its administrator says %q", said)
+	runContractTest(t, c, cl)
+	output := run(t, cl.command("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
+	if output != "7200000 empty\ndeleted true\n" {
+		t.Errorf("its administrator says %q", output)
 	}
 }
 
 // platformaticConsumerProtocol is the same with groups whose coordinator assigns the work.
 func platformaticConsumerProtocol(t *testing.T, c *cluster.Cluster) {
-	keepsContract(t, c, platformaticClient(t, c).byConsumerProtocol())
+	runContractTest(t, c, platformaticClient(t, c).byConsumerProtocol())
 }
 
 func platformaticClient(t *testing.T, c brokers) client {
 	t.Helper()
-	node, modules := nodeWith(t, "platformatic")
+	node, modules := installNodeModules(t, "platformatic")
 	cl := program(c, func(args ...string) *exec.Cmd {
-		cmd := exec.Command(node, append([]string{source(t, "platformatic/client.js")}, args...)...)
+		cmd := exec.Command(node, append([]string{testdataPath(t, "platformatic/client.js")}, args...)...)
 		cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 		return cmd
 	})

@@ -143,16 +143,16 @@ func (m *member) ended() bool { return m.done.Err() != nil }
 // stop tells the member to commit and leave, and waits until it has.
 func (m *member) stop() {
 	m.t.Helper()
-	if err := m.cmd.Process.Signal(terminate); err != nil {
+	if err := m.cmd.Process.Signal(stopSignal); err != nil {
 		m.t.Fatalf("%s: %v", m, err)
 	}
-	limit := time.AfterFunc(settleWithin, func() { _ = m.cmd.Process.Signal(syscall.SIGKILL) })
+	limit := time.AfterFunc(waitTimeout, func() { _ = m.cmd.Process.Signal(syscall.SIGKILL) })
 	<-m.done.Done()
 	if !limit.Stop() {
-		m.t.Fatalf("it did not end within %s: %s", settleWithin, m)
+		m.t.Fatalf("it did not end within %s: %s", waitTimeout, m)
 	}
 	// A JVM that a signal ends says so after its shutdown hooks have run.
-	if code := m.cmd.ProcessState.ExitCode(); code != 0 && code != 128+int(terminate) {
+	if code := m.cmd.ProcessState.ExitCode(); code != 0 && code != 128+int(stopSignal) {
 		m.t.Errorf("exit code %d: %s", code, m)
 	}
 }

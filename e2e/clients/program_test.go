@@ -19,7 +19,7 @@ type brokers interface{ Seeds() []string }
 func program(c brokers, command func(args ...string) *exec.Cmd) client {
 	at := func() string { return strings.Join(c.Seeds(), ",") }
 	return client{
-		verb:    command,
+		command: command,
 		topics:  func() *exec.Cmd { return command("topics", at()) },
 		create:  func(topic string) *exec.Cmd { return command("create", at(), topic) },
 		produce: func(topic, codec string) *exec.Cmd { return command("produce", at(), topic, codec) },

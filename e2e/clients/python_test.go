@@ -22,7 +22,7 @@ func python(t *testing.T, c brokers, name, script, interpreter string, packages 
 	t.Helper()
 	bin := pythonWith(t, name, interpreter, packages...)
 	cl := program(c, func(args ...string) *exec.Cmd {
-		return exec.Command(bin, append([]string{source(t, script)}, args...)...)
+		return exec.Command(bin, append([]string{testdataPath(t, script)}, args...)...)
 	})
 	cl.codecs = allCodecs
 	return cl
@@ -31,7 +31,7 @@ func python(t *testing.T, c brokers, name, script, interpreter string, packages 
 // pythonWith is a Python that has some packages.
 func pythonWith(t *testing.T, name, interpreter string, packages ...string) string {
 	t.Helper()
-	dir := installed(t, name, interpreter+" "+strings.Join(packages, " "), func(dir string) {
+	dir := ensureInstalled(t, name, interpreter+" "+strings.Join(packages, " "), func(dir string) {
 		run(t, exec.Command(interpreter, "-m", "venv", dir), "")
 		run(t, exec.Command(filepath.Join(dir, "bin", "pip"), append([]string{"install", "--quiet"}, packages...)...), "")
 	})
@@ -41,11 +41,11 @@ func pythonWith(t *testing.T, name, interpreter string, packages ...string) stri
 // python3 is the system's Python.
 func python3(t *testing.T) string {
 	t.Helper()
-	return tool(t, "python3", "Python 3.9 or later with venv (Debian: apt-get install python3-venv)")
+	return requireTool(t, "python3", "Python 3.9 or later with venv (Debian: apt-get install python3-venv)")
 }
 
 // kafkaPython is the newest kafka-python.
-func kafkaPython(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, kafkaPythonClient(t, c)) }
+func kafkaPython(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, kafkaPythonClient(t, c)) }
 
 func kafkaPythonClient(t *testing.T, c brokers) client {
 	t.Helper()
@@ -56,18 +56,18 @@ func kafkaPythonClient(t *testing.T, c brokers) client {
 // kafkaPython202 is the version of 2020 that many still have installed.
 func kafkaPython202(t *testing.T, c *cluster.Cluster) {
 	packages := append([]string{kafkaPythonOld}, kafkaPythonExtras...)
-	keepsContract(t, c, python(t, c, "kafka-python-2.0.2", "kafka_python.py", python3(t), packages...))
+	runContractTest(t, c, python(t, c, "kafka-python-2.0.2", "kafka_python.py", python3(t), packages...))
 }
 
 // confluentPackage is confluent-kafka-python as it is tested.
 const confluentPackage = "confluent-kafka==2.16.1"
 
 // confluentKafka is confluent-kafka-python with the librdkafka of its wheel.
-func confluentKafka(t *testing.T, c *cluster.Cluster) { keepsContract(t, c, librdkafka(t, c)) }
+func confluentKafka(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, librdkafka(t, c)) }
 
 // confluentKafkaConsumerProtocol is the same with groups whose coordinator assigns the work.
 func confluentKafkaConsumerProtocol(t *testing.T, c *cluster.Cluster) {
-	keepsContract(t, c, librdkafka(t, c).byConsumerProtocol())
+	runContractTest(t, c, librdkafka(t, c).byConsumerProtocol())
 }
 
 func librdkafka(t *testing.T, c brokers) client {

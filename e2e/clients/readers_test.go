@@ -27,26 +27,26 @@ func TestReadersForKafkasTools(t *testing.T) {
 	c.WaitReady()
 	j := newJVM(t, c)
 	c.CreateTopicAt("read", []int32{1, 2, 3})
-	j.fillOne(t, "read", 100)
+	j.produceRecords(t, "read", 100)
 	operates(t, c, "topic", "alter", "read", "--read-replicas", "1")
 	waitReader(t, c, "read", 4)
 
-	out := j.says(t, j.tool(kafkaTopics, "--describe", "--topic", "read"), "PartitionCount: 1 ReplicationFactor: 4", "Partition: 0 Leader: 1")
+	out := j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", "read"), "PartitionCount: 1 ReplicationFactor: 4", "Partition: 0 Leader: 1")
 	if replicas := regexp.MustCompile(`Replicas: (\S+) Isr: (\S+)`).FindStringSubmatch(out); replicas == nil || replicas[1] != "1,2,3,4" || len(strings.Split(replicas[2], ",")) != 4 {
 		t.Errorf("the reader is to be the last replica, and in sync: %s", out)
 	}
 	for _, wrong := range []string{"--under-replicated-partitions", "--under-min-isr-partitions", "--unavailable-partitions"} {
-		if out := run(t, j.tool(kafkaTopics, "--describe", wrong), ""); out != "" {
+		if out := run(t, j.toolCommand(kafkaTopics, "--describe", wrong), ""); out != "" {
 			t.Errorf("%s: %s", wrong, out)
 		}
 	}
 
 	// The list that the tool prints is written back with its first two replicas swapped: the reader
 	// stays one.
-	file := plan(t, "read", []int32{2, 1, 3, 4})
-	j.says(t, j.tool(kafkaReassign, "--execute", "--reassignment-json-file", file), "Successfully started partition reassignment")
+	file := writeReassignmentPlan(t, "read", []int32{2, 1, 3, 4})
+	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file), "Successfully started partition reassignment")
 	cluster.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
-		out, err := try(j.tool(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
+		out, err := try(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition read-0 is completed.") {
 			return fmt.Errorf("%v: %s", err, out)
 		}
@@ -55,7 +55,7 @@ func TestReadersForKafkasTools(t *testing.T) {
 	waitReader(t, c, "read", 4)
 
 	before := readsAt(t, c)
-	out = run(t, j.tool(kafkaConsoleConsumer, "--topic", "read", "--partition", "0", "--offset", "earliest", "--max-messages", "100", "--timeout-ms", "60000",
+	out = run(t, j.toolCommand(kafkaConsoleConsumer, "--topic", "read", "--partition", "0", "--offset", "earliest", "--max-messages", "100", "--timeout-ms", "60000",
 		"--command-property", "client.rack=d"), "")
 	if got := strings.Count(out, "value "); got != 100 {
 		t.Errorf("%d of 100 records were read", got)

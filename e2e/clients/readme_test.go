@@ -34,13 +34,13 @@ func readme(t *testing.T, c *cluster.Cluster) {
 			return exec.Command(pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), file)
 		}},
 		{"node.js", "greetings.js", func(t *testing.T, file string) *exec.Cmd {
-			node, modules := nodeWithKafkaJS(t)
+			node, modules := installKafkaJS(t)
 			cmd := exec.Command(node, file)
 			cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 			return cmd
 		}},
 		{"java", "Greetings.java", func(t *testing.T, file string) *exec.Cmd {
-			return exec.Command(tool(t, "java", "a JDK"), "-cp", newJVM(t, c).jars, file)
+			return exec.Command(requireTool(t, "java", "a JDK"), "-cp", newJVM(t, c).jars, file)
 		}},
 		{"go", "main.go", func(t *testing.T, file string) *exec.Cmd {
 			cmd := exec.Command("go", "run", file)
@@ -48,7 +48,7 @@ func readme(t *testing.T, c *cluster.Cluster) {
 			return cmd
 		}},
 		{"kcat", "greetings.sh", func(t *testing.T, file string) *exec.Cmd {
-			tool(t, "kcat", "apt-get install kcat")
+			requireTool(t, "kcat", "apt-get install kcat")
 			return exec.Command("sh", "-e", file)
 		}},
 	} {

@@ -45,7 +45,7 @@ func lines(records []record) string {
 // partition, from offset 0 on without a hole, compressed as asked.
 func wantLog(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), settleWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cl := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	var all int64

@@ -47,7 +47,7 @@ func TestScenarios(t *testing.T) {
 	c := &inTest{}
 	for _, one := range inScenarios {
 		cl := one.client(t, c)
-		transactions := cl.verb
+		transactions := cl.command
 		if one.transactions != nil {
 			transactions = one.transactions(t)
 		}
@@ -118,7 +118,7 @@ func deposed(c *troupetest.Cluster, id int) {
 // in order, and the client reads it.
 func writesThrough(t *testing.T, c *troupetest.Cluster, cl client, s scenario) {
 	t.Helper()
-	sent := makeRecords("none", perCodec)
+	sent := makeRecords("none", recordsPerCodec)
 	meanwhile(t, c, kmsg.Produce, cl.produce(scene, "none"), lines(sent), s.begin, s.end)
 	m := join(t, cl.consume(scene, "g"))
 	waitForRecords(t, []*member{m}, len(sent))
@@ -131,14 +131,14 @@ func writesThrough(t *testing.T, c *troupetest.Cluster, cl client, s scenario) {
 // what is read is committed.
 func readsThrough(t *testing.T, c *troupetest.Cluster, cl client) {
 	t.Helper()
-	sent := makeRecords("none", 2*perCodec)
-	run(t, cl.produce(scene, "none"), lines(sent[:perCodec]))
+	sent := makeRecords("none", 2*recordsPerCodec)
+	run(t, cl.produce(scene, "none"), lines(sent[:recordsPerCodec]))
 	m := join(t, cl.consume(scene, "g"))
-	waitForRecords(t, []*member{m}, perCodec)
+	waitForRecords(t, []*member{m}, recordsPerCodec)
 	killed := c.CoordinatorOf("g")
 	c.Kill(killed)
-	run(t, cl.produce(scene, "none"), lines(sent[perCodec:]))
-	cluster.Eventually(t, settleWithin, "the rest to be read", func(context.Context) error {
+	run(t, cl.produce(scene, "none"), lines(sent[recordsPerCodec:]))
+	cluster.Eventually(t, waitTimeout, "the rest to be read", func(context.Context) error {
 		read := map[string]bool{} // what was not committed may be read again
 		for _, r := range m.records() {
 			read[r.key+r.value] = true
@@ -194,8 +194,8 @@ func meanwhile(t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd,
 	}
 	done := make(chan result, 1)
 	go func() {
-		said, err := try(cmd, input)
-		done <- result{said, err}
+		output, err := try(cmd, input)
+		done <- result{output, err}
 	}()
 	select {
 	case id := <-asked:

@@ -22,27 +22,29 @@ const (
 func javaShare(t *testing.T, c *cluster.Cluster) {
 	j := newJVM(t, c)
 	const topic, group = "shared", "share-group"
-	j.says(t, j.tool(kafkaTopics, "--create", "--topic", topic, "--partitions", "5", "--replication-factor", "3"))
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "5", "--replication-factor", "3"))
 	c.WaitInSync(topic)
 	j.fill(t, topic, 50)
 	j.rejects(t, topic)
 	accepts := func(mode string, more ...string) {
 		t.Helper()
-		out := run(t, j.tool(kafkaShareVerifier, append([]string{"--topic", topic, "--group-id", group, "--max-messages", "250", "--acknowledgement-mode", mode}, more...)...), "")
+		out := run(t, j.toolCommand(kafkaShareVerifier, append([]string{"--topic", topic, "--group-id", group, "--max-messages", "250", "--acknowledgement-mode", mode}, more...)...), "")
 		if strings.Contains(out, `"success":false`) || !strings.Contains(out, `"success":true`) {
 			t.Errorf("the share consumer says: %s", out)
 		}
 	}
-	groups := func(args ...string) *exec.Cmd { return j.tool(kafkaShareGroups, append(args, "--group", group)...) }
+	groups := func(args ...string) *exec.Cmd {
+		return j.toolCommand(kafkaShareGroups, append(args, "--group", group)...)
+	}
 	accepts("sync", "--offset-reset-strategy", "earliest")
-	j.says(t, groups("--describe"), "share-group shared 0 50 0", "share-group shared 4 50 0")
-	j.says(t, groups("--reset-offsets", "--topic", topic, "--to-earliest", "--execute"), "share-group shared 0 0")
+	j.expectOutput(t, groups("--describe"), "share-group shared 0 50 0", "share-group shared 4 50 0")
+	j.expectOutput(t, groups("--reset-offsets", "--topic", topic, "--to-earliest", "--execute"), "share-group shared 0 0")
 	accepts("async")
-	j.says(t, groups("--delete-offsets", "--topic", topic), "shared Successful")
-	if out := j.says(t, groups("--describe")); strings.Contains(out, "share-group shared") {
+	j.expectOutput(t, groups("--delete-offsets", "--topic", topic), "shared Successful")
+	if out := j.expectOutput(t, groups("--describe")); strings.Contains(out, "share-group shared") {
 		t.Errorf("offsets that were deleted are there: %s", out)
 	}
-	j.says(t, groups("--delete"), "Deletion of requested share groups ('share-group') was successful.")
+	j.expectOutput(t, groups("--delete"), "Deletion of requested share groups ('share-group') was successful.")
 }
 
 // rejects has Kafka's share consumer reject some records, of which dead letters are then read
@@ -50,11 +52,11 @@ func javaShare(t *testing.T, c *cluster.Cluster) {
 func (j jvm) rejects(t *testing.T, topic string) {
 	t.Helper()
 	const group, letters = "rejecting", "dlq.shared"
-	j.says(t, j.tool(kafkaTopics, "--create", "--topic", letters, "--partitions", "1", "--config", "errors.deadletterqueue.group.enable=true"))
-	j.says(t, j.tool(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", group, "--add-config",
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--create", "--topic", letters, "--partitions", "1", "--config", "errors.deadletterqueue.group.enable=true"))
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", group, "--add-config",
 		"share.auto.offset.reset=earliest,errors.deadletterqueue.topic.name="+letters+",errors.deadletterqueue.copy.record.enable=true"))
-	run(t, j.tool(kafkaConsoleShare, "--topic", topic, "--group", group, "--reject", "--max-messages", "10", "--timeout-ms", "60000"), "")
-	out := run(t, j.tool(kafkaConsoleConsumer, "--topic", letters, "--from-beginning", "--max-messages", "10", "--timeout-ms", "60000", "--formatter-property", "print.headers=true"), "")
+	run(t, j.toolCommand(kafkaConsoleShare, "--topic", topic, "--group", group, "--reject", "--max-messages", "10", "--timeout-ms", "60000"), "")
+	out := run(t, j.toolCommand(kafkaConsoleConsumer, "--topic", letters, "--from-beginning", "--max-messages", "10", "--timeout-ms", "60000", "--formatter-property", "print.headers=true"), "")
 	for _, want := range []string{"value ", "__dlq.errors.group:" + group, "__dlq.errors.topic:" + topic, "__dlq.errors.delivery.count:1"} {
 		if n := strings.Count(out, want); n != 10 {
 			t.Errorf("%q is in %d dead letters, want 10: %s", want, n, out)

@@ -20,11 +20,11 @@ import (
 // one instance, then three more, of which one is killed, and a node. Kafka's tool shows the group.
 func streamsProtocol(t *testing.T, c *cluster.Cluster) {
 	const lines, words, app = 1500, 40, "word-count-protocol"
-	start, j := exactly(t, c), newJVM(t, c)
+	start, j := compileExactlyOnce(t, c), newJVM(t, c)
 	c.CreateTopic("protocol.in", partitions, 3)
 	c.CreateTopic("protocol.out", partitions, 3)
 	half := func(from int) {
-		write(t, c, "protocol.in", lines/2, func(i int) string { return fmt.Sprintf("w%d w%d", (from+i)%words, ((from+i)/words)%words) })
+		produceNumbered(t, c, "protocol.in", lines/2, func(i int) string { return fmt.Sprintf("w%d w%d", (from+i)%words, ((from+i)/words)%words) })
 	}
 	half(0)
 	var all []*member
@@ -34,16 +34,16 @@ func streamsProtocol(t *testing.T, c *cluster.Cluster) {
 		return m
 	}
 	one := count("one")
-	committed(t, c, "protocol.out", lines/20)
+	readCommitted(t, c, "protocol.out", lines/20)
 	count("two")
 	count("three")
-	killBoth(t, c, "protocol.out", lines/10, one, func() *member { return count("four") })
+	killClientAndNode(t, c, "protocol.out", lines/10, one, func() *member { return count("four") })
 	half(lines / 2)
-	counted(t, c, "protocol.out", lines, words)
+	checkWordCounts(t, c, "protocol.out", lines, words)
 
 	groups := func(args ...string) string {
 		t.Helper()
-		return j.says(t, j.tool("org.apache.kafka.tools.streams.StreamsGroupCommand", args...))
+		return j.expectOutput(t, j.toolCommand("org.apache.kafka.tools.streams.StreamsGroupCommand", args...))
 	}
 	if out := groups("--list"); !strings.Contains(out, app) {
 		t.Errorf("the group is not there: %s", out)
@@ -79,23 +79,23 @@ const scaleLag, scaleWords = 500, 20_000
 // second one, and for how many records of their states they waited.
 func scaled(t *testing.T, c *cluster.Cluster, name, warmups string) (moved, waited int) {
 	t.Helper()
-	start, j := exactly(t, c), newJVM(t, c)
+	start, j := compileExactlyOnce(t, c), newJVM(t, c)
 	in, out, app := name+".in", name+".out", "word-count-"+name
 	c.CreateTopic(in, partitions, 3)
 	c.CreateTopic(out, partitions, 3)
-	j.says(t, j.tool(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", app, "--add-config",
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", app, "--add-config",
 		"streams.num.warmup.replicas="+warmups+",streams.acceptable.recovery.lag=50"))
 	count := func(as string) *member {
 		return join(t, start("words", app, in, out, filepath.Join(t.TempDir(), as), "streams"))
 	}
-	write(t, c, in, scaleWords, func(i int) string { return fmt.Sprint("w", i) })
+	produceNumbered(t, c, in, scaleWords, func(i int) string { return fmt.Sprint("w", i) })
 	count("one")
-	committed(t, c, out, scaleWords)
+	readCommitted(t, c, out, scaleWords)
 	works(t, c, app, 1)
 	two := count("two")
 	works(t, c, app, 2)
-	write(t, c, in, partitions*20, func(i int) string { return fmt.Sprint("w", i) })
-	committed(t, c, out, scaleWords+partitions*20)
+	produceNumbered(t, c, in, partitions*20, func(i int) string { return fmt.Sprint("w", i) })
+	readCommitted(t, c, out, scaleWords+partitions*20)
 	two.mu.Lock()
 	defer two.mu.Unlock()
 	for _, line := range two.odd {
@@ -112,18 +112,18 @@ func scaled(t *testing.T, c *cluster.Cluster, name, warmups string) (moved, wait
 func works(t *testing.T, c *cluster.Cluster, app string, instances int) {
 	t.Helper()
 	client := c.Client()
-	cluster.Eventually(t, 3*settleWithin, app, func(ctx context.Context) error {
+	cluster.Eventually(t, 3*waitTimeout, app, func(ctx context.Context) error {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = []string{app}
 		at := kadm.NewClient(client).FindGroupCoordinators(ctx, app)[app]
 		if at.Err != nil {
 			return at.Err
 		}
-		answer, err := client.Broker(int(at.NodeID)).Request(ctx, r)
+		resp, err := client.Broker(int(at.NodeID)).Request(ctx, r)
 		if err != nil {
 			return err
 		}
-		group := answer.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
+		group := resp.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 		if group.State != "Stable" || len(group.Members) != instances {
 			return fmt.Errorf("%d members, %s", len(group.Members), group.State)
 		}

@@ -26,41 +26,41 @@ func tools(t *testing.T, c *cluster.Cluster) {
 
 func asksForVersions(t *testing.T, j jvm) {
 	t.Helper()
-	out := j.says(t, j.tool(kafkaAPIVersions), "(id: 1 rack: null", "(id: 2 rack: null", "(id: 3 rack: null", "Produce(0): 0 to 13 [usable: 13]", "Fetch(1): 4 to 18 [usable: 18]")
+	out := j.expectOutput(t, j.toolCommand(kafkaAPIVersions), "(id: 1 rack: null", "(id: 2 rack: null", "(id: 3 rack: null", "Produce(0): 0 to 13 [usable: 13]", "Fetch(1): 4 to 18 [usable: 18]")
 	if strings.Contains(out, "UNKNOWN(") {
 		t.Errorf("a node offers an API that Kafka does not know: %s", out)
 	}
-	j.says(t, j.main("", kafkaCluster, "cluster-id", "--bootstrap-server", j.brokers), "Cluster ID: ")
+	j.expectOutput(t, j.javaCommand("", kafkaCluster, "cluster-id", "--bootstrap-server", j.brokers), "Cluster ID: ")
 }
 
 func changesTopics(t *testing.T, c *cluster.Cluster, j jvm, topic string) {
 	t.Helper()
-	j.says(t, j.tool(kafkaTopics, "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "3", "--config", "retention.ms=3600000"), "Created topic operated.")
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "3", "--config", "retention.ms=3600000"), "Created topic operated.")
 	c.WaitInSync(topic)
-	if _, err := try(j.tool(kafkaTopics, "--create", "--topic", topic, "--partitions", "3"), ""); err == nil {
+	if _, err := try(j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3"), ""); err == nil {
 		t.Error("a topic that exists was created again")
 	}
-	j.says(t, j.tool(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 3 ReplicationFactor: 3 Configs: retention.ms=3600000", "Partition: 2 Leader:")
-	j.says(t, j.tool(kafkaTopics, "--alter", "--topic", topic, "--partitions", "5"))
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 3 ReplicationFactor: 3 Configs: retention.ms=3600000", "Partition: 2 Leader:")
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--alter", "--topic", topic, "--partitions", "5"))
 	c.WaitInSync(topic)
-	j.says(t, j.tool(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 5 ", "Partition: 4 Leader:")
-	if out := run(t, j.tool(kafkaTopics, "--describe", "--under-replicated-partitions"), ""); out != "" {
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 5 ", "Partition: 4 Leader:")
+	if out := run(t, j.toolCommand(kafkaTopics, "--describe", "--under-replicated-partitions"), ""); out != "" {
 		t.Errorf("partitions are under-replicated: %s", out)
 	}
 	configs := func(args ...string) []string {
 		return append([]string{"--entity-type", "topics", "--entity-name", topic}, args...)
 	}
-	j.says(t, j.tool(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=7200000,max.message.bytes=2000000")...), "Completed updating config for topic operated.")
-	j.says(t, j.tool(kafkaConfigs, configs("--describe")...), "retention.ms=7200000", "max.message.bytes=2000000")
-	j.says(t, j.tool(kafkaConfigs, configs("--alter", "--delete-config", "retention.ms")...), "Completed updating config for topic operated.")
-	out := j.says(t, j.tool(kafkaConfigs, configs("--describe", "--all")...), "max.message.bytes=2000000", "retention.ms=604800000", "cleanup.policy=delete")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=7200000,max.message.bytes=2000000")...), "Completed updating config for topic operated.")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe")...), "retention.ms=7200000", "max.message.bytes=2000000")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--delete-config", "retention.ms")...), "Completed updating config for topic operated.")
+	out := j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe", "--all")...), "max.message.bytes=2000000", "retention.ms=604800000", "cleanup.policy=delete")
 	if strings.Contains(out, "7200000") {
 		t.Errorf("a setting that was deleted is still there: %s", out)
 	}
-	if _, err := try(j.tool(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=soon")...), ""); err == nil {
+	if _, err := try(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=soon")...), ""); err == nil {
 		t.Error("retention.ms=soon was taken")
 	}
-	j.says(t, j.tool(kafkaConfigs, "--describe", "--all", "--entity-type", "brokers", "--entity-name", "1"), "auto.create.topics.enable=false")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--describe", "--all", "--entity-type", "brokers", "--entity-name", "1"), "auto.create.topics.enable=false")
 }
 
 // fill writes n records to each partition, and checks what kafka-get-offsets says.
@@ -71,9 +71,9 @@ func (j jvm) fill(t *testing.T, topic string, n int) {
 		fmt.Fprintf(&input, "value %d\n", i)
 	}
 	// One record a batch, round robin: the partitions are filled evenly.
-	run(t, j.tool(kafkaConsoleProducer, "--topic", topic, "--command-property", "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"), input.String())
+	run(t, j.toolCommand(kafkaConsoleProducer, "--topic", topic, "--command-property", "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"), input.String())
 	total := 0
-	for line := range strings.Lines(run(t, j.tool(kafkaGetOffsets, "--topic", topic), "")) {
+	for line := range strings.Lines(run(t, j.toolCommand(kafkaGetOffsets, "--topic", topic), "")) {
 		var p, end int
 		if _, err := fmt.Sscanf(line, topic+":%d:%d", &p, &end); err != nil {
 			t.Fatalf("kafka-get-offsets prints %q", line)
@@ -83,14 +83,14 @@ func (j jvm) fill(t *testing.T, topic string, n int) {
 	if total != 5*n {
 		t.Errorf("the partitions end at %d in sum, want %d", total, 5*n)
 	}
-	j.says(t, j.tool(kafkaGetOffsets, "--topic-partitions", topic+":0,"+topic+":4", "--time", "earliest"), topic+":0:0", topic+":4:0")
+	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic-partitions", topic+":0,"+topic+":4", "--time", "earliest"), topic+":0:0", topic+":4:0")
 }
 
 func movesOffsets(t *testing.T, j jvm, topic, group string) {
 	t.Helper()
 	groups := func(args ...string) string {
 		t.Helper()
-		return j.says(t, j.tool(kafkaConsumerGroups, args...))
+		return j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, args...))
 	}
 	want := func(out string, words ...string) {
 		t.Helper()
@@ -100,7 +100,7 @@ func movesOffsets(t *testing.T, j jvm, topic, group string) {
 			}
 		}
 	}
-	consume := j.tool(kafkaConsoleConsumer, "--topic", topic, "--group", group, "--from-beginning", "--max-messages", "250")
+	consume := j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--group", group, "--from-beginning", "--max-messages", "250")
 	if out := run(t, consume, ""); strings.Count(out, "value ") != 250 {
 		t.Errorf("the console consumer printed %d records, want 250", strings.Count(out, "value "))
 	}
@@ -146,7 +146,7 @@ func movesOffsets(t *testing.T, j jvm, topic, group string) {
 func sumOfLags(t *testing.T, j jvm, topic, group string) string {
 	t.Helper()
 	sum := 0
-	for line := range strings.Lines(run(t, j.tool(kafkaConsumerGroups, "--describe", "--group", group), "")) {
+	for line := range strings.Lines(run(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", group), "")) {
 		if f := strings.Fields(line); len(f) > 5 && f[0] == group && f[1] == topic {
 			var n int
 			if _, err := fmt.Sscan(f[5], &n); err != nil {
@@ -165,9 +165,9 @@ func deletesRecords(t *testing.T, j jvm, topic string) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	j.says(t, j.tool(kafkaDeleteRecords, "--offset-json-file", file), "partition: operated-0 low_watermark: 7", "partition: operated-1 low_watermark: 50")
-	j.says(t, j.tool(kafkaGetOffsets, "--topic", topic, "--time", "earliest"), "operated:0:7", "operated:1:50", "operated:2:0")
-	out := run(t, j.tool(kafkaConsoleConsumer, "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", "43", "--formatter-property", "print.offset=true"), "")
+	j.expectOutput(t, j.toolCommand(kafkaDeleteRecords, "--offset-json-file", file), "partition: operated-0 low_watermark: 7", "partition: operated-1 low_watermark: 50")
+	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic", topic, "--time", "earliest"), "operated:0:7", "operated:1:50", "operated:2:0")
+	out := run(t, j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", "43", "--formatter-property", "print.offset=true"), "")
 	if !strings.HasPrefix(out, "Offset:7\t") || strings.Count(out, "\n") != 43 {
 		t.Errorf("partition 0 does not begin at 7 with 43 records: %.200s", out)
 	}
@@ -175,11 +175,11 @@ func deletesRecords(t *testing.T, j jvm, topic string) {
 
 func deletesTopics(t *testing.T, j jvm, topic string) {
 	t.Helper()
-	j.says(t, j.tool(kafkaTopics, "--delete", "--topic", topic))
-	if out := run(t, j.tool(kafkaTopics, "--list"), ""); strings.Contains(out, topic) {
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--delete", "--topic", topic))
+	if out := run(t, j.toolCommand(kafkaTopics, "--list"), ""); strings.Contains(out, topic) {
 		t.Errorf("the topic is still there: %s", out)
 	}
-	if _, err := try(j.tool(kafkaTopics, "--describe", "--topic", topic), ""); err == nil {
+	if _, err := try(j.toolCommand(kafkaTopics, "--describe", "--topic", topic), ""); err == nil {
 		t.Error("a deleted topic was described")
 	}
 }

@@ -24,7 +24,7 @@ func TestKafkaTransactions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("paid", 3))
-	j := jvmFor(t, c.Addresses())
+	j := newKafkaJVM(t, c.Addresses())
 	over := transacted(ctx, t, c, "till-1", 1)
 	if err := over.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestKafkaTransactions(t *testing.T) {
 	c.InjectHangingTransaction("paid", 2, hanging)
 	says := func(words []string, args ...string) string {
 		t.Helper()
-		return j.says(t, j.tool(kafkaTransactions, args...), words...)
+		return j.expectOutput(t, j.toolCommand(kafkaTransactions, args...), words...)
 	}
 
 	says([]string{"till-1", "CompleteCommit", "till-2", "Ongoing"}, "list")

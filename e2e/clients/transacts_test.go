@@ -36,7 +36,7 @@ func transacts(t *testing.T, c *cluster.Cluster, command func(args ...string) *e
 			want = append(want, strconv.Itoa(i), strconv.Itoa(i), strconv.Itoa(i))
 		}
 	}
-	for _, r := range committed(t, c, topic, len(want)) {
+	for _, r := range readCommitted(t, c, topic, len(want)) {
 		seen = append(seen, string(r.Value))
 	}
 	slices.Sort(want)
@@ -70,7 +70,7 @@ func aiokafkaTransactions(t *testing.T, c *cluster.Cluster) {
 }
 
 func kafkaJSTransactions(t *testing.T, c *cluster.Cluster) {
-	node, modules := nodeWithKafkaJS(t)
+	node, modules := installKafkaJS(t)
 	start := script(t, node, "kafkajs/transactions.js")
 	transacts(t, c, func(args ...string) *exec.Cmd {
 		cmd := start(args...)
@@ -96,6 +96,6 @@ func franzTransactions(t *testing.T, c *cluster.Cluster) {
 // script is a program of testdata.
 func script(t *testing.T, interpreter, name string) func(args ...string) *exec.Cmd {
 	t.Helper()
-	path := source(t, name)
+	path := testdataPath(t, name)
 	return func(args ...string) *exec.Cmd { return exec.Command(interpreter, append([]string{path}, args...)...) }
 }

@@ -23,17 +23,17 @@ func verifiable(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic(topic, partitions, 3)
 	c.WaitInSync(topic)
 	readers := map[string]*member{
-		"classic":  join(t, j.tool(kafkaVerifier, "--topic", topic, "--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
-		"consumer": join(t, j.tool(kafkaVerifier, "--topic", topic, "--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
-		"share":    join(t, j.tool(kafkaShareVerifier, "--topic", topic, "--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
+		"classic":  join(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
+		"consumer": join(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
+		"share":    join(t, j.toolCommand(kafkaShareVerifier, "--topic", topic, "--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
 	}
 	for id := range int32(4) {
 		if id > 0 {
 			c.Node(id).Kill()
 		}
-		write(t, c, topic, part, strconv.Itoa)
+		produceNumbered(t, c, topic, part, strconv.Itoa)
 		for kind, m := range readers {
-			cluster.Eventually(t, settleWithin, kind+" to read all", func(context.Context) error {
+			cluster.Eventually(t, waitTimeout, kind+" to read all", func(context.Context) error {
 				if n := judged(t, kind, m); n < part*int(id+1) {
 					return fmt.Errorf("%d of %d records: %.4000s", n, part*(id+1), m)
 				}
