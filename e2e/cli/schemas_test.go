@@ -25,7 +25,7 @@ func testSchemas(s shell) {
 		expect{line: "topic create payslips -p 1", out: "payslips created"},
 		expect{line: "produce payslips -k 7 --key-schema payslips-key --schema payslips-value" + registryFlag, in: `{"total": 9}` + "\n" + `{"total": 10, "of": "May"}`, err: "2 records"},
 		expect{line: "produce payslips --schema payslips-value" + registryFlag, in: `{"sum": 9}`, err: "record 1 of the input: data does not match schema payslips-value", code: 1},
-		expect{line: "produce payslips --schema nothing" + registryFlag, in: `{"sum": 9}`, err: "schema nothing: the registry returned HTTP 404", code: 1},
+		expect{line: "produce payslips --schema nothing" + registryFlag, in: `{"sum": 9}`, err: "schema nothing: schema registry returned HTTP 404", code: 1},
 		expect{line: "produce payslips --schema payslips-value x", err: "no schema registry configured", code: 2},
 		expect{line: "produce payslips --schema notes-value" + registryFlag, in: `{"text": "hi"}`, err: "1 record"},
 		expect{line: "produce payslips plain", err: "1 record"},

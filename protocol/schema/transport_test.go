@@ -28,7 +28,7 @@ func TestClientAcceptsUppercaseScheme(t *testing.T) {
 func TestErrorResponsesAreRedacted(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, password, _ := r.BasicAuth()
-		respErr := "who is " + r.Header.Get("Authorization") + " " + name + " " + password
+		respErr := "rejected " + r.Header.Get("Authorization") + " " + name + " " + password
 		w.WriteHeader(http.StatusUnauthorized)
 		if strings.HasSuffix(r.URL.Path, "/1") {
 			json.NewEncoder(w).Encode(map[string]any{"error_code": 401, "message": respErr})
@@ -38,10 +38,10 @@ func TestErrorResponsesAreRedacted(t *testing.T) {
 	}))
 	defer server.Close()
 	for want, o := range map[string]Options{
-		"who is Bearer ***  ":        {URL: server.URL, Token: "hunter<2"},
-		"who is Basic *** alice ***": {URL: server.URL, Login: "alice:hunter<2"},
-		"who is Basic *** bob ***":   {URL: strings.Replace(server.URL, "//", "//bob:hunter2@", 1)},
-		"who is Basic *** *** ":      {URL: strings.Replace(server.URL, "//", "//hunter2@", 1)},
+		"rejected Bearer ***  ":        {URL: server.URL, Token: "hunter<2"},
+		"rejected Basic *** alice ***": {URL: server.URL, Login: "alice:hunter<2"},
+		"rejected Basic *** bob ***":   {URL: strings.Replace(server.URL, "//", "//bob:hunter2@", 1)},
+		"rejected Basic *** *** ":      {URL: strings.Replace(server.URL, "//", "//hunter2@", 1)},
 	} {
 		r, err := New(o)
 		if err != nil {

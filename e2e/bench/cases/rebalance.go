@@ -105,7 +105,7 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 }
 
 // runPhase calls do, waits for all groups to stabilize and prints the results.
-func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, noticed bool, do func(context.Context)) error {
+func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, requireResponse bool, do func(context.Context)) error {
 	before, err := compare.ReadUsages(c.Bench)
 	if err != nil {
 		return err
@@ -117,10 +117,10 @@ func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, n
 	begin := time.Now()
 	do(ctx)
 	respondedSince := time.Time{}
-	if noticed {
+	if requireResponse {
 		respondedSince = begin
 	}
-	settled, err := c.awaitStable(ctx, begin, respondedSince)
+	stableTimes, err := c.awaitStable(ctx, begin, respondedSince)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, n
 	}
 	heartbeats := c.heartbeats.drain()
 	probe, err := c.probe.readLatency()
-	fmt.Fprintf(out, "%-20s stable %s; heartbeats p99 %.0f, max %.0f ms; probe %s; nodes %s\n", name, settled, heartbeats.P99, heartbeats.Max, probe, formatUsageDelta(before, after))
+	fmt.Fprintf(out, "%-20s stable %s; heartbeats p99 %.0f, max %.0f ms; probe %s; nodes %s\n", name, stableTimes, heartbeats.P99, heartbeats.Max, probe, formatUsageDelta(before, after))
 	return err
 }
 
