@@ -33,7 +33,7 @@ func TestClientMetrics(t *testing.T) {
 	}
 	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe")...), "interval.ms=100")
 	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=200")...), "Completed updating config for client-metric shop.")
-	if out, err := try(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=1")...), ""); err == nil || !strings.Contains(out, "interval must be between") {
+	if out, err := runCommand(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=1")...), ""); err == nil || !strings.Contains(out, "interval must be between") {
 		t.Errorf("interval.ms=1: got %v, want a range error\n%s", err, out)
 	}
 

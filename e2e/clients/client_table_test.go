@@ -19,10 +19,12 @@ var update = flag.Bool("update", false, "regenerate the client table in docs/ref
 // coverage describes a test and the clients it uses, for the compatibility table.
 type coverage struct {
 	description string
-	clients     []*pinned
+	clients     []*pinnedClient
 }
 
-func covers(description string, clients ...*pinned) coverage { return coverage{description, clients} }
+func covers(description string, clients ...*pinnedClient) coverage {
+	return coverage{description, clients}
+}
 
 // standaloneTests gives the coverage of tests that are not table-driven.
 var standaloneTests = map[string]coverage{
@@ -99,7 +101,7 @@ func renderClientTable(t *testing.T) string {
 	t.Helper()
 	covered := coverageByClient()
 	text := "| Client | Version | Coverage |\n|---|---|---|\n"
-	for _, p := range everyPinned {
+	for _, p := range pinnedClients {
 		if len(covered[p]) == 0 {
 			t.Fatalf("no test uses %s: remove it from pinnedClients", p.name)
 		}
@@ -116,12 +118,12 @@ func renderClientTable(t *testing.T) string {
 	return text + fmt.Sprintf("\n"+
 		"Fault scenarios use three brokers. While producing: %s. While consuming: %s. During "+
 		"transactions: %s.\n",
-		strings.Join(names, "; "), readersScenario, transactionsScenario)
+		strings.Join(names, "; "), consumerScenario, transactionsScenario)
 }
 
 // coverageByClient returns the description and name of each test, grouped by client.
-func coverageByClient() map[*pinned][]string {
-	all := map[*pinned][]string{}
+func coverageByClient() map[*pinnedClient][]string {
+	all := map[*pinnedClient][]string{}
 	add := func(test string, d coverage) {
 		for _, p := range d.clients {
 			all[p] = append(all[p], fmt.Sprintf("%s (`%s`)", d.description, test))
@@ -137,7 +139,7 @@ func coverageByClient() map[*pinned][]string {
 		}
 		add("TestLogins/"+tc.name, covers(what, tc.by))
 	}
-	for _, tc := range inScenarios {
+	for _, tc := range scenarioClients {
 		add("TestScenarios/"+tc.name, covers("fault scenarios", tc.by))
 	}
 	for _, name := range slices.Sorted(maps.Keys(standaloneTests)) {

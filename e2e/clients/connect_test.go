@@ -38,16 +38,16 @@ func testConnect(t *testing.T, c *cluster.Cluster) {
 	j, dir := newJVM(t, c), t.TempDir()
 	classes := j.compileProgram("java/Counter.java")
 	c.CreateTopic(topic, 1, 3)
-	worker := func() *member {
+	worker := func() *clientProcess {
 		address := "http://127.0.0.1:" + strconv.Itoa(cluster.FreeRange(t, 1))
 		settings := filepath.Join(dir, "worker.properties")
 		text := connectWorkerConfig + "bootstrap.servers=" + j.brokers + "\nlisteners=" + address + "\n"
 		if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m := join(t, j.javaCommand(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
+		m := startClient(t, j.javaCommand(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
 		cluster.Eventually(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
-			if m.ended() {
+			if m.hasExited() {
 				t.Fatalf("worker exited: %s", m)
 			}
 			return startCounterConnector(ctx, address, topic, records)

@@ -53,7 +53,7 @@ func (j jvm) toolCommand(class string, args ...string) *exec.Cmd {
 // It returns the collapsed output.
 func (j jvm) expectOutput(t *testing.T, cmd *exec.Cmd, words ...string) string {
 	t.Helper()
-	out := strings.Join(strings.Fields(run(t, cmd, "")), " ")
+	out := strings.Join(strings.Fields(mustRun(t, cmd, "")), " ")
 	for _, w := range words {
 		if !strings.Contains(out, w) {
 			t.Errorf("%s\ngot output\n%s\nwant substring %q", strings.Join(cmd.Args[6:], " "), out, w)

@@ -53,27 +53,27 @@ func runContractTest(t *testing.T, c *cluster.Cluster, cl client) {
 	name := t.Name()[strings.LastIndex(t.Name(), "/")+1:]
 	topic, group := "topic.of."+name, "group-of-"+name
 	if cl.create != nil {
-		run(t, cl.create(topic), "")
+		mustRun(t, cl.create(topic), "")
 		c.WaitInSync(topic)
 	} else {
 		c.CreateTopic(topic, partitions, 3)
 	}
 	checkTopicList(t, c, cl)
 
-	members := []*member{join(t, cl.consume(topic, group)), join(t, cl.consume(topic, group))}
+	members := []*clientProcess{startClient(t, cl.consume(topic, group)), startClient(t, cl.consume(topic, group))}
 	waitForMembers(t, c, group, members)
 	var sent []record
 	for _, codec := range cl.codecs {
 		batch := makeRecords(codec, recordsPerCodec)
-		run(t, cl.produce(topic, codec), lines(batch))
+		mustRun(t, cl.produce(topic, codec), formatProducerInput(batch))
 		sent = append(sent, batch...)
 	}
-	wantLog(t, c, topic, sent)
+	checkTopicContents(t, c, topic, sent)
 	waitForRecords(t, members, len(sent))
 	for _, m := range members {
 		m.stop()
 	}
-	wantReceived(t, members, sent)
+	checkReceived(t, members, sent)
 	checkCommittedOffsets(t, c, topic, group)
 }
 
@@ -87,7 +87,7 @@ func checkTopicList(t *testing.T, c *cluster.Cluster, cl client) {
 	}
 	want := details.Names()
 	var got []string
-	for line := range strings.Lines(run(t, cl.topics(), "")) {
+	for line := range strings.Lines(mustRun(t, cl.topics(), "")) {
 		if f := strings.Fields(line); len(f) > 0 && !strings.HasPrefix(f[0], "__") {
 			got = append(got, f[0])
 		}
@@ -119,11 +119,11 @@ func checkConsumerGroupAssigned(ctx context.Context, c *cluster.Cluster, group s
 
 // waitForMembers waits until every member has assigned partitions, so that the test exercises all
 // of them.
-func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*member) {
+func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*clientProcess) {
 	t.Helper()
 	cluster.Eventually(t, waitTimeout, "two members with partitions in "+group, func(ctx context.Context) error {
 		for _, m := range members {
-			if m.ended() {
+			if m.hasExited() {
 				t.Fatalf("consumer exited: %s", m)
 			}
 		}
@@ -149,7 +149,7 @@ func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*m
 
 // waitForRecords waits until the members have printed n records. The timeout restarts whenever a
 // record arrives.
-func waitForRecords(t *testing.T, members []*member, n int) {
+func waitForRecords(t *testing.T, members []*clientProcess, n int) {
 	t.Helper()
 	var before int
 	for {
@@ -158,7 +158,7 @@ func waitForRecords(t *testing.T, members []*member, n int) {
 			now = 0
 			for _, m := range members {
 				now += len(m.records())
-				if m.ended() {
+				if m.hasExited() {
 					t.Fatalf("consumer exited: %s", m)
 				}
 			}

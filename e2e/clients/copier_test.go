@@ -22,10 +22,10 @@ func testMessageCopier(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic("judged.in", partitions, 3)
 	c.CreateTopic("judged.out", partitions, 3)
 	produceNumbered(t, c, "judged.in", records, strconv.Itoa)
-	var copiers []*member
+	var copiers []*clientProcess
 	for p := range partitions {
 		n := strconv.Itoa(p)
-		copiers = append(copiers, join(t, j.javaCommand("", kafkaCopier, "--broker-list", j.brokers, "--input-topic", "judged.in", "--input-partition", n,
+		copiers = append(copiers, startClient(t, j.javaCommand("", kafkaCopier, "--broker-list", j.brokers, "--input-topic", "judged.in", "--input-partition", n,
 			"--output-topic", "judged.out", "--transactional-id", "copier-"+n, "--consumer-group", "judge", "--transaction-size", "20",
 			"--transaction-timeout", "20000", "--enable-random-aborts")))
 	}

@@ -32,7 +32,7 @@ func startSecureDev(t *testing.T, dir string) (log string) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	cmd := in(dir, bin, "dev", "--secure", "--data", "data", "--topic", "greetings:1", "--ports", "auto", "--until-stdin-closes")
+	cmd := commandInDir(dir, bin, "dev", "--secure", "--data", "data", "--topic", "greetings:1", "--ports", "auto", "--until-stdin-closes")
 	cmd.Stdout, cmd.Stderr = out, out
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
@@ -55,7 +55,7 @@ func startSecureDev(t *testing.T, dir string) (log string) {
 func waitForLine(t *testing.T, log, pattern string) (found []string) {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^ *` + pattern + `\n`)
-	cluster.Eventually(t, runWithin, pattern, func(context.Context) error {
+	cluster.Eventually(t, commandTimeout, pattern, func(context.Context) error {
 		output, err := os.ReadFile(log)
 		if found = line.FindStringSubmatch(string(output)); found == nil {
 			return errors.Join(errors.New("no matching line in output"), err)
@@ -75,7 +75,7 @@ func awaitUsers(t *testing.T, plain []string) {
 	}
 	defer client.Close()
 	for _, node := range client.SeedBrokers() {
-		cluster.Eventually(t, runWithin, "initial SCRAM users", func(ctx context.Context) error {
+		cluster.Eventually(t, commandTimeout, "initial SCRAM users", func(ctx context.Context) error {
 			all, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, node)
 			if err == nil && len(all.Results) == 0 {
 				err = errors.New("node has no SCRAM users")
@@ -91,16 +91,16 @@ func TestDevSecure(t *testing.T) {
 	kcat, j := requireTool(t, "kcat", "apt-get install kcat"), newKafkaJVM(t, nil)
 	log := startSecureDev(t, t.TempDir())
 	awaitUsers(t, strings.Split(waitForLine(t, log, `ready in .* Bootstrap servers: (.*)`)[0], ","))
-	run(t, exec.Command("sh", "-ec", waitForLine(t, log, `(echo hello \| kcat -F .*)`)[0]), "")
+	mustRun(t, exec.Command("sh", "-ec", waitForLine(t, log, `(echo hello \| kcat -F .*)`)[0]), "")
 	producer := waitForLine(t, log, `kafka-console-producer.sh (--bootstrap-server (\S+) --producer.config (\S+) .*)`)
-	run(t, j.javaCommand("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")
+	mustRun(t, j.javaCommand("", kafkaConsoleProducer, strings.Fields(producer[0])...), "hallo\n")
 	j.brokers = producer[1]
 	javaConfig, librdkafkaConfig := producer[2], waitForLine(t, log, `librdkafka: use the settings in (.*)`)[0]
 	for name, cmd := range map[string]*exec.Cmd{
 		"kcat": exec.Command(kcat, "-F", librdkafkaConfig, "-t", "greetings", "-C", "-q", "-c", "2"),
 		"Java": j.toolCommand(kafkaConsoleConsumer, "--command-config", javaConfig, "--topic", "greetings", "--from-beginning", "--max-messages", "2"),
 	} {
-		if got := strings.Fields(run(t, cmd, "")); !slices.Equal(got, []string{"hello", "hallo"}) {
+		if got := strings.Fields(mustRun(t, cmd, "")); !slices.Equal(got, []string{"hello", "hallo"}) {
 			t.Errorf("%s consumed %q, want hello and hallo", name, got)
 		}
 	}

@@ -33,10 +33,10 @@ func testJavaTransactions(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic("copied.in", partitions, 3)
 	c.CreateTopic("copied.out", partitions, 3)
 	produceNumbered(t, c, "copied.in", records, strconv.Itoa)
-	first := join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
-	join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-2"))
-	killClientAndNode(t, c, "copied.out", records/10, first, func() *member {
-		return join(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
+	first := startClient(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
+	startClient(t, start("copy", "copied.in", "copied.out", "copiers", "copier-2"))
+	killClientAndNode(t, c, "copied.out", records/10, first, func() *clientProcess {
+		return startClient(t, start("copy", "copied.in", "copied.out", "copiers", "copier-1"))
 	})
 	checkCopiedOnce(t, c, "copied.out", records)
 }
@@ -66,12 +66,12 @@ func testStreams(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic("words.in", partitions, 3)
 	c.CreateTopic("words.out", partitions, 3)
 	produceNumbered(t, c, "words.in", lines, func(i int) string { return fmt.Sprintf("w%d w%d", i%words, (i/words)%words) })
-	count := func(name string) *member {
-		return join(t, start("words", "word-count", "words.in", "words.out", filepath.Join(t.TempDir(), name), "classic"))
+	count := func(name string) *clientProcess {
+		return startClient(t, start("words", "word-count", "words.in", "words.out", filepath.Join(t.TempDir(), name), "classic"))
 	}
 	first := count("one")
 	count("two")
-	killClientAndNode(t, c, "words.out", lines/10, first, func() *member { return count("three") })
+	killClientAndNode(t, c, "words.out", lines/10, first, func() *clientProcess { return count("three") })
 	checkWordCounts(t, c, "words.out", lines, words)
 }
 
@@ -115,7 +115,7 @@ func produceNumbered(t *testing.T, c *cluster.Cluster, topic string, n int, valu
 
 // killClientAndNode kills and replaces a client once topic out has step committed records. It kills
 // node 2 at 2*step records and restarts it at 4*step.
-func killClientAndNode(t *testing.T, c *cluster.Cluster, out string, step int, first *member, startReplacement func() *member) {
+func killClientAndNode(t *testing.T, c *cluster.Cluster, out string, step int, first *clientProcess, startReplacement func() *clientProcess) {
 	t.Helper()
 	readCommitted(t, c, out, step)
 	_ = first.cmd.Process.Kill()

@@ -20,7 +20,7 @@ func TestExamples(t *testing.T) {
 	t.Setenv("TROUPE", binary)
 	for name, run := range map[string]func(t *testing.T, dir string) *exec.Cmd{
 		"pytest": func(t *testing.T, dir string) *exec.Cmd {
-			python := pythonWith(t, "pytest", python3(t), "pytest==8.4.1", confluentPackage)
+			python := installVirtualenv(t, "pytest", requirePython(t), "pytest==8.4.1", confluentPackage)
 			return exec.Command(python, "-m", "pytest", "-q", "-p", "no:cacheprovider", dir)
 		},
 		"node": func(t *testing.T, dir string) *exec.Cmd {

@@ -29,7 +29,7 @@ func testFormatters(t *testing.T, c *cluster.Cluster) {
 	}
 	read := func(tool, group string, more ...string) {
 		t.Helper()
-		run(t, j.toolCommand(tool, append([]string{"--topic", topic, "--group", group, "--max-messages", "2", "--timeout-ms", "60000"}, more...)...), "")
+		mustRun(t, j.toolCommand(tool, append([]string{"--topic", topic, "--group", group, "--max-messages", "2", "--timeout-ms", "60000"}, more...)...), "")
 	}
 	read(kafkaConsoleConsumer, "formatted-classic", "--from-beginning")
 	read(kafkaConsoleConsumer, "formatted-consumer", "--from-beginning", "--command-property", "group.protocol=consumer")

@@ -14,11 +14,11 @@ import (
 // tuned options.
 func testFranz(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, franzClient(t, c)) }
 
-func franzClient(t *testing.T, c brokers) client {
+func franzClient(t *testing.T, c seedProvider) client {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "franz")
-	run(t, exec.Command("go", "build", "-o", bin, "./franz"), "")
-	cl := program(c, func(args ...string) *exec.Cmd { return exec.Command(bin, args...) })
+	mustRun(t, exec.Command("go", "build", "-o", bin, "./franz"), "")
+	cl := newDriverClient(c, func(args ...string) *exec.Cmd { return exec.Command(bin, args...) })
 	cl.codecs = allCodecs
 	return cl
 }

@@ -20,7 +20,7 @@ type jvm struct {
 	brokers string
 }
 
-func newJVM(t *testing.T, c brokers) jvm {
+func newJVM(t *testing.T, c seedProvider) jvm {
 	t.Helper()
 	return newKafkaJVM(t, c.Seeds())
 }
@@ -43,7 +43,7 @@ func newJVMFromPOM(t *testing.T, name string, brokers []string) jvm {
 	}
 	dir := ensureInstalled(t, name, string(pom), func(dir string) {
 		mvn := requireTool(t, "mvn", "apt-get install maven")
-		run(t, exec.Command(mvn, "-q", "-B", "-f", recipe, "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir), "")
+		mustRun(t, exec.Command(mvn, "-q", "-B", "-f", recipe, "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir), "")
 	})
 	return jvm{t, java, filepath.Join(dir, "*"), strings.Join(brokers, ",")}
 }
@@ -53,7 +53,7 @@ func (j jvm) compileProgram(program string) (classes string) {
 	j.t.Helper()
 	classes = j.t.TempDir()
 	javac := requireTool(j.t, "javac", "a JDK of version 17 or later (Debian: apt-get install openjdk-17-jdk-headless)")
-	run(j.t, exec.Command(javac, "-cp", j.jars, "-d", classes, testdataPath(j.t, program)), "")
+	mustRun(j.t, exec.Command(javac, "-cp", j.jars, "-d", classes, testdataPath(j.t, program)), "")
 	return classes
 }
 
@@ -72,17 +72,17 @@ func testJava(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, javaClie
 // testJavaConsumerProtocol runs the contract test with KIP-848 and checks the group with
 // kafka-consumer-groups.
 func testJavaConsumerProtocol(t *testing.T, c *cluster.Cluster) {
-	runContractTest(t, c, javaClient(t, c).byConsumerProtocol())
+	runContractTest(t, c, javaClient(t, c).withConsumerProtocol())
 	j := newJVM(t, c)
 	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--list", "--type", "consumer", "--state"), "group-of-java-consumer-protocol Consumer Empty")
 	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", "group-of-java-consumer-protocol", "--state"), "uniform Empty 0")
 }
 
-func javaClient(t *testing.T, c brokers) client {
+func javaClient(t *testing.T, c seedProvider) client {
 	t.Helper()
 	j := newJVM(t, c)
 	classes := j.compileProgram("java/Client.java")
-	cl := program(c, func(args ...string) *exec.Cmd { return j.javaCommand(classes, "Client", args...) })
+	cl := newDriverClient(c, func(args ...string) *exec.Cmd { return j.javaCommand(classes, "Client", args...) })
 	cl.codecs = allCodecs
 	return cl
 }

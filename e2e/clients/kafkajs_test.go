@@ -32,7 +32,7 @@ func installNodeModules(t *testing.T, name string) (node, modules string) {
 		if err := os.WriteFile(filepath.Join(dir, "package.json"), manifest, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		run(t, exec.Command(npm, "install", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts"), "")
+		mustRun(t, exec.Command(npm, "install", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts"), "")
 	})
 	return node, filepath.Join(dir, "node_modules")
 }
@@ -40,10 +40,10 @@ func installNodeModules(t *testing.T, name string) (node, modules string) {
 // testKafkaJS runs the contract test with KafkaJS.
 func testKafkaJS(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, kafkaJSClient(t, c)) }
 
-func kafkaJSClient(t *testing.T, c brokers) client {
+func kafkaJSClient(t *testing.T, c seedProvider) client {
 	t.Helper()
 	node, modules := installKafkaJS(t)
-	cl := program(c, func(args ...string) *exec.Cmd {
+	cl := newDriverClient(c, func(args ...string) *exec.Cmd {
 		cmd := exec.Command(node, append([]string{testdataPath(t, "kafkajs/client.js")}, args...)...)
 		cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 		return cmd

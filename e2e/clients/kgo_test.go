@@ -62,9 +62,9 @@ func runKgoTests(t *testing.T, c *cluster.Cluster, source string, required []str
 func copyFranzSource(t *testing.T) string {
 	t.Helper()
 	const module = "github.com/twmb/franz-go"
-	version := strings.TrimSpace(run(t, exec.Command("go", "list", "-m", "-f", "{{.Version}}", module), ""))
+	version := strings.TrimSpace(mustRun(t, exec.Command("go", "list", "-m", "-f", "{{.Version}}", module), ""))
 	var cached struct{ Dir string }
-	if err := json.Unmarshal([]byte(run(t, exec.Command("go", "mod", "download", "-json", module+"@"+version), "")), &cached); err != nil {
+	if err := json.Unmarshal([]byte(mustRun(t, exec.Command("go", "mod", "download", "-json", module+"@"+version), "")), &cached); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "franz-go")

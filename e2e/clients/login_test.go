@@ -139,22 +139,22 @@ func (h *secureCluster) checkLogin(t *testing.T, cl client, l login, topic strin
 	}
 	h.CreateTopic(topic, 2)
 	sent := makeRecords(l.name, 20)
-	run(t, withLogin(cl.produce(topic, "none")), lines(sent))
-	m := join(t, withLogin(cl.consume(topic, strings.ReplaceAll(t.Name(), "/", "-"))))
-	waitForRecords(t, []*member{m}, len(sent))
+	mustRun(t, withLogin(cl.produce(topic, "none")), formatProducerInput(sent))
+	m := startClient(t, withLogin(cl.consume(topic, strings.ReplaceAll(t.Name(), "/", "-"))))
+	waitForRecords(t, []*clientProcess{m}, len(sent))
 	m.stop()
 }
 
 // loginClients lists the clients tested by TestLogins.
 var loginClients = []struct {
 	name   string
-	by     *pinned
-	client func(*testing.T, brokers) client
+	by     *pinnedClient
+	client func(*testing.T, seedProvider) client
 	tokens bool // supports delegation tokens
 }{
 	{"java", byJava, javaClient, true},
 	{"franz-go", byFranz, franzClient, true},
-	{"librdkafka", byConfluent, librdkafka, false},
+	{"librdkafka", byConfluent, confluentClient, false},
 	{"kafka-python", byKafkaPython, kafkaPythonClient, false},
 	{"sarama", bySarama, saramaClient, false},
 	{"kafkajs", byKafkaJS, kafkaJSClient, false},

@@ -42,8 +42,8 @@ type migratingGroup struct {
 	subscription string
 	static       bool // members have a group.instance.id
 
-	members [2]*member
-	all     []*member // includes stopped members
+	members [2]*clientProcess
+	all     []*clientProcess // includes stopped members
 }
 
 func (g *migratingGroup) run(t *testing.T) {
@@ -86,7 +86,7 @@ func (g *migratingGroup) startMember(t *testing.T, i int, protocol string) {
 	if g.static {
 		cmd.Env = append(cmd.Env, "GROUP_INSTANCE_ID=seat-"+strconv.Itoa(i))
 	}
-	g.members[i] = join(t, cmd)
+	g.members[i] = startClient(t, cmd)
 	g.all = append(g.all, g.members[i])
 }
 
@@ -123,7 +123,7 @@ func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 func (g *migratingGroup) requireRunning(t *testing.T) {
 	t.Helper()
 	for _, m := range g.members {
-		if m.ended() {
+		if m.hasExited() {
 			t.Fatalf("consumer exited: %s", m)
 		}
 	}

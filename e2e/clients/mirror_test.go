@@ -55,7 +55,7 @@ func TestMirrorMaker(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	mirror := join(t, newJVMFromPOM(t, "mirror", c.Seeds()).javaCommand("", mirrorMaker, writeMirrorConfig(t, old, c)))
+	mirror := startClient(t, newJVMFromPOM(t, "mirror", c.Seeds()).javaCommand("", mirrorMaker, writeMirrorConfig(t, old, c)))
 	readCommitted(t, c, topic, first)
 	produceOrders(t, old, topic, first, all)
 	if got, want := formatByPartition(readCommitted(t, c, topic, all)), formatByPartition(readCommitted(t, old, topic, all)); !reflect.DeepEqual(got, want) {

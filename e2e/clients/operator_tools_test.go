@@ -42,14 +42,14 @@ func TestOperatorTools(t *testing.T) {
 func testFeatures(t *testing.T, j jvm) {
 	j.expectOutput(t, j.toolCommand(kafkaFeatures, "describe"), "Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 5 FinalizedVersionLevel: 5")
 	j.expectOutput(t, j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=5"), "troupe.version was upgraded to 5.")
-	out, err := try(j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=9"), "")
+	out, err := runCommand(j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=9"), "")
 	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 5, not 9") {
 		t.Errorf("upgrade to level 9: got %v, want an unsupported level error\n%s", err, out)
 	}
 }
 
 func testElections(t *testing.T, j jvm) {
-	out := run(t, j.toolCommand(kafkaElection, "--election-type", "preferred", "--all-topic-partitions"), "")
+	out := mustRun(t, j.toolCommand(kafkaElection, "--election-type", "preferred", "--all-topic-partitions"), "")
 	if strings.Contains(out, "Error") {
 		t.Errorf("preferred leader election failed: %s", out)
 	}
@@ -91,14 +91,14 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	// The initial assignment is unbalanced, and the tool fails during an automatic reassignment, so
 	// retry.
 	cluster.Eventually(t, 120*time.Second, "the reassignment is started", func(context.Context) error {
-		out, err := try(j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file, "--throttle", "50000000"), "")
+		out, err := runCommand(j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file, "--throttle", "50000000"), "")
 		if err != nil || !strings.Contains(out, "Successfully started partition reassignments for moved-0,moved-1") {
 			return fmt.Errorf("%v: %s", err, out)
 		}
 		return nil
 	})
 	cluster.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
-		out, err := try(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
+		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition moved-0 is completed.") || !strings.Contains(out, "Reassignment of partition moved-1 is completed.") {
 			return fmt.Errorf("%v: %s", err, out)
 		}
@@ -112,7 +112,7 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 		return nil
 	})
 	// A completed reassignment cannot be canceled.
-	if out, err := try(j.toolCommand(kafkaReassign, "--cancel", "--reassignment-json-file", file), ""); err == nil && strings.Contains(out, "Successfully cancelled") {
+	if out, err := runCommand(j.toolCommand(kafkaReassign, "--cancel", "--reassignment-json-file", file), ""); err == nil && strings.Contains(out, "Successfully cancelled") {
 		t.Errorf("completed reassignment was canceled: %s", out)
 	}
 }
@@ -132,7 +132,7 @@ func (j jvm) produceRecords(t *testing.T, topic string, n int) {
 	for i := range n {
 		fmt.Fprintf(&input, "value %d\n", i)
 	}
-	run(t, j.toolCommand(kafkaConsoleProducer, "--topic", topic), input.String())
+	mustRun(t, j.toolCommand(kafkaConsoleProducer, "--topic", topic), input.String())
 }
 
 // writeControllerConfig writes the controller.properties and meta.properties files for
@@ -155,7 +155,7 @@ func writeControllerConfig(t *testing.T, id, directory string) string {
 
 func testQuorum(t *testing.T, j jvm) {
 	j.expectOutput(t, j.toolCommand(kafkaQuorum, "describe", "--status"), "ClusterId:", "LeaderId:", "CurrentVoters:", "CurrentObservers:")
-	out := run(t, j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
+	out := mustRun(t, j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
 	if strings.Count(out, "Follower") != 2 || !regexp.MustCompile(`(?m)\tLeader\s*$`).MatchString(out) || strings.Count(out, "Observer") != 1 {
 		t.Errorf("want one leader, two followers and one observer, got:\n%s", out)
 	}
@@ -169,14 +169,14 @@ func testQuorum(t *testing.T, j jvm) {
 		}
 	}
 	// Adding a fourth voter fails with an error that explains the remedy.
-	out, err := try(j.toolCommand(kafkaQuorum, "--command-config", writeControllerConfig(t, observer, observerDirectory), "add-controller"), "")
+	out, err := runCommand(j.toolCommand(kafkaQuorum, "--command-config", writeControllerConfig(t, observer, observerDirectory), "add-controller"), "")
 	if err == nil || !strings.Contains(out, "remove a voter") {
 		t.Errorf("adding a fourth voter: got %v, want advice to remove a voter\n%s", err, out)
 	}
 	// Removing a follower from the voters promotes the observer.
-	run(t, j.toolCommand(kafkaQuorum, "remove-controller", "--controller-id", voter, "--controller-directory-id", directory), "")
+	mustRun(t, j.toolCommand(kafkaQuorum, "remove-controller", "--controller-id", voter, "--controller-directory-id", directory), "")
 	cluster.Eventually(t, 60*time.Second, "the observer is promoted to voter", func(context.Context) error {
-		out, err := try(j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
+		out, err := runCommand(j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
 		if err != nil {
 			return err
 		}

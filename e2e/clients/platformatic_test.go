@@ -11,33 +11,33 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// platformatic is @platformatic/kafka, the other client of Node.js. npm takes the newest version
-// that runs on the machine's Node.js, of the two that package.json names.
-func platformatic(t *testing.T, c *cluster.Cluster) {
+// testPlatformatic tests @platformatic/kafka. npm selects the newest version in package.json that
+// supports the installed Node.js.
+func testPlatformatic(t *testing.T, c *cluster.Cluster) {
 	cl := platformaticClient(t, c)
 	runContractTest(t, c, cl)
-	output := run(t, cl.command("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
+	output := mustRun(t, cl.command("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
 	if output != "7200000 empty\ndeleted true\n" {
-		t.Errorf("its administrator says %q", output)
+		t.Errorf("unexpected admin client output %q", output)
 	}
 }
 
-// platformaticConsumerProtocol is the same with groups whose coordinator assigns the work.
-func platformaticConsumerProtocol(t *testing.T, c *cluster.Cluster) {
-	runContractTest(t, c, platformaticClient(t, c).byConsumerProtocol())
+// testPlatformaticConsumerProtocol runs the contract test with KIP-848.
+func testPlatformaticConsumerProtocol(t *testing.T, c *cluster.Cluster) {
+	runContractTest(t, c, platformaticClient(t, c).withConsumerProtocol())
 }
 
-func platformaticClient(t *testing.T, c brokers) client {
+func platformaticClient(t *testing.T, c seedProvider) client {
 	t.Helper()
 	node, modules := installNodeModules(t, "platformatic")
-	cl := program(c, func(args ...string) *exec.Cmd {
+	cl := newDriverClient(c, func(args ...string) *exec.Cmd {
 		cmd := exec.Command(node, append([]string{testdataPath(t, "platformatic/client.js")}, args...)...)
 		cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 		return cmd
 	})
 	cl.codecs = allCodecs
-	if run(t, exec.Command(node, "-p", "'zstdCompressSync' in zlib"), "") != "true\n" {
-		cl.codecs = allCodecs[:4] // it takes zstd from Node.js, which has it from version 22 on
+	if mustRun(t, exec.Command(node, "-p", "'zstdCompressSync' in zlib"), "") != "true\n" {
+		cl.codecs = allCodecs[:4] // zstd requires Node.js 22
 	}
 	return cl
 }

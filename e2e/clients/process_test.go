@@ -18,31 +18,30 @@ import (
 	"time"
 )
 
-// runWithin is how long one command may take.
-const runWithin = 2 * time.Minute
+// commandTimeout is the maximum duration of one command.
+const commandTimeout = 2 * time.Minute
 
-// run runs a command to its end, which must be a success, and returns what it printed.
-func run(t *testing.T, cmd *exec.Cmd, input string) string {
+// mustRun runs cmd and returns its standard output. It fails the test on error.
+func mustRun(t *testing.T, cmd *exec.Cmd, input string) string {
 	t.Helper()
-	out, err := try(cmd, input)
+	out, err := runCommand(cmd, input)
 	if err != nil {
 		t.Fatalf("%s\n%v\n%s", strings.Join(cmd.Args, " "), err, out)
 	}
 	return out
 }
 
-// try runs a command to its end. On success it returns standard output alone, else standard error
-// too.
-func try(cmd *exec.Cmd, input string) (string, error) {
+// runCommand runs cmd and returns its standard output, followed by standard error if it fails.
+func runCommand(cmd *exec.Cmd, input string) (string, error) {
 	var out, errs bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
-	limit := time.AfterFunc(runWithin, func() { _ = cmd.Process.Kill() })
+	limit := time.AfterFunc(commandTimeout, func() { _ = cmd.Process.Kill() })
 	err := cmd.Wait()
 	if !limit.Stop() {
-		err = fmt.Errorf("not done within %s: %w", runWithin, err)
+		err = fmt.Errorf("timed out after %s: %w", commandTimeout, err)
 	}
 	if err != nil {
 		return out.String() + "\n" + errs.String(), err
@@ -50,31 +49,31 @@ func try(cmd *exec.Cmd, input string) (string, error) {
 	return out.String(), nil
 }
 
-// member is a consumer that runs.
-type member struct {
+// clientProcess is a background client, usually a consumer group member.
+type clientProcess struct {
 	t    *testing.T
 	cmd  *exec.Cmd
-	done context.Context // ends with the process
+	done context.Context // canceled when the process exits
 
-	mu   sync.Mutex
-	got  []record
-	odd  []string // lines that are no records
-	errs bytes.Buffer
-	err  error // of the process
+	mu         sync.Mutex
+	got        []record
+	otherLines []string // output lines that are not records
+	stderr     bytes.Buffer
+	err        error // result of cmd.Wait
 }
 
-// join starts a member. It ends with the test at the latest.
-func join(t *testing.T, cmd *exec.Cmd) *member {
+// startClient starts cmd and collects its output. Test cleanup kills the process.
+func startClient(t *testing.T, cmd *exec.Cmd) *clientProcess {
 	t.Helper()
 	done, ended := context.WithCancel(context.Background())
-	m := &member{t: t, cmd: cmd, done: done}
+	m := &clientProcess{t: t, cmd: cmd, done: done}
 	out, w := io.Pipe()
-	cmd.Stdout, cmd.Stderr = w, (*errorsOf)(m)
+	cmd.Stdout, cmd.Stderr = w, (*stderrWriter)(m)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%s: %v", cmd, err)
 	}
 	var reading sync.WaitGroup
-	reading.Go(func() { m.read(out) })
+	reading.Go(func() { m.readOutput(out) })
 	go func() {
 		err := cmd.Wait()
 		w.Close()
@@ -91,21 +90,22 @@ func join(t *testing.T, cmd *exec.Cmd) *member {
 	return m
 }
 
-func (m *member) read(out io.Reader) {
+func (m *clientProcess) readOutput(out io.Reader) {
 	for s := bufio.NewScanner(out); s.Scan(); {
-		r, ok := parse(s.Text())
+		r, ok := parseRecord(s.Text())
 		m.mu.Lock()
 		if ok {
 			m.got = append(m.got, r)
 		} else {
-			m.odd = append(m.odd, s.Text())
+			m.otherLines = append(m.otherLines, s.Text())
 		}
 		m.mu.Unlock()
 	}
 }
 
-// parse reads a line of a member. Kafka's console consumer names its numbers.
-func parse(line string) (r record, ok bool) {
+// parseRecord parses a line of consumer output, ignoring the field labels that Kafka's console
+// consumer adds.
+func parseRecord(line string) (r record, ok bool) {
 	f := strings.Split(line, "\t")
 	if len(f) != 4 {
 		return r, false
@@ -115,33 +115,33 @@ func parse(line string) (r record, ok bool) {
 	return record{partition: int32(p), offset: o, key: f[2], value: f[3]}, err1 == nil && err2 == nil
 }
 
-// errorsOf collects a member's standard error.
-type errorsOf member
+// stderrWriter collects a client's standard error.
+type stderrWriter clientProcess
 
-func (m *errorsOf) Write(b []byte) (int, error) {
+func (m *stderrWriter) Write(b []byte) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.errs.Write(b)
+	return m.stderr.Write(b)
 }
 
-// records are those received until now.
-func (m *member) records() []record {
+// records returns the records received so far.
+func (m *clientProcess) records() []record {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.got[:len(m.got):len(m.got)]
 }
 
-// others are the lines that are no records.
-func (m *member) others() []string {
+// nonRecordLines returns the output lines that are not records.
+func (m *clientProcess) nonRecordLines() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.odd[:len(m.odd):len(m.odd)]
+	return m.otherLines[:len(m.otherLines):len(m.otherLines)]
 }
 
-func (m *member) ended() bool { return m.done.Err() != nil }
+func (m *clientProcess) hasExited() bool { return m.done.Err() != nil }
 
-// stop tells the member to commit and leave, and waits until it has.
-func (m *member) stop() {
+// stop signals the client to commit and leave its group, then waits for it to exit.
+func (m *clientProcess) stop() {
 	m.t.Helper()
 	if err := m.cmd.Process.Signal(stopSignal); err != nil {
 		m.t.Fatalf("%s: %v", m, err)
@@ -149,24 +149,24 @@ func (m *member) stop() {
 	limit := time.AfterFunc(waitTimeout, func() { _ = m.cmd.Process.Signal(syscall.SIGKILL) })
 	<-m.done.Done()
 	if !limit.Stop() {
-		m.t.Fatalf("it did not end within %s: %s", waitTimeout, m)
+		m.t.Fatalf("client did not exit within %s: %s", waitTimeout, m)
 	}
-	// A JVM that a signal ends says so after its shutdown hooks have run.
+	// A JVM exits with 128 plus the signal number after running its shutdown hooks.
 	if code := m.cmd.ProcessState.ExitCode(); code != 0 && code != 128+int(stopSignal) {
 		m.t.Errorf("exit code %d: %s", code, m)
 	}
 }
 
-// String is what the member said, for messages.
-func (m *member) String() string {
+// String summarizes the command and its output for failure messages.
+func (m *clientProcess) String() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	errs := m.errs.String()
-	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(m.cmd.Args, " "), len(m.got), m.err, strings.Join(m.odd, "\n"), errs[max(0, len(errs)-4000):])
+	errs := m.stderr.String()
+	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(m.cmd.Args, " "), len(m.got), m.err, strings.Join(m.otherLines, "\n"), errs[max(0, len(errs)-4000):])
 }
 
-// in runs a command in a directory.
-func in(dir, name string, args ...string) *exec.Cmd {
+// commandInDir returns a command with working directory dir.
+func commandInDir(dir, name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env = dir, os.Environ()
 	return cmd

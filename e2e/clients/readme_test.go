@@ -13,8 +13,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// readme runs the programs of the README, from its own text: who copies them reads a message.
-func readme(t *testing.T, c *cluster.Cluster) {
+// testReadmeExamples checks that each program in examples/greetings, which the README links to,
+// prints a consumed record.
+func testReadmeExamples(t *testing.T, c *cluster.Cluster) {
 	root, err := cluster.Root()
 	if err != nil {
 		t.Fatal(err)
@@ -25,13 +26,13 @@ func readme(t *testing.T, c *cluster.Cluster) {
 	}
 	dir := t.TempDir()
 	c.CreateTopic("greetings", 1, 3)
-	// written into a file of that name, and run by that command
+	// Each example is copied with the test cluster's address substituted.
 	for _, p := range []struct {
 		language, file string
 		command        func(t *testing.T, file string) *exec.Cmd
 	}{
 		{"python", "greetings.py", func(t *testing.T, file string) *exec.Cmd {
-			return exec.Command(pythonWith(t, "confluent-kafka-python", python3(t), confluentPackage), file)
+			return exec.Command(installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage), file)
 		}},
 		{"node.js", "greetings.js", func(t *testing.T, file string) *exec.Cmd {
 			node, modules := installKafkaJS(t)
@@ -44,7 +45,7 @@ func readme(t *testing.T, c *cluster.Cluster) {
 		}},
 		{"go", "main.go", func(t *testing.T, file string) *exec.Cmd {
 			cmd := exec.Command("go", "run", file)
-			cmd.Dir = root // whose module knows franz-go
+			cmd.Dir = root // the main module provides franz-go
 			return cmd
 		}},
 		{"kcat", "greetings.sh", func(t *testing.T, file string) *exec.Cmd {
@@ -62,8 +63,8 @@ func readme(t *testing.T, c *cluster.Cluster) {
 			if err := os.WriteFile(file, []byte(program), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			if out := run(t, p.command(t, file), ""); !strings.Contains(out, "hello from") {
-				t.Errorf("the README's program prints %q", out)
+			if out := mustRun(t, p.command(t, file), ""); !strings.Contains(out, "hello from") {
+				t.Errorf("got output %q, want a greeting", out)
 			}
 		})
 	}

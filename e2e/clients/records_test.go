@@ -14,16 +14,16 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// record is one that was sent (without partition and offset) or received.
+// record is a produced or consumed record. Only consumed records have a partition and offset.
 type record struct {
 	partition  int32
 	offset     int64
 	key, value string
-	codec      string // of the batch, where it is known
+	codec      string // batch compression codec, if known
 }
 
-// makeRecords numbers n records. Values are long enough, and dull enough, that no client finds its
-// batch smaller uncompressed.
+// makeRecords returns n numbered records. Values are compressible so that no client falls back to
+// an uncompressed batch.
 func makeRecords(codec string, n int) (records []record) {
 	for i := range n {
 		value := fmt.Sprintf("%s-%04d-%s", codec, i, strings.Repeat("abcd", 20))
@@ -32,8 +32,8 @@ func makeRecords(codec string, n int) (records []record) {
 	return records
 }
 
-// lines are the records as clients read them.
-func lines(records []record) string {
+// formatProducerInput formats records as tab-separated key-value lines.
+func formatProducerInput(records []record) string {
 	var b strings.Builder
 	for _, r := range records {
 		fmt.Fprintf(&b, "%s\t%s\n", r.key, r.value)
@@ -41,9 +41,9 @@ func lines(records []record) string {
 	return b.String()
 }
 
-// wantLog reads the topic with a client of ours: it must hold exactly what was sent, in order per
-// partition, from offset 0 on without a hole, compressed as asked.
-func wantLog(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
+// checkTopicContents reads topic with franz-go and checks its records, order, offsets and
+// compression against sent.
+func checkTopicContents(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
@@ -62,7 +62,7 @@ func wantLog(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
 			got = append(got, record{r.Partition, r.Offset, string(r.Key), string(r.Value), allCodecs[r.Attrs.CompressionType()]})
 		})
 	}
-	wantExactly(t, "the log of "+topic, got, sent)
+	checkRecords(t, "the log of "+topic, got, sent)
 	codecs := map[string]string{}
 	for _, r := range sent {
 		codecs[r.key] = r.codec
@@ -74,11 +74,11 @@ func wantLog(t *testing.T, c *cluster.Cluster, topic string, sent []record) {
 	}
 }
 
-// wantReceived wants the members together to have received what was sent, each partition by one of
-// them alone, and each of them something.
-func wantReceived(t *testing.T, members []*member, sent []record) {
+// checkReceived checks that the group consumed exactly the sent records, that every member received
+// records, and that no partition was shared.
+func checkReceived(t *testing.T, members []*clientProcess, sent []record) {
 	t.Helper()
-	owner := map[int32]*member{}
+	owner := map[int32]*clientProcess{}
 	var all []record
 	for _, m := range members {
 		got := m.records()
@@ -93,12 +93,12 @@ func wantReceived(t *testing.T, members []*member, sent []record) {
 		}
 		all = append(all, got...)
 	}
-	wantExactly(t, "what the group received", all, sent)
+	checkRecords(t, "records consumed by the group", all, sent)
 }
 
-// wantExactly compares as a set, and in order per partition: offsets rise by one from 0, and
-// records follow each other as they were sent.
-func wantExactly(t *testing.T, what string, got, sent []record) {
+// checkRecords checks that got contains each sent record once, in produce order within each
+// partition and with consecutive offsets from 0.
+func checkRecords(t *testing.T, label string, got, sent []record) {
 	t.Helper()
 	position := map[string]int{}
 	for i, r := range sent {
@@ -110,22 +110,22 @@ func wantExactly(t *testing.T, what string, got, sent []record) {
 		i, ok := position[r.key+"\t"+r.value]
 		switch {
 		case !ok:
-			t.Fatalf("%s: %s was never sent", what, r)
+			t.Fatalf("%s: %s was never sent", label, r)
 		case seen[i]:
-			t.Fatalf("%s: %s is there twice", what, r)
+			t.Fatalf("%s: duplicate record %s", label, r)
 		case r.offset != next[r.partition]:
-			t.Fatalf("%s: %s, want offset %d", what, r, next[r.partition])
+			t.Fatalf("%s: %s, want offset %d", label, r, next[r.partition])
 		case r.offset > 0 && i < last[r.partition]:
-			t.Fatalf("%s: %s was sent before the record in front of it, %s", what, r, sent[last[r.partition]])
+			t.Fatalf("%s: out of order: %s was sent before %s", label, r, sent[last[r.partition]])
 		}
 		seen[i], last[r.partition] = true, i
 		next[r.partition]++
 	}
 	if i := slices.Index(seen, false); i >= 0 {
-		t.Fatalf("%s: %d of %d records; the first that is missing is %s", what, len(got), len(sent), sent[i])
+		t.Fatalf("%s: got %d records, want %d; first missing record: %s", label, len(got), len(sent), sent[i])
 	}
 	if len(next) != partitions {
-		t.Errorf("%s: the records went to %d partitions, want %d", what, len(next), partitions)
+		t.Errorf("%s: the records went to %d partitions, want %d", label, len(next), partitions)
 	}
 }
 

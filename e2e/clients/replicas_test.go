@@ -10,13 +10,14 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
-// With kafka-python: ten records, exactly these on every replica.
-func TestTenRecordsOfKafkaPython(t *testing.T) {
+// TestReplicationWithKafkaPython checks that every replica stores the ten records produced by
+// kafka-python.
+func TestReplicationWithKafkaPython(t *testing.T) {
 	c := cluster.Start(t, 3)
 	cl := kafkaPythonClient(t, c)
 	c.CreateTopic("ten", 1, 3)
 	records := makeRecords("none", 10)
-	run(t, cl.produce("ten", "none"), lines(records))
+	mustRun(t, cl.produce("ten", "none"), formatProducerInput(records))
 	var got, want []string
 	for _, s := range load.ReadAll(t, c, "ten") {
 		got = append(got, s.Value)
@@ -25,7 +26,7 @@ func TestTenRecordsOfKafkaPython(t *testing.T) {
 		want = append(want, r.value)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the topic holds %q, want %q", got, want)
+		t.Errorf("got records %q, want %q", got, want)
 	}
 	c.WaitReplicas("ten", 0, 10)
 }

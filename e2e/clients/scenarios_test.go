@@ -17,133 +17,132 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
-// inTest is a cluster in the test's process, which is another one for each scenario.
-type inTest struct{ *troupetest.Cluster }
+// scenarioCluster wraps an in-process cluster that is replaced for each scenario.
+type scenarioCluster struct{ *troupetest.Cluster }
 
-// Seeds implements brokers.
-func (c *inTest) Seeds() []string { return c.Addresses() }
+// Seeds implements seedProvider.
+func (c *scenarioCluster) Seeds() []string { return c.Addresses() }
 
-// inScenarios are the clients that most others are built on.
-var inScenarios = []struct {
+// scenarioClients lists the libraries on which most other clients are built.
+var scenarioClients = []struct {
 	name   string
-	by     *pinned
-	client func(*testing.T, brokers) client
-	// transactions is its program for those; nil if that is the client's own
+	by     *pinnedClient
+	client func(*testing.T, seedProvider) client
+	// transactions returns a separate transaction driver. If nil, the client's driver is used.
 	transactions func(*testing.T) func(args ...string) *exec.Cmd
 }{
 	{"franz-go", byFranz, franzClient, nil},
 	{"sarama", bySarama, saramaClient, nil},
-	{"librdkafka", byConfluent, librdkafka, confluentTransactor},
+	{"librdkafka", byConfluent, confluentClient, confluentTransactionDriver},
 }
 
-// The scenarios that are no writer's alone.
+// Names of the consumer and transaction scenarios.
 const (
-	readersScenario      = "the group's coordinator is killed"
-	transactionsScenario = "the transactions' coordinator is killed"
+	consumerScenario     = "group coordinator crash"
+	transactionsScenario = "transaction coordinator crash"
 )
 
-// TestScenarios has clients write and read while a broker of three meets one thing after the other.
+// TestScenarios runs each client against a three-node cluster under each fault scenario.
 func TestScenarios(t *testing.T) {
-	c := &inTest{}
-	for _, one := range inScenarios {
-		cl := one.client(t, c)
+	c := &scenarioCluster{}
+	for _, tc := range scenarioClients {
+		cl := tc.client(t, c)
 		transactions := cl.command
-		if one.transactions != nil {
-			transactions = one.transactions(t)
+		if tc.transactions != nil {
+			transactions = tc.transactions(t)
 		}
 		for _, s := range scenarios {
-			t.Run(one.name+"/"+s.name, func(t *testing.T) {
-				c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-				writesThrough(t, c.Cluster, cl, s)
+			t.Run(tc.name+"/"+s.name, func(t *testing.T) {
+				c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scenarioTopic, partitions))
+				testProduceDuringFault(t, c.Cluster, cl, s)
 			})
 		}
-		t.Run(one.name+"/"+readersScenario, func(t *testing.T) {
-			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-			readsThrough(t, c.Cluster, cl)
+		t.Run(tc.name+"/"+consumerScenario, func(t *testing.T) {
+			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scenarioTopic, partitions))
+			testGroupCoordinatorCrash(t, c.Cluster, cl)
 		})
-		t.Run(one.name+"/"+transactionsScenario, func(t *testing.T) {
-			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scene, partitions))
-			transactsThrough(t, c.Cluster, transactions)
+		t.Run(tc.name+"/"+transactionsScenario, func(t *testing.T) {
+			c.Cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(scenarioTopic, partitions))
+			testTxnCoordinatorCrash(t, c.Cluster, transactions)
 		})
 	}
 }
 
-const scene = "scene" // the topic of every scenario
+const scenarioTopic = "scene"
 
-// scenario is what befalls a broker that has a client's first batch in its hands and has not
-// answered, and what ends that when all is written.
+// scenario is a broker fault. begin injects it while the first Produce request is in flight, and
+// end reverts it after the producer exits.
 type scenario struct {
 	name       string
 	begin, end func(c *troupetest.Cluster, id int)
 }
 
-func nothing(*troupetest.Cluster, int) {}
+func noFault(*troupetest.Cluster, int) {}
 
 var scenarios = []scenario{
-	{"nothing happens", nothing, nothing},
-	{"its leader is killed", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart},
-	{"its leader is stopped", (*troupetest.Cluster).Stop, (*troupetest.Cluster).Restart},
-	{"its leader loses its power", (*troupetest.Cluster).PowerLoss, (*troupetest.Cluster).Restart},
-	{"its leader stands still until there is another", func(c *troupetest.Cluster, id int) {
+	{"no fault", noFault, noFault},
+	{"leader crash", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart},
+	{"leader shutdown", (*troupetest.Cluster).Stop, (*troupetest.Cluster).Restart},
+	{"leader power loss", (*troupetest.Cluster).PowerLoss, (*troupetest.Cluster).Restart},
+	{"leader paused until failover", func(c *troupetest.Cluster, id int) {
 		c.Pause(id)
-		deposed(c, id)
+		waitLeadershipLost(c, id)
 		c.Resume(id)
-	}, nothing},
-	// The cut is healed: for as long as it lasts, librdkafka stays with the broker that it has, though
-	// another one leads.
-	{"its leader is cut off until there is another", func(c *troupetest.Cluster, id int) {
+	}, noFault},
+	// Heal the network partition, because librdkafka does not switch to the new leader while it
+	// lasts.
+	{"leader isolated until failover", func(c *troupetest.Cluster, id int) {
 		c.Isolate(id)
-		deposed(c, id)
+		waitLeadershipLost(c, id)
 		c.Heal()
-	}, nothing},
-	{"its leader's disk is full", (*troupetest.Cluster).FillDisk, (*troupetest.Cluster).RestoreDiskSpace},
-	{"another broker comes to lead", func(c *troupetest.Cluster, id int) {
+	}, noFault},
+	{"leader disk full", (*troupetest.Cluster).FillDisk, (*troupetest.Cluster).RestoreDiskSpace},
+	{"leadership transfer", func(c *troupetest.Cluster, id int) {
 		for p := range int32(partitions) {
-			c.MoveLeader(scene, p, id%3+1)
+			c.MoveLeader(scenarioTopic, p, id%3+1)
 		}
-	}, nothing},
-	{"requests are lost", func(c *troupetest.Cluster, _ int) { c.DropRequests(int16(kmsg.Produce), 2) }, nothing},
-	{"answers are lost", func(c *troupetest.Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 2) }, nothing},
+	}, noFault},
+	{"dropped requests", func(c *troupetest.Cluster, _ int) { c.DropRequests(int16(kmsg.Produce), 2) }, noFault},
+	{"dropped responses", func(c *troupetest.Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 2) }, noFault},
 }
 
-// deposed returns when a broker leads nothing any more.
-func deposed(c *troupetest.Cluster, id int) {
+// waitLeadershipLost waits until broker id leads no partition of scenarioTopic.
+func waitLeadershipLost(c *troupetest.Cluster, id int) {
 	for p := range int32(partitions) {
-		for c.LeaderOf(scene, p) == id { // it asks until it is told
+		for c.LeaderOf(scenarioTopic, p) == id { // LeaderOf blocks until a leader is known
 		}
 	}
 }
 
-// writesThrough has a client write while something happens. All that it wrote is there once and
-// in order, and the client reads it.
-func writesThrough(t *testing.T, c *troupetest.Cluster, cl client, s scenario) {
+// testProduceDuringFault checks that records produced during s are consumed once and in order.
+func testProduceDuringFault(t *testing.T, c *troupetest.Cluster, cl client, s scenario) {
 	t.Helper()
 	sent := makeRecords("none", recordsPerCodec)
-	meanwhile(t, c, kmsg.Produce, cl.produce(scene, "none"), lines(sent), s.begin, s.end)
-	m := join(t, cl.consume(scene, "g"))
-	waitForRecords(t, []*member{m}, len(sent))
+	runWithFault(t, c, kmsg.Produce, cl.produce(scenarioTopic, "none"), formatProducerInput(sent), s.begin, s.end)
+	m := startClient(t, cl.consume(scenarioTopic, "g"))
+	waitForRecords(t, []*clientProcess{m}, len(sent))
 	m.stop()
-	wantExactly(t, "what it read", m.records(), sent)
+	checkRecords(t, "consumed records", m.records(), sent)
 	c.AwaitLag("g", 0)
 }
 
-// readsThrough kills the coordinator of a group that reads. It goes on: nothing is missing, and
-// what is read is committed.
-func readsThrough(t *testing.T, c *troupetest.Cluster, cl client) {
+// testGroupCoordinatorCrash checks that a consumer reads and commits all records after its
+// coordinator is killed.
+func testGroupCoordinatorCrash(t *testing.T, c *troupetest.Cluster, cl client) {
 	t.Helper()
 	sent := makeRecords("none", 2*recordsPerCodec)
-	run(t, cl.produce(scene, "none"), lines(sent[:recordsPerCodec]))
-	m := join(t, cl.consume(scene, "g"))
-	waitForRecords(t, []*member{m}, recordsPerCodec)
+	mustRun(t, cl.produce(scenarioTopic, "none"), formatProducerInput(sent[:recordsPerCodec]))
+	m := startClient(t, cl.consume(scenarioTopic, "g"))
+	waitForRecords(t, []*clientProcess{m}, recordsPerCodec)
 	killed := c.CoordinatorOf("g")
 	c.Kill(killed)
-	run(t, cl.produce(scene, "none"), lines(sent[recordsPerCodec:]))
+	mustRun(t, cl.produce(scenarioTopic, "none"), formatProducerInput(sent[recordsPerCodec:]))
 	cluster.Eventually(t, waitTimeout, "the rest to be read", func(context.Context) error {
-		read := map[string]bool{} // what was not committed may be read again
+		read := map[string]bool{} // uncommitted records may be redelivered
 		for _, r := range m.records() {
 			read[r.key+r.value] = true
 		}
-		if len(read) < len(sent) || m.ended() {
+		if len(read) < len(sent) || m.hasExited() {
 			return fmt.Errorf("%d of %d records: %s", len(read), len(sent), m)
 		}
 		return nil
@@ -153,38 +152,38 @@ func readsThrough(t *testing.T, c *troupetest.Cluster, cl client) {
 	c.AwaitLag("g", 0)
 }
 
-// transactsThrough kills the coordinator that is asked to end a client's first transaction: each
-// is there as a whole or not at all, as the client has ended it.
-func transactsThrough(t *testing.T, c *troupetest.Cluster, command func(args ...string) *exec.Cmd) {
+// testTxnCoordinatorCrash kills the coordinator during the first EndTxn request and checks that
+// each transaction commits or aborts atomically as requested.
+func testTxnCoordinatorCrash(t *testing.T, c *troupetest.Cluster, command func(args ...string) *exec.Cmd) {
 	t.Helper()
 	const count = 20
 	brokers := strings.Join(c.Addresses(), ",")
-	meanwhile(t, c, kmsg.EndTxn, command("transact", brokers, scene, "g", strconv.Itoa(count)), "", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart)
+	runWithFault(t, c, kmsg.EndTxn, command("transact", brokers, scenarioTopic, "g", strconv.Itoa(count)), "", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart)
 	var want []string
 	for i := range count {
 		if i%3 != 2 {
 			want = append(want, strconv.Itoa(i), strconv.Itoa(i), strconv.Itoa(i))
 		}
 	}
-	read := strings.Fields(run(t, command("committed", brokers, scene, strconv.Itoa(len(want))), ""))
+	read := strings.Fields(mustRun(t, command("committed", brokers, scenarioTopic, strconv.Itoa(len(want))), ""))
 	slices.Sort(want)
 	slices.Sort(read)
 	if !slices.Equal(read, want) {
-		t.Errorf("it reads\n%v, want\n%v", read, want)
+		t.Errorf("client consumed\n%v, want\n%v", read, want)
 	}
 }
 
-// meanwhile runs a command to its end. Its first request of a kind waits in its broker's hands
-// until something has happened.
-func meanwhile(t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd, input string, begin, end func(*troupetest.Cluster, int)) {
+// runWithFault runs cmd and blocks its first request of type key while begin injects a fault into
+// the receiving broker. It calls end after cmd exits.
+func runWithFault(t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd, input string, begin, end func(*troupetest.Cluster, int)) {
 	t.Helper()
-	asked, happened := make(chan int, 1), make(chan struct{})
+	received, injected := make(chan int, 1), make(chan struct{})
 	first := true
 	c.ControlKey(int16(key), func(kmsg.Request) (kmsg.Response, error, bool) {
-		if first { // functions run one at a time
+		if first { // control functions are serialized
 			first = false
-			asked <- int(c.CurrentNode())
-			c.SleepControl(func() { <-happened })
+			received <- int(c.CurrentNode())
+			c.SleepControl(func() { <-injected })
 		}
 		return nil, nil, false
 	})
@@ -194,18 +193,18 @@ func meanwhile(t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd,
 	}
 	done := make(chan result, 1)
 	go func() {
-		output, err := try(cmd, input)
+		output, err := runCommand(cmd, input)
 		done <- result{output, err}
 	}()
 	select {
-	case id := <-asked:
+	case id := <-received:
 		begin(c, id)
-		close(happened)
+		close(injected)
 		if r := <-done; r.err != nil {
 			t.Fatalf("%v\n%s", r.err, r.said)
 		}
 		end(c, id)
 	case r := <-done:
-		t.Fatalf("it ended before it asked anything: %v\n%s", r.err, r.said)
+		t.Fatalf("client exited before sending the expected request: %v\n%s", r.err, r.said)
 	}
 }

@@ -14,18 +14,18 @@ import (
 
 const kafkaVerifier = "org.apache.kafka.tools.VerifiableConsumer"
 
-// verifiable has the consumers read by which Kafka's own system tests judge brokers, one of each
-// kind of group, while every node is killed once. They miss nothing, and get nothing again that
-// they were told they are done with.
-func verifiable(t *testing.T, c *cluster.Cluster) {
+// testVerifiableConsumers runs Kafka's system test consumers in classic, consumer and share groups
+// while killing each node. No record may be lost, or redelivered after a successful commit or
+// acknowledgement.
+func testVerifiableConsumers(t *testing.T, c *cluster.Cluster) {
 	const topic, part = "verified", 1000
 	j := newJVM(t, c)
 	c.CreateTopic(topic, partitions, 3)
 	c.WaitInSync(topic)
-	readers := map[string]*member{
-		"classic":  join(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
-		"consumer": join(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
-		"share":    join(t, j.toolCommand(kafkaShareVerifier, "--topic", topic, "--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
+	readers := map[string]*clientProcess{
+		"classic":  startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
+		"consumer": startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
+		"share":    startClient(t, j.toolCommand(kafkaShareVerifier, "--topic", topic, "--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
 	}
 	for id := range int32(4) {
 		if id > 0 {
@@ -33,8 +33,8 @@ func verifiable(t *testing.T, c *cluster.Cluster) {
 		}
 		produceNumbered(t, c, topic, part, strconv.Itoa)
 		for kind, m := range readers {
-			cluster.Eventually(t, waitTimeout, kind+" to read all", func(context.Context) error {
-				if n := judged(t, kind, m); n < part*int(id+1) {
+			cluster.Eventually(t, waitTimeout, kind+" group to consume all records", func(context.Context) error {
+				if n := checkConsumerEvents(t, kind, m); n < part*int(id+1) {
 					return fmt.Errorf("%d of %d records: %.4000s", n, part*(id+1), m)
 				}
 				return nil
@@ -49,33 +49,34 @@ func verifiable(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// event is what such a consumer says.
-type event struct {
+// consumerEvent is a JSON line printed by a verifiable consumer.
+type consumerEvent struct {
 	Name    string
 	Success bool
-	Offsets []struct { // that were committed
+	Offsets []struct { // committed offsets
 		Partition int32
 		Offset    int64
 	}
-	Partitions []struct { // of which something was read, or acknowledged
+	Partitions []struct { // consumed or acknowledged ranges
 		Partition            int32
 		MinOffset, MaxOffset int64
 		Offsets              []int64 // in share groups
 	}
 }
 
-// judged goes through all that a consumer has said, and returns how many records it has read.
-func judged(t *testing.T, kind string, m *member) int {
+// checkConsumerEvents fails the test if a committed or acknowledged record was redelivered. It
+// returns the number of distinct records consumed.
+func checkConsumerEvents(t *testing.T, kind string, m *clientProcess) int {
 	t.Helper()
-	type place struct {
+	type position struct {
 		partition int32
 		offset    int64
 	}
-	read, done, next := make(map[place]bool), make(map[place]bool), make(map[int32]int64)
-	for _, line := range m.others() {
-		var e event
+	read, done, next := make(map[position]bool), make(map[position]bool), make(map[int32]int64)
+	for _, line := range m.nonRecordLines() {
+		var e consumerEvent
 		if json.Unmarshal([]byte(line), &e) != nil {
-			continue // a warning of the JVM
+			continue // JVM warning
 		}
 		for _, p := range e.Partitions {
 			if e.Name == "records_consumed" && p.Offsets == nil {
@@ -84,12 +85,12 @@ func judged(t *testing.T, kind string, m *member) int {
 				}
 			}
 			for _, o := range p.Offsets {
-				at := place{p.Partition, o}
+				at := position{p.Partition, o}
 				switch {
 				case e.Name == "offsets_acknowledged":
 					done[at] = done[at] || e.Success
 				case done[at], o < next[p.Partition]:
-					t.Fatalf("%s: offset %d of partition %d comes again: %s", kind, o, p.Partition, line)
+					t.Fatalf("%s: offset %d of partition %d was redelivered: %s", kind, o, p.Partition, line)
 				default:
 					read[at] = true
 				}

@@ -1,4 +1,4 @@
-// Package quickstart does what the README tells somebody who has nothing yet, word for word and in an
-// empty home: it installs Troupe, and gets a first message in each language with the clients of the
-// day. It says how long each took, and runs by `task e2e:newcomer`.
+// Package quickstart tests and times first use in an empty home directory. It installs Troupe and
+// runs each example linked from the README with freshly downloaded clients. Run it with `./task
+// e2e:newcomer`.
 package quickstart

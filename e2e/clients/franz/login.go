@@ -12,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// login is how a client logs in (see e2e/clients/login_test.go).
-func login() ([]kgo.Opt, error) {
+// authOptions returns the SASL and TLS options specified by the environment. See
+// e2e/clients/login_test.go.
+func authOptions() ([]kgo.Opt, error) {
 	name, user, password := os.Getenv("SASL_MECHANISM"), os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
 	if name == "" {
 		return nil, nil
@@ -24,11 +25,11 @@ func login() ([]kgo.Opt, error) {
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
-	by := scram.Auth{User: user, Pass: password, IsToken: os.Getenv("SASL_BY_TOKEN") == "true"}
+	auth := scram.Auth{User: user, Pass: password, IsToken: os.Getenv("SASL_BY_TOKEN") == "true"}
 	mechanism := map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: user, Pass: password}.AsMechanism(),
-		"SCRAM-SHA-256": by.AsSha256Mechanism(),
-		"SCRAM-SHA-512": by.AsSha512Mechanism(),
+		"SCRAM-SHA-256": auth.AsSha256Mechanism(),
+		"SCRAM-SHA-512": auth.AsSha512Mechanism(),
 		"OAUTHBEARER":   oauth.Auth{Token: os.Getenv("SASL_TOKEN")}.AsMechanism(),
 	}[name]
 	return []kgo.Opt{kgo.SASL(mechanism), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12})}, nil

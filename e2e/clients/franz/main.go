@@ -1,5 +1,4 @@
-// Command franz keeps the contract of a client (see e2e/clients/contract_test.go) with
-// github.com/twmb/franz-go.
+// Command franz is the github.com/twmb/franz-go driver for e2e/clients/contract_test.go.
 package main
 
 import (
@@ -18,27 +17,27 @@ import (
 
 func main() {
 	brokers, args := []kgo.Opt{kgo.SeedBrokers(strings.Split(os.Args[2], ",")...)}, os.Args[3:]
-	how, err := login()
+	auth, err := authOptions()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	brokers = append(brokers, how...)
-	verbs := map[string]func() error{
-		"topics":    func() error { return topics(brokers) },
-		"create":    func() error { return create(brokers, args[0]) },
+	brokers = append(brokers, auth...)
+	commands := map[string]func() error{
+		"topics":    func() error { return listTopics(brokers) },
+		"create":    func() error { return createTopic(brokers, args[0]) },
 		"produce":   func() error { return produce(brokers, args[0], args[1]) },
 		"consume":   func() error { return consume(brokers, args[0], args[1]) },
-		"transact":  func() error { return transact(brokers, args[0], args[1], args[2]) },
-		"committed": func() error { return committed(brokers, args[0], args[1]) },
+		"transact":  func() error { return runTransactions(brokers, args[0], args[1], args[2]) },
+		"committed": func() error { return printCommitted(brokers, args[0], args[1]) },
 	}
-	if err := verbs[os.Args[1]](); err != nil {
+	if err := commands[os.Args[1]](); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func topics(brokers []kgo.Opt) error {
+func listTopics(brokers []kgo.Opt) error {
 	admin, err := kadm.NewOptClient(brokers...)
 	if err != nil {
 		return err
@@ -51,7 +50,7 @@ func topics(brokers []kgo.Opt) error {
 	return err
 }
 
-func create(brokers []kgo.Opt, topic string) error {
+func createTopic(brokers []kgo.Opt, topic string) error {
 	admin, err := kadm.NewOptClient(brokers...)
 	if err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// transact makes transactions (see e2e/clients/transacts_test.go).
-func transact(brokers []kgo.Opt, topic, group, count string) error {
+// runTransactions runs count transactions as specified in e2e/clients/transaction_contract_test.go.
+func runTransactions(brokers []kgo.Opt, topic, group, count string) error {
 	n, err := strconv.Atoi(count)
 	if err != nil {
 		return err
@@ -23,14 +23,14 @@ func transact(brokers []kgo.Opt, topic, group, count string) error {
 	}
 	defer cl.Close()
 	for i := range n {
-		if err := one(cl, topic, group, i); err != nil {
+		if err := runTransaction(cl, topic, group, i); err != nil {
 			return fmt.Errorf("transaction %d: %w", i, err)
 		}
 	}
 	return nil
 }
 
-func one(cl *kgo.Client, topic, group string, i int) error {
+func runTransaction(cl *kgo.Client, topic, group string, i int) error {
 	ctx := context.Background()
 	if err := cl.BeginTransaction(); err != nil {
 		return err
@@ -42,15 +42,15 @@ func one(cl *kgo.Client, topic, group string, i int) error {
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return err
 	}
-	if err := moves(ctx, cl, topic, group, int64(i+1)); err != nil {
+	if err := commitTxnOffset(ctx, cl, topic, group, int64(i+1)); err != nil {
 		return err
 	}
 	return cl.EndTransaction(ctx, kgo.TransactionEndTry(i%3 != 2))
 }
 
-// moves commits an offset in the transaction. The client does so only for a group that it is a
-// member of itself: this is what it sends then.
-func moves(ctx context.Context, cl *kgo.Client, topic, group string, offset int64) error {
+// commitTxnOffset sends TxnOffsetCommit directly, because franz-go only commits offsets for a group
+// that it has joined.
+func commitTxnOffset(ctx context.Context, cl *kgo.Client, topic, group string, offset int64) error {
 	id, epoch, err := cl.ProducerID(ctx)
 	if err != nil {
 		return err
@@ -64,15 +64,15 @@ func moves(ctx context.Context, cl *kgo.Client, topic, group string, offset int6
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	part.Offset = offset
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{part}}}
-	answer, err := r.RequestWith(ctx, cl)
+	resp, err := r.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// committed prints n values that committed readers are given.
-func committed(brokers []kgo.Opt, topic, count string) error {
+// printCommitted prints values with read_committed isolation until it has printed at least count.
+func printCommitted(brokers []kgo.Opt, topic, count string) error {
 	n, err := strconv.Atoi(count)
 	if err != nil {
 		return err
