@@ -50,7 +50,7 @@ type actor struct {
 	oldestTimestamp atomic.Pointer[offsetTimestamp]        // cached timestamp of the oldest incomplete record
 	// records may have become available during the current mailbox batch
 	wakeWaiters bool
-	traces      traces
+	traces      traceTracker
 }
 
 // Actor messages other than requests.
@@ -102,7 +102,7 @@ func (p *actor) HandleBatch(messages []any) {
 		case memberLeft:
 			if p.isLoaded() {
 				p.delivery.Release(now, m.member)
-				p.traces.left(m.member, &p.group)
+				p.traces.onMemberLeft(m.member, &p.group)
 			}
 		case closeRequested:
 			p.demand = demandClosing
@@ -151,7 +151,7 @@ func (p *actor) checkLeadership() {
 func (p *actor) unloadState(cause *protocol.Error) {
 	p.requestID++
 	p.phase, p.delivery, p.stateWriteInFlight, p.loadErr = phaseUnloaded, nil, false, nil
-	p.traces.forget()
+	p.traces.reset()
 	callbacks := append(p.writing, p.unsaved...)
 	for _, r := range p.queuedAcks {
 		callbacks = append(callbacks, r.fail)
@@ -266,7 +266,7 @@ func (p *actor) onMemoryLimit() {
 // initDelivery builds the delivery state from the persisted state, starting at first if no start
 // offset is set.
 func (p *actor) initDelivery(first int64) {
-	p.delivery = sharedelivery.New(p.group.Config, p.state.Saved)
+	p.delivery = sharedelivery.New(p.group.Config, p.state.Snapshot)
 	p.syncClock(p.host.now())
 	switch {
 	case p.state.Start == sharestate.Unset:
@@ -317,7 +317,7 @@ func (p *actor) persistState(now int64) {
 	}
 	p.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
 	next := p.state
-	next.Saved, p.writing = saved, done
+	next.Snapshot, p.writing = saved, done
 	p.stateWriteInFlight = true
 	p.sendStateCommand(sharestate.Write, next)
 }

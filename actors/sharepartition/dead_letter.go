@@ -33,16 +33,16 @@ func (p *actor) writeDeadLetters() {
 	}
 	p.deadLettersInFlight = true
 	ref, epoch := p.target.Replica, p.epoch
-	p.host.submitDeadLetters(p, p.delivery, deadletter.Order{
-		Key: p.target.Key, To: p.group.DeadLetter, Letters: pending, Read: func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
-		Leads: func() bool { v := ref.View(); return v.Role == replica.Leader && v.Epoch == epoch },
+	p.host.submitDeadLetters(p, p.delivery, deadletter.Request{
+		Key: p.target.Key, To: p.group.DeadLetter, Ranges: pending, Read: func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
+		IsLeader: func() bool { v := ref.View(); return v.Role == replica.Leader && v.Epoch == epoch },
 	})
 }
 
 // submitDeadLetters starts a dead-letter write and sends the result to requester. If a previous
 // actor's write for the partition is in flight, requester receives that result instead. Otherwise
 // each rejoining member would add a duplicate while the dead-letter topic is unavailable.
-func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Partition, o deadletter.Order) {
+func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Partition, o deadletter.Request) {
 	h.mu.Lock()
 	waiting, busy := h.deadLetterWaiters[o.Key]
 	h.deadLetterWaiters[o.Key] = append(waiting, requester)
@@ -51,14 +51,14 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 		return
 	}
 	var dropErr error
-	o.Lost = func(err error) { dropErr = err }
+	o.OnDropped = func(err error) { dropErr = err }
 	h.options.WriteDeadLetters(o, func(upto int64) {
 		h.mu.Lock()
 		all := h.deadLetterWaiters[o.Key]
 		delete(h.deadLetterWaiters, o.Key)
 		h.mu.Unlock()
 		for _, p := range all {
-			p.send(&deadLetterResult{delivery, o.Letters, upto, dropErr})
+			p.send(&deadLetterResult{delivery, o.Ranges, upto, dropErr})
 		}
 	})
 }
@@ -68,7 +68,7 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 func (p *actor) onDeadLetterResult(m *deadLetterResult) {
 	if p.deadLettersInFlight = false; m.delivery == p.delivery {
 		p.delivery.CompleteDeadLetters(m.upto)
-		p.traces.posted(m)
+		p.traces.onDeadLetterResult(m)
 		return
 	}
 	if p.priorDeadLetters = m; p.isLoaded() {

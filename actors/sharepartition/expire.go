@@ -21,5 +21,5 @@ func (p *actor) expire(arrivedAt int64) {
 	}
 	p.expiredThrough = arrivedAt
 	p.wakeWaiters = p.delivery.Expire(arrivedAt) || p.wakeWaiters
-	p.traces.expired(arrivedAt, &p.group)
+	p.traces.onLocksExpired(arrivedAt, &p.group)
 }

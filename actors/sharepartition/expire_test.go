@@ -10,45 +10,45 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// A report counts by when it came, however long it waits for its turn.
-func TestALateTurnTakesReportsThatCameInTime(t *testing.T) {
-	d := open(t)
-	clock := &stopped{is: d.startTime}
-	d.options.Runtime, d.lock = clock, 1000
+// Lock expiry is evaluated at an acknowledgement's arrival time, regardless of mailbox delay.
+func TestAckUsesArrivalTime(t *testing.T) {
+	d := newTestHost(t)
+	clock := &fakeClock{now: d.startTime}
+	d.options.Runtime, d.lockMS = clock, 1000
 	d.produce(3)
-	d.admit("a")
-	d.admit("b")
-	d.is("a takes", d.take("a", 3), acquired(0, 2, 1))
+	d.join("a")
+	d.join("b")
+	d.checkBatches("a fetches", d.fetch("a", 3), acquired(0, 2, 1))
 	held, free := make(chan struct{}), make(chan struct{})
-	d.Fetch(d.at, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(FetchResult) {
+	d.Fetch(d.target, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(FetchResult) {
 		close(held)
-		<-free // the actor is held up: it answers by itself that there is nothing
+		<-free // blocks the actor, which completes empty fetches inline
 	}})
 	<-held
-	says := func(v sharedelivery.AckType, offset int64) <-chan *protocol.Error {
-		told := make(chan *protocol.Error, 1)
-		d.Acknowledge(d.at, &AckRequest{
-			Member: "a", Settings: d.settings(), Done: func(err *protocol.Error) { told <- err },
+	sendAck := func(v sharedelivery.AckType, offset int64) <-chan *protocol.Error {
+		result := make(chan *protocol.Error, 1)
+		d.Acknowledge(d.target, &AckRequest{
+			Member: "a", Settings: d.settings(), Done: func(err *protocol.Error) { result <- err },
 			Acks: []sharedelivery.AckBatch{{First: offset, Last: offset, Types: []int8{int8(v)}}},
 		})
-		return told
+		return result
 	}
-	clock.move(999 * time.Millisecond)
-	accepted, renewed := says(sharedelivery.Accept, 0), says(sharedelivery.Renew, 1)
-	clock.move(time.Millisecond)
-	late := says(sharedelivery.Accept, 2)
-	clock.move(time.Minute)
+	clock.advance(999 * time.Millisecond)
+	accepted, renewed := sendAck(sharedelivery.Accept, 0), sendAck(sharedelivery.Renew, 1)
+	clock.advance(time.Millisecond)
+	late := sendAck(sharedelivery.Accept, 2)
+	clock.advance(time.Minute)
 	close(free)
 
-	for what, told := range map[string]<-chan *protocol.Error{"accepted": accepted, "renewed": renewed} {
-		if err := <-told; err != nil {
+	for what, result := range map[string]<-chan *protocol.Error{"accepted": accepted, "renewed": renewed} {
+		if err := <-result; err != nil {
 			t.Errorf("%s in time: %v", what, err)
 		}
 	}
 	if err := <-late; err == nil || err.Kafka != kerr.InvalidRecordState {
-		t.Errorf("accepted too late: %v", err)
+		t.Errorf("late accept: got %v, want INVALID_RECORD_STATE", err)
 	}
-	if got := d.take("b", 3); len(got) != 1 || got[0].First != 2 || got[0].Last != 2 {
-		t.Errorf("another member gets %v", got)
+	if got := d.fetch("b", 3); len(got) != 1 || got[0].First != 2 || got[0].Last != 2 {
+		t.Errorf("b acquired %v, want only offset 2", got)
 	}
 }

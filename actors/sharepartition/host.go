@@ -29,7 +29,7 @@ type Options struct {
 	// WriteDeadLetters starts a dead-letter write without blocking. It must call done exactly once,
 	// on any goroutine, with the offset below which no work remains. The time is bounded unless the
 	// node stops.
-	WriteDeadLetters func(o deadletter.Order, done func(upto int64))
+	WriteDeadLetters func(o deadletter.Request, done func(upto int64))
 	Tracer           *tracing.Tracer // nil while tracing is off
 }
 
@@ -171,7 +171,7 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 		s.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
 	h.started++
-	p := &actor{host: h, sequence: h.started, target: target, waiters: &waiters{}, epoch: -1, traces: traces{tracer: h.options.Tracer, place: target}}
+	p := &actor{host: h, sequence: h.started, target: target, waiters: &waiters{}, epoch: -1, traces: traceTracker{tracer: h.options.Tracer, target: target}}
 	address, err := h.options.Host.Spawn(fmt.Sprintf("share-%d-%d", target.Replica.Replica, h.started), p)
 	if err != nil {
 		return nil, err

@@ -103,7 +103,7 @@ func (r *AckRequest) run(now int64, p *actor) {
 		r.fail(&protocol.Error{Kafka: err})
 		return
 	}
-	p.traces.reported(now, r)
+	p.traces.onAcknowledged(now, r)
 	p.confirmRenewal(r)
 	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true
 }
@@ -123,7 +123,7 @@ func (t *FetchRequest) run(now int64, p *actor) {
 			return
 		}
 		if !more || len(out.Acquired) > 0 {
-			p.traces.acquired(now, t, v, &out)
+			p.traces.onAcquired(now, t, v, &out)
 			p.confirmAndDeliver(t, out)
 			return
 		}

@@ -11,90 +11,90 @@ import (
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 )
 
-// traces follows the traced records that members have. The actor owns it. While nothing is traced
-// it holds nothing, and each of its methods looks at the length of a list.
+// traceTracker records spans for acquired records that carry a trace. It is owned by the actor.
+// Without traced records, it holds no memory and each method is a length check.
 //
-//	produce ─ acquire ┬ renew, accept, release, reject  said by the member, until durable
-//	                  ├ expire, leave                   it says nothing in time, or is gone
-//	                  └ dead letter                     decided upon → written, or given up
-type traces struct {
-	tracer *tracing.Tracer // nil while tracing is off
-	place  Target
-	held   holds // what members have
-	owed   holds // what dead letters are to be written of
+//	produce ─ acquire ┬ renew, accept, release, reject  acknowledgement, until durable
+//	                  ├ expire, leave                   lock timeout or member departure
+//	                  └ dead letter                     until written or dropped
+type traceTracker struct {
+	tracer    *tracing.Tracer // nil while tracing is off
+	target    Target
+	locked    tracedRanges // acquired by members
+	archiving tracedRanges // awaiting a dead-letter write
 }
 
-// hold are traced records that a member has, or had.
-type hold struct {
-	first, last int64
-	of          tracing.Context // of the acquisition
-	member      string
-	count       int16             // how often they were delivered
-	since       latency.Timestamp // where the next span begins
-	until       int64             // the member has them, by the actor's clock
+// tracedRange is an inclusive range of traced records from one acquisition.
+type tracedRange struct {
+	first, last  int64
+	parent       tracing.Context // context of the acquire span
+	member       string
+	count        int16             // delivery count
+	since        latency.Timestamp // start time of the next span
+	lockDeadline int64             // in host milliseconds
 }
 
-// holds are in no order. A record is in one of them at most.
-type holds []hold
+// tracedRanges holds disjoint ranges that are not sorted by offset.
+type tracedRanges []tracedRange
 
-// Bounds of what is followed: of more, the newest are.
+// Tracking limits. The oldest ranges are dropped first.
 const (
-	holdsKept = 256
-	mostTaken = 64 // spans of one Take
+	maxTracedRanges  = 256
+	maxSpansPerFetch = 64
 )
 
-// keep adds a hold.
-func (h *holds) keep(one hold) {
-	*h = append(*h, one)
-	h.bound()
+// add appends entry and enforces the size limit.
+func (h *tracedRanges) add(entry tracedRange) {
+	*h = append(*h, entry)
+	h.enforceLimit()
 }
 
-func (h *holds) bound() {
-	if more := len(*h) - holdsKept; more > 0 {
+func (h *tracedRanges) enforceLimit() {
+	if more := len(*h) - maxTracedRanges; more > 0 {
 		*h = slices.Delete(*h, 0, more)
 	}
 }
 
-// cut takes out what there is from one offset to another, and returns it.
-func (h *holds) cut(first, last int64) (out []hold) {
+// removeRange removes and returns the parts within [first, last].
+func (h *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
 	if last < first {
 		return nil
 	}
 	for i := 0; i < len(*h); i++ {
-		is := (*h)[i]
-		if is.last < first || is.first > last {
+		entry := (*h)[i]
+		if entry.last < first || entry.first > last {
 			continue
 		}
-		var rest []hold
-		if is.first < first {
-			rest = append(rest, is.part(is.first, first-1))
+		var rest []tracedRange
+		if entry.first < first {
+			rest = append(rest, entry.slice(entry.first, first-1))
 		}
-		if is.last > last {
-			rest = append(rest, is.part(last+1, is.last))
+		if entry.last > last {
+			rest = append(rest, entry.slice(last+1, entry.last))
 		}
-		out = append(out, is.part(max(is.first, first), min(is.last, last)))
+		out = append(out, entry.slice(max(entry.first, first), min(entry.last, last)))
 		*h = slices.Replace(*h, i, i+1, rest...)
 		i += len(rest) - 1
 	}
-	h.bound()
+	h.enforceLimit()
 	return out
 }
 
-// take takes out those that a condition holds for, and returns them.
-func (h *holds) take(which func(*hold) bool) (out []hold) {
-	*h = slices.DeleteFunc(*h, func(is hold) bool {
-		taken := which(&is)
+// removeFunc removes and returns the matching ranges.
+func (h *tracedRanges) removeFunc(matches func(*tracedRange) bool) (out []tracedRange) {
+	*h = slices.DeleteFunc(*h, func(entry tracedRange) bool {
+		taken := matches(&entry)
 		if taken {
-			out = append(out, is)
+			out = append(out, entry)
 		}
 		return taken
 	})
 	return out
 }
 
-// judged calls f with what is said of the records behind the first that is held. Of those before it
-// a report may speak however much it likes: they are done with.
-func (h holds) judged(all []sharedelivery.AckBatch, f func(first, last int64, v sharedelivery.AckType)) {
+// forEachAck calls f for the acknowledged ranges from the lowest tracked offset on. It skips lower
+// offsets, of which a request can contain any number.
+func (h tracedRanges) forEachAck(all []sharedelivery.AckBatch, f func(first, last int64, v sharedelivery.AckType)) {
 	from := int64(math.MaxInt64)
 	for i := range h {
 		from = min(from, h[i].first)
@@ -104,73 +104,73 @@ func (h holds) judged(all []sharedelivery.AckBatch, f func(first, last int64, v 
 	}
 }
 
-func (h hold) part(first, last int64) hold {
+func (h tracedRange) slice(first, last int64) tracedRange {
 	h.first, h.last = first, last
 	return h
 }
 
-// forget drops what is followed: the records come again, and are acquired anew.
-func (t *traces) forget() { t.held, t.owed = nil, nil }
+// reset drops all tracked ranges. Their records will be acquired again.
+func (t *traceTracker) reset() { t.locked, t.archiving = nil, nil }
 
-// trim drops what is not in the log any more.
-func (t *traces) trim(start int64) {
-	if len(t.held) > 0 {
-		t.held.cut(0, start-1)
+// trim drops the locked ranges below the log start offset.
+func (t *traceTracker) trim(start int64) {
+	if len(t.locked) > 0 {
+		t.locked.removeRange(0, start-1)
 	}
 }
 
-// span begins one about records in the hands of a member, below another.
-func (t *traces) span(h *hold, name string) tracing.Span {
-	at := tracing.Location{Topic: t.place.Name, Partition: t.place.Partition, Offset: h.first}
-	if t.place.Replica != nil {
-		at.RaftGroup, at.Replica = uint64(t.place.Replica.RaftGroup), uint64(t.place.Replica.Replica)
+// newSpan returns a child span of h.parent for the range h.
+func (t *traceTracker) newSpan(h *tracedRange, name string) tracing.Span {
+	at := tracing.Location{Topic: t.target.Name, Partition: t.target.Partition, Offset: h.first}
+	if t.target.Replica != nil {
+		at.RaftGroup, at.Replica = uint64(t.target.Replica.RaftGroup), uint64(t.target.Replica.Replica)
 	}
 	return tracing.Span{
-		Context: h.of.NewChild(), Parent: h.of.Span, Name: name, Begin: h.since, Location: at,
-		Delivery: &tracing.Delivery{Group: t.place.Group, Member: h.member, Last: h.last, Records: h.last - h.first + 1, Count: h.count},
+		Context: h.parent.NewChild(), Parent: h.parent.Span, Name: name, Begin: h.since, Location: at,
+		Delivery: &tracing.Delivery{Group: t.target.Group, Member: h.member, Last: h.last, Records: h.last - h.first + 1, Count: h.count},
 	}
 }
 
-// acquired follows the traced ones among the records that a member takes.
-func (t *traces) acquired(now int64, by *FetchRequest, v *replica.View, out *FetchResult) {
+// onAcquired tracks the traced records in out and adds their acquire spans to it.
+func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View, out *FetchResult) {
 	if !v.HasTraces() {
 		return
 	}
 	at := latency.Now()
 	for _, a := range out.Acquired {
 		for _, r := range v.TracedRanges(a.First, a.Last+1) {
-			if len(out.Traced) == mostTaken {
+			if len(out.Traced) == maxSpansPerFetch {
 				return
 			}
-			h := hold{first: max(a.First, r.Base), last: min(a.Last, r.Next-1), of: r.Context, member: by.Member, count: a.Count, since: at, until: now + by.LockMS}
-			s := t.span(&h, "acquire")
-			h.of = s.Context
-			t.held.keep(h)
+			h := tracedRange{first: max(a.First, r.Base), last: min(a.Last, r.Next-1), parent: r.Context, member: req.Member, count: a.Count, since: at, lockDeadline: now + req.LockMS}
+			s := t.newSpan(&h, "acquire")
+			h.parent = s.Context
+			t.locked.add(h)
 			out.Traced = append(out.Traced, s)
 		}
 	}
 }
 
-// ended are spans that end together. There is one for all that is said in one way of the records
-// of one acquisition, so that a report costs no more than a few for each.
-type ended struct {
-	*traces
+// spanBatch collects spans that end together. It merges ranges with the same acquisition and span
+// name, which bounds the spans per request.
+type spanBatch struct {
+	*traceTracker
 	kind tracing.Kind
 	all  []tracing.Span
 }
 
-func (e *ended) add(name string, h hold) {
+func (e *spanBatch) add(name string, h tracedRange) {
 	for i := range e.all {
-		if s := &e.all[i]; s.Parent == h.of.Span && s.Name == name {
+		if s := &e.all[i]; s.Parent == h.parent.Span && s.Name == name {
 			s.Location.Offset, s.Delivery.Last = min(s.Location.Offset, h.first), max(s.Delivery.Last, h.last)
 			s.Delivery.Records += h.last - h.first + 1
 			return
 		}
 	}
-	e.all = append(e.all, e.span(&h, name))
+	e.all = append(e.all, e.newSpan(&h, name))
 }
 
-func (e *ended) record(failed string) {
+func (e *spanBatch) record(failed string) {
 	now := latency.Now()
 	for _, s := range e.all {
 		s.Kind, s.End, s.Error = e.kind, now, failed
@@ -178,31 +178,31 @@ func (e *ended) record(failed string) {
 	}
 }
 
-// verdicts are the names of what members say.
-var verdicts = [...]string{sharedelivery.Gap: "gap", sharedelivery.Accept: "accept", sharedelivery.Release: "release", sharedelivery.Reject: "reject", sharedelivery.Renew: "renew"}
+// ackSpanNames maps acknowledgement types to span names.
+var ackSpanNames = [...]string{sharedelivery.Gap: "gap", sharedelivery.Accept: "accept", sharedelivery.Release: "release", sharedelivery.Reject: "reject", sharedelivery.Renew: "renew"}
 
-// reported follows a report that counts until its member is told so.
-func (t *traces) reported(now int64, r *AckRequest) {
-	if len(t.held) > 0 {
-		t.follow(now, r)
+// onAcknowledged traces a valid acknowledgement until its Done callback runs.
+func (t *traceTracker) onAcknowledged(now int64, r *AckRequest) {
+	if len(t.locked) > 0 {
+		t.traceAcks(now, r)
 	}
 }
 
-func (t *traces) follow(now int64, r *AckRequest) {
-	e, at := &ended{traces: t, kind: tracing.Server}, latency.Now()
-	t.held.judged(r.Acks, func(first, last int64, v sharedelivery.AckType) {
-		for _, h := range t.held.cut(first, last) {
-			had := h.since
+func (t *traceTracker) traceAcks(now int64, r *AckRequest) {
+	e, at := &spanBatch{traceTracker: t, kind: tracing.Server}, latency.Now()
+	t.locked.forEachAck(r.Acks, func(first, last int64, v sharedelivery.AckType) {
+		for _, h := range t.locked.removeRange(first, last) {
+			lockedSince := h.since
 			h.since = at
-			e.add(verdicts[v], h)
+			e.add(ackSpanNames[v], h)
 			switch v {
 			case sharedelivery.Renew:
-				h.since, h.until = had, now+r.LockMS
-				t.held.keep(h)
+				h.since, h.lockDeadline = lockedSince, now+r.LockMS
+				t.locked.add(h)
 			case sharedelivery.Release:
-				t.back(h, &r.Settings)
+				t.onReleased(h, &r.Settings)
 			case sharedelivery.Reject:
-				t.owe(h, &r.Settings)
+				t.trackDeadLetter(h, &r.Settings)
 			}
 		}
 	})
@@ -220,55 +220,55 @@ func (t *traces) follow(now int64, r *AckRequest) {
 	}
 }
 
-// back is told of records that are delivered again, unless that was done often enough.
-func (t *traces) back(h hold, s *Settings) {
+// onReleased continues tracking a released range if it has reached the delivery limit.
+func (t *traceTracker) onReleased(h tracedRange, s *Settings) {
 	if h.count >= s.MaxDeliveries {
-		t.owe(h, s)
+		t.trackDeadLetter(h, s)
 	}
 }
 
-// owe follows records that are given up until their dead letters are written.
-func (t *traces) owe(h hold, s *Settings) {
+// trackDeadLetter tracks h until its dead-letter write ends, if dead-lettering is enabled.
+func (t *traceTracker) trackDeadLetter(h tracedRange, s *Settings) {
 	if s.DeadLetters {
 		h.since = latency.Now()
-		t.owed.keep(h)
+		t.archiving.add(h)
 	}
 }
 
-// expired ends what members have had for too long.
-func (t *traces) expired(now int64, s *Settings) {
-	if len(t.held) > 0 {
-		t.lost("expire", s, func(h *hold) bool { return h.until <= now })
+// onLocksExpired records spans for the ranges whose locks have expired.
+func (t *traceTracker) onLocksExpired(now int64, s *Settings) {
+	if len(t.locked) > 0 {
+		t.releaseMatching("expire", s, func(h *tracedRange) bool { return h.lockDeadline <= now })
 	}
 }
 
-// left ends what a member had that is gone.
-func (t *traces) left(member string, s *Settings) {
-	if len(t.held) > 0 {
-		t.lost("leave", s, func(h *hold) bool { return h.member == member })
+// onMemberLeft records spans for the ranges held by a departed member.
+func (t *traceTracker) onMemberLeft(member string, s *Settings) {
+	if len(t.locked) > 0 {
+		t.releaseMatching("leave", s, func(h *tracedRange) bool { return h.member == member })
 	}
 }
 
-func (t *traces) lost(name string, s *Settings, which func(*hold) bool) {
-	e := &ended{traces: t}
-	for _, h := range t.held.take(which) {
+func (t *traceTracker) releaseMatching(name string, s *Settings, matches func(*tracedRange) bool) {
+	e := &spanBatch{traceTracker: t}
+	for _, h := range t.locked.removeFunc(matches) {
 		e.add(name, h)
-		t.back(h, s)
+		t.onReleased(h, s)
 	}
 	e.record("")
 }
 
-// posted ends what dead letters are written of, or will not be.
-func (t *traces) posted(m *deadLetterResult) {
-	if len(t.owed) == 0 {
+// onDeadLetterResult records spans for written or dropped dead-letter records.
+func (t *traceTracker) onDeadLetterResult(m *deadLetterResult) {
+	if len(t.archiving) == 0 {
 		return
 	}
-	e, failed := &ended{traces: t}, ""
+	e, failed := &spanBatch{traceTracker: t}, ""
 	if m.dropErr != nil {
 		failed = m.dropErr.Error()
 	}
 	for _, l := range m.ranges {
-		for _, h := range t.owed.cut(l.First, min(l.Last, m.upto-1)) {
+		for _, h := range t.archiving.removeRange(l.First, min(l.Last, m.upto-1)) {
 			e.add("dead letter", h)
 		}
 	}

@@ -33,7 +33,7 @@ func TestCommandsWaitForCoordinator(t *testing.T) {
 
 // A redrive queries two coordinators: for its own progress and for the share group's topics.
 func TestRedriveWaitsForCoordinators(t *testing.T) {
-	for _, group := range []string{deadletter.Memory("workers"), "workers"} {
+	for _, group := range []string{deadletter.RedriveGroupID("workers"), "workers"} {
 		t.Run(group, func(t *testing.T) {
 			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1), troupetest.Topic("dlq.tasks", 1))}
 			initShareOffsets(s, "workers", "tasks")

@@ -19,7 +19,7 @@ func TestDelayedRecordsUseBoundedState(t *testing.T) {
 		}
 		return year
 	}
-	p, s := New(c, Saved{}), Saved{}
+	p, s := New(c, Snapshot{}), Snapshot{}
 	got := make([]int, records)
 	consume := func(now int64) {
 		for {
@@ -74,7 +74,7 @@ func TestDelayedRecordsUseBoundedState(t *testing.T) {
 
 // Delayed records follow wall clock adjustments.
 func TestSetClockOffsetReschedules(t *testing.T) {
-	p := New(Config{LockMS: 1000, MaxRecords: 10, MaxDeliveries: 5, DelayedDelivery: true}, Saved{})
+	p := New(Config{LockMS: 1000, MaxRecords: 10, MaxDeliveries: 5, DelayedDelivery: true}, Snapshot{})
 	p.SetClockOffset(1000)
 	p.SetDeliveryTimes(1, 0, 2, []DeliveryTime{{0, 2000}, {1, 1000 + 2*nearHorizonMS}})
 	if due := p.NextDeadline(); due != 1000+clockToleranceMS {

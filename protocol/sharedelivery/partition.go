@@ -80,7 +80,7 @@ type Batch struct {
 }
 
 // Snapshot is the persisted state of a share partition.
-type Saved struct {
+type Snapshot struct {
 	Start   int64       `json:"Start"`
 	Batches []Batch     `json:"Batches"`         // in order
 	Done    int32       `json:"Done"`            // completed records after Start
@@ -109,7 +109,7 @@ type Partition struct {
 }
 
 // New restores a Partition from a snapshot.
-func New(c Config, s Saved) *Partition {
+func New(c Config, s Snapshot) *Partition {
 	p := &Partition{config: c, start: s.Start, end: s.Start}
 	for _, b := range s.Batches {
 		if b.First = max(b.First, p.end); b.Last < b.First {
@@ -300,9 +300,9 @@ func (p *Partition) Progress() Progress {
 }
 
 // Save returns a snapshot to persist if the state has changed since the last call.
-func (p *Partition) Save() (s Saved, changed bool) {
+func (p *Partition) Save() (s Snapshot, changed bool) {
 	if !p.changed {
-		return Saved{}, false
+		return Snapshot{}, false
 	}
 	p.changed = false
 	var all []run
@@ -312,7 +312,7 @@ func (p *Partition) Save() (s Saved, changed bool) {
 			all = append(all, r)
 		}
 	}
-	s = Saved{Start: p.start, Delay: p.saveDelayState(all)}
+	s = Snapshot{Start: p.start, Delay: p.saveDelayState(all)}
 	var done int64
 	for i := range all {
 		s.Batches = append(s.Batches, all[i].Batch)

@@ -18,7 +18,7 @@ type model struct {
 	completed map[int64]bool // acknowledged or archived
 	archiving map[int64]bool // awaiting a dead-letter write
 	log       []int64        // delivery time by offset; 0 if not delayed
-	durable   Saved
+	durable   Snapshot
 }
 
 const testLockMS, testMaxDeliveries, testMaxRecords = 100, 3, 40
@@ -26,7 +26,7 @@ const testLockMS, testMaxDeliveries, testMaxRecords = 100, 3, 40
 func newModel(deadLetters, timed bool, backoff int64) *model {
 	return &model{
 		now:       1,
-		Partition: New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: deadLetters, BackoffMS: backoff, MaxBackoffMS: 3 * backoff, DelayedDelivery: timed}, Saved{}),
+		Partition: New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: deadLetters, BackoffMS: backoff, MaxBackoffMS: 3 * backoff, DelayedDelivery: timed}, Snapshot{}),
 		holder:    map[int64]string{}, deadlines: map[int64]int64{}, count: map[int64]int16{}, completed: map[int64]bool{}, archiving: map[int64]bool{},
 	}
 }
@@ -338,7 +338,7 @@ func TestPartitionMatchesModel(t *testing.T) {
 	})
 }
 
-func (m *model) forceSnapshot() Saved {
+func (m *model) forceSnapshot() Snapshot {
 	again := *m.Partition
 	again.changed = true
 	s, _ := again.Save()
@@ -347,7 +347,7 @@ func (m *model) forceSnapshot() Saved {
 
 // The redelivery delay doubles up to the maximum.
 func TestRetryBackoff(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 9, BackoffMS: 100, MaxBackoffMS: 300}, Saved{})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 9, BackoffMS: 100, MaxBackoffMS: 300}, Snapshot{})
 	now := int64(1)
 	for _, ms := range []int64{100, 200, 300, 300} {
 		if got := p.Acquire(now, &Fetch{Member: "a"}, 0, 0, 1); len(got) != 1 {
@@ -367,7 +367,7 @@ func TestRetryBackoff(t *testing.T) {
 // leader changes.
 func TestDeadLetterLifecycle(t *testing.T) {
 	c := Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 1, DeadLetters: true}
-	p := New(c, Saved{})
+	p := New(c, Snapshot{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 3, 4)
 	if err := p.Acknowledge(1, "a", []AckBatch{{0, 1, []int8{3}}, {2, 2, []int8{2}}, {3, 3, []int8{1}}}); err != nil {
 		t.Fatal(err)
@@ -396,7 +396,7 @@ func TestDeadLetterLifecycle(t *testing.T) {
 
 // Records below the log start offset are discarded even if acquired.
 func TestTrimDiscardsAcquiredRecords(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{Start: 10})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Snapshot{Start: 10})
 	p.Acquire(0, &Fetch{Member: "a"}, 10, 19, 100)
 	p.Trim(15)
 	if err := p.Acknowledge(1, "a", []AckBatch{{10, 19, []int8{1}}}); err != nil || p.start != 20 {
@@ -416,12 +416,12 @@ func TestTrimDiscardsAcquiredRecords(t *testing.T) {
 // persisted.
 func TestTruncateDiscardsLostOffsets(t *testing.T) {
 	for _, c := range []struct {
-		saved Saved
-		want  Saved // after Truncate(10)
+		saved Snapshot
+		want  Snapshot // after Truncate(10)
 	}{
-		{Saved{Start: 100}, Saved{Start: 10}},
-		{Saved{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}}, Saved{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
-		{Saved{Start: 5, Batches: []Batch{{5, 30, Archiving, 1}}}, Saved{Start: 5, Batches: []Batch{{5, 9, Archiving, 1}}}},
+		{Snapshot{Start: 100}, Snapshot{Start: 10}},
+		{Snapshot{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}}, Snapshot{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
+		{Snapshot{Start: 5, Batches: []Batch{{5, 30, Archiving, 1}}}, Snapshot{Start: 5, Batches: []Batch{{5, 9, Archiving, 1}}}},
 	} {
 		p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true}, c.saved)
 		some := p.Truncate(10)
@@ -455,7 +455,7 @@ func TestValidateAcks(t *testing.T) {
 
 // A snapshot omits lock owners and merges equivalent batches.
 func TestSnapshotOmitsLocks(t *testing.T) {
-	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Saved{})
+	p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5}, Snapshot{})
 	p.Acquire(0, &Fetch{Member: "a"}, 0, 9, 5)
 	p.Acquire(0, &Fetch{Member: "b"}, 5, 9, 5)
 	if _, changed := p.Save(); changed {
@@ -473,7 +473,7 @@ func TestSnapshotOmitsLocks(t *testing.T) {
 
 // A rejected record is written to the dead-letter topic even after retention deletes it.
 func TestTrimRetainsPendingDeadLetters(t *testing.T) {
-	p := New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: true}, Saved{})
+	p := New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: true}, Snapshot{})
 	p.Acquire(1, &Fetch{Member: "a"}, 0, 9, 10)
 	if err := p.Acknowledge(1, "a", []AckBatch{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
 		t.Fatal(err)

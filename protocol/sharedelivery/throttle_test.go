@@ -26,7 +26,7 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			config := Config{LockMS: 100, MaxRecords: records, MaxDeliveries: tc.limit}
-			p := New(config, Saved{})
+			p := New(config, Snapshot{})
 			var failed []int64
 			var accepted int64
 			for p.start < records {
@@ -60,7 +60,7 @@ func TestThrottleIsolatesPoisonRecord(t *testing.T) {
 }
 
 func TestThrottleSeparatesRecordsByDeliveryCount(t *testing.T) {
-	p := New(Config{LockMS: 100, MaxRecords: 100, MaxDeliveries: 5}, Saved{Batches: []Batch{
+	p := New(Config{LockMS: 100, MaxRecords: 100, MaxDeliveries: 5}, Snapshot{Batches: []Batch{
 		{0, 1, Available, 1}, {2, 6, Available, 3}, {7, 7, Available, 4}, {8, 12, Available, 3},
 	}})
 	for i, want := range []Batch{

@@ -28,10 +28,10 @@ import (
 
 // State is the persisted state of a share partition.
 type State struct {
-	sharedelivery.Saved       // Start is Unset until the first leader chooses a start offset
-	StateEpoch          int32 `json:"StateEpoch"`
-	LeaderEpoch         int32 `json:"LeaderEpoch"`
-	SnapshotEpoch       int32 `json:"Snapshot"` // incremented by every write
+	sharedelivery.Snapshot       // Start is Unset until the first leader chooses a start offset
+	StateEpoch             int32 `json:"StateEpoch"`
+	LeaderEpoch            int32 `json:"LeaderEpoch"`
+	SnapshotEpoch          int32 `json:"Snapshot"` // incremented by every write
 
 	created, written int64 // Unix milliseconds
 }
@@ -130,7 +130,7 @@ func (c *Coordinator) Execute(now int64, command Command, done Callback) {
 			next = *state
 			next.StateEpoch++
 		}
-		next.Saved = sharedelivery.Saved{Start: command.State.Start, Done: Untouched}
+		next.Snapshot = sharedelivery.Snapshot{Start: command.State.Start, Done: Untouched}
 		err = c.write(now, k, next)
 	case Delete:
 		if state != nil {
@@ -143,7 +143,7 @@ func (c *Coordinator) Execute(now int64, command Command, done Callback) {
 }
 
 func (c *Coordinator) readAndFence(now int64, k Key, state *State, leader int32) *kerr.Error {
-	next := State{Saved: sharedelivery.Saved{Start: Unset}, created: now}
+	next := State{Snapshot: sharedelivery.Snapshot{Start: Unset}, created: now}
 	if state != nil {
 		next = *state
 	}
@@ -167,7 +167,7 @@ func (c *Coordinator) compareAndWrite(now int64, k Key, state *State, update Sta
 		return kerr.FencedLeaderEpoch
 	}
 	next := *state
-	next.Saved = update.Saved
+	next.Snapshot = update.Snapshot
 	return c.write(now, k, next)
 }
 

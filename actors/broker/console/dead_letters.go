@@ -42,7 +42,7 @@ type deadLettersView struct {
 // deadLetterRow is a selectable dead-letter record.
 type deadLetterRow struct {
 	*message
-	Source deadletter.Opened
+	Source deadletter.Origin
 	Reason string
 }
 
@@ -105,7 +105,7 @@ func (p *deadLettersView) openCursors(ctx context.Context, client *userClient, d
 	if all, err = from.openCursors(ctx, client, d); err != nil || p.Cursor != "" || p.IncludeRedriven {
 		return all, nil, err
 	}
-	written, progressErr := client.FetchOffsets(ctx, deadletter.Memory(p.Name))
+	written, progressErr := client.FetchOffsets(ctx, deadletter.RedriveGroupID(p.Name))
 	for _, c := range all {
 		if o, ok := written.Lookup(d.Topic, c.Partition); ok {
 			c.next = min(max(c.next, o.At), c.End)
@@ -129,7 +129,7 @@ func (c *Console) loadDeadLetters(ctx context.Context, client *userClient, d kad
 	reader := c.newRecordReader(client, d)
 	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
 	for _, m := range reader.readMerged(ctx, cursors, maxDeadLettersShown) {
-		if l, ok := deadletter.Open(headerOnlyRecord(m)); ok {
+		if l, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
 			p.Rows = append(p.Rows, deadLetterRow{m, l, m.headerValue(deadletter.HeaderMessage)})
 		}
 	}

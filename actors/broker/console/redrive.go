@@ -20,7 +20,7 @@ import (
 
 // redriveView is the template data for confirming the redrive of one dead-letter record.
 type redriveView struct {
-	deadletter.Opened
+	deadletter.Origin
 	DeadLetterTopic string
 	At              string // "partition/offset" of the dead-letter record
 
@@ -46,7 +46,7 @@ func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redrive
 	if err != nil {
 		return nil, err
 	}
-	l, ok := deadletter.Open(record)
+	l, ok := deadletter.ParseOrigin(record)
 	if !ok {
 		return nil, notFound("record is not a share group dead-letter record")
 	}
@@ -92,8 +92,8 @@ func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
 // runRedriveSync runs a redrive within an HTTP request. It stops when one fifth of the page timeout
 // remains.
 func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redrive.Order) (redrive.Outcome, error) {
-	if c.redrives.Writing(o.Group) { // the job could redrive the same records
-		return redrive.Outcome{}, httpError{http.StatusConflict, redrive.ErrBegun.Error()}
+	if c.redrives.IsWriting(o.Group) { // the job could redrive the same records
+		return redrive.Outcome{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
 	}
 	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
@@ -172,7 +172,7 @@ func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageDat
 	}
 	p, err := parseRedriveJobForm(ctx, client, r)
 	v := &pageData{Title: "Bulk redrive", Section: "groups", Body: p}
-	if p.Job = c.redrives.Of(client.owner, p.Name); p.Job == nil {
+	if p.Job = c.redrives.Get(client.owner, p.Name); p.Job == nil {
 		return v, err
 	}
 	v.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
@@ -218,7 +218,7 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 	if err != nil {
 		return "", err
 	}
-	if err := c.redrives.Begin(user.owner, c.newRedriveClient(client), request); err != nil {
+	if err := c.redrives.Start(user.owner, c.newRedriveClient(client), request); err != nil {
 		client.Close()
 		return "", httpError{http.StatusConflict, err.Error()}
 	}

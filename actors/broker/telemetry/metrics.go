@@ -115,7 +115,7 @@ func errorName(code int16) string {
 var groupFamilies = []metricFamily{
 	{"troupe_share_dead_letters_total", counter, "{record}", []string{"outcome"}, "Total number of share group dead-letter records from partitions led by this node, by " +
 		"outcome (written, lost). The node's log identifies lost records.", func(r *scrapeData, p *pointSet) {
-		p.addValue(float64(r.DeadLetters.Letters), "written")
+		p.addValue(float64(r.DeadLetters.Written), "written")
 		p.addValue(float64(r.DeadLetters.Failed), "lost")
 	}},
 	{"troupe_share_deliveries_total", counter, "{record}", []string{"again"}, "Total number of records delivered to share group members. The label again is true for redeliveries.", func(r *scrapeData, p *pointSet) {

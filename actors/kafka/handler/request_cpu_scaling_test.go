@@ -82,7 +82,7 @@ func acknowledgeManyTopics(t *testing.T, names []string) {
 // partition whose state is highly fragmented.
 func acknowledgeOldRecords(t *testing.T, names []string) {
 	n := int64(len(names))
-	saved := sharedelivery.Saved{Start: n}
+	saved := sharedelivery.Snapshot{Start: n}
 	for offset := n; offset < n+n/10; offset += 2 {
 		saved.Batches = append(saved.Batches, sharedelivery.Batch{First: offset, Last: offset}, sharedelivery.Batch{First: offset + 1, Last: offset + 1, State: sharedelivery.Acknowledged})
 	}

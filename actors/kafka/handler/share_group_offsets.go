@@ -196,7 +196,7 @@ func alterShareGroupOffsets(c *Call) {
 				initialized[topic.Name] = true
 				toInitialize = append(toInitialize, sharegroup.InitializedTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
 			}
-			command := sharestate.Command{Op: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, State: sharestate.State{Saved: sharedelivery.Saved{Start: want.StartOffset}}}
+			command := sharestate.Command{Op: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: want.StartOffset}}}
 			updates = append(updates, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.collect(func() {

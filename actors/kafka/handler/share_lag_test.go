@@ -29,7 +29,7 @@ func (a *remoteLeaderCluster) HighWatermarks(context.Context, []storage.RaftGrou
 }
 
 func (a *remoteLeaderCluster) ExecuteStateCommand(_ sharestate.Command, done sharestate.Callback) {
-	done(sharestate.State{Saved: sharedelivery.Saved{Start: 3, Done: 2}}, nil)
+	done(sharestate.State{Snapshot: sharedelivery.Snapshot{Start: 3, Done: 2}}, nil)
 }
 
 // The coordinator reports the lag of a remote partition if its leader responds.

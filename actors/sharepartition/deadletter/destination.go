@@ -10,40 +10,40 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Kafka's settings of the brokers and of a topic for dead letters.
+// Kafka's broker and topic settings for dead-letter queues.
 const (
 	createSetting = "errors.deadletterqueue.auto.create.topics.enable"
 	prefixSetting = "errors.deadletterqueue.topic.name.prefix"
 	topicSetting  = "errors.deadletterqueue.group.enable"
 )
 
-// Destination is what a group says of its letters.
+// Destination is a share group's dead-letter configuration.
 type Destination struct {
 	Topic string
-	Copy  bool // a letter has what its record has, else no more than headers
+	Copy  bool // copy the source record in addition to the context headers
 }
 
-// refusal tells why letters may not go to a topic, which is nil if it is not there; nil if they
-// may. Whoever names a group's topic need not be allowed to write to it: the name and the topic's
-// own setting say that it is meant for this.
-func refusal(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
+// validateDestination checks that a topic may receive dead-letter records. t is nil if the topic
+// does not exist. Configuring a group requires no write permission on the topic, so the name prefix
+// and the topic's setting serve as the opt-in.
+func validateDestination(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
 	prefix := setting(prefixSetting).Text()
 	switch {
 	case name == "":
-		return protocol.Errorf(kerr.InvalidConfig, "the group has no topic for dead letters any more")
+		return protocol.Errorf(kerr.InvalidConfig, "the group no longer has a dead-letter topic")
 	case strings.HasPrefix(name, "__") || t != nil && t.Internal:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is internal", name)
 	case !strings.HasPrefix(name, prefix):
-		return protocol.Errorf(kerr.InvalidConfig, "the name of topic %q does not begin with %q (%s)", name, prefix, prefixSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic name %q does not begin with %q (%s)", name, prefix, prefixSetting)
 	case t == nil && !setting(createSetting).Bool():
-		return protocol.Errorf(kerr.InvalidConfig, "there is no topic %q, and %s is false", name, createSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q does not exist and %s is false", name, createSetting)
 	case t != nil && !t.Settings().DeadLetters:
-		return protocol.Errorf(kerr.InvalidConfig, "topic %q takes no dead letters (%s)", name, topicSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "topic %q is not enabled as a dead-letter topic: set %s=true", name, topicSetting)
 	case t != nil && t.Settings().Policy.Compact:
-		return protocol.Errorf(kerr.InvalidConfig, "topic %q is compacted: of the dead letters of a key it would keep the last one", name)
+		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q is compacted and would retain only the last record per key", name)
 	}
 	return nil
 }
 
-// settingsOfNew are the settings of a topic that is made for letters.
-var settingsOfNew = map[string]string{topicSetting: "true", "message.timestamp.type": "CreateTime"}
+// newTopicSettings configures automatically created dead-letter topics.
+var newTopicSettings = map[string]string{topicSetting: "true", "message.timestamp.type": "CreateTime"}

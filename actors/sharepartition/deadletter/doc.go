@@ -1,18 +1,18 @@
-// Package deadletter writes the dead letters of share groups (KIP-1191): of each record that a group
-// gives up, or a member rejects, one record to the topic that the group names for them.
+// Package deadletter writes the dead-letter records of share groups (KIP-1191). Each record that is
+// rejected or reaches the delivery limit produces one record in the group's dead-letter topic.
 //
-// # Nouns
+// # Concepts
 //
-//   - An Order has letters written: of which records of a partition, and for which group.
-//   - A Destination is what a group says of its letters.
-//   - A Writer carries out orders, one at a time for each topic, and tries again what may pass.
+//   - A Request identifies a group and the source records of one partition.
+//   - A Destination is a group's dead-letter configuration.
+//   - A Writer executes one request at a time per destination topic and retries transient errors.
 //
 // # Invariants
 //
-//   - A letter names its record by group, topic, partition and offset. It may be written twice,
-//     when leaders change or the group is without members meanwhile: then both say the same, by
-//     which readers recognise it.
-//   - A letter that cannot be written is given up in bounded time, and said to be so in the log of
-//     the node: a group does not stop because of it, and its record is where it was.
-//   - Headers that a producer has named as ours are do not get into a letter.
+//   - A dead-letter record identifies its source by group, topic, partition and offset. Consumers
+//     can use these to detect duplicates, which can occur when the leader changes or the group
+//     becomes empty.
+//   - A failing write is abandoned and logged within a bounded time. The group continues, and the
+//     source record stays in its topic.
+//   - Producer-supplied headers with the reserved prefix are never copied.
 package deadletter

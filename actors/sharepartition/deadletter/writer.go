@@ -22,90 +22,91 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// Options are what a Writer needs of the node. All functions are safe for any goroutine.
+// Options holds a Writer's dependencies. All functions must be safe for concurrent use.
 type Options struct {
 	Runtime actors.Runtime
 	Logger  *slog.Logger
-	Context context.Context     // ends with the node
-	Do      func(f func()) bool // on a goroutine of the node; false if it has stopped
+	Context context.Context     // canceled when the node stops
+	Do      func(f func()) bool // runs f on a node goroutine; returns false after shutdown
 	Image   func() *metadata.Image
-	Setting func(name string) configdef.Value // of the brokers
-	// Create makes a topic with the cluster's number of partitions and replicas. It may be there by
-	// then.
+	Setting func(name string) configdef.Value // returns a broker setting
+	// Create creates a topic with the default partition count and replication factor. The topic may
+	// already exist.
 	Create func(ctx context.Context, topic string, settings map[string]string) error
-	// Append writes a batch to a partition, wherever that is led.
+	// Append writes a batch to a partition's local or remote leader.
 	Append func(ctx context.Context, topic string, partition int32, b batch.Batch) error
 }
 
-// Order has letters written for a group.
-type Order struct {
+// Request describes the dead-letter records to write for a share partition.
+type Request struct {
 	sharestate.Key
-	// Leads reports whether the partition that the records are in is led here still. Whoever leads
-	// next writes what is left.
-	Leads   func() bool
-	Read    Read // of that partition
-	To      Destination
-	Letters []sharedelivery.DeadLetter // in order, one at least
-	// Lost, unless it is nil, is told why letters are given up, before done is called.
-	Lost func(error)
+	// IsLeader reports whether this node still leads the source partition. If not, the next leader
+	// writes the remaining records.
+	IsLeader func() bool
+	Read     ReadFunc // reads the source partition
+	To       Destination
+	Ranges   []sharedelivery.DeadLetter // sorted and non-empty
+	// OnDropped, if set, is called before done with the reason that records were dropped.
+	OnDropped func(error)
 }
 
-// Written is how many letters there were, or were to be.
-type Written struct{ Letters, Failed int64 }
+// Stats counts written and dropped dead-letter records.
+type Stats struct{ Written, Failed int64 }
 
-// Writer writes letters. Safe for any goroutine.
+// Writer writes dead-letter records. It is safe for concurrent use.
 type Writer struct {
 	options         Options
 	written, failed atomic.Int64
 
 	mu      sync.Mutex
 	waiting []*task
-	busy    map[string]bool // topics that letters are being written to
+	busy    map[string]bool // destination topics with a write in flight
 }
 
-// task is an order that is being carried out.
+// task is a Request and its retry state.
 type task struct {
-	Order
+	Request
 	attempts int
 	done     func(upto int64)
 }
 
 const (
-	// mostAtOnce bounds the memory for what letters are copies of. Each is for another topic.
-	mostAtOnce = 8
-	// mostBytes is what a batch of letters may have that is not a single one: it may go to another
-	// node, on the lane of heartbeats.
-	mostBytes = 256 << 10
-	// attempts are made with pauses in between that double, about a minute and a half: as long as it
-	// takes until a cluster has other leaders. Kafka makes five of them.
-	attempts               = 8
-	shortestPause, longest = time.Second, 30 * time.Second
-	within                 = 10 * time.Second // an attempt
+	// maxConcurrentWrites bounds the memory for copied records. Each write targets a different
+	// topic.
+	maxConcurrentWrites = 8
+	// targetBatchBytes limits a batch with several records, because it may be forwarded on the
+	// control connection that carries heartbeats.
+	targetBatchBytes = 256 << 10
+	// maxAttempts with exponential backoff spans about 90 seconds, enough for a leader failover.
+	// Kafka uses five attempts.
+	maxAttempts            = 8
+	minBackoff, maxBackoff = time.Second, 30 * time.Second
+	attemptTimeout         = 10 * time.Second
 )
 
-// New makes a writer.
+// New returns an idle Writer.
 func New(o Options) *Writer { return &Writer{options: o, busy: make(map[string]bool)} }
 
-// Read tells how many letters there were since the node began.
-func (w *Writer) Read() Written { return Written{w.written.Load(), w.failed.Load()} }
+// Stats returns the totals since the Writer was created.
+func (w *Writer) Stats() Stats { return Stats{w.written.Load(), w.failed.Load()} }
 
-// Write carries out an order, as much of it as fits into a batch. done is told once up to which
-// offset there is nothing left to write, unless the node stops before; on any goroutine. Write does
-// not block.
-func (w *Writer) Write(o Order, done func(upto int64)) { w.queue(&task{Order: o, done: done}) }
+// Write asynchronously writes as much of o as fits in one batch. Unless the node stops first, it
+// calls done once, on any goroutine, with the offset below which all records were written or
+// dropped.
+func (w *Writer) Write(o Request, done func(upto int64)) { w.enqueue(&task{Request: o, done: done}) }
 
-func (w *Writer) queue(t *task) {
+func (w *Writer) enqueue(t *task) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.waiting = append(w.waiting, t)
-	w.begin()
+	w.startTasksLocked()
 }
 
-// begin has the first orders carried out that wait, one for each topic: one that takes no letters
-// for a while holds up none for others. The caller holds mu.
-func (w *Writer) begin() {
+// startTasksLocked starts waiting tasks in order, at most one per topic, so that a stalled topic
+// does not block the rest. The caller must hold w.mu.
+func (w *Writer) startTasksLocked() {
 	w.waiting = slices.DeleteFunc(w.waiting, func(t *task) bool {
-		if len(w.busy) == mostAtOnce || w.busy[t.To.Topic] || !w.options.Do(func() { w.work(t) }) {
+		if len(w.busy) == maxConcurrentWrites || w.busy[t.To.Topic] || !w.options.Do(func() { w.runTask(t) }) {
 			return false
 		}
 		w.busy[t.To.Topic] = true
@@ -113,97 +114,98 @@ func (w *Writer) begin() {
 	})
 }
 
-// work carries out an order, as far as that goes now.
-func (w *Writer) work(t *task) {
-	w.try(t)
+// runTask performs one attempt and then starts any waiting tasks.
+func (w *Writer) runTask(t *task) {
+	w.attemptTask(t)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.busy, t.To.Topic)
-	w.begin()
+	w.startTasksLocked()
 }
 
-// try makes an attempt at an order.
-func (w *Writer) try(t *task) {
-	if !t.Leads() {
-		t.done(t.Letters[0].First)
+// attemptTask tries the write once, then completes t, schedules a retry or drops the records.
+func (w *Writer) attemptTask(t *task) {
+	if !t.IsLeader() {
+		t.done(t.Ranges[0].First)
 		return
 	}
-	upto, err := w.attempt(t)
+	upto, err := w.writeBatch(t)
 	switch t.attempts++; {
 	case w.options.Context.Err() != nil:
 	case err == nil:
-		w.written.Add(count(t.Letters, upto))
+		w.written.Add(countBelow(t.Ranges, upto))
 		t.done(upto)
-	case passes(err) && t.attempts < attempts:
-		w.options.Runtime.After(min(shortestPause<<(t.attempts-1), longest), func() { w.queue(t) })
+	case isRetriable(err) && t.attempts < maxAttempts:
+		w.options.Runtime.After(min(minBackoff<<(t.attempts-1), maxBackoff), func() { w.enqueue(t) })
 	default:
-		w.giveUp(t, upto, err)
+		w.dropRecords(t, upto, err)
 	}
 }
 
-// giveUp says where the records are whose letters there will not be.
-func (w *Writer) giveUp(t *task, upto int64, err error) {
+// dropRecords logs and counts the abandoned records below upto, or all records if upto is 0, and
+// completes t.
+func (w *Writer) dropRecords(t *task, upto int64, err error) {
 	if upto == 0 {
-		upto = t.Letters[len(t.Letters)-1].Last + 1
+		upto = t.Ranges[len(t.Ranges)-1].Last + 1
 	}
-	n := count(t.Letters, upto)
+	n := countBelow(t.Ranges, upto)
 	w.failed.Add(n)
-	w.options.Logger.Error("dead letters could not be written: the group passes over the records, which stay where they are",
-		"group", t.Group, "topic", w.name(t), "partition", t.Partition, "first", t.Letters[0].First, "last", upto-1, "letters", n, "to", t.To.Topic, "error", err)
-	if t.Lost != nil {
-		t.Lost(err)
+	w.options.Logger.Error("failed to write dead-letter records; the group skips them and they remain in the source topic",
+		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", t.Ranges[0].First, "last", upto-1, "records", n, "dead_letter_topic", t.To.Topic, "error", err)
+	if t.OnDropped != nil {
+		t.OnDropped(err)
 	}
 	t.done(upto)
 }
 
-// count is how many letters are of offsets below one.
-func count(letters []sharedelivery.DeadLetter, upto int64) (n int64) {
-	for _, l := range letters {
+// countBelow returns the number of offsets in ranges below upto.
+func countBelow(ranges []sharedelivery.DeadLetter, upto int64) (n int64) {
+	for _, l := range ranges {
 		n += max(0, min(l.Last+1, upto)-l.First)
 	}
 	return n
 }
 
-// passes reports whether another attempt may go better: what is not an answer of Kafka's kind is
-// that a node was not reached.
-func passes(err error) bool {
-	var answer *protocol.Error
-	return !errors.As(err, &answer) || kerr.IsRetriable(answer.Kafka)
+// isRetriable reports whether a retry may succeed. A non-Kafka error means that a node was
+// unreachable.
+func isRetriable(err error) bool {
+	var kafkaErr *protocol.Error
+	return !errors.As(err, &kafkaErr) || kerr.IsRetriable(kafkaErr.Kafka)
 }
 
-// name is that of the topic that the records are in.
-func (w *Writer) name(t *task) string {
-	if of := w.options.Image().ByID[t.Topic]; of != nil {
-		return of.Name
+// sourceTopicName returns the source topic's name, or its hexadecimal ID if unknown.
+func (w *Writer) sourceTopicName(t *task) string {
+	if sourceTopic := w.options.Image().ByID[t.Topic]; sourceTopic != nil {
+		return sourceTopic.Name
 	}
 	return fmt.Sprintf("%x", t.Topic)
 }
 
-// attempt writes letters, and returns up to where there is nothing left to do. With an error that
-// is 0 for all.
-func (w *Writer) attempt(t *task) (upto int64, err error) {
-	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, within)
+// writeBatch writes one batch and returns the exclusive end offset. On error, upto bounds the
+// affected records, and 0 means all.
+func (w *Writer) writeBatch(t *task) (upto int64, err error) {
+	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
 	defer cancel()
-	to, err := w.topic(ctx, t.To.Topic)
+	to, err := w.ensureTopic(ctx, t.To.Topic)
 	if err != nil {
 		return 0, err
 	}
-	largest := to.Settings().MaxMessageBytes
-	of := w.options.Image().ByID[t.Topic]
-	s := sheet{
-		group: t.Group, topic: w.name(t), partition: t.Partition, now: w.options.Runtime.Now().UnixMilli(), most: min(mostBytes, largest), largest: largest,
-		copies: t.To.Copy, again: of != nil && of.Settings().DeadLetters,
+	maxBytes := to.Settings().MaxMessageBytes
+	sourceTopic := w.options.Image().ByID[t.Topic]
+	s := batchBuilder{
+		group: t.Group, topic: w.sourceTopicName(t), partition: t.Partition, now: w.options.Runtime.Now().UnixMilli(), targetBytes: min(targetBatchBytes, maxBytes), maxBytes: maxBytes,
+		copyRecords: t.To.Copy, countHops: sourceTopic != nil && sourceTopic.Settings().DeadLetters,
 	}
 	if s.topic == to.Name {
-		return 0, protocol.Errorf(kerr.InvalidConfig, "the records are in the topic for their letters: they would come again and again")
+		return 0, protocol.Errorf(kerr.InvalidConfig, "the dead-letter topic is the source topic, which would redeliver records indefinitely")
 	}
 	read := t.Read
-	if !s.copies && !s.again {
+	if !s.copyRecords && !s.countHops {
 		read = nil
 	}
-	upto = s.compose(t.Letters, read)
+	upto = s.fill(t.Ranges, read)
 	if len(s.records) == 0 {
-		return upto + 1, protocol.Errorf(kerr.InvalidConfig, "the record was a dead letter %d times: the topics for those are read in a circle", mostTimes)
+		return upto + 1, protocol.Errorf(kerr.InvalidConfig, "record was already forwarded between dead-letter topics %d times; the topics probably form a cycle", maxHops)
 	}
 	if err := w.options.Append(ctx, to.Name, t.Partition%int32(len(to.Partitions)), batch.Build(s.records)); err != nil {
 		return 0, err
@@ -211,20 +213,20 @@ func (w *Writer) attempt(t *task) (upto int64, err error) {
 	return upto, nil
 }
 
-// topic returns the topic that letters go to, which may have to be made.
-func (w *Writer) topic(ctx context.Context, name string) (*metadata.Topic, error) {
-	for made := false; ; made = true {
+// ensureTopic validates and returns the dead-letter topic, creating it if necessary.
+func (w *Writer) ensureTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	for created := false; ; created = true {
 		t := w.options.Image().Topics[name]
-		if err := refusal(name, t, w.options.Setting); err != nil {
+		if err := validateDestination(name, t, w.options.Setting); err != nil {
 			return nil, err
 		}
 		switch {
 		case t != nil:
 			return t, nil
-		case made:
-			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q was made, and is not there yet", name)
+		case created:
+			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q was created but is not yet in the local metadata", name)
 		}
-		if err := w.options.Create(ctx, name, maps.Clone(settingsOfNew)); err != nil {
+		if err := w.options.Create(ctx, name, maps.Clone(newTopicSettings)); err != nil {
 			return nil, err
 		}
 	}

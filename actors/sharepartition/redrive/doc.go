@@ -1,21 +1,20 @@
-// Package redrive writes the records of dead letters again, as a client of any Kafka cluster. It is
-// what the command line and the console do that with.
+// Package redrive republishes dead-letter records, acting as a client of any Kafka cluster. The CLI
+// and the console use it.
 //
-// # Nouns
+// # Concepts
 //
-//   - An Order says which letters of a share group are meant, how fast they are written, or that
-//     they are only counted.
-//   - A Span is some offsets of a partition of letters.
-//   - A Client carries out orders; an Outcome is what has come of one.
-//   - Jobs are orders that go on while nobody waits for them.
+//   - A Request selects a share group's dead-letter records and a rate limit, or a dry run.
+//   - A Span is an offset range in a dead-letter partition.
+//   - A Client executes requests and returns a Result.
+//   - Jobs runs requests in the background.
 //
 // # Invariants
 //
-//   - A letter is done with when its record is known to be written, or to be gone. Nothing is
-//     remembered beyond the first that is not.
-//   - A letter that cannot be written holds up those behind it in its partition, and no others.
-//     An order that begins with it writes none of them.
-//   - Whatever the letters say, records are read and written only in topics in which the group
-//     has offsets, or that the order names.
-//   - Whatever the letters say, an order holds few of them at a time.
+//   - A dead-letter record is complete once it is republished or its source is known to be deleted.
+//     Progress is never committed past an incomplete record.
+//   - A record that cannot be written blocks only the later records of its partition. A request
+//     that starts at that record writes none of them.
+//   - Regardless of header contents, records are read and written only in topics where the group
+//     has offsets or that the request names.
+//   - A request buffers a bounded number of records, regardless of their contents.
 package redrive

@@ -8,128 +8,128 @@ import (
 	"time"
 )
 
-// Jobs carries out orders that take longer than anybody waits: one for a group at a time, and few
-// in all. The zero value has none. All methods are safe for any goroutine.
+// Jobs runs a limited number of redrives in the background, at most one per group. The zero value
+// is ready to use, and all methods are safe for concurrent use.
 type Jobs struct {
 	mu      sync.Mutex
-	all     map[key]*job
+	all     map[jobKey]*job
 	closed  bool
 	running sync.WaitGroup
 }
 
-// key is who has ordered something, and for which group: nobody else sees it, or stops it.
-type key struct{ by, group string }
+// jobKey identifies a job by owner and group. Only the owner can view or stop it.
+type jobKey struct{ owner, group string }
 
 type job struct {
 	Job
 	stop context.CancelFunc
 }
 
-// Job is how an order stands.
+// Job is the status of a background redrive.
 type Job struct {
 	Order
 	Outcome
-	Ended time.Time // zero while it goes on
-	Err   error     // as Run returns it
+	Ended time.Time // zero while running
+	Err   error     // error returned by Client.Run
 }
 
-// How many jobs may go on at a time, and how many are known, with those that have ended.
-const mostRunning, mostKnown = 4, 32
+// Limits on running jobs and on all retained jobs, including finished jobs.
+const maxRunningJobs, maxRetainedJobs = 4, 32
 
-// Why a job is not begun.
+// Errors returned by Start.
 var (
-	ErrBegun = errors.New("the letters of this group are being gone through already")
-	ErrBusy  = errors.New("this node goes through the letters of too many groups, or is stopping: try another")
+	ErrAlreadyRunning = errors.New("a redrive is already running for this group")
+	ErrBusy           = errors.New("this node is running too many redrives or is stopping: try another node")
 )
 
-// Begin has an order carried out for somebody, in the place of their last one for the group. Unless
-// there is an error, the Kafka client is closed when that is done.
-func (j *Jobs) Begin(by string, c Client, o Order) error {
+// Start runs o in the background, replacing owner's previous job for the group. If Start succeeds,
+// the job closes the Kafka client when it ends.
+func (j *Jobs) Start(owner string, c Client, o Order) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err := j.room(o.Group); err != nil {
+	if err := j.admitLocked(o.Group); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	one := &job{Job{Order: o}, stop}
-	j.all[key{by, o.Group}] = one
+	entry := &job{Job{Order: o}, stop}
+	j.all[jobKey{owner, o.Group}] = entry
 	j.running.Go(func() {
 		defer c.Kafka.Close()
 		defer stop()
-		out, err := c.Run(ctx, o, func(out Outcome) { j.note(one, Job{Order: o, Outcome: out}) })
-		j.note(one, Job{o, out, time.Now(), err})
+		out, err := c.Run(ctx, o, func(out Outcome) { j.setStatus(entry, Job{Order: o, Outcome: out}) })
+		j.setStatus(entry, Job{o, out, time.Now(), err})
 	})
 	return nil
 }
 
-// room tells why there is none for a job; else it makes some, of the one that ended first. The
-// caller holds mu.
-func (j *Jobs) room(group string) error {
-	running, first := 0, (*job)(nil)
-	for _, one := range j.all {
+// admitLocked checks the job limits and evicts the oldest finished job if necessary. The caller
+// must hold j.mu.
+func (j *Jobs) admitLocked(group string) error {
+	running, oldest := 0, (*job)(nil)
+	for _, entry := range j.all {
 		switch {
-		case one.Ended.IsZero() && one.Group == group:
-			return ErrBegun
-		case one.Ended.IsZero():
+		case entry.Ended.IsZero() && entry.Group == group:
+			return ErrAlreadyRunning
+		case entry.Ended.IsZero():
 			running++
-		case first == nil || one.Ended.Before(first.Ended):
-			first = one
+		case oldest == nil || entry.Ended.Before(oldest.Ended):
+			oldest = entry
 		}
 	}
 	switch {
-	case j.closed || running >= mostRunning:
+	case j.closed || running >= maxRunningJobs:
 		return ErrBusy
 	case j.all == nil:
-		j.all = map[key]*job{}
-	case len(j.all) >= mostKnown:
-		maps.DeleteFunc(j.all, func(_ key, one *job) bool { return one == first })
+		j.all = map[jobKey]*job{}
+	case len(j.all) >= maxRetainedJobs:
+		maps.DeleteFunc(j.all, func(_ jobKey, entry *job) bool { return entry == oldest })
 	}
 	return nil
 }
 
-func (j *Jobs) note(one *job, is Job) {
+func (j *Jobs) setStatus(entry *job, status Job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	one.Job = is
+	entry.Job = status
 }
 
-// Of returns somebody's last job for a group, nil if there is none.
-func (j *Jobs) Of(by, group string) *Job {
+// Get returns a copy of owner's latest job for group, or nil.
+func (j *Jobs) Get(owner, group string) *Job {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if one := j.all[key{by, group}]; one != nil {
-		return new(one.Job)
+	if entry := j.all[jobKey{owner, group}]; entry != nil {
+		return new(entry.Job)
 	}
 	return nil
 }
 
-// Writing reports whether anybody's job writes the records of a group's letters.
-func (j *Jobs) Writing(group string) bool {
+// IsWriting reports whether any owner is running a redrive for group that is not a dry run.
+func (j *Jobs) IsWriting(group string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, one := range j.all {
-		if one.Group == group && !one.Plan && one.Ended.IsZero() {
+	for _, entry := range j.all {
+		if entry.Group == group && !entry.Plan && entry.Ended.IsZero() {
 			return true
 		}
 	}
 	return false
 }
 
-// Stop interrupts somebody's job for a group, if it goes on.
-func (j *Jobs) Stop(by, group string) {
+// Stop cancels owner's job for group if it is running.
+func (j *Jobs) Stop(owner, group string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if one := j.all[key{by, group}]; one != nil {
-		one.stop()
+	if entry := j.all[jobKey{owner, group}]; entry != nil {
+		entry.stop()
 	}
 }
 
-// Close interrupts all jobs, and waits until they have remembered how far they are.
+// Close cancels all jobs and waits until they have committed their progress.
 func (j *Jobs) Close() {
 	j.mu.Lock()
 	j.closed = true
-	for _, one := range j.all {
-		one.stop()
+	for _, entry := range j.all {
+		entry.stop()
 	}
 	j.mu.Unlock()
 	j.running.Wait()

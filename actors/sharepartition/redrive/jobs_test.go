@@ -26,27 +26,27 @@ func unanswered(t *testing.T) Client {
 func TestJobsAreFewAndEachIsSomebodys(t *testing.T) {
 	var jobs Jobs
 	begin := func(by string, group int) error {
-		return jobs.Begin(by, unanswered(t), Order{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
+		return jobs.Start(by, unanswered(t), Order{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
 	}
-	for i := range 2 * mostKnown { // these have nothing to do
-		if err := jobs.Begin("a", unanswered(t), Order{Group: fmt.Sprint("done", i)}); err != nil {
+	for i := range 2 * maxRetainedJobs { // these have nothing to do
+		if err := jobs.Start("a", unanswered(t), Order{Group: fmt.Sprint("done", i)}); err != nil {
 			t.Fatal(err)
 		}
 		jobs.running.Wait()
 	}
-	for group := range mostRunning {
+	for group := range maxRunningJobs {
 		if err := begin("a", group); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if twice, more := begin("b", 0), begin("a", mostRunning); twice != ErrBegun || more != ErrBusy {
+	if twice, more := begin("b", 0), begin("a", maxRunningJobs); twice != ErrAlreadyRunning || more != ErrBusy {
 		t.Errorf("a second for a group: %v; one too many: %v", twice, more)
 	}
-	if jobs.Of("b", "0") != nil || len(jobs.all) > mostKnown {
-		t.Errorf("somebody else is told %+v, and %d are known", jobs.Of("b", "0"), len(jobs.all))
+	if jobs.Get("b", "0") != nil || len(jobs.all) > maxRetainedJobs {
+		t.Errorf("somebody else is told %+v, and %d are known", jobs.Get("b", "0"), len(jobs.all))
 	}
 	jobs.Close()
-	if is := jobs.Of("a", "0"); is.Ended.IsZero() || is.Err != context.Canceled || begin("a", 0) != ErrBusy {
+	if is := jobs.Get("a", "0"); is.Ended.IsZero() || is.Err != context.Canceled || begin("a", 0) != ErrBusy {
 		t.Errorf("after the end: %+v", is)
 	}
 }

@@ -148,7 +148,7 @@ const mostTopics, longestName = 1000, 249
 
 // take has the record of a letter written if that is meant; false if the letter is left.
 func (r *run) take(ctx context.Context, letter *kgo.Record) bool {
-	l, ok := deadletter.Open(letter)
+	l, ok := deadletter.ParseOrigin(letter)
 	if !ok || l.Group != r.Group || len(l.Topic) > longestName || r.Matches != nil && !r.Matches(letter) {
 		return true
 	}
@@ -174,18 +174,18 @@ func (r *run) take(ctx context.Context, letter *kgo.Record) bool {
 }
 
 // recordOf is what is written for a letter, nil if there is nothing left of its record.
-func (r *run) recordOf(ctx context.Context, l deadletter.Opened, letter *kgo.Record) (*kgo.Record, error) {
+func (r *run) recordOf(ctx context.Context, l deadletter.Origin, letter *kgo.Record) (*kgo.Record, error) {
 	if err := r.believes(ctx, l); err != nil {
 		return nil, err
 	}
 	var original *kgo.Record
-	if l.Bare {
+	if l.HeadersOnly {
 		var err error
 		if original, err = r.original(ctx, Place{l.Topic, l.Partition, l.Offset}); original == nil {
 			return nil, err
 		}
 	}
-	record := deadletter.Again(letter, original)
+	record := deadletter.NewRedriveRecord(letter, original)
 	record.Topic, record.Partition = cmp.Or(r.To, l.Topic), l.Partition
 	return record, nil
 }
@@ -197,7 +197,7 @@ func (r *run) recall(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
-	known, err := adminclient.New(r.Kafka).FetchOffsets(ctx, deadletter.Memory(r.Group))
+	known, err := adminclient.New(r.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(r.Group))
 	if err = cmp.Or(err, known.Error()); err != nil {
 		r.Remember = false // or what is committed might be taken back
 		return fmt.Errorf("which letters were written again already is not known: %w", err)
@@ -222,7 +222,7 @@ func (r *run) remember(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Patience)
 	defer cancel()
-	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, deadletter.Memory(r.Group), done); err != nil {
+	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(r.Group), done); err != nil {
 		return fmt.Errorf("%d records were written again, but it could not be remembered that they were: %w", r.out.Written-r.settled, err)
 	}
 	done.Each(func(o kadm.Offset) { r.remembered[o.Partition] = o.At })

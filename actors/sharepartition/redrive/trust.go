@@ -18,8 +18,8 @@ import (
 var ErrNotRead = errors.New("the group is not known to read that topic, and the letter may be forged")
 
 // believes tells why the topic that a letter names is neither read nor written; nil if it may be.
-func (r *run) believes(ctx context.Context, l deadletter.Opened) error {
-	if r.To != "" && !l.Bare || slices.Contains(r.Believed, l.Topic) {
+func (r *run) believes(ctx context.Context, l deadletter.Origin) error {
+	if r.To != "" && !l.HeadersOnly || slices.Contains(r.Believed, l.Topic) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)

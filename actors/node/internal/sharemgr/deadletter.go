@@ -50,7 +50,7 @@ func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
 }
 
 // DeadLetterStats returns the counters of this node's dead-letter writer.
-func (s *Manager) DeadLetterStats() deadletter.Written { return s.deadLetters.Read() }
+func (s *Manager) DeadLetterStats() deadletter.Stats { return s.deadLetters.Stats() }
 
 // appendToLeader appends a batch on the partition's local or remote leader and waits for the
 // result.

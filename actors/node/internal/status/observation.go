@@ -44,7 +44,7 @@ type Observation struct {
 	GroupsUnreadable int64 // records that could not be read when groups were loaded
 
 	Transactions txnmgr.Stats         // coordinated here
-	DeadLetters  deadletter.Written   // dead-letter records for locally led partitions
+	DeadLetters  deadletter.Stats     // dead-letter records for locally led partitions
 	Shares       sharepartition.Stats // locally led share-partitions
 
 	ClientMetrics clientmetrics.Stats // KIP-714 telemetry received by this node

@@ -88,7 +88,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{
 		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowTxnManager{},
-		DeadLetterStats: func() deadletter.Written { return deadletter.Written{} }, Shares: func(context.Context) sharepartition.Stats { return sharepartition.Stats{} },
+		DeadLetterStats: func() deadletter.Stats { return deadletter.Stats{} }, Shares: func(context.Context) sharepartition.Stats { return sharepartition.Stats{} },
 		Quotas: quota.NewManager(), ClientMetrics: clientmetrics.NewManager(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
 	})
 }

@@ -85,7 +85,7 @@ type Options struct {
 	Groups     *coordinator.Host[*group.Coordinator]
 	// Transactions may be set later, before any task starts.
 	Transactions    TxnManager
-	DeadLetterStats func() deadletter.Written
+	DeadLetterStats func() deadletter.Stats
 	Shares          func(context.Context) sharepartition.Stats
 	Quotas          *quota.Manager
 	// ClientMetrics tracks the clients that push telemetry.

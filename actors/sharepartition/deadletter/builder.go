@@ -1,0 +1,137 @@
+package deadletter
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+)
+
+// Kafka's dead-letter headers. All values are text.
+const (
+	reservedHeaderPrefix = "__dlq.errors."
+	HeaderGroup          = reservedHeaderPrefix + "group"
+	HeaderTopic          = reservedHeaderPrefix + "topic"
+	HeaderPartition      = reservedHeaderPrefix + "partition"
+	HeaderOffset         = reservedHeaderPrefix + "offset"
+	HeaderCount          = reservedHeaderPrefix + "delivery.count"
+	HeaderMessage        = reservedHeaderPrefix + "message"
+)
+
+// headerHops counts how often a record was forwarded from one dead-letter topic to another. Without
+// the maxHops limit, a cycle of dead-letter topics could multiply a record indefinitely.
+const (
+	headerHops = reservedHeaderPrefix + "times"
+	maxHops    = 10
+)
+
+// hopCount returns r's headerHops value, clamped to [0, maxHops].
+func hopCount(r batch.Record) int {
+	for _, h := range r.Headers {
+		if h.Key == headerHops {
+			n, _ := strconv.Atoi(string(h.Value))
+			return min(max(n, 0), maxHops)
+		}
+	}
+	return 0
+}
+
+// Kafka's values for HeaderMessage.
+const (
+	causeRejected      = "Offset rejected by client."
+	causeDeliveryLimit = "Offset delivery count exceeded the threshold."
+)
+
+// batchBuilder accumulates dead-letter records up to a size limit.
+type batchBuilder struct {
+	group, topic string
+	partition    int32
+	now          int64 // ms since the epoch
+	// targetBytes is the normal batch size limit. A single record may exceed it, up to maxBytes.
+	targetBytes, maxBytes int
+	copyRecords           bool // copy the source key, value and headers
+	countHops             bool // the source is itself a dead-letter topic
+
+	records []batch.Record
+	bytes   int
+}
+
+// add appends the dead-letter record for offset. It returns false if the batch is full or the
+// record exceeds maxHops. The first record always fits.
+func (s *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original batch.Record) bool {
+	headers := s.headers(l, offset)
+	if s.countHops {
+		hops := hopCount(original) + 1
+		if hops > maxHops {
+			return false
+		}
+		headers = append(headers, batch.Header{Key: headerHops, Value: strconv.AppendInt(nil, int64(hops), 10)})
+	}
+	if !s.copyRecords {
+		original = batch.Record{}
+	}
+	r := batch.Record{Timestamp: s.now, Key: original.Key, Value: original.Value, Headers: slices.Concat(headers, withoutReservedHeaders(original.Headers))}
+	n := maxEncodedSize(r)
+	if batch.HeaderBytes+n > s.maxBytes { // too large to copy; write only the context headers
+		r = batch.Record{Timestamp: s.now, Headers: headers}
+		n = maxEncodedSize(r)
+	}
+	if len(s.records) > 0 && batch.HeaderBytes+s.bytes+n > s.targetBytes {
+		return false
+	}
+	s.records, s.bytes = append(s.records, r), s.bytes+n
+	return true
+}
+
+func (s *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch.Header {
+	cause := causeDeliveryLimit
+	if l.Rejected {
+		cause = causeRejected
+	}
+	return []batch.Header{
+		{Key: HeaderTopic, Value: []byte(s.topic)},
+		{Key: HeaderPartition, Value: strconv.AppendInt(nil, int64(s.partition), 10)},
+		{Key: HeaderOffset, Value: strconv.AppendInt(nil, offset, 10)},
+		{Key: HeaderGroup, Value: []byte(s.group)},
+		{Key: HeaderCount, Value: strconv.AppendInt(nil, int64(l.Count), 10)},
+		{Key: HeaderMessage, Value: []byte(cause)},
+	}
+}
+
+// withoutReservedHeaders removes dead-letter headers, so that a producer cannot forge a record's
+// origin.
+func withoutReservedHeaders(all []batch.Header) []batch.Header {
+	return slices.DeleteFunc(slices.Clone(all), func(h batch.Header) bool { return strings.HasPrefix(h.Key, reservedHeaderPrefix) })
+}
+
+// maxHeaderOverhead bounds the encoded bytes of a header, excluding its key and value.
+const maxHeaderOverhead = 10
+
+// maxEncodedSize returns an upper bound on r's size in a batch.
+func maxEncodedSize(r batch.Record) int {
+	n := 32 + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += maxHeaderOverhead + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// fill adds records for ranges until the batch is full and returns the exclusive end offset. It
+// adds nothing if the first record exceeds maxHops. With a nil read, records contain only headers.
+func (s *batchBuilder) fill(ranges []sharedelivery.DeadLetter, read ReadFunc) (upto int64) {
+	upto = ranges[len(ranges)-1].Last + 1
+	var original map[int64]batch.Record
+	if read != nil {
+		original, upto = readOriginals(ranges, read, s.targetBytes, s.maxBytes)
+	}
+	for _, l := range ranges {
+		for offset := l.First; offset <= min(l.Last, upto-1); offset++ {
+			if !s.add(l, offset, original[offset]) {
+				return offset
+			}
+		}
+	}
+	return upto
+}
