@@ -1,6 +1,6 @@
-// Command collector is an OpenTelemetry Collector with what the configuration in
-// deploy/observability needs and no more: the OTLP receiver, the batch processor, and exporters to
-// its log and over OTLP. Its makers offer binaries, no module that is a whole collector.
+// Command collector is a minimal OpenTelemetry Collector for deploy/observability, with the OTLP
+// receiver, the batch processor, and the debug and OTLP exporters. Upstream publishes complete
+// collectors only as binaries, not as Go modules.
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Command vulndb reads what `govulncheck -format json` found and fails over vulnerabilities of
-// modules that the binary calls: those are for the repository to mend. Which Go it is built with is
-// not, so that vulnerabilities of Go itself are only told.
+// Command vulndb reads `govulncheck -format json` output and fails if the binary calls vulnerable
+// code in a dependency. Standard library vulnerabilities are only reported, because the repository
+// does not control the installed Go version.
 package main
 
 import (
@@ -13,10 +13,11 @@ import (
 	"slices"
 )
 
-// message is one of govulncheck's: a vulnerability that there is, or where one was found.
+// message is a govulncheck output message: a vulnerability description or a finding.
 type message struct {
 	OSV *struct{ ID, Summary string }
-	// Finding ends, in the first frame, with what is vulnerable: a function, if it is called.
+	// Finding identifies the vulnerable code in its first trace frame. Function is set only if that
+	// code is reachable.
 	Finding *struct {
 		OSV          string
 		FixedVersion string `json:"fixed_version"`
@@ -24,34 +25,35 @@ type message struct {
 	}
 }
 
-// goItself is how the database calls Go's own packages.
-const goItself = "stdlib"
+// stdlibModule is the database's module name for the standard library.
+const stdlibModule = "stdlib"
 
 func main() {
-	ofGo, ofModules, err := called(os.Stdin)
-	for _, one := range slices.Sorted(maps.Keys(ofGo)) {
-		fmt.Println("Go itself:", one)
+	stdlibVulns, moduleVulns, err := readReachable(os.Stdin)
+	for _, one := range slices.Sorted(maps.Keys(stdlibVulns)) {
+		fmt.Println("standard library:", one)
 	}
-	for _, one := range slices.Sorted(maps.Keys(ofModules)) {
+	for _, one := range slices.Sorted(maps.Keys(moduleVulns)) {
 		fmt.Println(one)
 	}
-	fmt.Printf("%d known vulnerabilities of modules that are called, %d of Go itself\n", len(ofModules), len(ofGo))
-	if err != nil || len(ofModules) > 0 {
+	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n", len(moduleVulns), len(stdlibVulns))
+	if err != nil || len(moduleVulns) > 0 {
 		fmt.Fprintln(os.Stderr, "vulndb:", errors.Join(err, errors.New("see https://pkg.go.dev/vuln/")))
 		os.Exit(1)
 	}
 }
 
-// called returns the vulnerabilities that are called, a line each.
-func called(r io.Reader) (ofGo, ofModules map[string]bool, _ error) {
-	ofGo, ofModules = make(map[string]bool), make(map[string]bool)
+// readReachable returns one-line descriptions of the reachable vulnerabilities in govulncheck's
+// output.
+func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, _ error) {
+	stdlibVulns, moduleVulns = make(map[string]bool), make(map[string]bool)
 	summaries := make(map[string]string)
 	for d := json.NewDecoder(r); ; {
 		var m message
 		if err := d.Decode(&m); err == io.EOF {
-			return ofGo, ofModules, nil
+			return stdlibVulns, moduleVulns, nil
 		} else if err != nil {
-			return ofGo, ofModules, err
+			return stdlibVulns, moduleVulns, err
 		}
 		if m.OSV != nil {
 			summaries[m.OSV.ID] = m.OSV.Summary
@@ -59,10 +61,10 @@ func called(r io.Reader) (ofGo, ofModules map[string]bool, _ error) {
 		if m.Finding == nil || m.Finding.Trace[0].Function == "" {
 			continue
 		}
-		at, in := m.Finding.Trace[0], ofModules
-		if at.Module == goItself {
-			in = ofGo
+		at, in := m.Finding.Trace[0], moduleVulns
+		if at.Module == stdlibModule {
+			in = stdlibVulns
 		}
-		in[fmt.Sprintf("%s %s@%s, mended in %s: %s", m.Finding.OSV, at.Package, at.Version, m.Finding.FixedVersion, summaries[m.Finding.OSV])] = true
+		in[fmt.Sprintf("%s %s@%s, fixed in %s: %s", m.Finding.OSV, at.Package, at.Version, m.Finding.FixedVersion, summaries[m.Finding.OSV])] = true
 	}
 }

@@ -1,5 +1,4 @@
-// Command kafka-go keeps the contract of a client (see e2e/clients/contract_test.go) with
-// github.com/segmentio/kafka-go.
+// Command kafka-go is the github.com/segmentio/kafka-go driver for e2e/clients/contract_test.go.
 package main
 
 import (
@@ -21,8 +20,8 @@ import (
 func main() {
 	brokers, args := strings.Split(os.Args[2], ","), os.Args[3:]
 	verbs := map[string]func() error{
-		"topics":  func() error { return topics(brokers) },
-		"create":  func() error { return create(brokers, args[0]) },
+		"topics":  func() error { return listTopics(brokers) },
+		"create":  func() error { return createTopic(brokers, args[0]) },
 		"produce": func() error { return produce(brokers, args[0], args[1]) },
 		"consume": func() error { return consume(brokers, args[0], args[1]) },
 	}
@@ -32,7 +31,7 @@ func main() {
 	}
 }
 
-func topics(brokers []string) error {
+func listTopics(brokers []string) error {
 	conn, err := kafka.Dial("tcp", brokers[0])
 	if err != nil {
 		return err
@@ -48,8 +47,8 @@ func topics(brokers []string) error {
 	return errors.Join(err, conn.Close())
 }
 
-// create asks the controller, as this client's documentation says one must.
-func create(brokers []string, topic string) error {
+// createTopic sends the request to the controller, as kafka-go's documentation requires.
+func createTopic(brokers []string, topic string) error {
 	conn, err := kafka.Dial("tcp", brokers[0])
 	if err != nil {
 		return err

@@ -9,8 +9,9 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// login configures how a client logs in (see e2e/clients/login_test.go).
-func login(config *sarama.Config) error {
+// configureAuth sets the SASL and TLS options specified by the environment. See
+// e2e/clients/login_test.go.
+func configureAuth(config *sarama.Config) error {
 	mechanism := os.Getenv("SASL_MECHANISM")
 	if mechanism == "" {
 		return nil
@@ -25,30 +26,30 @@ func login(config *sarama.Config) error {
 	net.TLS.Enable, net.TLS.Config = true, &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	net.SASL.Enable, net.SASL.Mechanism = true, sarama.SASLMechanism(mechanism)
 	net.SASL.User, net.SASL.Password = os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
-	net.SASL.TokenProvider = bearer{}
+	net.SASL.TokenProvider = envTokenProvider{}
 	net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
 		if mechanism == sarama.SASLTypeSCRAMSHA512 {
-			return &conversation{by: scram.SHA512}
+			return &scramClient{hash: scram.SHA512}
 		}
-		return &conversation{by: scram.SHA256}
+		return &scramClient{hash: scram.SHA256}
 	}
 	return nil
 }
 
-type bearer struct{}
+type envTokenProvider struct{}
 
-func (bearer) Token() (*sarama.AccessToken, error) {
+func (envTokenProvider) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: os.Getenv("SASL_TOKEN")}, nil
 }
 
-// conversation is what sarama's examples have its users write.
-type conversation struct {
+// scramClient implements sarama.SCRAMClient, following Sarama's examples.
+type scramClient struct {
 	*scram.ClientConversation
-	by scram.HashGeneratorFcn
+	hash scram.HashGeneratorFcn
 }
 
-func (c *conversation) Begin(user, password, authz string) error {
-	client, err := c.by.NewClient(user, password, authz)
+func (c *scramClient) Begin(user, password, authz string) error {
+	client, err := c.hash.NewClient(user, password, authz)
 	if err == nil {
 		c.ClientConversation = client.NewConversation()
 	}

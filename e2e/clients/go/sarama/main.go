@@ -1,5 +1,4 @@
-// Command sarama keeps the contract of a client (see e2e/clients/contract_test.go) with
-// github.com/IBM/sarama.
+// Command sarama is the github.com/IBM/sarama driver for e2e/clients/contract_test.go.
 package main
 
 import (
@@ -18,18 +17,18 @@ import (
 func main() {
 	config := sarama.NewConfig()
 	config.Version = sarama.MaxVersion
-	if err := login(config); err != nil {
+	if err := configureAuth(config); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	brokers, args := strings.Split(os.Args[2], ","), os.Args[3:]
 	verbs := map[string]func() error{
-		"topics":    func() error { return topics(config, brokers) },
-		"create":    func() error { return create(config, brokers, args[0]) },
+		"topics":    func() error { return listTopics(config, brokers) },
+		"create":    func() error { return createTopic(config, brokers, args[0]) },
 		"produce":   func() error { return produce(config, brokers, args[0], args[1]) },
 		"consume":   func() error { return consume(config, brokers, args[0], args[1]) },
-		"transact":  func() error { return transact(config, brokers, args[0], args[1], args[2]) },
-		"committed": func() error { return committed(config, brokers, args[0], args[1]) },
+		"transact":  func() error { return runTransactions(config, brokers, args[0], args[1], args[2]) },
+		"committed": func() error { return printCommitted(config, brokers, args[0], args[1]) },
 	}
 	if err := verbs[os.Args[1]](); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -37,7 +36,7 @@ func main() {
 	}
 }
 
-func topics(config *sarama.Config, brokers []string) error {
+func listTopics(config *sarama.Config, brokers []string) error {
 	admin, err := sarama.NewClusterAdmin(brokers, config)
 	if err != nil {
 		return err
@@ -49,7 +48,7 @@ func topics(config *sarama.Config, brokers []string) error {
 	return errors.Join(err, admin.Close())
 }
 
-func create(config *sarama.Config, brokers []string, topic string) error {
+func createTopic(config *sarama.Config, brokers []string, topic string) error {
 	admin, err := sarama.NewClusterAdmin(brokers, config)
 	if err != nil {
 		return err
@@ -62,7 +61,7 @@ func produce(config *sarama.Config, brokers []string, topic, codec string) error
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
 	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
-	config.Producer.Retry.Max = 20 // its 3 times 100 ms may be over before there is another leader
+	config.Producer.Retry.Max = 20 // the default of 3 retries at 100 ms may not outlast an election
 	if err := config.Producer.Compression.UnmarshalText([]byte(codec)); err != nil {
 		return err
 	}
@@ -98,7 +97,7 @@ func consume(config *sarama.Config, brokers []string, topic, group string) error
 	return errors.Join(err, member.Close())
 }
 
-// handler prints; the session commits what is marked when it ends.
+// handler prints and marks records. The session commits the marked offsets when it ends.
 type handler struct{}
 
 func (handler) Setup(sarama.ConsumerGroupSession) error   { return nil }

@@ -8,8 +8,8 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// transact makes transactions (see e2e/clients/transacts_test.go).
-func transact(config *sarama.Config, brokers []string, topic, group, count string) error {
+// runTransactions runs count transactions as specified in e2e/clients/transaction_contract_test.go.
+func runTransactions(config *sarama.Config, brokers []string, topic, group, count string) error {
 	n, err := strconv.Atoi(count)
 	if err != nil {
 		return err
@@ -24,14 +24,14 @@ func transact(config *sarama.Config, brokers []string, topic, group, count strin
 		return err
 	}
 	for i := range n {
-		if err := one(producer, topic, group, i); err != nil {
+		if err := runTransaction(producer, topic, group, i); err != nil {
 			return fmt.Errorf("transaction %d: %w", i, err)
 		}
 	}
 	return producer.Close()
 }
 
-func one(producer sarama.SyncProducer, topic, group string, i int) error {
+func runTransaction(producer sarama.SyncProducer, topic, group string, i int) error {
 	if err := producer.BeginTxn(); err != nil {
 		return err
 	}
@@ -49,8 +49,8 @@ func one(producer sarama.SyncProducer, topic, group string, i int) error {
 	return producer.CommitTxn()
 }
 
-// committed prints n values that committed readers are given.
-func committed(config *sarama.Config, brokers []string, topic, count string) error {
+// printCommitted prints count values with read_committed isolation.
+func printCommitted(config *sarama.Config, brokers []string, topic, count string) error {
 	n, err := strconv.Atoi(count)
 	if err != nil {
 		return err
