@@ -208,7 +208,7 @@ func TestRedriveStopsBeforePageTimeout(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), defaultPageTimeout/10)
 	defer cancel()
 	selected, pageEnds := parseSelectedRows([]string{"0-4", "0-3", "0-4"}), map[int32]int64{0: 9, 1: 5}
-	out, err := c.runRedriveSync(ctx, &userClient{}, redrive.Order{Spans: selected})
+	out, err := c.runRedriveSync(ctx, &userClient{}, redrive.Request{Spans: selected})
 	if remaining := rewindToUnprocessed(selected, out.Next, pageEnds); err != context.DeadlineExceeded || remaining != 2 || encodeCursor(pageEnds) != "0-3_1-5" {
 		t.Errorf("got error %v, %d remaining and cursor %s, want DeadlineExceeded, 2 and 0-3_1-5", err, remaining, encodeCursor(pageEnds))
 	}

@@ -190,8 +190,8 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d", maxDeadLettersShown, len(rows)))
 	}
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
-	request := redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Spans: selected}
-	if request.Remember = p.canCommitProgress() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.Remember {
+	request := redrive.Request{Group: p.Name, Letters: p.DeadLetterTopic, Spans: selected}
+	if request.CommitProgress = p.canCommitProgress() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
 	out, redriveErr := c.runRedriveSync(ctx, client, request)
@@ -201,7 +201,7 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	}
 	_, missing := out.Total()
 	to := url.Values{"name": {p.Name}, "written": {fmt.Sprint(out.Written)}, "gone": {fmt.Sprint(missing)}, "left": {fmt.Sprint(remaining)}}
-	if !request.Remember || redriveErr != nil {
+	if !request.CommitProgress || redriveErr != nil {
 		// Without committed progress, only the cursor prevents redriven records from being selected
 		// again. Set it for both the redirect and the redisplayed form.
 		r.Form.Set("on", encodeCursor(pageEnds))

@@ -86,34 +86,34 @@ func withRecordPath(r *http.Request, topic string, partition int32, offset int64
 // newRedriveClient returns a redrive client. Its timeout exceeds the Kafka client's retry timeout,
 // so that the more specific Kafka error is reported.
 func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
-	return redrive.Client{Kafka: client, Patience: clientRetryTimeout * 3 / 2, Headers: 10 * maxHeadersShown, Opening: c.decompressSlots}
+	return redrive.Client{Kafka: client, Timeout: clientRetryTimeout * 3 / 2, Headers: 10 * maxHeadersShown, DecompressSlots: c.decompressSlots}
 }
 
 // runRedriveSync runs a redrive within an HTTP request. It stops when one fifth of the page timeout
 // remains.
-func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redrive.Order) (redrive.Outcome, error) {
+func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redrive.Request) (redrive.Result, error) {
 	if c.redrives.IsWriting(o.Group) { // the job could redrive the same records
-		return redrive.Outcome{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
+		return redrive.Result{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
 	}
 	release, err := c.acquireReadSlot(ctx)
 	if err != nil {
-		return redrive.Outcome{}, err
+		return redrive.Result{}, err
 	}
 	defer release()
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-c.options.PageTimeout/5))
 	defer cancel()
 	out, err := c.newRedriveClient(client.raw).Run(ctx, o, nil)
-	if len(out.Stuck) > 0 {
-		text := fmt.Sprintf("%s; %s redriven", describeBlockedRedrive(out.Stuck[0]), pluralize(out.Written, "record"))
-		return out, httpError{httpStatusOf(out.Stuck[0].Err), text}
+	if len(out.Failures) > 0 {
+		text := fmt.Sprintf("%s; %s redriven", describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
+		return out, httpError{httpStatusOf(out.Failures[0].Err), text}
 	}
 	return out, err
 }
 
 // describeBlockedRedrive explains which dead-letter record blocks its partition's redrive, and why.
-func describeBlockedRedrive(s redrive.Stuck) string {
-	if errors.Is(s.Err, redrive.ErrNotRead) {
+func describeBlockedRedrive(s redrive.Failure) string {
+	if errors.Is(s.Err, redrive.ErrUntrustedTopic) {
 		s.Err = fmt.Errorf("%w (if you trust the record, redrive it from its own page or with troupe group redrive --topic)", s.Err)
 	}
 	if s.To == "" {
@@ -133,7 +133,7 @@ func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, erro
 		return "", err
 	}
 	// The submit button names the topic, so the user has confirmed it.
-	request := redrive.Order{Group: p.Group, Letters: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, Believed: []string{p.Topic}}
+	request := redrive.Request{Group: p.Group, Letters: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, TrustedTopics: []string{p.Topic}}
 	out, err := c.runRedriveSync(ctx, client, request)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("cannot redrive: the source record no longer exists"))
@@ -180,7 +180,7 @@ func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageDat
 		v.RefreshSeconds = 1
 	}
 	p.Found, p.MissingSources = p.Job.Total()
-	for _, s := range p.Job.Stuck {
+	for _, s := range p.Job.Failures {
 		p.Errors = append(p.Errors, describeBlockedRedrive(s))
 	}
 	if p.Canceled = p.Job.Err == context.Canceled; p.Job.Err != nil && !p.Canceled {
@@ -227,8 +227,8 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 
 // buildRequest returns a redrive request that ends at the current end offsets, so that records
 // dead-lettered again during the job are not included.
-func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r *http.Request) (o redrive.Order, err error) {
-	o = redrive.Order{Group: p.Name, Letters: p.DeadLetterTopic, Matches: textFilter(p.Find), Remember: p.canCommitProgress(), Plan: r.PostFormValue("do") != "write"}
+func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r *http.Request) (o redrive.Request, err error) {
+	o = redrive.Request{Group: p.Name, Letters: p.DeadLetterTopic, Matches: textFilter(p.Find), CommitProgress: p.canCommitProgress(), Plan: r.PostFormValue("do") != "write"}
 	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(p.Find) > maxSearchBytes {
 		return o, badInput(fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes", maxRedriveRate, maxSearchBytes))
 	}

@@ -27,8 +27,8 @@ type job struct {
 
 // Job is the status of a background redrive.
 type Job struct {
-	Order
-	Outcome
+	Request
+	Result
 	Ended time.Time // zero while running
 	Err   error     // error returned by Client.Run
 }
@@ -44,19 +44,19 @@ var (
 
 // Start runs o in the background, replacing owner's previous job for the group. If Start succeeds,
 // the job closes the Kafka client when it ends.
-func (j *Jobs) Start(owner string, c Client, o Order) error {
+func (j *Jobs) Start(owner string, c Client, o Request) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err := j.admitLocked(o.Group); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	entry := &job{Job{Order: o}, stop}
+	entry := &job{Job{Request: o}, stop}
 	j.all[jobKey{owner, o.Group}] = entry
 	j.running.Go(func() {
 		defer c.Kafka.Close()
 		defer stop()
-		out, err := c.Run(ctx, o, func(out Outcome) { j.setStatus(entry, Job{Order: o, Outcome: out}) })
+		out, err := c.Run(ctx, o, func(out Result) { j.setStatus(entry, Job{Request: o, Result: out}) })
 		j.setStatus(entry, Job{o, out, time.Now(), err})
 	})
 	return nil

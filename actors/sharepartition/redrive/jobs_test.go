@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// unanswered is a client of a cluster that is never reached.
-func unanswered(t *testing.T) Client {
+// newUnreachableClient returns a client whose dials block until canceled.
+func newUnreachableClient(t *testing.T) Client {
 	client, err := kgo.NewClient(kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -20,16 +20,16 @@ func unanswered(t *testing.T) Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return Client{Kafka: client, Patience: time.Hour}
+	return Client{Kafka: client, Timeout: time.Hour}
 }
 
-func TestJobsAreFewAndEachIsSomebodys(t *testing.T) {
+func TestJobsLimitsAndOwnership(t *testing.T) {
 	var jobs Jobs
-	begin := func(by string, group int) error {
-		return jobs.Start(by, unanswered(t), Order{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
+	begin := func(owner string, group int) error {
+		return jobs.Start(owner, newUnreachableClient(t), Request{Group: fmt.Sprint(group), Spans: []Span{{Upto: 1}}})
 	}
-	for i := range 2 * maxRetainedJobs { // these have nothing to do
-		if err := jobs.Start("a", unanswered(t), Order{Group: fmt.Sprint("done", i)}); err != nil {
+	for i := range 2 * maxRetainedJobs { // empty jobs finish immediately
+		if err := jobs.Start("a", newUnreachableClient(t), Request{Group: fmt.Sprint("done", i)}); err != nil {
 			t.Fatal(err)
 		}
 		jobs.running.Wait()
@@ -40,13 +40,13 @@ func TestJobsAreFewAndEachIsSomebodys(t *testing.T) {
 		}
 	}
 	if twice, more := begin("b", 0), begin("a", maxRunningJobs); twice != ErrAlreadyRunning || more != ErrBusy {
-		t.Errorf("a second for a group: %v; one too many: %v", twice, more)
+		t.Errorf("got %v and %v, want ErrAlreadyRunning and ErrBusy", twice, more)
 	}
 	if jobs.Get("b", "0") != nil || len(jobs.all) > maxRetainedJobs {
-		t.Errorf("somebody else is told %+v, and %d are known", jobs.Get("b", "0"), len(jobs.all))
+		t.Errorf("got job %+v for another owner and %d retained jobs, want nil and at most maxRetainedJobs", jobs.Get("b", "0"), len(jobs.all))
 	}
 	jobs.Close()
-	if is := jobs.Get("a", "0"); is.Ended.IsZero() || is.Err != context.Canceled || begin("a", 0) != ErrBusy {
-		t.Errorf("after the end: %+v", is)
+	if status := jobs.Get("a", "0"); status.Ended.IsZero() || status.Err != context.Canceled || begin("a", 0) != ErrBusy {
+		t.Errorf("after Close: got %+v, want a canceled job and no new jobs", status)
 	}
 }

@@ -17,31 +17,31 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
 
-// topic is what is needed of one to read it, or to write to it.
-type topic struct {
+// topicMetadata holds a topic's ID and partition leaders.
+type topicMetadata struct {
 	id      [16]byte
-	leaders map[int32]int32 // by partition; none if the topic is not there
+	leaders map[int32]int32 // by partition; empty if the topic does not exist
 }
 
-// topic asks for one, unless that is known.
-func (r *run) topic(ctx context.Context, name string) (topic, error) {
+// lookupTopic returns a topic's metadata, fetching it if it is not cached.
+func (r *execution) lookupTopic(ctx context.Context, name string) (topicMetadata, error) {
 	if t, known := r.topics[name]; known {
 		return t, nil
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	answer, err := request.RequestWith(ctx, r.Kafka)
+	response, err := request.RequestWith(ctx, r.Kafka)
 	if err != nil {
-		return topic{}, err
+		return topicMetadata{}, err
 	}
-	t := topic{leaders: map[int32]int32{}}
-	for _, said := range answer.Topics {
-		err := kerr.ErrorForCode(said.ErrorCode)
+	t := topicMetadata{leaders: map[int32]int32{}}
+	for _, info := range response.Topics {
+		err := kerr.ErrorForCode(info.ErrorCode)
 		if err != nil && err != kerr.UnknownTopicOrPartition && err != kerr.InvalidTopicException {
-			return t, err // it is not known to be gone
+			return t, err // the topic may still exist
 		}
-		t.id = said.TopicID
-		for _, p := range said.Partitions {
+		t.id = info.TopicID
+		for _, p := range info.Partitions {
 			t.leaders[p.Partition] = p.Leader
 		}
 	}
@@ -49,15 +49,16 @@ func (r *run) topic(ctx context.Context, name string) (topic, error) {
 	return t, nil
 }
 
-// window is the batches that were fetched last: what is asked for next is often among them.
-type window struct {
-	from    Place
+// fetchCache holds the last fetched batches, which often contain the next requested offset.
+type fetchCache struct {
+	from    Position
 	batches []byte
-	bytes   int32 // that are asked for; the first batch comes whole
+	bytes   int32 // fetch size; the first batch may exceed it
 }
 
-// at returns the batch that has an offset, or the first behind it; nil if that is not here.
-func (w *window) at(p Place) batch.Batch {
+// lookup returns the first cached batch that ends at or after p, or nil. It discards earlier
+// batches.
+func (w *fetchCache) lookup(p Position) batch.Batch {
 	if p.Topic != w.from.Topic || p.Partition != w.from.Partition || p.Offset < w.from.Offset {
 		return nil
 	}
@@ -70,68 +71,68 @@ func (w *window) at(p Place) batch.Batch {
 	return nil
 }
 
-// again is after how long a fetch is tried again.
-const again = 250 * time.Millisecond
+// fetchRetryInterval is the delay before retrying a fetch.
+const fetchRetryInterval = 250 * time.Millisecond
 
-// batchAt returns the batch that has an offset, or the first behind it; nil if there is none, also
-// if there is no such partition. It follows leaders for as long as a step may take.
-func (r *run) batchAt(ctx context.Context, w *window, p Place) (batch.Batch, error) {
-	if b := w.at(p); b != nil {
+// batchAt returns the first batch that ends at or after p, or nil if no such batch or partition
+// exists. It retries across leader changes for up to Timeout.
+func (r *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (batch.Batch, error) {
+	if b := w.lookup(p); b != nil {
 		return b, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Patience)
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	for {
 		batches, err := r.fetch(ctx, p, w.bytes)
 		if err == nil {
 			w.from, w.batches = p, batches
-			return w.at(p), nil
+			return w.lookup(p), nil
 		}
-		if final(err) || wait(ctx, again) != nil {
+		if isPermanent(err) || sleep(ctx, fetchRetryInterval) != nil {
 			return nil, err
 		}
 		delete(r.topics, p.Topic)
 	}
 }
 
-// final reports whether the cluster has refused something, and would again.
-func final(err error) bool {
-	var said *kerr.Error
-	return errors.As(err, &said) && !said.Retriable
+// isPermanent reports whether err is a non-retriable Kafka error.
+func isPermanent(err error) bool {
+	var kafkaErr *kerr.Error
+	return errors.As(err, &kafkaErr) && !kafkaErr.Retriable
 }
 
-var errNothing = errors.New("its leader has no room for more records at the moment")
+var errEmptyFetch = errors.New("partition leader returned no records; it may be low on fetch memory")
 
-func (r *run) fetch(ctx context.Context, p Place, bytes int32) ([]byte, error) {
-	t, err := r.topic(ctx, p.Topic)
-	leader, there := t.leaders[p.Partition]
+func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte, error) {
+	t, err := r.lookupTopic(ctx, p.Topic)
+	leader, exists := t.leaders[p.Partition]
 	switch {
-	case err != nil || !there:
+	case err != nil || !exists:
 		return nil, err
 	case leader < 0:
 		return nil, kerr.LeaderNotAvailable
 	}
 	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	request.MaxBytes, request.MaxWaitMillis = bytes, 2000 // it waits for room, not for records
+	request.MaxBytes, request.MaxWaitMillis = bytes, 2000 // waits for broker memory, not for new records
 	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, p.Offset, bytes
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	answer, err := request.RequestWith(ctx, r.Kafka.Broker(int(leader)))
+	response, err := request.RequestWith(ctx, r.Kafka.Broker(int(leader)))
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Topics) == 0 || len(answer.Topics[0].Partitions) == 0 {
-		return nil, cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errNothing)
+	if len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
+		return nil, cmp.Or(kerr.ErrorForCode(response.ErrorCode), errEmptyFetch)
 	}
-	got := &answer.Topics[0].Partitions[0]
+	got := &response.Topics[0].Partitions[0]
 	if got.ErrorCode == 0 && len(got.RecordBatches) == 0 && p.Offset < got.HighWatermark {
-		return nil, errNothing
+		return nil, errEmptyFetch
 	}
 	return got.RecordBatches, kerr.ErrorForCode(got.ErrorCode)
 }
 
-// start is the first offset that a partition of letters still has.
-func (r *run) start(ctx context.Context, partition int32) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.Patience)
+// logStartOffset returns the earliest offset of a dead-letter partition.
+func (r *execution) logStartOffset(ctx context.Context, partition int32) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	all, err := kadm.NewClient(r.Kafka).ListStartOffsets(ctx, r.Letters)
 	if o, ok := all.Lookup(r.Letters, partition); ok {
@@ -140,44 +141,44 @@ func (r *run) start(ctx context.Context, partition int32) (int64, error) {
 	return 0, cmp.Or(err, error(kerr.LeaderNotAvailable))
 }
 
-// open returns records of a batch from a place on and before an offset, as many as are held at a
-// time, and the offset up to which that is all.
-func (r *run) open(ctx context.Context, b batch.Batch, from Place, upto int64) (all []*kgo.Record, next int64, err error) {
+// decodeBatch returns the records of b in [from.Offset, upto), up to about maxBufferedBytes, and
+// the offset at which to continue.
+func (r *execution) decodeBatch(ctx context.Context, b batch.Batch, from Position, upto int64) (all []*kgo.Record, next int64, err error) {
 	if next = min(b.NextOffset(), upto); b.Control() {
 		return nil, next, nil
 	}
-	if r.Opening != nil {
+	if r.DecompressSlots != nil {
 		select {
-		case r.Opening <- struct{}{}:
-			defer func() { <-r.Opening }()
+		case r.DecompressSlots <- struct{}{}:
+			defer func() { <-r.DecompressSlots }()
 		case <-ctx.Done():
 			return nil, from.Offset, ctx.Err()
 		}
 	}
-	most, bytes := cmp.Or(r.Headers, math.MaxInt-1), 0
-	unreadable := b.EachWithMaxHeaders(most+1, func(x batch.Record) bool {
+	limit, bytes := cmp.Or(r.Headers, math.MaxInt-1), 0
+	decodeErr := b.EachWithMaxHeaders(limit+1, func(x batch.Record) bool {
 		if x.Offset < from.Offset {
 			return true
 		}
-		if x.Offset >= upto || bytes >= heldBytes {
+		if x.Offset >= upto || bytes >= maxBufferedBytes {
 			next = min(x.Offset, upto)
 			return false
 		}
-		if len(x.Headers) > most {
-			next, err = x.Offset, fmt.Errorf("a record has more than %d headers", most)
+		if len(x.Headers) > limit {
+			next, err = x.Offset, fmt.Errorf("a record has more than %d headers", limit)
 			return false
 		}
-		all = append(all, copyOf(x, from))
+		all = append(all, copyRecord(x, from))
 		bytes += sizeOf(all[len(all)-1])
 		return true
 	})
-	if unreadable != nil {
-		return nil, from.Offset, unreadable
+	if decodeErr != nil {
+		return nil, from.Offset, decodeErr
 	}
 	return all, next, err
 }
 
-func copyOf(x batch.Record, in Place) *kgo.Record {
+func copyRecord(x batch.Record, in Position) *kgo.Record {
 	r := &kgo.Record{Topic: in.Topic, Partition: in.Partition, Offset: x.Offset, Key: slices.Clone(x.Key), Value: slices.Clone(x.Value)}
 	for _, h := range x.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
@@ -185,11 +186,10 @@ func copyOf(x batch.Record, in Place) *kgo.Record {
 	return r
 }
 
-// heldBytes is about how much is held of letters that were read, and of records that are to be
-// sent.
-const heldBytes = 2 << 20
+// maxBufferedBytes approximately limits each of the read and write buffers.
+const maxBufferedBytes = 2 << 20
 
-// sizeOf is about what a record takes in memory.
+// sizeOf estimates a record's memory in bytes.
 func sizeOf(r *kgo.Record) int {
 	size := 200 + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
@@ -198,18 +198,18 @@ func sizeOf(r *kgo.Record) int {
 	return size
 }
 
-// original reads the record that a letter is of, nil if it is gone.
-func (r *run) original(ctx context.Context, p Place) (*kgo.Record, error) {
-	b, err := r.batchAt(ctx, &r.originals, p)
+// readOriginal reads the source record at p. It returns nil if the record was deleted.
+func (r *execution) readOriginal(ctx context.Context, p Position) (*kgo.Record, error) {
+	b, err := r.batchAt(ctx, &r.sourceCache, p)
 	if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && b == nil {
 		return nil, nil
 	}
 	var found []*kgo.Record
 	if err == nil {
-		found, _, err = r.open(ctx, b, p, p.Offset+1)
+		found, _, err = r.decodeBatch(ctx, b, p, p.Offset+1)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("its record, %s-%d at %d: %w", p.Topic, p.Partition, p.Offset, err)
+		return nil, fmt.Errorf("read source record %s-%d at offset %d: %w", p.Topic, p.Partition, p.Offset, err)
 	}
 	if len(found) == 0 {
 		return nil, nil
@@ -217,8 +217,8 @@ func (r *run) original(ctx context.Context, p Place) (*kgo.Record, error) {
 	return found[0], nil
 }
 
-// wait ends after some time, or with an interruption.
-func wait(ctx context.Context, d time.Duration) error {
+// sleep waits for d or until ctx is canceled, and returns ctx.Err().
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

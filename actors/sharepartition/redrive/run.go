@@ -17,215 +17,220 @@ import (
 	"github.com/troupe-mq/troupe/protocol/adminclient"
 )
 
-// run is an order that is being carried out.
-type run struct {
+// execution is the state of a running Request.
+type execution struct {
 	Client
-	Order
-	out    Outcome // but for Topics
-	counts map[string]Count
-	taken  int64 // letters
-	tell   func(Outcome)
+	Request
+	out        Result // excludes Topics, which is built from counts
+	counts     map[string]TopicCount
+	processed  int64 // matching dead-letter records
+	onProgress func(Result)
 
-	topics          map[string]topic
-	read, originals window
-	begun           *kadm.ShareOffsets // of the group; nil until they are needed
+	topics                       map[string]topicMetadata
+	deadLetterCache, sourceCache fetchCache
+	groupOffsets                 *kadm.ShareOffsets // loaded on first use
 
-	held []sending // for one topic, and of one partition of letters
-	due  time.Time // when the rate allows the next record
-	// tried are the partitions of letters of which a record was sent. The first goes alone and is
-	// remembered at once: what has ended the order before may end this one too, and all that went
-	// with it would be written once more each time.
-	tried map[int32]bool
-	// remembered is what is committed, and how many records were written until then
-	remembered map[int32]int64
-	settled    int64
-	forgetful  bool // a commit has failed: nothing more is written
+	buffered []pendingRecord // all from one dead-letter partition and for one topic
+	nextSend time.Time       // when the rate allows the next record
+	// probed marks the dead-letter partitions with a successful write. The first record is sent
+	// alone and committed immediately, because a failure that ended the previous run may recur and
+	// would duplicate an entire batch each time.
+	probed map[int32]bool
+	// committed holds the committed offsets, and writtenAtCommit the number of records written by
+	// then.
+	committed       map[int32]int64
+	writtenAtCommit int64
+	commitFailed    bool // stops all further writes
 }
 
-// Run carries out an order. The error is of what has ended all of it, as an interruption; the
-// outcome holds in any case. tell, unless it is nil, learns of it now and then on the way.
-func (c Client) Run(ctx context.Context, o Order, tell func(Outcome)) (Outcome, error) {
-	r := &run{
-		Client: c, Order: o, tell: tell, counts: map[string]Count{}, topics: map[string]topic{}, remembered: map[int32]int64{},
-		out: Outcome{Next: map[int32]int64{}}, read: window{bytes: 512 << 10}, originals: window{bytes: 64 << 10},
-		tried: map[int32]bool{},
+// Run executes o. The result is valid even with an error, which reports a failure of the entire
+// run, such as cancellation. If onProgress is not nil, it is called periodically.
+func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Result, error) {
+	r := &execution{
+		Client: c, Request: o, onProgress: onProgress, counts: map[string]TopicCount{}, topics: map[string]topicMetadata{}, committed: map[int32]int64{},
+		out: Result{Next: map[int32]int64{}}, deadLetterCache: fetchCache{bytes: 512 << 10}, sourceCache: fetchCache{bytes: 64 << 10},
+		probed: map[int32]bool{},
 	}
 	for _, s := range slices.Backward(o.Spans) {
 		r.out.Next[s.Partition] = s.From
 	}
-	err := r.recall(ctx)
+	err := r.loadProgress(ctx)
 	for i, s := range o.Spans {
-		if err == nil && !r.enough() && !r.stuck(s.Partition) {
-			err = r.span(ctx, s, i+1 == len(o.Spans) || o.Spans[i+1].Partition != s.Partition)
+		if err == nil && !r.shouldStop() && !r.hasFailed(s.Partition) {
+			err = r.processSpan(ctx, s, i+1 == len(o.Spans) || o.Spans[i+1].Partition != s.Partition)
 		}
 	}
-	// that something is not remembered matters more than an interruption
-	err = cmp.Or(r.remember(ctx), err)
-	return r.outcome(), err
+	// A commit failure takes precedence over cancellation.
+	err = cmp.Or(r.commitOffsets(ctx), err)
+	return r.snapshotResult(), err
 }
 
-func (r *run) enough() bool { return r.forgetful || r.Most > 0 && r.taken >= r.Most }
-
-func (r *run) stuck(partition int32) bool {
-	return slices.ContainsFunc(r.out.Stuck, func(s Stuck) bool { return s.Partition == partition })
+func (r *execution) shouldStop() bool {
+	return r.commitFailed || r.MaxRecords > 0 && r.processed >= r.MaxRecords
 }
 
-// outcome is what has come of the order so far; it shares nothing with the run.
-func (r *run) outcome() Outcome {
+func (r *execution) hasFailed(partition int32) bool {
+	return slices.ContainsFunc(r.out.Failures, func(s Failure) bool { return s.Partition == partition })
+}
+
+// snapshotResult returns an independent copy of the result so far.
+func (r *execution) snapshotResult() Result {
 	out := r.out
-	out.Next, out.Stuck, out.Topics = maps.Clone(out.Next), slices.Clone(out.Stuck), []Count{}
+	out.Next, out.Failures, out.Topics = maps.Clone(out.Next), slices.Clone(out.Failures), []TopicCount{}
 	for _, name := range slices.Sorted(maps.Keys(r.counts)) {
 		out.Topics = append(out.Topics, r.counts[name])
 	}
 	return out
 }
 
-// span goes through the letters of a span, up to the first that holds up the others. Unless
-// it is the last of its partition, what is held may be sent with the records of the next.
-func (r *run) span(ctx context.Context, s Span, last bool) error {
-	at := Place{r.Letters, s.Partition, max(s.From, r.remembered[s.Partition])}
-	for told := time.Now(); at.Offset < s.Upto && !r.enough() && !r.stuck(s.Partition) && ctx.Err() == nil; {
-		next, more := r.step(ctx, at, s.Upto)
+// processSpan processes s up to the first failure. Unless s is the last span of its partition,
+// buffered records may be flushed with the next span.
+func (r *execution) processSpan(ctx context.Context, s Span, last bool) error {
+	at := Position{r.Letters, s.Partition, max(s.From, r.committed[s.Partition])}
+	for lastReport := time.Now(); at.Offset < s.Upto && !r.shouldStop() && !r.hasFailed(s.Partition) && ctx.Err() == nil; {
+		next, more := r.processBatch(ctx, at, s.Upto)
 		if at.Offset = next; !more {
 			break
 		}
-		if r.tell != nil && time.Since(told) >= toldEvery {
-			told = time.Now()
-			r.tell(r.outcome())
+		if r.onProgress != nil && time.Since(lastReport) >= progressInterval {
+			lastReport = time.Now()
+			r.onProgress(r.snapshotResult())
 		}
 	}
 	if at.Offset < s.Upto {
-		r.send(ctx, at)
+		r.flush(ctx, at)
 		return ctx.Err()
 	}
-	if last || r.enough() {
-		r.send(ctx, at)
+	if last || r.shouldStop() {
+		r.flush(ctx, at)
 	}
 	return nil
 }
 
-// toldEvery is how often it is told how far an order is, while letters are read.
-const toldEvery = 250 * time.Millisecond
+// progressInterval is the interval between progress reports while reading.
+const progressInterval = 250 * time.Millisecond
 
-// step takes some letters from a place on. It returns the first offset that it has not taken, and
-// whether there may be more to take.
-func (r *run) step(ctx context.Context, at Place, upto int64) (next int64, more bool) {
-	all, next, err := r.letters(ctx, at, upto)
-	for _, letter := range all {
-		if r.enough() || !r.take(ctx, letter) {
-			return letter.Offset, false
+// processBatch processes one batch of records starting at at. It returns the first unprocessed
+// offset and whether to continue.
+func (r *execution) processBatch(ctx context.Context, at Position, upto int64) (next int64, more bool) {
+	all, next, err := r.readDeadLetters(ctx, at, upto)
+	for _, deadLetter := range all {
+		if r.shouldStop() || !r.processRecord(ctx, deadLetter) {
+			return deadLetter.Offset, false
 		}
 	}
 	if err != nil {
-		r.stick(ctx, Stuck{Place: Place{at.Topic, at.Partition, next}, Err: err})
+		r.failPartition(ctx, Failure{Position: Position{at.Topic, at.Partition, next}, Err: err})
 	}
 	return next, err == nil && next > at.Offset
 }
 
-// letters reads some records of the letters' topic, and tells up to which offset that is all.
-func (r *run) letters(ctx context.Context, at Place, upto int64) ([]*kgo.Record, int64, error) {
-	b, err := r.batchAt(ctx, &r.read, at)
-	if errors.Is(err, kerr.OffsetOutOfRange) { // they may have been trimmed
-		start, err := r.start(ctx, at.Partition)
+// readDeadLetters reads a batch of dead-letter records and returns the offset at which to continue.
+func (r *execution) readDeadLetters(ctx context.Context, at Position, upto int64) ([]*kgo.Record, int64, error) {
+	b, err := r.batchAt(ctx, &r.deadLetterCache, at)
+	if errors.Is(err, kerr.OffsetOutOfRange) { // retention may have deleted the records
+		start, err := r.logStartOffset(ctx, at.Partition)
 		return nil, max(at.Offset, min(start, upto)), err
 	}
 	if b == nil {
 		return nil, at.Offset, err
 	}
-	return r.open(ctx, b, at, upto)
+	return r.decodeBatch(ctx, b, at, upto)
 }
 
-// stick notes a letter that cannot be written, after those before it are. One that was interrupted
-// is only left.
-func (r *run) stick(ctx context.Context, s Stuck) {
-	if ctx.Err() == nil && r.send(ctx, s.Place) {
-		r.out.Stuck = append(r.out.Stuck, s)
+// failPartition flushes the preceding records and then records s. It does nothing after
+// cancellation.
+func (r *execution) failPartition(ctx context.Context, s Failure) {
+	if ctx.Err() == nil && r.flush(ctx, s.Position) {
+		r.out.Failures = append(r.out.Failures, s)
 	}
 }
 
-// What is known of topics is bounded: whoever may write letters chooses their names.
-const mostTopics, longestName = 1000, 249
+// Limits on per-topic state. Any producer to the dead-letter topic can choose the source topic
+// names.
+const maxTopics, maxTopicNameLength = 1000, 249
 
-// take has the record of a letter written if that is meant; false if the letter is left.
-func (r *run) take(ctx context.Context, letter *kgo.Record) bool {
-	l, ok := deadletter.ParseOrigin(letter)
-	if !ok || l.Group != r.Group || len(l.Topic) > longestName || r.Matches != nil && !r.Matches(letter) {
+// processRecord republishes or counts a matching record. It returns false if the record remains
+// unprocessed.
+func (r *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) bool {
+	l, ok := deadletter.ParseOrigin(deadLetter)
+	if !ok || l.Group != r.Group || len(l.Topic) > maxTopicNameLength || r.Matches != nil && !r.Matches(deadLetter) {
 		return true
 	}
 	count, known := r.counts[l.Topic]
-	if !known && len(r.counts) == mostTopics {
-		r.stick(ctx, Stuck{Place: placeOf(letter), Err: fmt.Errorf("the letters are of more than %d topics", mostTopics)})
+	if !known && len(r.counts) == maxTopics {
+		r.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: fmt.Errorf("dead-letter records refer to more than %d topics", maxTopics)})
 		return false
 	}
-	record, err := r.recordOf(ctx, l, letter)
+	record, err := r.buildRecord(ctx, l, deadLetter)
 	if err != nil {
-		r.stick(ctx, Stuck{Place: placeOf(letter), Err: err})
+		r.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: err})
 		return false
 	}
 	if record == nil {
 		count.Gone++
-	} else if !r.Plan && !r.write(ctx, placeOf(letter), record) {
+	} else if !r.Plan && !r.bufferRecord(ctx, positionOf(deadLetter), record) {
 		return false
 	}
 	count.Topic, count.To = l.Topic, cmp.Or(r.To, l.Topic)
 	count.Letters++
-	r.counts[l.Topic], r.taken = count, r.taken+1
+	r.counts[l.Topic], r.processed = count, r.processed+1
 	return true
 }
 
-// recordOf is what is written for a letter, nil if there is nothing left of its record.
-func (r *run) recordOf(ctx context.Context, l deadletter.Origin, letter *kgo.Record) (*kgo.Record, error) {
-	if err := r.believes(ctx, l); err != nil {
+// buildRecord returns the record to republish, or nil if it is unrecoverable.
+func (r *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLetter *kgo.Record) (*kgo.Record, error) {
+	if err := r.checkSourceTrusted(ctx, l); err != nil {
 		return nil, err
 	}
 	var original *kgo.Record
 	if l.HeadersOnly {
 		var err error
-		if original, err = r.original(ctx, Place{l.Topic, l.Partition, l.Offset}); original == nil {
+		if original, err = r.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset}); original == nil {
 			return nil, err
 		}
 	}
-	record := deadletter.NewRedriveRecord(letter, original)
+	record := deadletter.NewRedriveRecord(deadLetter, original)
 	record.Topic, record.Partition = cmp.Or(r.To, l.Topic), l.Partition
 	return record, nil
 }
 
-// recall asks how far earlier orders have come.
-func (r *run) recall(ctx context.Context) error {
-	if !r.Remember {
+// loadProgress fetches the offsets committed by earlier runs.
+func (r *execution) loadProgress(ctx context.Context) error {
+	if !r.CommitProgress {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Patience)
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	known, err := adminclient.New(r.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(r.Group))
 	if err = cmp.Or(err, known.Error()); err != nil {
-		r.Remember = false // or what is committed might be taken back
-		return fmt.Errorf("which letters were written again already is not known: %w", err)
+		r.CommitProgress = false // a commit could otherwise move the offsets backward
+		return fmt.Errorf("fetch committed redrive progress: %w", err)
 	}
 	for partition, o := range known[r.Letters] {
-		r.remembered[partition] = o.At
+		r.committed[partition] = o.At
 	}
 	return nil
 }
 
-// remember commits how far the order has come, also after an interruption: or all would be written
-// again.
-func (r *run) remember(ctx context.Context) error {
+// commitOffsets commits the progress, even after cancellation, so that the next run does not write
+// duplicates.
+func (r *execution) commitOffsets(ctx context.Context) error {
 	var done kadm.Offsets
 	for partition, next := range r.out.Next {
-		if next > r.remembered[partition] {
+		if next > r.committed[partition] {
 			done.AddOffset(r.Letters, partition, next, -1)
 		}
 	}
-	if !r.Remember || r.Plan || len(done) == 0 {
+	if !r.CommitProgress || r.Plan || len(done) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
 	defer cancel()
 	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(r.Group), done); err != nil {
-		return fmt.Errorf("%d records were written again, but it could not be remembered that they were: %w", r.out.Written-r.settled, err)
+		return fmt.Errorf("republished %d records but failed to commit redrive progress: %w", r.out.Written-r.writtenAtCommit, err)
 	}
-	done.Each(func(o kadm.Offset) { r.remembered[o.Partition] = o.At })
-	r.settled = r.out.Written
+	done.Each(func(o kadm.Offset) { r.committed[o.Partition] = o.At })
+	r.writtenAtCommit = r.out.Written
 	return nil
 }

@@ -124,16 +124,16 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
-	order := redrive.Order{
-		Group: r.group, Letters: r.deadLetterTopic, Matches: filter.matches, Most: r.limit, Remember: !r.hasFilter(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
-		Believed: r.allowedTopics,
+	order := redrive.Request{
+		Group: r.group, Letters: r.deadLetterTopic, Matches: filter.matches, MaxRecords: r.limit, CommitProgress: !r.hasFilter(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
+		TrustedTopics: r.allowedTopics,
 	}
 	for _, from := range p.next.Sorted() {
 		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
 		order.Spans = append(order.Spans, redrive.Span{Partition: from.Partition, From: from.At, Upto: stop.At})
 	}
-	out, err := redrive.Client{Kafka: r.Client, Patience: r.Tool.Timeout}.Run(ctx, order, nil)
-	for _, s := range out.Stuck {
+	out, err := redrive.Client{Kafka: r.Client, Timeout: r.Tool.Timeout}.Run(ctx, order, nil)
+	for _, s := range out.Failures {
 		err = errors.Join(err, blockedRecordError(s))
 	}
 	if err == nil && r.PlanOnly() {
@@ -143,12 +143,12 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 }
 
 // blockedRecordError describes the dead-letter record that stopped the redrive of a partition.
-func blockedRecordError(s redrive.Stuck) error {
+func blockedRecordError(s redrive.Failure) error {
 	partition, reason := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
 		return cli.Failf("topic %s not found for the dead-letter record in %s at offset %d: use --to to select another topic", cli.Sanitize(s.To), partition, s.Offset)
-	case errors.Is(s.Err, redrive.ErrNotRead):
+	case errors.Is(s.Err, redrive.ErrUntrustedTopic):
 		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s; if the record is "+
 			"legitimate, allow its source topic with --topic", partition, s.Offset, reason)
 	case s.To == "":

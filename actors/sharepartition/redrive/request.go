@@ -1,0 +1,94 @@
+package redrive
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Request describes the dead-letter records to republish.
+type Request struct {
+	Group   string // records of other share groups are skipped
+	Letters string // topic to read
+	// Spans lists the offset ranges to read, grouped by partition and in offset order.
+	Spans      []Span
+	Matches    func(deadLetter *kgo.Record) bool // nil matches all records
+	MaxRecords int64                             // 0 means unlimited
+	// CommitProgress resumes from the committed progress and commits new progress. Use it only
+	// without filters, because later requests do not revisit skipped records.
+	CommitProgress bool
+
+	// TrustedTopics lists permitted source topics in addition to those where the group has offsets.
+	TrustedTopics []string
+
+	To   string // destination topic; empty selects each record's source topic
+	Rate int    // maximum records per second; 0 means unlimited
+	Plan bool   // count records without writing or committing
+}
+
+// Span is the offset range [From, Upto) of a partition.
+type Span struct {
+	Partition  int32
+	From, Upto int64
+}
+
+// Client executes redrive requests.
+type Client struct {
+	// Kafka must use manual partitioning.
+	Kafka *kgo.Client
+	// Timeout limits each operation. It also limits the wait for in-flight writes after
+	// cancellation.
+	Timeout time.Duration
+	// MaxHeaders limits the headers per record, which need far more memory decoded than encoded. 0
+	// means unlimited.
+	Headers int
+	// DecompressSlots is a semaphore that limits concurrent batch decompression. nil means
+	// unlimited.
+	DecompressSlots chan struct{}
+}
+
+// Result is the progress or final outcome of a Request.
+type Result struct {
+	Topics  []TopicCount // sorted by name
+	Written int64        // number of republished records
+	Last    Position     // position of the last republished record
+	// Next is the first unprocessed offset of each dead-letter partition.
+	Next     map[int32]int64
+	Failures []Failure // in span order
+}
+
+// TopicCount counts the dead-letter records of one source topic.
+type TopicCount struct {
+	Topic   string `json:"topic"`
+	To      string `json:"to"`
+	Letters int64  `json:"records"`
+	Gone    int64  `json:"unrecoverable"` // no copy exists and the source record was deleted
+}
+
+// Total returns the numbers of dead-letter records and of unrecoverable records across all topics.
+func (o Result) Total() (records, unrecoverable int64) {
+	for _, c := range o.Topics {
+		records, unrecoverable = records+c.Letters, unrecoverable+c.Gone
+	}
+	return records, unrecoverable
+}
+
+// Position identifies a record by topic, partition and offset.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+func positionOf(r *kgo.Record) Position { return Position{r.Topic, r.Partition, r.Offset} }
+
+// Failure is the dead-letter record at which a partition's redrive stopped.
+type Failure struct {
+	Position
+	To  string // destination of the failed write; empty for other failures
+	Err error
+}
+
+// ErrNoTopic indicates a missing destination topic.
+var ErrNoTopic = errors.New("topic does not exist")
