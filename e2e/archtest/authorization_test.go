@@ -14,6 +14,8 @@ const (
 	// dispatchFile initializes groupsField, which holds the group coordinators.
 	dispatchFile = "request_dispatch.go"
 	groupsField  = "groups"
+	// transactionsField holds the transaction coordinators.
+	transactionsField = "transactions"
 )
 
 var (
@@ -22,6 +24,7 @@ var (
 	// uncheckedLookups are the handler functions that return topics without checking ACLs.
 	uncheckedLookups = []string{
 		"topicByName", "partitionByName", "allTopics", "eachTopic", "topicNames", "topicByNameOrID", "uncheckedTopic",
+		"uncheckedTopicLookup", "topicNameLookup",
 	}
 )
 
@@ -33,9 +36,13 @@ var uncheckedLookupAllowlist = map[string]string{
 	"config_list_resources.go":         "authorized on the cluster resource",
 	"fetch_follower.go":                "ClusterAction permission covers all topics",
 	"fetch_offset_for_leader_epoch.go": "ClusterAction permission covers all topics",
+	"group_consumer_describe.go":       "authorizes the topics in the response",
+	"group_consumer_heartbeat.go":      "assignment covers the subscriptions of all members",
 	"group_find_coordinator.go":        "looks up an internal topic",
 	"group_offset_commit.go":           "resolves topic IDs before authorizing",
 	"group_offset_fetch.go":            "resolves topic IDs before authorizing",
+	"group_streams_heartbeat.go":       "authorizes the topics in the topology",
+	"share_group_describe.go":          "authorizes the topics in the response",
 	"topic_create_partitions.go":       "reloads a topic that is already authorized",
 	"topic_delete.go":                  "Delete permission on the cluster covers all topics",
 	"topic_limits.go":                  "counts all replicas",
@@ -44,11 +51,20 @@ var uncheckedLookupAllowlist = map[string]string{
 	"txn_offset_commit.go":             "looks up an internal topic; resolves topic IDs before authorizing",
 }
 
-// Handlers must access topics and groups through the lookups that check ACLs (ADR 36).
+// transactionsFieldAllowlist lists the files that may access transactionsField, with the reason.
+var transactionsFieldAllowlist = map[string]string{
+	"txn_add_partitions.go": "already authorized on the transactional ID or the cluster resource",
+	"txn_coordinator.go":    "only waits for producer IDs",
+}
+
+// Handlers must access topics, groups and transactions through lookups that check ACLs (ADR 36).
 func TestHandlersUseAuthorizedLookups(t *testing.T) {
 	requireDeclared(t, "raft/metadata", imageLookups...)
-	requireDeclared(t, handlerDir, append(slices.Clone(uncheckedLookups), groupsField)...)
+	requireDeclared(t, handlerDir, append(slices.Clone(uncheckedLookups), groupsField, transactionsField)...)
 	for name := range uncheckedLookupAllowlist {
+		requireExist(t, path.Join(handlerDir, name))
+	}
+	for name := range transactionsFieldAllowlist {
 		requireExist(t, path.Join(handlerDir, name))
 	}
 	for _, f := range productionFiles(t, handlerDir) {
@@ -65,6 +81,9 @@ func TestHandlersUseAuthorizedLookups(t *testing.T) {
 				}
 				if n.Sel.Name == groupsField && name != dispatchFile {
 					t.Errorf("%s: direct access to group coordinators bypasses ACLs; use Call.Group", position(n))
+				}
+				if n.Sel.Name == transactionsField && transactionsFieldAllowlist[name] == "" {
+					t.Errorf("%s: direct coordinator access bypasses ACLs; use Call.Transaction", position(n))
 				}
 			case *ast.CallExpr:
 				callee := lastName(n.Fun)

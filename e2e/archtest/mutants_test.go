@@ -6,9 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/e2e/sim/mutants"
 )
 
-// Simulator mutants are text replacements. A change to the matched code must update the mutant.
+// Simulator mutants match Go tokens. A change to the matched code must update the mutant.
 func TestMutantsMatchSource(t *testing.T) {
-	for _, err := range mutants.Misplaced(repoRoot) {
+	if err := mutants.Validate(repoRoot); err != nil {
 		t.Error(err)
 	}
 }

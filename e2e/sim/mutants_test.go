@@ -32,12 +32,12 @@ func TestMutantsAreDetected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := make([]failingRun, len(mutants.Bugs))
+	runs := make([]failingRun, len(mutants.All))
 	t.Run("with", func(t *testing.T) {
-		for i, bug := range mutants.Bugs {
-			t.Run(bug.Name, func(t *testing.T) {
+		for i, mutant := range mutants.All {
+			t.Run(mutant.Name, func(t *testing.T) {
 				t.Parallel()
-				runs[i] = findFailingRun(t, binary, bug)
+				runs[i] = findFailingRun(t, binary, mutant)
 			})
 		}
 	})
@@ -59,16 +59,16 @@ func TestMutantsAreDetected(t *testing.T) {
 }
 
 // findFailingRun tries the mutant's recorded seed, then searches from seed 0.
-func findFailingRun(t *testing.T, binary string, bug mutants.Bug) failingRun {
+func findFailingRun(t *testing.T, binary string, mutant mutants.Mutant) failingRun {
 	t.Helper()
-	scenario := cmp.Or(bug.World, "basic")
-	seed, reason := runSeedsUntilFailure(t, binary, scenario, bug.Name, bug.Seed, 1)
+	scenario := cmp.Or(mutant.Scenario, "basic")
+	seed, reason := runSeedsUntilFailure(t, binary, scenario, mutant.Name, mutant.KnownSeed, 1)
 	if reason == "" {
-		seed, reason = runSeedsUntilFailure(t, binary, scenario, bug.Name, 0, bug.Seeds)
-		t.Logf("seed %d no longer detects the mutant; update it in e2e/sim/mutants", bug.Seed)
+		seed, reason = runSeedsUntilFailure(t, binary, scenario, mutant.Name, 0, mutant.MaxSeeds)
+		t.Logf("seed %d no longer detects the mutant; update it in e2e/sim/mutants", mutant.KnownSeed)
 	}
 	if reason == "" {
-		t.Fatalf("mutant not detected within %d seeds: %s", bug.Seeds, bug.Why)
+		t.Fatalf("mutant not detected within %d seeds: %s", mutant.MaxSeeds, mutant.Description)
 	}
 	t.Logf("seed %d: %s", seed, reason)
 	return failingRun{scenario, seed}
@@ -76,10 +76,10 @@ func findFailingRun(t *testing.T, binary string, bug mutants.Bug) failingRun {
 
 // runSeedsUntilFailure runs seeds with a mutant enabled and returns the first failing seed and its
 // violation. The reason is empty if all pass.
-func runSeedsUntilFailure(t *testing.T, binary, scenario, bug string, first, seeds int) (seed int, reason string) {
+func runSeedsUntilFailure(t *testing.T, binary, scenario, mutant string, first, seeds int) (seed int, reason string) {
 	t.Helper()
 	c := exec.Command(binary, scenario, strconv.Itoa(first))
-	c.Env = append(os.Environ(), mutants.Variable+"="+bug)
+	c.Env = append(os.Environ(), mutants.EnvVar+"="+mutant)
 	out, err := c.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

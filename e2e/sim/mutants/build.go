@@ -2,49 +2,40 @@ package mutants
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
-// Variable is the environment variable that names the bug to turn on.
-const Variable = "TROUPE_PLANTED"
+// EnvVar is the environment variable that names the mutant to enable.
+const EnvVar = "TROUPE_MUTANT"
 
-// Bug is a change of one place of production code.
-type Bug struct {
-	Name string
-	Why  string // what it is like in the world
-	File string // from the root of the repository
-	Old  string // stands there once
-	New  string // takes its place; `planted.Is("name")` reports whether it is on
-	Also []Bug  // other places that are part of it: File, Old and New
-	// World is the kind of worlds that it is looked for in; "basic" if empty.
-	World string
-	// Seeds is within how many seeds of such worlds, from 0 on, it is found.
-	Seeds int
-	// Seed found it when somebody last looked. It is tried before all others.
-	Seed int
-}
+const modulePrefix = "github.com/troupe-mq/troupe/"
 
-const module = "github.com/troupe-mq/troupe/"
+// These packages exist only in the build overlay.
+const (
+	selectorDir = "storage/mutant"
+	workerDir   = "e2e/sim/mutants/worker"
+)
 
-// switches is the package that the patched code asks, which exists in the patched build only.
-const switches = `// Package planted turns planted bugs on.
-package planted
+// selectorSource is the package that patched code calls to check whether a mutant is enabled.
+const selectorSource = `// Package mutant selects the active mutant.
+package mutant
 
 import "os"
 
-var on = os.Getenv("` + Variable + `")
+var active = os.Getenv("` + EnvVar + `")
 
-// Is reports whether a bug is turned on.
-func Is(name string) bool { return on == name }
+// Enabled reports whether the named mutant is active.
+func Enabled(name string) bool { return active == name }
 `
 
-// worker is a program that runs seeds of a kind of world from a first one on: its two arguments.
-// It exists in the patched build only, and is less to build than cmd/troupe.
-const worker = `// Command worker runs simulations with planted bugs.
+// workerSource is a minimal simulator command. Its arguments are a scenario and the first seed.
+const workerSource = `// Command worker runs simulations of the mutated code.
 package main
 
 import (
@@ -53,8 +44,8 @@ import (
 	"strconv"
 	"time"
 
-	"` + module + `e2e/sim"
-	"` + module + `e2e/sim/world"
+	"` + modulePrefix + `e2e/sim"
+	"` + modulePrefix + `e2e/sim/world"
 )
 
 func main() {
@@ -67,88 +58,85 @@ func main() {
 }
 `
 
-// Build builds a worker of the repository at root with all bugs in it, turned off, as a binary in
-// dir.
+// Build compiles a simulator worker that contains all mutants and returns its path. root is the
+// absolute path of the repository. The binary and intermediate files are written to dir.
 func Build(root, dir string) (binary string, err error) {
-	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	put := func(path, text string) error {
-		at := filepath.Join(dir, fmt.Sprintf("%d.go", len(overlay.Replace)))
-		overlay.Replace[filepath.Join(root, path)] = at
-		return os.WriteFile(at, []byte(text), 0o600)
-	}
-	if err := put("storage/planted/planted.go", switches); err != nil {
-		return "", err
-	}
-	if err := put("e2e/sim/mutants/worker/main.go", worker); err != nil {
-		return "", err
-	}
-	for file, bugs := range byFile() {
-		text, err := patched(filepath.Join(root, file), bugs)
-		if err != nil {
-			return "", err
-		}
-		if err := put(file, text); err != nil {
-			return "", err
-		}
-	}
-	list, err := json.Marshal(overlay)
+	sources, err := overlaySources(root, All)
 	if err != nil {
 		return "", err
 	}
-	at := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(at, list, 0o600); err != nil {
+	replacements := make(map[string]string)
+	for name, src := range sources {
+		path := filepath.Join(dir, fmt.Sprintf("%d.go", len(replacements)))
+		replacements[filepath.Join(root, name)] = path
+		if err := os.WriteFile(path, []byte(src), 0o600); err != nil {
+			return "", err
+		}
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replacements})
+	if err != nil {
+		return "", err
+	}
+	overlayPath := filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(overlayPath, overlay, 0o600); err != nil {
 		return "", err
 	}
 	binary = filepath.Join(dir, "worker")
-	c := exec.Command("go", "build", "-overlay", at, "-ldflags", "-s -w", "-o", binary, "./e2e/sim/mutants/worker")
-	c.Dir = root
-	if out, err := c.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build with planted bugs: %w\n%s", err, out)
+	cmd := exec.Command("go", "build", "-overlay", overlayPath, "-ldflags", "-s -w", "-o", binary, "./"+workerDir)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build worker with mutants: %w\n%s", err, out)
 	}
 	return binary, nil
 }
 
-// Misplaced returns an error for every file of the repository at root in which a bug does not find
-// its place.
-func Misplaced(root string) (all []error) {
-	for file, bugs := range byFile() {
-		if _, err := patched(filepath.Join(root, file), bugs); err != nil {
-			all = append(all, err)
-		}
-	}
-	return all
+// Validate checks that every patch applies to the repository at root and produces valid Go syntax.
+// It does not type-check the result.
+func Validate(root string) error {
+	_, err := overlaySources(root, All)
+	return err
 }
 
-func byFile() map[string][]Bug {
-	all := make(map[string][]Bug)
-	for _, b := range Bugs {
-		all[b.File] = append(all[b.File], b)
-		for _, also := range b.Also {
-			also.Name = b.Name
-			all[also.File] = append(all[also.File], also)
+// overlaySources returns the patched and generated files, keyed by their path relative to root. The
+// error lists every patch that failed.
+func overlaySources(root string, mutants []Mutant) (map[string]string, error) {
+	sources := make(map[string]string)
+	var errs []error
+	for _, m := range mutants {
+		for _, p := range m.Patches {
+			if err := patchFile(root, sources, p); err != nil {
+				errs = append(errs, fmt.Errorf("apply mutant %s to %s: %w; update e2e/sim/mutants", m.Name, p.File, err))
+			}
 		}
 	}
-	return all
+	sources[selectorDir+"/mutant.go"] = selectorSource
+	sources[workerDir+"/main.go"] = workerSource
+	return sources, errors.Join(errs...)
 }
 
-// patched returns a file with bugs in it. A bug whose place is gone is an error: the code has
-// changed, and so must the bug.
-func patched(path string, bugs []Bug) (string, error) {
-	body, err := os.ReadFile(path)
+// patchFile applies p to its entry in sources and checks the syntax of the result. For the first
+// patch to a file, it reads the file from root and adds an import of the selector package.
+func patchFile(root string, sources map[string]string, p Patch) error {
+	src, loaded := sources[p.File]
+	if !loaded {
+		data, err := os.ReadFile(filepath.Join(root, p.File))
+		if err != nil {
+			return err
+		}
+		src = string(data)
+	}
+	src, err := p.apply(src)
 	if err != nil {
-		return "", err
+		return err
 	}
-	text := string(body)
-	for _, b := range bugs {
-		if strings.Count(text, b.Old) != 1 {
-			return "", fmt.Errorf("the place of planted bug %q is not to be found once in %s: adapt the bug in e2e/sim/mutants to the code", b.Name, b.File)
-		}
-		text = strings.Replace(text, b.Old, b.New, 1)
+	file, err := parser.ParseFile(token.NewFileSet(), p.File, src, parser.SkipObjectResolution)
+	if err != nil {
+		return fmt.Errorf("parse patched source: %w", err)
 	}
-	at := strings.Index(text, "\npackage ")
-	if strings.HasPrefix(text, "package ") {
-		at = -1
+	if !loaded {
+		end := file.Name.End() - file.FileStart
+		src = fmt.Sprintf("%s; import %q%s", src[:end], modulePrefix+selectorDir, src[end:])
 	}
-	end := at + 1 + strings.Index(text[at+1:], "\n")
-	return text[:end] + "\n\nimport \"" + module + "storage/planted\"\n" + text[end:], nil
+	sources[p.File] = src
+	return nil
 }

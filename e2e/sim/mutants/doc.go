@@ -1,5 +1,5 @@
-// Package mutants holds bugs that the simulator has to find. Each is a small change of production
-// code, kept as a patch: nothing of it is in the code itself or in any build but the one that
-// [Build] makes, which holds all of them behind switches and is told which to turn on by the
-// environment ([Variable]).
+// Package mutants defines deliberate bugs that the simulator must detect.
+//
+// Each mutant is a set of patches to production code. [Build] compiles all of them into one test
+// binary without modifying the source tree, and [EnvVar] enables one mutant at run time.
 package mutants

@@ -1,0 +1,103 @@
+package mutants
+
+// shareMutants affect share group delivery.
+var shareMutants = []Mutant{
+	{
+		Name:        "share-ack-before-durable",
+		Description: "a share acknowledgement succeeds before it is durable",
+		Scenario:    "shares",
+		MaxSeeds:    20,
+		Patches: []Patch{{
+			File: "actors/sharepartition/request.go",
+			Old:  `p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true`,
+			New: `
+				if p.wakeWaiters = true; mutant.Enabled("share-ack-before-durable") {
+					r.Done(nil)
+					return
+				}
+				p.unsaved = append(p.unsaved, r.Done)`,
+		}},
+	},
+	{
+		Name:        "acquisition-lock-ignored",
+		Description: "an acquired record is delivered again, and any member can acknowledge it",
+		Scenario:    "shares",
+		MaxSeeds:    8,
+		Patches: []Patch{{
+			File: "protocol/sharedelivery/delayed.go",
+			Old:  `func (p *Partition) isDeliverable(r *run) bool { return`,
+			New: `
+				func (p *Partition) isDeliverable(r *run) bool {
+					return r.State == Acquired && mutant.Enabled("acquisition-lock-ignored") ||`,
+		}, {
+			File: "protocol/sharedelivery/acknowledge.go",
+			Old:  `(r.State != Acquired || r.member != member)`,
+			New:  `(r.State != Acquired || r.member != member && !mutant.Enabled("acquisition-lock-ignored"))`,
+		}},
+	},
+	{
+		Name:        "delivery-delay-ignored",
+		Description: "a delayed record is delivered early if another record in its batch is due",
+		Scenario:    "shares",
+		MaxSeeds:    8,
+		Patches: []Patch{{
+			File: "protocol/sharedelivery/delayed.go",
+			Old:  `case ms <= 0:`,
+			New: `
+				case ms <= 0 || mutant.Enabled("delivery-delay-ignored") && len(l.runs) > 0 &&
+					l.runs[len(l.runs)-1].scanned:`,
+		}},
+	},
+	{
+		Name:        "dead-letter-lost",
+		Description: "a new leader archives pending dead-letter records without writing them",
+		Scenario:    "shares",
+		MaxSeeds:    40,
+		KnownSeed:   1,
+		Patches: []Patch{{
+			File: "protocol/sharedelivery/partition.go",
+			Old: `
+				if b.State == Acquired {
+					b.State = Available
+				}
+				r := run{Batch: b}`,
+			New: `
+				if b.State == Acquired {
+					b.State = Available
+				}
+				if b.State == Archiving && mutant.Enabled("dead-letter-lost") {
+					b.State = Archived
+				}
+				r := run{Batch: b}`,
+		}},
+	},
+	{
+		Name:        "dead-letter-before-durable",
+		Description: "a dead-letter record is written before the Archiving state is durable",
+		Scenario:    "shares",
+		MaxSeeds:    90,
+		KnownSeed:   50,
+		Patches: []Patch{{
+			File: "protocol/sharedelivery/dead_letter.go",
+			Old:  `if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {`,
+			New: `
+				if r := &p.runs[i]; r.State == Archiving && (r.deadLetter.stage == stageReady ||
+					mutant.Enabled("dead-letter-before-durable") && r.deadLetter.stage < stageReady) {`,
+		}},
+	},
+	{
+		Name:        "redelivery-counted-twice",
+		Description: "a redelivery increments the delivery count twice",
+		Scenario:    "shares",
+		MaxSeeds:    4,
+		Patches: []Patch{{
+			File: "protocol/sharedelivery/partition.go",
+			Old:  `r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1,`,
+			New: `
+				if r.Count > 0 && mutant.Enabled("redelivery-counted-twice") {
+					r.Count++
+				}
+				r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1,`,
+		}},
+	},
+}
