@@ -19,7 +19,7 @@ import (
 //	transfer N to=M         transfer leadership from N to M
 //	live TICKS [cut=N]      tick, deliver and sync, optionally isolating N
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		d := newReconfigSim(newSimGroup(t, 1, false))
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
 			d.runCommand(t, c)

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestScripts runs the data-driven tests in testdata/stories. Each command prints its error, or all
+// TestScripts runs the data-driven tests in testdata/scripts. Each command prints its error, or all
 // partition replicas (see formatReplicas) and non-active nodes. `go test ./raft/metadata -rewrite`
 // updates the expected output.
 //
@@ -20,7 +20,7 @@ import (
 //	do                   apply the JSON command in the input; Raft group IDs start at 256
 //	seen                 report that every group has reached its target membership
 func TestScripts(t *testing.T) {
-	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		var h *fixture
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
