@@ -117,7 +117,7 @@ func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
 	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), trim); err != nil {
 		t.Fatal(err)
 	}
-	request := redrive.Request{Group: "crew", Letters: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}}}
+	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}}}
 	for _, written := range []int64{7, 0} {
 		out, err := redrive.Client{Kafka: client, Timeout: testTimeout}.Run(t.Context(), request, nil)
 		if err != nil || out.Written != written || out.Next[0] != 4 || out.Next[1] != 4 || len(out.Failures) != 1 || out.Failures[0].Err != redrive.ErrNoTopic {
@@ -147,7 +147,7 @@ func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 	large := make([]byte, 2000)
 	_, _ = rand.Read(large) // it never fails
 	produceRecords(t, client, newDeadLetter("jobs", 1, 0, large), newDeadLetter("jobs", 0, 0, []byte("behind it")))
-	request := redrive.Request{Group: "crew", Letters: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: 2}}}
+	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: 2}}}
 	for range 3 {
 		if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err != nil || len(out.Failures) != 1 {
 			t.Fatalf("%+v, %v", out, err)
@@ -168,7 +168,7 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 	}
 	defer member.Close()
 	member.PollFetches(t.Context()) // an active group rejects commits from non-members
-	request := redrive.Request{Group: "crew", Letters: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
+	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
 	if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err == nil || out.Written != 1 {
 		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
 	}

@@ -190,7 +190,7 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d", maxDeadLettersShown, len(rows)))
 	}
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
-	request := redrive.Request{Group: p.Name, Letters: p.DeadLetterTopic, Spans: selected}
+	request := redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Spans: selected}
 	if request.CommitProgress = p.canCommitProgress() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}

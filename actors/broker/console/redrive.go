@@ -86,7 +86,7 @@ func withRecordPath(r *http.Request, topic string, partition int32, offset int64
 // newRedriveClient returns a redrive client. Its timeout exceeds the Kafka client's retry timeout,
 // so that the more specific Kafka error is reported.
 func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
-	return redrive.Client{Kafka: client, Timeout: clientRetryTimeout * 3 / 2, Headers: 10 * maxHeadersShown, DecompressSlots: c.decompressSlots}
+	return redrive.Client{Kafka: client, Timeout: clientRetryTimeout * 3 / 2, MaxHeaders: 10 * maxHeadersShown, DecompressSlots: c.decompressSlots}
 }
 
 // runRedriveSync runs a redrive within an HTTP request. It stops when one fifth of the page timeout
@@ -133,7 +133,7 @@ func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, erro
 		return "", err
 	}
 	// The submit button names the topic, so the user has confirmed it.
-	request := redrive.Request{Group: p.Group, Letters: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, TrustedTopics: []string{p.Topic}}
+	request := redrive.Request{Group: p.Group, DeadLetterTopic: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, TrustedTopics: []string{p.Topic}}
 	out, err := c.runRedriveSync(ctx, client, request)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("cannot redrive: the source record no longer exists"))
@@ -228,7 +228,7 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 // buildRequest returns a redrive request that ends at the current end offsets, so that records
 // dead-lettered again during the job are not included.
 func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r *http.Request) (o redrive.Request, err error) {
-	o = redrive.Request{Group: p.Name, Letters: p.DeadLetterTopic, Matches: textFilter(p.Find), CommitProgress: p.canCommitProgress(), Plan: r.PostFormValue("do") != "write"}
+	o = redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Matches: textFilter(p.Find), CommitProgress: p.canCommitProgress(), DryRun: r.PostFormValue("do") != "write"}
 	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(p.Find) > maxSearchBytes {
 		return o, badInput(fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes", maxRedriveRate, maxSearchBytes))
 	}

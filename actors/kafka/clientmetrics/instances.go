@@ -176,7 +176,7 @@ func (i *Instances) remove(e *list.Element) {
 	i.lru.Remove(e)
 }
 
-// RemoveConnection deletes the instances of a closed connection.
+// RemoveConnection deletes a closed connection's instances.
 func (i *Instances) RemoveConnection(owner <-chan struct{}) {
 	for i.byConnection[owner] != nil {
 		i.remove(i.byID[i.byConnection[owner].Front().Value.(InstanceID)])

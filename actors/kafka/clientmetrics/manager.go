@@ -140,7 +140,7 @@ func (k *Manager) Push(now time.Time, image *metadata.Image, c *Client, p Push, 
 	return nil
 }
 
-// RemoveConnection deletes the instances of a closed connection.
+// RemoveConnection deletes a closed connection's instances.
 func (k *Manager) RemoveConnection(owner <-chan struct{}) {
 	k.updateInstances(func(i *Instances) *protocol.Error {
 		i.RemoveConnection(owner)

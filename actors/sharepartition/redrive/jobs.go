@@ -108,7 +108,7 @@ func (j *Jobs) IsWriting(group string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, entry := range j.all {
-		if entry.Group == group && !entry.Plan && entry.Ended.IsZero() {
+		if entry.Group == group && !entry.DryRun && entry.Ended.IsZero() {
 			return true
 		}
 	}

@@ -134,8 +134,8 @@ func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte,
 func (r *execution) logStartOffset(ctx context.Context, partition int32) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	all, err := kadm.NewClient(r.Kafka).ListStartOffsets(ctx, r.Letters)
-	if o, ok := all.Lookup(r.Letters, partition); ok {
+	all, err := kadm.NewClient(r.Kafka).ListStartOffsets(ctx, r.DeadLetterTopic)
+	if o, ok := all.Lookup(r.DeadLetterTopic, partition); ok {
 		return o.Offset, o.Err
 	}
 	return 0, cmp.Or(err, error(kerr.LeaderNotAvailable))
@@ -155,7 +155,7 @@ func (r *execution) decodeBatch(ctx context.Context, b batch.Batch, from Positio
 			return nil, from.Offset, ctx.Err()
 		}
 	}
-	limit, bytes := cmp.Or(r.Headers, math.MaxInt-1), 0
+	limit, bytes := cmp.Or(r.MaxHeaders, math.MaxInt-1), 0
 	decodeErr := b.EachWithMaxHeaders(limit+1, func(x batch.Record) bool {
 		if x.Offset < from.Offset {
 			return true

@@ -9,8 +9,8 @@ import (
 
 // Request describes the dead-letter records to republish.
 type Request struct {
-	Group   string // records of other share groups are skipped
-	Letters string // topic to read
+	Group           string // records of other share groups are skipped
+	DeadLetterTopic string // topic to read
 	// Spans lists the offset ranges to read, grouped by partition and in offset order.
 	Spans      []Span
 	Matches    func(deadLetter *kgo.Record) bool // nil matches all records
@@ -22,9 +22,9 @@ type Request struct {
 	// TrustedTopics lists permitted source topics in addition to those where the group has offsets.
 	TrustedTopics []string
 
-	To   string // destination topic; empty selects each record's source topic
-	Rate int    // maximum records per second; 0 means unlimited
-	Plan bool   // count records without writing or committing
+	To     string // destination topic; empty selects each record's source topic
+	Rate   int    // maximum records per second; 0 means unlimited
+	DryRun bool   // count records without writing or committing
 }
 
 // Span is the offset range [From, Upto) of a partition.
@@ -42,7 +42,7 @@ type Client struct {
 	Timeout time.Duration
 	// MaxHeaders limits the headers per record, which need far more memory decoded than encoded. 0
 	// means unlimited.
-	Headers int
+	MaxHeaders int
 	// DecompressSlots is a semaphore that limits concurrent batch decompression. nil means
 	// unlimited.
 	DecompressSlots chan struct{}
@@ -60,16 +60,16 @@ type Result struct {
 
 // TopicCount counts the dead-letter records of one source topic.
 type TopicCount struct {
-	Topic   string `json:"topic"`
-	To      string `json:"to"`
-	Letters int64  `json:"records"`
-	Gone    int64  `json:"unrecoverable"` // no copy exists and the source record was deleted
+	Topic         string `json:"topic"`
+	To            string `json:"to"`
+	Records       int64  `json:"records"`
+	Unrecoverable int64  `json:"unrecoverable"` // no copy exists and the source record was deleted
 }
 
 // Total returns the numbers of dead-letter records and of unrecoverable records across all topics.
 func (o Result) Total() (records, unrecoverable int64) {
 	for _, c := range o.Topics {
-		records, unrecoverable = records+c.Letters, unrecoverable+c.Gone
+		records, unrecoverable = records+c.Records, unrecoverable+c.Unrecoverable
 	}
 	return records, unrecoverable
 }

@@ -86,7 +86,7 @@ func (r *execution) snapshotResult() Result {
 // processSpan processes s up to the first failure. Unless s is the last span of its partition,
 // buffered records may be flushed with the next span.
 func (r *execution) processSpan(ctx context.Context, s Span, last bool) error {
-	at := Position{r.Letters, s.Partition, max(s.From, r.committed[s.Partition])}
+	at := Position{r.DeadLetterTopic, s.Partition, max(s.From, r.committed[s.Partition])}
 	for lastReport := time.Now(); at.Offset < s.Upto && !r.shouldStop() && !r.hasFailed(s.Partition) && ctx.Err() == nil; {
 		next, more := r.processBatch(ctx, at, s.Upto)
 		if at.Offset = next; !more {
@@ -168,12 +168,12 @@ func (r *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 		return false
 	}
 	if record == nil {
-		count.Gone++
-	} else if !r.Plan && !r.bufferRecord(ctx, positionOf(deadLetter), record) {
+		count.Unrecoverable++
+	} else if !r.DryRun && !r.bufferRecord(ctx, positionOf(deadLetter), record) {
 		return false
 	}
 	count.Topic, count.To = l.Topic, cmp.Or(r.To, l.Topic)
-	count.Letters++
+	count.Records++
 	r.counts[l.Topic], r.processed = count, r.processed+1
 	return true
 }
@@ -207,7 +207,7 @@ func (r *execution) loadProgress(ctx context.Context) error {
 		r.CommitProgress = false // a commit could otherwise move the offsets backward
 		return fmt.Errorf("fetch committed redrive progress: %w", err)
 	}
-	for partition, o := range known[r.Letters] {
+	for partition, o := range known[r.DeadLetterTopic] {
 		r.committed[partition] = o.At
 	}
 	return nil
@@ -219,10 +219,10 @@ func (r *execution) commitOffsets(ctx context.Context) error {
 	var done kadm.Offsets
 	for partition, next := range r.out.Next {
 		if next > r.committed[partition] {
-			done.AddOffset(r.Letters, partition, next, -1)
+			done.AddOffset(r.DeadLetterTopic, partition, next, -1)
 		}
 	}
-	if !r.CommitProgress || r.Plan || len(done) == 0 {
+	if !r.CommitProgress || r.DryRun || len(done) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)

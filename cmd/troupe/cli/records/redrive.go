@@ -125,7 +125,7 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 		return cli.UsageError(err)
 	}
 	order := redrive.Request{
-		Group: r.group, Letters: r.deadLetterTopic, Matches: filter.matches, MaxRecords: r.limit, CommitProgress: !r.hasFilter(), To: r.to, Rate: r.rate, Plan: r.PlanOnly(),
+		Group: r.group, DeadLetterTopic: r.deadLetterTopic, Matches: filter.matches, MaxRecords: r.limit, CommitProgress: !r.hasFilter(), To: r.to, Rate: r.rate, DryRun: r.PlanOnly(),
 		TrustedTopics: r.allowedTopics,
 	}
 	for _, from := range p.next.Sorted() {
