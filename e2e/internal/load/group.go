@@ -69,6 +69,7 @@ func (g *Group) Join(options ...kgo.Opt) *kgo.Client {
 		kgo.BlockRebalanceOnPoll(), // a commit is of partitions that this member still has
 		kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
+		kgo.Dialer(dialRetriable),
 	}
 	cl := g.c.Client(append(append(o, g.cfg.Options...), options...)...)
 	g.Clients = append(g.Clients, cl)
