@@ -34,6 +34,8 @@ jobs:
           # The linters need a separate build cache.
           cache-dependency-path: ${{ matrix.task == 'lint' && '.ci/lint/go.sum' || 'go.sum' }}
       - run: ./task ${{ matrix.task }}
+      - if: matrix.task == 'lint'
+        run: go tool -C .ci/lint actionlint
 
   full:
     name: test:full
