@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"testing"
@@ -16,7 +15,7 @@ import (
 // A node that comes back under its name with another address is found by the next attempt: every
 // one looks the name up, where gRPC's own resolver would use what it found for 30 seconds.
 func TestEveryDialLooksTheNameUp(t *testing.T) {
-	c, err := config("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.NewTextHandler(io.Discard, nil))}, newDials(), insecure.NewCredentials())
+	c, err := config("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.DiscardHandler)}, newDials(), insecure.NewCredentials())
 	if err != nil {
 		t.Fatal(err)
 	}
