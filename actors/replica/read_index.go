@@ -14,6 +14,9 @@ type ReadIndex struct {
 	Done func(index uint64)
 }
 
+// Unanswered implements actors.Asking. A stopped replica drops the request, and the sender times out.
+func (m *ReadIndex) Unanswered() {}
+
 // maxPendingReads bounds the requests that await a response. The oldest is dropped first.
 const maxPendingReads = 256
 
