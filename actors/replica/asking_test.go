@@ -43,6 +43,7 @@ var questions = map[string]func(answered func()) any{
 	"Checkpoint": func(answered func()) any { return &Checkpoint{Done: answered} },
 	"Observe":    func(answered func()) any { return &Observe{Done: func(Standing) { answered() }, Gone: answered} },
 	"Command":    nil, // of __meta: see TestACommandToAStoppedReplica
+	"ReadIndex":  nil, // may be dropped: see TestReadIndexResponse
 }
 
 // TestEveryQuestionIsKnown reads the source: what has a function Done is a question, and must be

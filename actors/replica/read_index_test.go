@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/raft"
 )
 
@@ -16,5 +17,18 @@ func TestPendingReadsNeverUseResponseToEarlierRequest(t *testing.T) {
 	p.complete([]raft.ReadState{{ID: 0}, {ID: 2}, {ID: 2}, {ID: 1}})
 	if want := []uint64{1, 2}; !slices.Equal(completed, want) {
 		t.Errorf("completed requests = %v, want %v", completed, want)
+	}
+}
+
+func TestReadIndexResponse(t *testing.T) {
+	var indexes []uint64
+	request := &ReadIndex{ID: 1, Done: func(index uint64) { indexes = append(indexes, index) }}
+	actors.Unanswered(request)
+	if len(indexes) != 0 {
+		t.Fatalf("stopped replica returned indexes %v, want none", indexes)
+	}
+	newAlone(t).send(request)
+	if len(indexes) != 1 || indexes[0] == 0 {
+		t.Errorf("leader returned indexes %v, want one nonzero index", indexes)
 	}
 }
