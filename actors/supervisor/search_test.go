@@ -156,7 +156,9 @@ func TestSearchesFindTheFirst(t *testing.T) {
 func TestManyPartitionsArePlannedInNoTime(t *testing.T) {
 	const partitions = 50_000
 	h := newHouse(t, nodes(6, 0)...)
-	h.place("t", partitions, 3)
+	for i := range partitions / MaxPartitionsPerRequest {
+		h.place(fmt.Sprint("t", i), MaxPartitionsPerRequest, 3)
+	}
 	h.settle()
 	h.must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
 	if n := len(Plan(h.image(), h.usable)); n < partitions*3/7 {
