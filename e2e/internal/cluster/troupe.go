@@ -77,7 +77,8 @@ func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, pa
 		return n.readReplica(ctx, topic, partition)
 	}
 	q := url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(partition))}}
-	body, err := n.Get(ctx, "/debug/replica?"+q.Encode())
+	// The node hashes the whole log, and continues after a timeout, so early retries would slow each other down.
+	body, err := n.getWithTimeout(ctx, "/debug/replica?"+q.Encode(), verifyWithin)
 	if err != nil {
 		return Replica{}, err
 	}
@@ -114,7 +115,11 @@ func (n *Node) http() *http.Client {
 
 // Get asks the node's metrics address; an answer other than 200 is an error that holds its text.
 func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	return n.getWithTimeout(ctx, path, 5*time.Second)
+}
+
+func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address(n.Ports.Metrics)+path, nil)
 	if err != nil {
