@@ -35,10 +35,10 @@ func ProcessorTime(pid int) (time.Duration, error) {
 const restLook = 100 * time.Millisecond
 
 // rest tells which of the processes is busy, if one is.
-func rest(pids ...int) error {
+func rest(cpuTime func(pid int) (time.Duration, error), pids ...int) error {
 	begin, before := time.Now(), make(map[int]time.Duration)
 	for _, pid := range pids {
-		if used, err := ProcessorTime(pid); err == nil { // not every system tells
+		if used, err := cpuTime(pid); err == nil { // not every system tells
 			before[pid] = used
 		}
 	}
@@ -47,7 +47,7 @@ func rest(pids ...int) error {
 	}
 	<-time.After(restLook)
 	for pid, was := range before {
-		used, err := ProcessorTime(pid)
+		used, err := cpuTime(pid)
 		if took := time.Since(begin); err == nil && 2*(used-was) > took {
 			return fmt.Errorf("process %d used a processor for %v of %v", pid, used-was, took)
 		}
@@ -63,5 +63,5 @@ func (c *Cluster) rested(context.Context) error {
 	for _, n := range c.Running() {
 		pids = append(pids, n.Pid())
 	}
-	return rest(pids...)
+	return rest(ProcessorTime, pids...)
 }
