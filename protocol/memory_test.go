@@ -13,6 +13,9 @@ import (
 // TestDecodingTakesWhatItMay has each array of each request be long while its elements say nothing
 // but one tag that nobody knows, or none: what is smallest in a body and largest in memory.
 func TestDecodingTakesWhatItMay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: measures the memory used to decode large requests")
+	}
 	var most float64
 	for key := range int16(kmsg.MaxKey + 1) {
 		r := kmsg.RequestForKey(key)

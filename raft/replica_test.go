@@ -13,6 +13,9 @@ import (
 // TestNothingAcknowledgedIsLost runs a shard through loss, reordering, crashes and transfers of
 // leadership, heals it, and compares what leaders reported with what everybody applied.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs 300 simulations")
+	}
 	acked, pulled := 0, 0
 	for seed := range seeds(150) {
 		for _, compact := range []bool{false, true} {

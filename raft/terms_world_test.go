@@ -18,6 +18,9 @@ import (
 // and raft's log another. After each term replicas are told what is committed, as a late answer
 // about a vote would. No two of them ever apply different entries at an index.
 func TestWhatIsTrueMayBeToldAtAnyTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs 600 simulations")
+	}
 	misleading := 0
 	for seed := range seeds(600) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -140,6 +140,9 @@ func (someNode) Self() metadata.NodeID { return 1 }
 
 // However long one letter takes, those before it are written again once.
 func TestALetterThatTakesTooLongHoldsUpNoMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: waits for a dead-letter timeout")
+	}
 	b, client := shown(t)
 	topic(t, client, "jobs", 1, nil)
 	topic(t, client, "dlq.jobs", 1, nil)

@@ -78,6 +78,9 @@ func TestTheEndOfAPeersCertificateIsTold(t *testing.T) {
 // A broker alone and a cluster of three are started in one process and stopped, on disks and in
 // memory, with certificates and without, twenty times, and nothing of them is left.
 func TestNothingIsLeft(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts and stops brokers for 20 rounds")
+	}
 	ca, err := certs.NewAuthority("here")
 	if err != nil {
 		t.Fatal(err)

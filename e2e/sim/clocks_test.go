@@ -38,6 +38,9 @@ func TestAClockAheadDeletesNothing(t *testing.T) {
 // TestJobsWaitForAClockThatIsBehind: whatever the clocks of nodes show when everything is healed,
 // jobs that are for later are done once they are due by them.
 func TestJobsWaitForAClockThatIsBehind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a long simulation")
+	}
 	r := run(world.Options{Seed: 1, World: "plain+shares"}, func(w *scene) []Fault {
 		w.begun()
 		w.Run(world.Instant(15 * time.Second))

@@ -20,6 +20,9 @@ import (
 // are to be used as they are, the cluster is there again: with what it had then, so that what was
 // shown since is no longer held against it.
 func TestDisksSavedOneAfterTheOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many simulations")
+	}
 	for seed := range uint64(8) {
 		restoreAll(t, seed)
 	}

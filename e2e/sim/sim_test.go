@@ -82,6 +82,9 @@ func many(n uint64) (all []uint64) {
 func TestASeedRepeats(t *testing.T) {
 	var before Report
 	for seed := uint64(100); seed < 107; seed++ {
+		if testing.Short() && seed != 100 && seed < 105 {
+			continue // one seed of each kind remains
+		}
 		o := world.Options{Seed: seed, For: time.Minute}
 		switch {
 		case seed == 106:

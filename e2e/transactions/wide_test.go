@@ -21,6 +21,9 @@ import (
 // A transaction over hundreds of partitions is whole, and its coordinator does not write down all
 // of them again for each.
 func TestAWideTransaction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: writes to many partitions")
+	}
 	const partitions = 600
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -16,6 +16,9 @@ import (
 // Heartbeats of the classic protocol come all the time: what one costs does not grow with the
 // members, while one of them uses the consumer protocol.
 func TestHeartbeatsOfMixedGroupsCostTheSame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: builds large groups")
+	}
 	few, many := costOfABeat(t, 10), costOfABeat(t, 1000)
 	if many > few+5 {
 		t.Errorf("%v allocations with 10 members, %v with 1000", few, many)
@@ -113,6 +116,9 @@ func costOfWaiting(members int) uint64 {
 
 // When somebody of a group is due is not looked for among all of its members for each heartbeat.
 func TestHeartbeatsOfLargeGroupsTakeNoLonger(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: builds large groups")
+	}
 	for kind, beat := range staying {
 		few, many := timeOfABeat(t, kind, beat, 20), timeOfABeat(t, kind, beat, 2000)
 		if many > 8*few {

@@ -27,6 +27,9 @@ func TestContract(t *testing.T) {
 
 // TestContractDelayed is the same with every write delayed until the store is closed.
 func TestContractDelayed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: repeats the contract tests with delayed writes")
+	}
 	stores := map[string]*Store{}
 	storagetest.Run(t, func(dir string) (storage.Store, error) {
 		if s, ok := stores[dir]; ok {

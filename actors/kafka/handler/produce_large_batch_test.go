@@ -19,6 +19,9 @@ import (
 // A topic cannot be promised larger batches than the store takes, and one batch of the largest size
 // goes through.
 func TestTheLargestBatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: produces batches of the maximum size")
+	}
 	c := newCluster(t, map[string]string{"max.message.bytes": "33554408"})
 	for _, size := range []string{"33554409", "100000000", "2147483647"} {
 		if got := c.alter("max.message.bytes", size); got != kerr.InvalidConfig {

@@ -21,6 +21,9 @@ import (
 // TestManyNamesTakeTimeInProportion: four times as many names take about four times the processor,
 // not sixteen times. The processor is measured, not the clock: a busy machine changes nothing.
 func TestManyNamesTakeTimeInProportion(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends very large requests")
+	}
 	const few = 25_000
 	for name, work := range map[string]func(*testing.T, []string){
 		"CreateTopics": createsMany, "a list in a setting": changesMany, "topics in a share session": acknowledgesMany, "records that are done with": acknowledgesOld,

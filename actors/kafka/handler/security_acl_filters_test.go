@@ -35,6 +35,9 @@ func deletedOfMost(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, by
 
 // Each of them against each ACL would be half a billion comparisons.
 func TestFiltersThatNarrowNothingAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: evaluates many filters")
+	}
 	code, gone := deletedOfMost(t, func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) {
 		f.ResourcePatternType, f.ResourceName = kmsg.ACLResourcePatternTypeMatch, &by.Name
 	})
@@ -44,6 +47,9 @@ func TestFiltersThatNarrowNothingAreBounded(t *testing.T) {
 }
 
 func TestFiltersThatNameSomethingStayWithinTheBound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: evaluates many filters")
+	}
 	for what, narrow := range map[string]func(*kmsg.DeleteACLsRequestFilter, metadata.ACL){
 		"resource":  func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.ResourceName = &by.Name },
 		"principal": func(f *kmsg.DeleteACLsRequestFilter, by metadata.ACL) { f.Principal = &by.Principal },

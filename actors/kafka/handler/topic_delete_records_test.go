@@ -80,6 +80,9 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 
 // However long a request says that it would wait: what it takes is given back with its answer.
 func TestDeleteRecordsGivesBackWhatItTook(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends many requests")
+	}
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(values(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)

@@ -74,6 +74,9 @@ func large(bytes int) kmsg.Response {
 }
 
 func TestLargeAnswersDoNotPileUpBehindASlowOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends many large responses")
+	}
 	metadata := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
 	n := behind(t, 60, metadata, func(_ *Request, p *Pending) { p.Resolve(large(300_000)) })
 	if n > 10 {
