@@ -14,6 +14,9 @@ import (
 // different entries at an index. When all is healed the members are those wanted, outside of a
 // joint configuration, although nobody writes any more.
 func TestNothingIsLostWhateverComesTogether(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many simulations")
+	}
 	acked, changes := 0, 0
 	all := slices.Collect(seeds(140))
 	if *firstSeed == 0 {

@@ -90,6 +90,9 @@ func TestLookingAtAWholeStore(t *testing.T) {
 // TestLookingWritesNothing damages stores in every way that these tests know, and expects Inspect
 // to change nothing and to find it.
 func TestLookingWritesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: inspects stores and compares their files")
+	}
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, c := range []struct {
 		name  string

@@ -282,6 +282,9 @@ func TestATornRecordIsAllOrNothing(t *testing.T) {
 // TestAnyFlippedBitOfTheLogIsFound flips bits in what was acknowledged: what is lost by it is never
 // passed over, and where nothing is stored nothing is lost.
 func TestAnyFlippedBitOfTheLogIsFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: reopens the store for each flipped bit")
+	}
 	s, states := begun(t)
 	for range 4 {
 		grow(t, s, states, 700)
