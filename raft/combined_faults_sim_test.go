@@ -12,6 +12,9 @@ import (
 // transfers and membership changes. Replicas must never apply different entries at the same index.
 // After healing, the group must reach its non-joint target membership without further writes.
 func TestSimCombinedFaultsLoseNoWrites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many simulations")
+	}
 	acked, changes := 0, 0
 	all := slices.Collect(seeds(140))
 	if *firstSeed == 0 {

@@ -13,6 +13,9 @@ import (
 // After message loss, reordering, crashes and leadership transfers, every member must apply all
 // acknowledged values.
 func TestSimLosesNoAcknowledgedWrites(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs 300 simulations")
+	}
 	acked, downloads := 0, 0
 	for seed := range seeds(150) {
 		for _, compact := range []bool{false, true} {

@@ -35,6 +35,9 @@ func TestRetentionIgnoresSingleFastClock(t *testing.T) {
 
 // Delayed share-group records are delivered when they become due according to the node clocks.
 func TestDelayedDeliveryWithLaggingClocks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs a long simulation")
+	}
 	r := run(world.Options{Seed: 1, Scenario: "basic+shares"}, func(w *simulation) []Fault {
 		w.startCluster()
 		w.Run(world.Instant(15 * time.Second))

@@ -18,6 +18,9 @@ import (
 // rollback, but no replica may be marked suspect, because no replacement exists. After the operator
 // marks the disks as restored, the cluster must recover with the backed-up data.
 func TestRestoreFromStaggeredBackups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs many simulations")
+	}
 	for seed := range uint64(8) {
 		restoreAll(t, seed)
 	}

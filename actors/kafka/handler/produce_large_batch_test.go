@@ -18,6 +18,9 @@ import (
 
 // max.message.bytes cannot exceed the storage limit, and a batch of exactly that size is accepted.
 func TestProduceMaxBatchSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: produces batches of the maximum size")
+	}
 	c := newCluster(t, map[string]string{"max.message.bytes": "33554408"})
 	for _, size := range []string{"33554409", "100000000", "2147483647"} {
 		if got := c.setTopicConfig("max.message.bytes", size); got != kerr.InvalidConfig {

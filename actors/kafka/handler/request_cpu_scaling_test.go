@@ -21,6 +21,9 @@ import (
 // Four times as many items must cost about four times the CPU time, not sixteen. CPU time is
 // measured so that machine load does not affect the result.
 func TestRequestCPUTimeScalesLinearly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends very large requests")
+	}
 	const few = 25_000
 	for name, work := range map[string]func(*testing.T, []string){
 		"CreateTopics": createManyTopics, "a list in a setting": changeLargeList, "topics in a share session": acknowledgeManyTopics, "already acknowledged records": acknowledgeOldRecords,

@@ -35,6 +35,9 @@ func deleteWithMaxFilters(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFil
 
 // Matching every filter against every ACL would take half a billion comparisons.
 func TestDeleteACLsRejectsBroadFilters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: evaluates many filters")
+	}
 	code, deleted := deleteWithMaxFilters(t, func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) {
 		f.ResourcePatternType, f.ResourceName = kmsg.ACLResourcePatternTypeMatch, &acl.Name
 	})
@@ -44,6 +47,9 @@ func TestDeleteACLsRejectsBroadFilters(t *testing.T) {
 }
 
 func TestDeleteACLsAcceptsIndexedFilters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: evaluates many filters")
+	}
 	for field, narrow := range map[string]func(*kmsg.DeleteACLsRequestFilter, metadata.ACL){
 		"resource":  func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.ResourceName = &acl.Name },
 		"principal": func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.Principal = &acl.Principal },

@@ -80,6 +80,9 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 
 // Request memory is freed when the response is sent, regardless of the timeout.
 func TestDeleteRecordsReleasesMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends many requests")
+	}
 	c := newCluster(t, nil)
 	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
