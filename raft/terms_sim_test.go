@@ -17,6 +17,9 @@ import (
 // Raft paper), so the durable and etcd/raft logs differ. Replicas receive a valid commit hint after
 // each term and must never apply different entries at the same index.
 func TestSimCommitHintsPreserveSafety(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: runs 600 simulations")
+	}
 	misleading := 0
 	for seed := range seeds(600) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

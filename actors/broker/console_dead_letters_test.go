@@ -142,6 +142,9 @@ func (stubNode) Self() metadata.NodeID { return 1 }
 
 // When one record times out, the preceding records are still redriven only once.
 func TestConsoleRedriveCommitsProgressBeforeTimeout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: waits for a dead-letter timeout")
+	}
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "jobs", 1, nil)
 	createTopic(t, client, "dlq.jobs", 1, nil)

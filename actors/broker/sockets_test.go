@@ -77,6 +77,9 @@ func TestPeerCertificateExpiryReported(t *testing.T) {
 // Repeatedly starting and stopping one- and three-node clusters leaks no resources, on disk or in
 // memory, with or without mutual TLS.
 func TestTCPClusterHasNoLeaks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: starts and stops brokers for 20 rounds")
+	}
 	ca, err := certs.NewAuthority("here")
 	if err != nil {
 		t.Fatal(err)

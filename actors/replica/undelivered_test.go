@@ -44,7 +44,7 @@ var requestBuilders = map[string]func(onDone func()) any{
 	},
 	"Checkpoint": func(onDone func()) any { return &Checkpoint{Done: onDone} },
 	"GetStatus":  func(onDone func()) any { return &GetStatus{Done: func(Status) { onDone() }, OnStopped: onDone} },
-	"ReadIndex":  nil, // may be dropped without a response
+	"ReadIndex":  nil, // may be dropped: see TestReadIndexResponse
 	"Command":    nil, // see TestCommandFailsOnStoppedReplica
 }
 

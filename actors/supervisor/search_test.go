@@ -153,7 +153,9 @@ func TestIncrementalSearchMatchesLinearScan(t *testing.T) {
 func TestPlanScalesToManyPartitions(t *testing.T) {
 	const partitions = 50_000
 	h := newTestCluster(t, testNodes(6, 0)...)
-	h.placeTopic("t", partitions, 3)
+	for i := range partitions / MaxPartitionsPerRequest {
+		h.placeTopic(fmt.Sprint("t", i), MaxPartitionsPerRequest, 3)
+	}
 	h.completeMoves()
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 7, Incarnation: 7}}})
 	if n := len(Plan(h.image(), h.usable)); n < partitions*3/7 {

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"testing"
@@ -16,7 +15,7 @@ import (
 // Every dial must resolve the host name. gRPC's resolver would cache a restarted node's old address
 // for 30 seconds.
 func TestDialResolvesNameEachAttempt(t *testing.T) {
-	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.NewTextHandler(io.Discard, nil))}, newConnTracker(), insecure.NewCredentials())
+	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.DiscardHandler)}, newConnTracker(), insecure.NewCredentials())
 	if err != nil {
 		t.Fatal(err)
 	}

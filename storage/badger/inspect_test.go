@@ -90,6 +90,9 @@ func TestInspectMatchesOpen(t *testing.T) {
 
 // Inspect detects the same corruption as Open, without modifying any file.
 func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: inspects stores and compares their files")
+	}
 	random := rand.New(rand.NewPCG(5, 6))
 	for _, c := range []struct {
 		name  string

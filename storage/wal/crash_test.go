@@ -280,6 +280,9 @@ func TestTornRecordIsAtomic(t *testing.T) {
 
 // A bit flip in acknowledged WAL data either makes all replicas suspect or loses nothing.
 func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: reopens the store for each flipped bit")
+	}
 	s, states := newTestStore(t)
 	for range 4 {
 		appendToAll(t, s, states, 700)

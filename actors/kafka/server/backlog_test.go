@@ -75,6 +75,9 @@ func newLargeResponse(bytes int) kmsg.Response {
 }
 
 func TestBacklogBoundedPerConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow: sends many large responses")
+	}
 	metadata := encode(kmsg.NewPtrDescribeConfigsRequest(), 1, 2)
 	n := countPipelined(t, 60, metadata, func(_ *Request, p *Pending) { p.Resolve(newLargeResponse(300_000)) })
 	if n > 10 {

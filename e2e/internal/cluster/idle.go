@@ -36,10 +36,10 @@ const cpuSampleWindow = 100 * time.Millisecond
 
 // checkProcessesIdle returns an error if a process uses more than half a CPU during the sample
 // window.
-func checkProcessesIdle(pids ...int) error {
+func checkProcessesIdle(cpuTime func(pid int) (time.Duration, error), pids ...int) error {
 	begin, before := time.Now(), make(map[int]time.Duration)
 	for _, pid := range pids {
-		if used, err := CPUTime(pid); err == nil { // unsupported on some platforms
+		if used, err := cpuTime(pid); err == nil { // unsupported on some platforms
 			before[pid] = used
 		}
 	}
@@ -48,7 +48,7 @@ func checkProcessesIdle(pids ...int) error {
 	}
 	<-time.After(cpuSampleWindow)
 	for pid, previous := range before {
-		used, err := CPUTime(pid)
+		used, err := cpuTime(pid)
 		if elapsed := time.Since(begin); err == nil && 2*(used-previous) > elapsed {
 			return fmt.Errorf("process %d used %v of CPU time in %v", pid, used-previous, elapsed)
 		}
@@ -63,5 +63,5 @@ func (c *Cluster) checkIdle(context.Context) error {
 	for _, n := range c.Running() {
 		pids = append(pids, n.Pid())
 	}
-	return checkProcessesIdle(pids...)
+	return checkProcessesIdle(CPUTime, pids...)
 }

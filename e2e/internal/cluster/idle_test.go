@@ -21,12 +21,28 @@ func TestIdleCheckDetectsBusyLoop(t *testing.T) {
 			}
 		}()
 	}
+	// A loaded machine may never give this process half a CPU, so scale the measured time.
+	scaled := func(pid int) (time.Duration, error) {
+		used, err := CPUTime(pid)
+		return 10 * used, err
+	}
 	Eventually(t, time.Minute, "detect busy loop", func(context.Context) error {
-		if checkProcessesIdle(os.Getpid()) == nil {
+		if checkProcessesIdle(scaled, os.Getpid()) == nil {
 			return errors.New("process is reported as idle")
 		}
 		return nil
 	})
 	stop()
-	Eventually(t, time.Minute, "wait for process to become idle", func(context.Context) error { return checkProcessesIdle(os.Getpid()) })
+	Eventually(t, time.Minute, "wait for process to become idle", func(context.Context) error { return checkProcessesIdle(scaled, os.Getpid()) })
+}
+
+func TestProcessUsingOneCPUIsBusy(t *testing.T) {
+	start := time.Now()
+	oneCPU := func(int) (time.Duration, error) { return time.Since(start), nil }
+	Eventually(t, time.Minute, "process is reported as busy", func(context.Context) error {
+		if checkProcessesIdle(oneCPU, 1) == nil {
+			return errors.New("process is reported as idle")
+		}
+		return nil
+	})
 }
