@@ -16,7 +16,7 @@ var groupMutants = []Mutant{
 				k := offsetKey{t.Topic, p.Partition}
 				if g != nil && mutant.Enabled("stale-commit-timestamp") {
 					if previous, ok := g.offsets[k]; ok {
-						o.at = previous.at
+						o.commitTime = previous.commitTime
 					}
 				}
 				memoryDelta += g.offsetMemoryDelta(producer, k, o)`,

@@ -75,7 +75,7 @@ var partitionMutants = []Mutant{
 				for mutant.Enabled("active-producer-evicted") && len(p.producers) > 40 {
 					oldest := id
 					for other, known := range p.producers {
-						if known.newest().base < p.producers[oldest].newest().base {
+						if known.lastBatch().base < p.producers[oldest].lastBatch().base {
 							oldest = other
 						}
 					}

@@ -27,7 +27,7 @@ var transactionMutants = []Mutant{
 			File: "protocol/txn/end.go",
 			Old:  `case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):`,
 			New: `
-				case mutant.Enabled("stale-end-txn-accepted") && t.state == ongoing && t.producer == r.ProducerID:
+				case mutant.Enabled("stale-end-txn-accepted") && t.state == ongoing && t.producerID == r.ProducerID:
 					return c.endTxnV2(now, t, r.Commit)
 				case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):`,
 		}},
