@@ -1,4 +1,4 @@
-# task release builds everything here, without publishing it.
+# ./task release builds these artifacts without publishing them.
 version: 2
 project_name: troupe
 before:
@@ -8,10 +8,10 @@ builds:
     id: troupe
     main: ./cmd/troupe
     env: [CGO_ENABLED=0]
-    flags: [-trimpath, -buildvcs=true] # whatever GOFLAGS says: --version tells tag, commit and date by it
+    flags: [-trimpath, -buildvcs=true] # overrides GOFLAGS; --version needs the tag, commit and date
     ldflags: [-s -w]
     mod_timestamp: "{{ .CommitTimestamp }}"
-    goos: [linux, darwin, windows] # on Windows all but nodes (ADR 61)
+    goos: [linux, darwin, windows] # Windows builds cannot run the server (ADR 61)
     goarch: [amd64, arm64]
   - <<: *build
     id: troupe-sim
@@ -22,7 +22,7 @@ archives:
     format_overrides: [{goos: windows, formats: [zip]}]
 checksum: {name_template: checksums.txt}
 sboms:
-  - artifacts: binary # what is linked, and not what go.mod names
+  - artifacts: binary # list only the linked modules
     cmd: cyclonedx-gomod
     args: [bin, -json, -output, $document, $artifact]
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
@@ -32,7 +32,7 @@ nfpms:
     vendor: Troupe
     homepage: https://github.com/troupe-mq/troupe
     maintainer: Troupe <maintainers@troupe-mq.example>
-    description: A Kafka-compatible message broker; acknowledged means fsynced on a majority.
+    description: A Kafka-compatible message broker with Raft replication.
     license: Apache-2.0
     section: net
     bindir: /usr/bin
@@ -44,12 +44,12 @@ nfpms:
       - {src: .task/texts/troupe.zsh, dst: /usr/share/zsh/vendor-completions/_troupe}
       - {src: .task/texts/troupe.fish, dst: /usr/share/fish/vendor_completions.d/troupe.fish}
     overrides:
-      rpm: {dependencies: [shadow-utils]} # whose useradd the script calls
+      rpm: {dependencies: [shadow-utils]} # provides useradd
     scripts: {postinstall: deploy/packages/installed.sh, preremove: deploy/packages/removing.sh}
-brews: # a formula: macOS holds back what a cask brings unless it was notarised
+brews: # use a formula because macOS quarantines casks that are not notarized
   - repository: {owner: troupe-mq, name: homebrew-tap}
     directory: Formula
-    skip_upload: true # into dist/homebrew, to be looked at first
+    skip_upload: true # write to dist/homebrew for review
     homepage: https://github.com/troupe-mq/troupe
     description: Kafka-compatible message broker
     license: Apache-2.0

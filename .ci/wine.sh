@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# go test, with these arguments, for Windows and under Wine. Debian's Wine 8 lacks two things that
-# Go needs: they are made up for here, and nothing of Troupe is changed for it.
+# Runs go test for Windows under Wine, passing all arguments through. Works around two features
+# missing from Debian's Wine 8 without modifying Troupe.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export WINEPREFIX=$PWD/.task/wine WINEDEBUG=-all
 mkdir -p "$WINEPREFIX"
 
-# The library that Go's runtime takes random numbers from. An older one has the same function.
+# The Go runtime needs ProcessPrng for random numbers. Forward it to the advapi32 equivalent.
 library=$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll
 [ -d "$WINEPREFIX/drive_c" ] || wineboot --init
 if [ ! -f "$library" ]; then
@@ -14,7 +14,7 @@ if [ ! -f "$library" ]; then
   x86_64-w64-mingw32-ld --shared -e 0 -o "$library" "$WINEPREFIX/random.def"
 fi
 
-# The newer way to delete a file, by which tests clean up. Go has a switch for the older one.
+# Wine lacks the file deletion API that test cleanup uses. Enable Go's fallback.
 cat > "$WINEPREFIX/delete.go" <<GO
 package testing
 

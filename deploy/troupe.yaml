@@ -1,9 +1,9 @@
-# One member of three. Everything else has a default: troupe server --help.
+# Example configuration for node 1 of a three-node cluster. Run troupe server --help for defaults.
 node.id: 1
 data.dir: /var/lib/troupe
 listeners: PLAINTEXT://:9092
 advertised.listeners: PLAINTEXT://node1.example:9092
-security.insecure: true # whoever reaches the node may do everything; docs/guides/security.md closes it
+security.insecure: true # allows full access without authentication; see docs/guides/security.md
 peers:
   - 1@node1.example:9093
   - 2@node2.example:9093

@@ -1,4 +1,4 @@
-// Prometheus and promtool for task observe and task e2e:observe, of one version and built from source.
+// Pins Prometheus and promtool, which the observe and e2e:observe tasks build from source.
 module github.com/troupe-mq/troupe/.ci/prometheus
 
 go 1.26.7

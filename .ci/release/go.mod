@@ -1,4 +1,4 @@
-// The tools that make and check what is released, apart from the other tools: they are large.
+// Pins the release tools. They are in a separate module because of their size.
 module github.com/troupe-mq/troupe/ci/release
 
 go 1.26.4

@@ -32,7 +32,7 @@ tasks:
       - >-
         CGO_ENABLED=1 {{.GOTESTSUM}} --jsonfile .task/test-race.json --
         -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
-      - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestManyAtOnce$' ./e2e/troupetest
+      - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   test:long:
     summary: Run the long tests and the disk and network fault tests (requires root)
@@ -54,7 +54,7 @@ tasks:
     cmds:
       - >-
         go test -tags clients -count=1 -vet=off -timeout 20m
-        -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestTheClientsAreDocumented' ./e2e/clients
+        -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestClientTableUpToDate' ./e2e/clients
 
   console:short:
     summary: Check each console page once in Chromium and save screenshots in .task/console/shots

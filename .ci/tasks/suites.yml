@@ -63,7 +63,7 @@ tasks:
     cmds:
       - >-
         go test -tags long -count=1 -timeout 3h -p 1 -v -run
-        "TestACallThatFails|TestAnOpeningThatFails|TestANodeWhoseCallFails" ./storage/wal ./e2e/disks
+        "TestSyscallFailureLosesNoAckedWrites|TestSyscallFailureDuringOpen|TestNodeDurableAfterSyscallFailure" ./storage/wal ./e2e/disks
 
   soak:
     summary: Measure disk usage and write amplification under sustained load with retention (-- --duration 1h)

@@ -1,5 +1,5 @@
-// What Go's vulnerability database knew at a time, which `task vulncheck` holds the binary against:
-// no network but the module proxy is needed, and a gate does not turn red overnight.
+// Pins the Go vulnerability database so that `./task vulncheck` is reproducible and needs only the
+// module proxy.
 module github.com/troupe-mq/troupe/ci/vulndb
 
 go 1.26.4

@@ -1,5 +1,5 @@
-# The image is the binary, the authorities that it trusts for https, and a /tmp for `troupe storage`.
-# From the top of the repository:
+# The image contains the binary, CA certificates and a /tmp directory for `troupe storage`. Build it
+# from the repository root:
 #   docker build -f deploy/docker/Dockerfile -t troupe .
 FROM golang:1.26 AS build
 WORKDIR /src

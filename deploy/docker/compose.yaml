@@ -1,6 +1,6 @@
-# A cluster of three on one machine: docker compose -f deploy/docker/compose.yaml up
-# Clients on the machine connect to localhost:9092, those in other containers to node1:19092. None of
-# them says who it is, and other machines do not reach the ports.
+# Local three-node cluster: docker compose -f deploy/docker/compose.yaml up
+# Connect to localhost:9092 from the host or node1:19092 from other containers. Authentication is
+# disabled, so ports are published only on the loopback interface.
 x-node: &node
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
   image: troupe

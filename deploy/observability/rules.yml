@@ -32,11 +32,11 @@ groups:
         expr: troupe_replicas_quarantined > 0
         labels: {severity: critical}
         annotations: {summary: 'A replica on {{ $labels.instance }} is quarantined because its log is corrupt or cannot be verified.'}
-      - alert: TroupeStoreSetAside
+      - alert: TroupeStoreQuarantined
         expr: troupe_storage_set_aside > 0
         labels: {severity: warning}
         annotations: {summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced. Check the disk, then delete the quarantined store.'}
-      - alert: TroupeDataRots
+      - alert: TroupeDataCorruption
         expr: increase(troupe_scrub_damage_total[1h]) > 0
         labels: {severity: warning}
         annotations: {summary: 'The storage scrub found corrupt data on {{ $labels.instance }}. Check the disk.'}
@@ -50,12 +50,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: 'Less than 10% of the disk space on {{ $labels.instance }} is free.'}
-      - alert: TroupeCertificateEnds
+      - alert: TroupeCertificateExpiringSoon
         expr: troupe_certificate_not_after_seconds - time() < 1209600
         for: 5m
         labels: {severity: warning}
         annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Replace its files; the node reloads them automatically.'}
-      - alert: TroupeCertificateEndsNow
+      - alert: TroupeCertificateExpiryCritical
         expr: troupe_certificate_not_after_seconds - time() < 86400
         labels: {severity: critical}
         annotations: {summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has expired or expires within a day. Clients or peers cannot connect after it expires.'}
@@ -64,21 +64,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value }} ms.'}
-      - alert: TroupeElections
+      - alert: TroupeFrequentElections
         expr: sum(increase(troupe_raft_election_count{result="won"}[10m])) / sum(troupe_raft_leader_count) > 3
         labels: {severity: warning}
         annotations: {summary: 'Leader elections are unusually frequent. Check for an overloaded node or network.'}
-      - alert: TroupeFollowerBehind
+      - alert: TroupeReplicationLagHigh
         expr: max by (follower_id) (troupe_raft_follower_lag_ms) > 60000
         for: 1m
         labels: {severity: warning}
         annotations: {summary: 'Replication lag on node {{ $labels.follower_id }} is {{ $value }} ms.'}
-      - alert: TroupeGroupBehind
+      - alert: TroupeConsumerLagHigh
         expr: max by (group, topic) (troupe_group_lag_seconds) > 600
         for: 5m
         labels: {severity: warning}
         annotations: {summary: 'Consumer lag of group {{ $labels.group }} on topic {{ $labels.topic }} is {{ $value }} s.'}
-      - alert: TroupeRequestsFail
+      - alert: TroupeRequestErrorRateHigh
         expr: troupe:request_errors:ratio1m > 0.05
         for: 5m
         labels: {severity: warning}

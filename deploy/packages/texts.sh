@@ -1,5 +1,5 @@
 #!/bin/sh
-# What packages have beside the binary, in .task/texts: pages for man, and completions of shells.
+# Generates man pages and shell completions for the packages in .task/texts.
 set -e
 to=.task/texts
 rm -rf $to

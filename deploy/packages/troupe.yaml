@@ -1,4 +1,4 @@
-# A cluster of one, for clients on this machine. For a cluster of several see
-# https://github.com/troupe-mq/troupe/blob/main/docs/guides/deployment.md; every setting: troupe server --help
+# Single-node cluster for local clients. For multiple nodes, see docs/guides/deployment.md in the
+# source repository. Run troupe server --help to list all settings.
 data.dir: /var/lib/troupe
 listeners: PLAINTEXT://127.0.0.1:9092

@@ -1,5 +1,4 @@
-# The documents as a site: `task site` builds it with Sphinx, which reads Markdown as GitHub does
-# and refuses a link or an anchor that leads nowhere.
+# Sphinx configuration for `./task site`. Broken links and anchors fail the build.
 import re
 from pathlib import Path
 
@@ -17,7 +16,7 @@ root_doc = 'README'
 include_patterns = [
     'README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs/**']
 exclude_patterns = [d.name for d in top.iterdir() if d.is_dir() and d.name != 'docs']
-highlight_language = 'none'  # where a document names none
+highlight_language = 'none'  # default for code blocks without a language
 smartquotes = False
 myst_heading_anchors = 4
 myst_disable_syntax = ['myst_line_comment', 'myst_block_break', 'myst_target', 'myst_role']
@@ -29,7 +28,7 @@ html_static_path = html_css_files = ['site.css']
 html_copy_source = False
 html_show_copyright = False
 
-# What the menu has below a page, with and without a heading. New documents come last.
+# Navigation entries by parent page and optional caption. Unlisted documents appear last.
 menus = {
     'README': {
         'Overview': ['docs/README', 'docs/getting-started'],
@@ -54,7 +53,7 @@ def add_menu(app, page, text):
 
 
 def link_sources(app, page):
-    """Links to files that are no pages lead to GitHub, and so do paths between backquotes."""
+    """Point links to source files, and paths in backticks, at GitHub."""
     here = (top / app.env.docname).parent
     for kind in addnodes.download_reference, addnodes.pending_xref:
         for link in list(page.findall(kind)):
@@ -80,7 +79,7 @@ def link_to(app, path, shown):
 
 
 def add_access(app, page, template, context, doctree):
-    """What is wide can be scrolled without a mouse, and the menu's headings have a level."""
+    """Make wide content keyboard-scrollable and give navigation headings an ARIA level."""
     for part, old, new in (
             ('body', '<pre>', '<pre tabindex="0">'),
             ('body', '<div class="table-wrapper', '<div tabindex="0" class="table-wrapper'),

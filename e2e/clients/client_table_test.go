@@ -28,23 +28,23 @@ func covers(description string, clients ...*pinnedClient) coverage {
 
 // standaloneTests gives the coverage of tests that are not table-driven.
 var standaloneTests = map[string]coverage{
-	"TestClientMetrics":                    covers("client metrics", byJava, byTools),
-	"TestDevSecure":                        covers("`troupe dev --secure` configuration", byKcat, byTools),
-	"TestFranzGoItself":                    covers("upstream `TestTxnEtl`", byFranz),
-	"TestKafkaTransactions":                covers("`kafka-transactions.sh`", byTools),
-	"TestKgo":                              covers("upstream tests, including consumer and share groups", byFranz),
-	"TestKgoLogsIn":                        covers("upstream SCRAM tests", byFranz),
-	"TestLibrdkafkaItself":                 covers("upstream ACL, authentication and admin tests", byLibrdkafka),
-	"TestMessageCopierOfOlderTransactions": covers("`TransactionalMessageCopier` without KIP-890", byTools),
-	"TestMirrorMaker":                      covers("mirrors topics, configuration, group offsets and ACLs from Kafka "+mirroredKafka+" while producers write", byMirrorMaker),
-	"TestOperatorsTools":                   covers("cluster administration", byTools),
-	"TestReadersForKafkasTools":            covers("read replicas", byTools),
-	"TestTenRecordsOfKafkaPython":          covers("replication of produced records", byKafkaPython),
+	"TestClientMetrics":               covers("client metrics", byJava, byTools),
+	"TestDevSecure":                   covers("`troupe dev --secure` configuration", byKcat, byTools),
+	"TestFranzGoTransactionSuite":     covers("upstream `TestTxnEtl`", byFranz),
+	"TestKafkaTransactions":           covers("`kafka-transactions.sh`", byTools),
+	"TestKgo":                         covers("upstream tests, including consumer and share groups", byFranz),
+	"TestKgoSCRAM":                    covers("upstream SCRAM tests", byFranz),
+	"TestLibrdkafkaSuite":             covers("upstream ACL, authentication and admin tests", byLibrdkafka),
+	"TestMessageCopierTransactionsV1": covers("`TransactionalMessageCopier` without KIP-890", byTools),
+	"TestMirrorMaker":                 covers("mirrors topics, configuration, group offsets and ACLs from Kafka "+mirroredKafka+" while producers write", byMirrorMaker),
+	"TestOperatorTools":               covers("cluster administration", byTools),
+	"TestReadReplicaWithKafkaTools":   covers("read replicas", byTools),
+	"TestReplicationWithKafkaPython":  covers("replication of produced records", byKafkaPython),
 }
 
 // otherTests are table-driven or omitted from the client table. The examples are documented in
 // docs/guides/testing.md.
-var otherTests = []string{"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestTheClientsAreDocumented"}
+var otherTests = []string{"TestClients", "TestLogins", "TestScenarios", "TestExamples", "TestClientTableUpToDate"}
 
 // TestClientTableUpToDate compares docs/reference/compatibility.md with the test definitions. The
 // -update flag regenerates the table.

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -17,10 +16,6 @@ import (
 // prints a consumed record.
 func testReadmeExamples(t *testing.T, c *cluster.Cluster) {
 	root, err := cluster.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(filepath.Join(root, "README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,12 +49,12 @@ func testReadmeExamples(t *testing.T, c *cluster.Cluster) {
 		}},
 	} {
 		t.Run(p.language, func(t *testing.T) {
-			found := regexp.MustCompile("(?is)<summary>" + p.language + "[<,].*?```[a-z]+\n(.*?)```").FindSubmatch(text)
-			if found == nil {
-				t.Fatal("the README has no such program")
+			text, err := os.ReadFile(filepath.Join("examples", "greetings", p.file))
+			if err != nil {
+				t.Fatal(err)
 			}
 			file := filepath.Join(dir, p.file)
-			program := strings.ReplaceAll(string(found[1]), "localhost:9092", c.Seeds()[0])
+			program := strings.ReplaceAll(string(text), "localhost:9092", c.Seeds()[0])
 			if err := os.WriteFile(file, []byte(program), 0o644); err != nil {
 				t.Fatal(err)
 			}

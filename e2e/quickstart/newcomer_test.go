@@ -79,20 +79,6 @@ func (h *homeDir) startCluster(troupe string) (r devCluster) {
 	return r
 }
 
-// fromReadme is the first group of an expression in the README.
-func fromReadme(t *testing.T, expression string) string {
-	t.Helper()
-	text, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := regexp.MustCompile(expression).FindSubmatch(text)
-	if found == nil {
-		t.Fatalf("the README has nothing like %s", expression)
-	}
-	return string(found[1])
-}
-
 // TestGoInstall checks that go install builds a complete binary, including the console. Git
 // redirects the repository URL to this clone, so only committed code is installed.
 func TestGoInstall(t *testing.T) {
@@ -102,7 +88,7 @@ func TestGoInstall(t *testing.T) {
 	}
 	h, start := newHome(t), time.Now()
 	h.env = append(h.env, "GOPRIVATE="+repository, "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+repository, "GIT_ALLOW_PROTOCOL=file")
-	h.runShell(fromReadme(t, "`(go install [^`]*)`"))
+	h.runShell("go install " + repository + "/cmd/troupe@latest")
 	t.Logf("installed after %.0f s", time.Since(start).Seconds())
 	resp, err := http.Get(h.startCluster(filepath.Join(h.dir, "go", "bin", "troupe")).Nodes[0].HTTP + "/console/")
 	if err != nil {
@@ -122,16 +108,17 @@ func TestGreetingExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []struct{ language, file string }{
-		{"Python", "greetings.py"}, {"Java", "Greetings.java"}, {"Node.js", "greetings.js"}, {"Go", "main.go"}, {"kcat", ""},
+		{"Python", "greetings.py"}, {"Java", "Greetings.java"}, {"Node.js", "greetings.js"}, {"Go", "main.go"}, {"kcat", "greetings.sh"},
 	} {
 		t.Run(p.language, func(t *testing.T) {
 			h, start := newHome(t), time.Now()
-			text := fromReadme(t, "(?s)<summary>"+p.language+"[<,].*?```[a-z]+\n(.*?)```")
-			text = strings.ReplaceAll(text, "localhost:9092", h.startCluster(troupe).Nodes[0].Kafka)
-			if p.file != "" {
-				text = h.writeExample(p.file, text)
+			source, err := os.ReadFile(filepath.Join("../clients/examples/greetings", p.file))
+			if err != nil {
+				t.Fatal(err)
 			}
-			if out := h.runShell(text); !strings.Contains(out, "hello from "+p.language) {
+			program := strings.ReplaceAll(string(source), "localhost:9092", h.startCluster(troupe).Nodes[0].Kafka)
+			commands := h.writeExample(p.file, program)
+			if out := h.runShell(commands); !strings.Contains(out, "hello from "+p.language) {
 				t.Errorf("got output %q, want a greeting", out)
 			}
 			t.Logf("%s example completed after %.0f s", p.language, time.Since(start).Seconds())
@@ -140,17 +127,16 @@ func TestGreetingExamples(t *testing.T) {
 }
 
 // writeExample writes program to file and returns the tab-indented commands in its header comment.
-func (h *homeDir) writeExample(file, program string) (comments string) {
+func (h *homeDir) writeExample(file, program string) (commands string) {
 	h.t.Helper()
 	if err := os.WriteFile(filepath.Join(h.dir, "first", file), []byte(program), 0o644); err != nil {
 		h.t.Fatal(err)
 	}
 	for line := range strings.Lines(program) {
-		mark, rest, _ := strings.Cut(line, " ")
-		if mark != "#" && mark != "//" {
-			break
+		marker, command, _ := strings.Cut(line, "\t")
+		if marker == "#" || marker == "//" {
+			commands += command
 		}
-		comments += rest
 	}
-	return comments
+	return commands
 }

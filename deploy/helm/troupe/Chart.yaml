@@ -1,6 +1,6 @@
 apiVersion: v2
 name: troupe
-description: A Kafka-compatible message broker without a JVM; acknowledged means fsynced on a majority
+description: A Kafka-compatible message broker with Raft replication
 type: application
 version: 0.1.0
 appVersion: latest

@@ -1,48 +1,48 @@
-# Nodes. Pods 0 to founders-1 found the cluster; later ones join it, so this can grow. Before it
-# shrinks: kubectl exec NAME-0 -- /troupe cluster decommission N --wait
-# and afterwards: kubectl delete pvc data-NAME-N
-# for a node that was removed does not start with its old data when this grows again.
+# Number of nodes. Increase it to scale out. To remove the last node, N:
+#   1. kubectl exec NAME-0 -- /troupe cluster decommission N --wait
+#   2. Decrease replicas.
+#   3. kubectl delete pvc data-NAME-N (a removed node cannot restart with its old data)
 replicas: 3
-# Never to be changed once the cluster runs: one, three or five.
-founders: 3
+# Number of nodes that bootstrap the cluster: 1, 3 or 5. Do not change it after installation.
+initialMembers: 3
 
 image:
-  repository: ghcr.io/troupe-mq/troupe
-  tag: ""            # the chart's appVersion
+  repository: ghcr.io/troupe-mq/troupe # not published; set this to an image that you built
+  tag: ""            # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
 storage:
   size: 20Gi
-  className: ""      # the cluster's default
+  className: ""      # empty selects the default StorageClass
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}
-  limits: {memory: 2Gi}   # the node keeps to a third of it for itself; mapped files use the rest
+  limits: {memory: 2Gi}   # the node's memory budget is a third of this; mapped files use the rest
 
-# Settings of troupe.yaml (docs/reference/configuration.md), such as
+# Node settings for troupe.yaml (docs/reference/configuration.md). Example:
 #   default.replication.factor: "3"
 settings: {}
 
-# How clients connect: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, with the settings that belong to it
-# in settings and env.
+# Client security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. Configure certificates and
+# SASL mechanisms in settings and env.
 security: PLAINTEXT
-# Whether it is meant that clients need not say who they are (PLAINTEXT, or SSL without
-# ssl.client.auth: required), or nodes (no peerTLS). New nodes do not start like that otherwise.
+# Allow unauthenticated clients (PLAINTEXT, or SSL without ssl.client.auth: required) and peers (no
+# peerTLS). If false, new nodes fail to start without authentication.
 insecure: false
-# Secrets that settings name files of: each is at /etc/troupe/secrets/NAME.
+# Names of Secrets to mount at /etc/troupe/secrets/NAME for use in settings.
 secrets: []
-# More variables of the pods, such as passwords from secrets.
+# Additional environment variables, such as passwords from Secrets.
 env: []
 
-# Links between nodes by mutual TLS. The secret has tls.crt, tls.key and ca.crt, as cert-manager makes
-# them, with the URI name troupe://CLUSTER/node/* (docs/guides/security.md).
+# Mutual TLS between nodes. The Secret must contain tls.crt, tls.key and ca.crt (cert-manager format).
+# The certificate needs the URI SAN troupe://CLUSTER/node/* (docs/guides/security.md).
 peerTLS:
   secretName: ""
 
-# Metrics, status and what operators ask, over TLS, where users can say who they are: with an authorizer
-# Prometheus has to. The secret has tls.crt, tls.key and ca.crt, as cert-manager makes them, with
-# localhost among its names, by which commands in the pod ask (docs/guides/security.md, Admin API).
+# TLS for the metrics, status and admin endpoints, required for HTTP user authentication. The Secret
+# must contain tls.crt, tls.key and ca.crt (cert-manager format). The certificate must include
+# localhost for CLI commands in the pod (docs/guides/security.md, Admin API).
 httpTLS:
   secretName: ""
 
@@ -50,10 +50,10 @@ clusterDomain: cluster.local
 serviceAccountName: ""
 nodeSelector: {}
 tolerations: []
-# Pods are spread over nodes and, as far as possible, over these.
+# Topology keys across which pods are spread when possible, in addition to hosts.
 topologyKeys: [topology.kubernetes.io/zone]
-# With an authorizer in settings, Prometheus has to say who it is, which takes httpTLS, or
-# "metrics.allow.anonymous": "true" be set (docs/guides/security.md, Admin API).
+# If an authorizer is configured, Prometheus must authenticate, which requires httpTLS. Alternatively,
+# set "metrics.allow.anonymous": "true" (docs/guides/security.md, Admin API).
 podAnnotations:
   prometheus.io/scrape: "true"
   prometheus.io/port: "9094"

@@ -1,4 +1,4 @@
-"""Transactions (see transacts_test.go) with aiokafka."""
+"""Driver for transaction_contract_test.go that uses aiokafka."""
 
 import asyncio
 import sys

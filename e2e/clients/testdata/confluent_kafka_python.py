@@ -1,4 +1,4 @@
-"""Keeps the contract of a client (see contract_test.go) with confluent-kafka-python, that is with the newest librdkafka."""
+"""Driver for contract_test.go that uses confluent-kafka-python and its bundled librdkafka."""
 
 import os
 import signal
@@ -12,7 +12,7 @@ stopped = threading.Event()
 
 
 def config(brokers, **more):
-    """What is configured of every client: where the brokers are, and how it logs in (see login_test.go)."""
+    """Returns the common bootstrap and authentication settings (see login_test.go)."""
     all = {"bootstrap.servers": brokers}
     env = os.environ
     mechanism = env.get("SASL_MECHANISM")
@@ -51,7 +51,7 @@ def commit(consumer):
     try:
         consumer.commit(asynchronous=False)
     except KafkaException as e:
-        if e.args[0].name() != "_NO_OFFSET":  # nothing was read since the last time
+        if e.args[0].name() != "_NO_OFFSET":  # no records consumed since the last commit
             raise
 
 

@@ -1,4 +1,4 @@
-"""Transactions (see transacts_test.go) with confluent-kafka-python, that is with the newest librdkafka."""
+"""Driver for transaction_contract_test.go that uses confluent-kafka-python and its bundled librdkafka."""
 
 import sys
 

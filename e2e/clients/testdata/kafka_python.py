@@ -1,4 +1,4 @@
-"""Keeps the contract of a client (see contract_test.go) with kafka-python, 2.0.2 and newer."""
+"""Driver for contract_test.go that uses kafka-python, 2.0.2 and newer."""
 
 import os
 import signal
@@ -6,7 +6,7 @@ import sys
 import threading
 
 if sys.version_info >= (3, 12):
-    # 2.0.2 brings a six that these versions cannot import; its users put the real one in its place.
+    # These Python versions cannot import the six vendored in 2.0.2, so substitute the real package.
     import six.moves
 
     sys.modules["kafka.vendor.six.moves"] = six.moves
@@ -18,7 +18,7 @@ stopped = threading.Event()
 
 
 def login():
-    """How a client logs in (see login_test.go)."""
+    """Returns the authentication settings (see login_test.go)."""
     env = os.environ
     mechanism = env.get("SASL_MECHANISM")
     if not mechanism:
@@ -61,7 +61,7 @@ def produce(brokers, topic, codec):
 
 def consume(brokers, topic, group):
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
-    # It commits by itself too, because it must before a rebalance, and the listener of newer versions cannot.
+    # Auto-commit is required before a rebalance because newer versions cannot commit in the listener.
     consumer = KafkaConsumer(topic, bootstrap_servers=brokers, **login(), group_id=group, auto_offset_reset="earliest", enable_auto_commit=True)
     while not stopped.is_set():
         for records in consumer.poll(timeout_ms=200).values():

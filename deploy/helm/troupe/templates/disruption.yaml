@@ -1,4 +1,4 @@
-# One node at a time: a majority of every partition stays.
+# Evict one node at a time so that partitions with three or more replicas retain quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

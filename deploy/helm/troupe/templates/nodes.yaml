@@ -1,5 +1,5 @@
-{{- if lt (int .Values.replicas) (int .Values.founders) }}
-{{- fail "replicas: there must be as many nodes as founders, or more" }}
+{{- if lt (int .Values.replicas) (int .Values.initialMembers) }}
+{{- fail "replicas must be at least initialMembers" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -9,7 +9,7 @@ metadata:
 spec:
   serviceName: {{ include "troupe.name" . }}-peers
   replicas: {{ .Values.replicas }}
-  podManagementPolicy: Parallel # founders wait for each other
+  podManagementPolicy: Parallel # the initial members must start together to bootstrap
   selector:
     matchLabels: {{- include "troupe.selector" . | nindent 6 }}
   template:
@@ -22,7 +22,7 @@ spec:
         prometheus.io/scheme: https
         {{- end }}
     spec:
-      terminationGracePeriodSeconds: 30 # it hands its leaderships over first: shutdown.timeout, 10 s
+      terminationGracePeriodSeconds: 30 # exceeds shutdown.timeout (10s) to allow leadership transfer
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ . }}
       {{- end }}
@@ -90,7 +90,7 @@ spec:
             - {name: TROUPE_METRICS_LISTEN, value: ":9094"}
             {{- end }}
             - {name: TROUPE_PEERS, value: "{{ include "troupe.peers" . }}"}
-            {{- if gt (int .Values.replicas) (int .Values.founders) }}
+            {{- if gt (int .Values.replicas) (int .Values.initialMembers) }}
             - {name: TROUPE_JOIN, value: "{{ include "troupe.name" . }}-0.{{ include "troupe.domain" . }}:9093"}
             {{- end }}
             {{- if .Values.peerTLS.secretName }}

@@ -1,4 +1,4 @@
-# For clients: the first connection. Every node then tells its own address.
+# Bootstrap service. Clients then connect to each node's advertised address.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: http, port: 9094, targetPort: http}
 ---
-# Names for the pods. Nodes have to find each other before they are ready.
+# Headless service for pod DNS names. Peers must resolve each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:

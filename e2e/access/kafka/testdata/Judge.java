@@ -33,7 +33,7 @@ import org.apache.kafka.server.authorizer.Action;
 import org.apache.kafka.server.authorizer.AuthorizableRequestContext;
 import org.apache.kafka.server.authorizer.AuthorizationResult;
 
-/** Answers each line of JSON on standard input, a set of ACLs and questions about it, by a line. */
+/** Reads ACLs and authorization queries as JSON lines and prints one result line for each. */
 class Judge {
     public static void main(String[] args) throws Exception {
         var json = new ObjectMapper();
@@ -118,7 +118,7 @@ class Judge {
         return n.hasNonNull(field) ? n.get(field).asText() : null;
     }
 
-    /** What can be created: the broker looks at it (AclApis.handleCreateAcls), and then the controller. */
+    /** Validates an ACL as Kafka's broker (AclApis.handleCreateAcls) and controller do. */
     static AclBinding validBinding(JsonNode a) throws Exception {
         try {
             var acl = binding(a);

@@ -3,19 +3,19 @@ const { spawn } = require('node:child_process')
 const { once } = require('node:events')
 const readline = require('node:readline')
 
-// start begins a cluster of three brokers and tells where they are.
+// start runs a three-node cluster and returns its broker addresses and controls.
 exports.start = async () => {
   const troupe = spawn(process.env.TROUPE || 'troupe',
     ['dev', '--ports', 'auto', '--print', 'json', '--until-stdin-closes', '--topic', 'orders:6'],
     { stdio: ['pipe', 'pipe', 'inherit'] })
   const [line] = await once(readline.createInterface({ input: troupe.stdout }), 'line')
-  const told = JSON.parse(line)
+  const info = JSON.parse(line)
   return {
-    brokers: told.brokers,
-    // suffer has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md)
-    suffer: (what) => fetch(`${told.faults}/${what}`, { method: 'POST' }),
+    brokers: info.brokers,
+    // injectFault injects a fault, such as kill?node=2 (docs/guides/testing.md)
+    injectFault: (action) => fetch(`${info.faults}/${action}`, { method: 'POST' }),
     stop: async () => {
-      troupe.stdin.end() // its end; it would also end if this process died
+      troupe.stdin.end() // the cluster stops when stdin closes, even if this process crashes
       await once(troupe, 'exit')
     },
   }

@@ -8,7 +8,7 @@ let kafka
 before(async () => { kafka = await cluster.start() })
 after(() => kafka.stop())
 
-test('orders outlive a broker', async () => {
+test('orders survive a broker crash', async () => {
   const client = new Kafka({ brokers: kafka.brokers, logLevel: logLevel.NOTHING })
   const orders = Array.from({ length: 10 }, (_, n) => `order ${n}`)
   const producer = client.producer()
@@ -16,7 +16,7 @@ test('orders outlive a broker', async () => {
   await producer.send({ topic: 'orders', messages: orders.map((value) => ({ key: value, value })) })
   await producer.disconnect()
 
-  await kafka.suffer('kill?node=2')
+  await kafka.injectFault('kill?node=2')
 
   const consumer = client.consumer({ groupId: 'billing' })
   await consumer.connect()

@@ -1,4 +1,4 @@
-"""A cluster of three brokers for the tests of this directory."""
+"""Provides a three-node cluster as a pytest fixture."""
 
 import json
 import os
@@ -9,13 +9,13 @@ import pytest
 
 
 class Cluster:
-    def __init__(self, told):
-        self.bootstrap_servers = told["bootstrap_servers"]
-        self.faults = told["faults"]
+    def __init__(self, info):
+        self.bootstrap_servers = info["bootstrap_servers"]
+        self.faults = info["faults"]
 
-    def suffer(self, what):
-        """Has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md)."""
-        urllib.request.urlopen(f"{self.faults}/{what}", data=b"").close()
+    def inject_fault(self, action):
+        """Injects a fault, such as kill?node=2 (docs/guides/testing.md)."""
+        urllib.request.urlopen(f"{self.faults}/{action}", data=b"").close()
 
 
 @pytest.fixture(scope="session")
@@ -25,5 +25,5 @@ def kafka():
          "--until-stdin-closes", "--topic", "orders:6"],
         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     yield Cluster(json.loads(troupe.stdout.readline()))
-    troupe.stdin.close()  # its end; it would also end if this process died
+    troupe.stdin.close()  # the cluster stops when stdin closes, even if this process crashes
     troupe.wait()

@@ -1,15 +1,15 @@
 from confluent_kafka import Consumer, Producer
 
 
-def test_orders_outlive_a_broker(kafka):
-    refused = []
+def test_orders_survive_broker_crash(kafka):
+    rejected = []
     producer = Producer({"bootstrap.servers": kafka.bootstrap_servers})
     for n in range(10):
         producer.produce("orders", key=str(n), value=f"order {n}",
-                         on_delivery=lambda error, _: error and refused.append(error))
-    assert producer.flush(30) == 0 and not refused
+                         on_delivery=lambda error, _: error and rejected.append(error))
+    assert producer.flush(30) == 0 and not rejected
 
-    kafka.suffer("kill?node=2")
+    kafka.inject_fault("kill?node=2")
 
     consumer = Consumer({"bootstrap.servers": kafka.bootstrap_servers, "group.id": "billing",
                          "auto.offset.reset": "earliest"})

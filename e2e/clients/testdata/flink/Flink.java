@@ -12,7 +12,7 @@ import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsIni
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import org.apache.flink.streaming.api.functions.sink.v2.DiscardingSink;
 
-/** Copies what is in a topic, exactly once, and fails twice on the way. */
+/** Copies a topic exactly once despite two injected failures. */
 public class Flink {
     public static void main(String[] args) throws Exception {
         String brokers = args[0], in = args[1], out = args[2], naming = args[3], failing = args[4];
@@ -20,7 +20,7 @@ public class Flink {
             .setStartingOffsets(OffsetsInitializer.earliest()).setBounded(OffsetsInitializer.latest()).setValueOnlyDeserializer(new SimpleStringSchema()).build();
         var sink = KafkaSink.<String>builder().setBootstrapServers(brokers).setDeliveryGuarantee(DeliveryGuarantee.EXACTLY_ONCE)
             .setTransactionalIdPrefix("flink-" + naming).setTransactionNamingStrategy(TransactionNamingStrategy.valueOf(naming))
-            .setProperty("transaction.timeout.ms", "60000") // an hour by default, which brokers refuse
+            .setProperty("transaction.timeout.ms", "60000") // the default of one hour exceeds the broker's maximum
             .setRecordSerializer(KafkaRecordSerializationSchema.<String>builder().setTopic(out).setValueSerializationSchema(new SimpleStringSchema()).build()).build();
         var env = StreamExecutionEnvironment.getExecutionEnvironment();
         env.setParallelism(2);
@@ -29,12 +29,12 @@ public class Flink {
             Thread.sleep(5);
             return value;
         });
-        records.map(new Failing(failing)).sinkTo(new DiscardingSink<>()); // first, so that it hears of checkpoints before the sink
+        records.map(new Failing(failing)).sinkTo(new DiscardingSink<>()); // added first to receive checkpoint notifications before the sink
         records.sinkTo(sink);
         env.execute();
     }
 
-    /** Fails at a record, and once more when a checkpoint is complete and its transaction not yet committed. */
+    /** Fails at a given record, then again between checkpoint completion and transaction commit. */
     static class Failing extends RichMapFunction<String, String> implements CheckpointListener {
         private final String at;
         private int complete;
@@ -43,14 +43,14 @@ public class Flink {
 
         @Override public String map(String value) throws IOException {
             if (attempt() == 0 && value.equals(at)) {
-                throw new IOException("fails at " + value);
+                throw new IOException("injected failure at " + value);
             }
             return value;
         }
 
         @Override public void notifyCheckpointComplete(long id) {
-            if (attempt() == 1 && ++complete == 2) { // the first one may hold no records
-                throw new Error("fails after checkpoint " + id); // after an Exception the sink would still commit
+            if (attempt() == 1 && ++complete == 2) { // the first checkpoint may be empty
+                throw new Error("injected failure after checkpoint " + id); // after an Exception the sink would still commit
             }
         }
 

@@ -24,7 +24,7 @@ import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Keeps the contract of a client (see contract_test.go) with the Java client's own API and its defaults. */
+/** Driver for contract_test.go that uses the Java client's own API and its defaults. */
 public class Client {
     public static void main(String[] args) throws Exception {
         switch (args[0]) {
@@ -36,7 +36,7 @@ public class Client {
         }
     }
 
-    /** What is configured of every client: where the brokers are, and how it logs in (see login_test.go). */
+    /** Returns the common bootstrap and authentication settings (see login_test.go). */
     static Map<String, Object> config(String brokers) {
         Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", brokers));
         var env = System.getenv();
@@ -121,13 +121,13 @@ public class Client {
                 }
             }
         } catch (WakeupException e) {
-            consumer.close(); // which revokes
+            consumer.close(); // triggers partition revocation
         } finally {
             done.countDown();
         }
     }
 
-    /** Subscribes to a topic, or to all that an expression matches, which begins with ^. */
+    /** Subscribes to a topic, or to a regular expression if topic starts with ^. */
     static void subscribe(KafkaConsumer<?, ?> consumer, String topic, ConsumerRebalanceListener listener) {
         if (!topic.startsWith("^")) {
             consumer.subscribe(List.of(topic), listener);

@@ -9,7 +9,7 @@ import org.apache.kafka.connect.source.SourceConnector;
 import org.apache.kafka.connect.source.SourceRecord;
 import org.apache.kafka.connect.source.SourceTask;
 
-/** A source for Kafka Connect that counts, and goes on behind the last number that was committed. */
+/** Kafka Connect source that emits consecutive numbers and resumes after the last committed number. */
 public class Counter extends SourceConnector {
     private Map<String, String> config;
 
@@ -21,7 +21,7 @@ public class Counter extends SourceConnector {
     @Override public List<Map<String, String>> taskConfigs(int most) { return List.of(config); }
     @Override public ExactlyOnceSupport exactlyOnceSupport(Map<String, String> config) { return ExactlyOnceSupport.SUPPORTED; }
 
-    /** Its only task. What poll returns is a transaction. */
+    /** The connector's only task. Each poll result is one transaction. */
     public static class Counting extends SourceTask {
         private static final Map<String, String> SOURCE = Map.of("source", "counter");
         private String topic;

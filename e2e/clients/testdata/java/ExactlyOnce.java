@@ -19,7 +19,7 @@ import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
-/** Programs that process each record once, in transactions, until they are killed. */
+/** Exactly-once applications that run until they are killed. */
 public class ExactlyOnce {
     public static void main(String[] args) {
         switch (args[0]) {
@@ -29,7 +29,7 @@ public class ExactlyOnce {
         }
     }
 
-    /** Copies a topic. What a producer cannot go on from, another one begins after. */
+    /** Copies a topic transactionally, recreating the producer after a fatal error. */
     static void copy(String brokers, String in, String out, String group, String id) {
         while (true) {
             try (var consumer = new KafkaConsumer<>(Map.<String, Object>of("bootstrap.servers", brokers, "group.id", group, "auto.offset.reset", "earliest",
@@ -59,7 +59,7 @@ public class ExactlyOnce {
         }
     }
 
-    /** Counts words with Kafka Streams, and tells of every word after each time that it came. */
+    /** Counts words with Kafka Streams and emits the updated count for every occurrence. */
     static void words(String brokers, String id, String in, String out, String state, String protocol) {
         var config = new Properties();
         config.put(StreamsConfig.APPLICATION_ID_CONFIG, id);
@@ -70,7 +70,7 @@ public class ExactlyOnce {
         config.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         config.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, protocol);
-        if (protocol.equals("classic")) { // else it is a setting of the group
+        if (protocol.equals("classic")) { // the streams protocol uses a group setting instead
             config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);
         }
         config.put(StreamsConfig.consumerPrefix("auto.offset.reset"), "earliest");
@@ -82,7 +82,7 @@ public class ExactlyOnce {
         app.start();
     }
 
-    /** Says how many records a task had to wait for before it ran. */
+    /** Prints the number of records that each task restored before running. */
     static class Restored implements StateRestoreListener {
         @Override
         public void onRestoreStart(TopicPartition of, String store, long from, long to) {}

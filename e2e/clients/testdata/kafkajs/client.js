@@ -1,4 +1,4 @@
-// Keeps the contract of a client (see contract_test.go) with KafkaJS.
+// Driver for contract_test.go that uses KafkaJS.
 const fs = require('fs')
 const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = require('kafkajs')
 const lz4 = require('lz4js')
@@ -6,14 +6,14 @@ const xxh32 = require('lz4js/xxh32.js')
 const snappy = require('kafkajs-snappy')
 const { ZstdCodec } = require('zstd-codec')
 
-// KafkaJS has gzip alone; its documentation says to add the others like this.
+// KafkaJS includes only gzip. Register the other codecs as its documentation describes.
 CompressionCodecs[CompressionTypes.Snappy] = snappy
 CompressionCodecs[CompressionTypes.LZ4] = () => ({
   compress: async (encoder) => independent(Buffer.from(lz4.compress(encoder.buffer))),
   decompress: async (buffer) => Buffer.from(lz4.decompress(buffer)),
 })
-// Kafka, broker and Java client, takes LZ4 frames with independent blocks only. lz4js makes the blocks so and does not
-// say it: the flag is set, and the header's checksum made anew.
+// Kafka accepts only LZ4 frames with independent blocks. lz4js writes such blocks but omits the flag,
+// so set it and recompute the header checksum.
 function independent(frame) {
   frame[4] |= 0x20
   frame[6] = (xxh32.hash(0, frame, 4, 2) >> 8) & 0xff
@@ -63,11 +63,11 @@ async function consume(kafka, topic, groupId) {
       process.stdout.write(`${partition}\t${message.offset}\t${message.key}\t${message.value}\n`)
     },
   })
-  // Leaving commits what was handled.
+  // Disconnecting commits the processed offsets.
   process.on('SIGTERM', () => consumer.disconnect().then(() => process.exit(0)))
 }
 
-// How a client logs in (see login_test.go).
+// Returns the authentication settings (see login_test.go).
 function login(env) {
   const mechanism = (env.SASL_MECHANISM || '').toLowerCase()
   if (mechanism === '') return {}

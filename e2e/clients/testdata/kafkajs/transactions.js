@@ -1,4 +1,4 @@
-// Transactions (see transacts_test.go) with KafkaJS.
+// Driver for transaction_contract_test.go that uses KafkaJS.
 const { Kafka, logLevel } = require('kafkajs')
 
 async function transact(kafka, topic, consumerGroupId, count) {

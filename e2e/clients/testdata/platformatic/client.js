@@ -1,4 +1,4 @@
-// Keeps the contract of a client (see contract_test.go) with @platformatic/kafka.
+// Driver for contract_test.go that uses @platformatic/kafka.
 const fs = require('fs')
 const {
   Admin, Producer, Consumer, ProduceAcks, ConfigResourceTypes, MessagesStreamModes, MessagesStreamFallbackModes,
@@ -15,7 +15,7 @@ const topics = (base) => administer(base, async (admin) => console.log((await ad
 
 const create = (base, topic) => administer(base, (admin) => admin.createTopics({ topics: [topic], partitions: 3, replicas: 3 }))
 
-// What else an administrator does: changes a topic's setting and reads it back, looks at a group, and deletes it.
+// Alters and reads a topic setting, then describes and deletes a group.
 const operate = (base, topic, group) => administer(base, async (admin) => {
   const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic }
   const change = { name: 'retention.ms', value: '7200000', configOperation: IncrementalAlterConfigOperationTypes.SET }
@@ -44,7 +44,7 @@ async function consume(base, topic, groupId) {
     topics: [topic], mode: MessagesStreamModes.COMMITTED, fallbackMode: MessagesStreamFallbackModes.EARLIEST, maxWaitTime: 500,
   })
   stream.on('data', ({ partition, offset, key, value }) => process.stdout.write(`${partition}\t${offset}\t${key}\t${value}\n`))
-  // Closing the stream commits what it gave.
+  // Closing the stream commits the consumed offsets.
   process.on('SIGTERM', () => stream.close().then(() => consumer.close()).then(() => process.exit(0)))
 }
 

@@ -13,7 +13,7 @@ import org.springframework.kafka.listener.MessageListener;
 import org.springframework.kafka.transaction.KafkaTransactionManager;
 import org.springframework.util.backoff.FixedBackOff;
 
-/** Writes numbers to a topic and copies them to another one, in transactions of which some fail. */
+/** Produces numbers and copies them to a second topic, aborting some transactions. */
 public class Spring {
     public static void main(String[] args) {
         String brokers = args[0], in = args[1], out = args[2];
@@ -28,7 +28,7 @@ public class Spring {
         }
     }
 
-    /** Sends numbers in a transaction that fails, and then in one that does not. */
+    /** Sends the numbers in an aborted transaction, then in a committed transaction. */
     static void write(KafkaTemplate<String, String> template, String topic, int from, int to) {
         for (boolean fails : new boolean[] {true, false}) {
             try {
@@ -37,7 +37,7 @@ public class Spring {
                         t.send(topic, Integer.toString(i), Integer.toString(i));
                     }
                     if (fails) {
-                        throw new IllegalStateException("fails on purpose");
+                        throw new IllegalStateException("injected failure");
                     }
                     return null;
                 });
@@ -47,7 +47,7 @@ public class Spring {
         }
     }
 
-    /** Has a listener send on what it is given; every fiftieth record fails when it first comes. */
+    /** Forwards records with a listener. Every 50th record fails on its first delivery. */
     static void copy(String brokers, String in, String out, DefaultKafkaProducerFactory<String, String> producers, KafkaTemplate<String, String> template) {
         var consumers = new DefaultKafkaConsumerFactory<>(Map.<String, Object>of("bootstrap.servers", brokers, "auto.offset.reset", "earliest",
             "isolation.level", "read_committed", "session.timeout.ms", 6000), new StringDeserializer(), new StringDeserializer());
@@ -58,7 +58,7 @@ public class Spring {
         properties.setMessageListener((MessageListener<String, String>) r -> {
             template.send(out, r.key(), r.value());
             if (r.value().endsWith("50") && failed.add(r.value())) {
-                throw new IllegalStateException("fails on purpose at " + r.value());
+                throw new IllegalStateException("injected failure at " + r.value());
             }
         });
         var container = new ConcurrentMessageListenerContainer<>(consumers, properties);

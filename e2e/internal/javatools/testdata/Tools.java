@@ -8,7 +8,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.util.Map;
 import org.apache.kafka.common.utils.internals.Exit;
 
-/** Runs each line of standard input, a JSON array of a class and its arguments, and answers what it printed and how it ended. */
+/** Runs the class and arguments in each JSON input line and reports the output and exit code. */
 class Tools {
     static class Ended extends RuntimeException {
         final int code;
@@ -31,7 +31,7 @@ class Tools {
         }
     }
 
-    /** What a tool would do after its process has ended is neither heard nor changes how it ended. */
+    /** Emulates process exit: the tool's subsequent output and exit codes are ignored. */
     static void end(int code) {
         if (ended == null) {
             ended = new Ended(code);

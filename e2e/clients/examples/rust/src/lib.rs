@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 pub struct Cluster {
     troupe: Child,
-    told: serde_json::Value,
+    info: serde_json::Value,
 }
 
 impl Cluster {
@@ -17,27 +17,27 @@ impl Cluster {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("troupe does not start");
+            .expect("failed to start troupe");
         let mut line = String::new();
         BufReader::new(troupe.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let told = serde_json::from_str(&line).expect("troupe did not become ready");
-        Cluster { troupe, told }
+        let info = serde_json::from_str(&line).expect("troupe did not become ready");
+        Cluster { troupe, info }
     }
 
     pub fn bootstrap_servers(&self) -> &str {
-        self.told["bootstrap_servers"].as_str().unwrap()
+        self.info["bootstrap_servers"].as_str().unwrap()
     }
 
-    /// Has the nodes suffer something, such as kill?node=2 (docs/guides/testing.md).
-    pub fn suffer(&self, what: &str) {
-        let faults = self.told["faults"].as_str().unwrap();
-        ureq::post(format!("{faults}/{what}")).send_empty().unwrap();
+    /// Injects a fault, such as kill?node=2 (docs/guides/testing.md).
+    pub fn inject_fault(&self, action: &str) {
+        let faults = self.info["faults"].as_str().unwrap();
+        ureq::post(format!("{faults}/{action}")).send_empty().unwrap();
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        drop(self.troupe.stdin.take()); // its end; it would also end if this process died
+        drop(self.troupe.stdin.take()); // the cluster stops when stdin closes, even if this process crashes
         self.troupe.wait().unwrap();
     }
 }

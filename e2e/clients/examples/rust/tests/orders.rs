@@ -7,7 +7,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{ClientConfig, Message};
 
 #[test]
-fn orders_outlive_a_broker() {
+fn orders_survive_broker_crash() {
     let kafka = Cluster::start();
     let orders: BTreeSet<String> = (0..10).map(|n| format!("order {n}")).collect();
     let producer: BaseProducer =
@@ -17,7 +17,7 @@ fn orders_outlive_a_broker() {
     }
     producer.flush(Duration::from_secs(30)).unwrap();
 
-    kafka.suffer("kill?node=2");
+    kafka.inject_fault("kill?node=2");
 
     let consumer: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", kafka.bootstrap_servers())

@@ -22,7 +22,7 @@ class OrdersTest {
 
     @Test
     @Timeout(60)
-    void ordersOutliveABroker() throws Exception {
+    void ordersSurviveBrokerCrash() throws Exception {
         Set<String> orders = new TreeSet<>();
         try (var producer = new KafkaProducer<>(Map.of("bootstrap.servers", kafka.bootstrapServers()),
                 new StringSerializer(), new StringSerializer())) {
@@ -33,7 +33,7 @@ class OrdersTest {
             }
         }
 
-        kafka.suffer("kill?node=2");
+        kafka.injectFault("kill?node=2");
 
         Set<String> came = new TreeSet<>();
         try (var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", kafka.bootstrapServers(),
