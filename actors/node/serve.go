@@ -151,7 +151,7 @@ func (n *Node) callLocal(ctx context.Context, name string, body []byte) ([]byte,
 // coordinators exposes the node's coordinators to the replica manager.
 type coordinators struct{ n *Node }
 
-// StopRaftGroup implements replicamgr.Groups.
+// StopRaftGroup implements replicamgr.Coordinators.
 func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
 	c.n.groups.StopCoordinator(s)
 	c.n.transactions.StopCoordinator(s)
@@ -200,7 +200,7 @@ func (n *Node) groupConfig() group.Config {
 // settings returns an accessor for the node's effective broker settings.
 func (n *Node) settings() nodectx.Settings { return n.Setting }
 
-// EndTransaction implements replicamgr.Groups.
+// EndTransaction implements replicamgr.Coordinators.
 func (c coordinators) EndTransaction(partition int32, m batch.Marker, version int8, done func(*protocol.Error)) {
 	coordinator.EndTransaction(c.n.groups, partition, m, version, done)
 }

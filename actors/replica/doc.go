@@ -8,7 +8,7 @@
 //   - [Ref] is the handle used to send messages to the actor and read its View.
 //   - [View] is a snapshot of the role, leader epoch and committed log.
 //   - requestHandler converts requests to log entries and apply results to responses, for
-//     partitions (records.go) or metadata (metadata.go).
+//     partitions (partition_handler.go) or metadata (metadata.go).
 //   - [Node] provides networking, storage writes and corruption reporting.
 //   - [Status] describes the replica for status pages, metrics and peers.
 //
@@ -39,6 +39,6 @@
 //
 // # Reading order
 //
-// actor.go (message loop), records.go (partition requests), publish.go and view.go (published
+// actor.go (message loop), partition_handler.go (partition requests), publish.go and view.go (published
 // state, read through package logreader), membership.go, idle.go, compaction.go and open.go.
 package replica

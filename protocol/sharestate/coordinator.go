@@ -240,7 +240,7 @@ func (c *change) Apply() {
 	}
 }
 
-// Replay implements coordination.Core.
+// Replay implements coordination.StateMachine.
 func (c *Coordinator) Replay(by coordination.Producer, r coordination.Record) error {
 	return c.writer.Replay(by, r)
 }
@@ -294,7 +294,7 @@ func (c *Coordinator) deleteState(k Key) *kerr.Error {
 	return c.writer.Write(k.String(), []coordination.Record{k.encodeRecord(nil)})
 }
 
-// Abandon implements coordination.Core.
+// Abandon implements coordination.StateMachine.
 func (c *Coordinator) Abandon(cause *kerr.Error) {
 	c.Uncommitted.Abandon(cause)
 	c.memory.Close()
@@ -303,11 +303,11 @@ func (c *Coordinator) Abandon(cause *kerr.Error) {
 // OnLoaded is a no-op, like the next three methods, because the share coordinator has no deadlines.
 func (c *Coordinator) OnLoaded(int64) {}
 
-// Expire implements coordination.Core.
+// Expire implements coordination.StateMachine.
 func (c *Coordinator) Expire(int64) {}
 
-// NextDeadline implements coordination.Core.
+// NextDeadline implements coordination.StateMachine.
 func (c *Coordinator) NextDeadline() int64 { return 0 }
 
-// ShiftDeadlines implements coordination.Core.
+// ShiftDeadlines implements coordination.StateMachine.
 func (c *Coordinator) ShiftDeadlines(int64) {}

@@ -37,7 +37,7 @@ func (s faultyDiskStore) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	return s.writeIfPowered(func() error { return s.Store.SetMaxCreatedReplica(r) })
 }
 
-// Reclaim implements storage.Tidier.
+// Reclaim implements storage.Reclaimer.
 func (s faultyDiskStore) Reclaim() (more bool, err error) {
 	err = s.writeIfPowered(func() (err error) { more, err = s.Store.Reclaim(); return err })
 	return more, err

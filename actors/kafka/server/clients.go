@@ -24,7 +24,7 @@ type Client struct {
 // clientIdentity holds a client's principal and self-reported identifiers.
 type clientIdentity struct {
 	principal             authz.Principal
-	id, software, version string // sanitized by protocol.Label
+	id, software, version string // sanitized by protocol.SanitizeLabel
 }
 
 // publishIdentity makes the identity from the latest request visible to other goroutines. It does

@@ -39,7 +39,7 @@ type Connection struct {
 	// by the reader goroutine.
 	Session *authn.Session
 
-	SoftwareName, SoftwareVersion string         // from ApiVersions, each a protocol.Label
+	SoftwareName, SoftwareVersion string         // from ApiVersions, each a protocol.SanitizeLabel
 	Values                        map[string]any // owned by the reader goroutine
 }
 

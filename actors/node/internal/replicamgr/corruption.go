@@ -24,7 +24,7 @@ func (w checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*
 	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
 }
 
-// EntriesWithAlloc implements storage.Placer.
+// EntriesWithAlloc implements storage.AllocReader.
 func (w checkedStore) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) ([]*raftpb.Entry, error) {
 	entries, err := storage.EntriesWithAlloc(w.Store, r, lo, hi, maxBytes, alloc)
 	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
@@ -51,7 +51,7 @@ func (w checkedStore) checkReadError(r storage.ReplicaID, err error, retry func(
 	return w.mgr.classifyReadError(r, err)
 }
 
-// Floor implements storage.Floored.
+// Floor implements storage.FloorReporter.
 func (w checkedStore) Floor() uint64 { return storage.FloorOf(w.Store) }
 
 // errTransient marks a failure to open or read a replica whose data may be intact.

@@ -15,7 +15,7 @@ var WriteMarkersRPC = rpc.Method[[]txnmarker.Request, []txnmarker.Failure]{Name:
 // markerTimeout is the timeout for marker writes requested by a client.
 const markerTimeout = 30 * time.Second
 
-// EndTransactions writes markers to the partitions that this node leads; see txnmarker.Leaders.
+// EndTransactions writes markers to the partitions that this node leads; see txnmarker.Writer.
 func (mgr *Manager) EndTransactions(all []txnmarker.Request, done func([]txnmarker.Failure)) {
 	mgr.markerWriter().WriteMarkers(all, markerTimeout, done)
 }

@@ -25,7 +25,7 @@ var partitionInitRPC = rpc.Method[sharestate.Key, partitionInitResponse]{Name: "
 
 type partitionInitResponse struct {
 	Code  int16 `json:"Code"`  // Kafka error code, as for legacyPartitionInitRPC
-	Added bool  `json:"Added"` // see sharegroup.BegunTopic.IsAdded
+	Added bool  `json:"Added"` // see sharegroup.InitializedTopic.IsAdded
 }
 
 func (s *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply func(partitionInitResponse, error)) {
