@@ -149,7 +149,8 @@ func TestMailboxReleasesLargeQueueAfterBurst(t *testing.T) {
 	}
 	m.run()
 	if cap(m.user) > maxIdleQueueCapacity || cap(m.spare) > maxIdleQueueCapacity {
-		t.Fatalf("retained queue capacities are %d and %d, want at most maxIdleQueueCapacity", cap(m.user), cap(m.spare))
+		t.Fatalf("retained queue capacities are %d and %d, want at most maxIdleQueueCapacity",
+			cap(m.user), cap(m.spare))
 	}
 	if m.UserMessageCount() != 0 {
 		t.Fatal("mailbox is not empty")

@@ -48,9 +48,11 @@ func TestEveryReturnsOnStop(t *testing.T) {
 func TestUntilDueAlignsToOrigin(t *testing.T) {
 	origin := time.Now()
 	for _, c := range []struct{ passed, d, want time.Duration }{
-		{0, 100, 100}, {1, 100, 99}, {99, 100, 1}, {100, 100, 100}, {130, 100, 70}, {130, 500, 370}, {1730, 100, 70}, {1730, 500, 270}, {5, 0, 1},
+		{0, 100, 100}, {1, 100, 99}, {99, 100, 1}, {100, 100, 100}, {130, 100, 70}, {130, 500, 370}, {1730, 100, 70},
+		{1730, 500, 270}, {5, 0, 1},
 	} {
-		if got := UntilDue(origin.Add(c.passed*time.Millisecond), origin, c.d*time.Millisecond); got != c.want*time.Millisecond {
+		if got := UntilDue(origin.Add(c.passed*time.Millisecond), origin,
+			c.d*time.Millisecond); got != c.want*time.Millisecond {
 			t.Errorf("UntilDue(origin+%d ms, period %d ms) = %v, want %d ms", c.passed, c.d, got, c.want)
 		}
 	}

@@ -44,7 +44,8 @@ func TestBitFlipsHeal(t *testing.T) {
 		begin := time.Now()
 		locations, outcome := r.flipBitsAndRecover(random, patterns)
 		outcomes[outcome]++
-		t.Logf("round %d: node %d, %s: %s; recovered after %s", i+1, r.victim.ID, strings.Join(locations, ", "), outcome, time.Since(begin).Round(100*time.Millisecond))
+		t.Logf("round %d: node %d, %s: %s; recovered after %s", i+1, r.victim.ID, strings.Join(locations, ", "),
+			outcome, time.Since(begin).Round(100*time.Millisecond))
 		if i == 0 && outcome != outcomeQuarantined {
 			t.Errorf("corrupt SSTable and manifest: got outcome %s, want a quarantined store", outcome)
 		}

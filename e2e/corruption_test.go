@@ -71,7 +71,8 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.WaitInSync(rejoinTopic)
 	m, err := r.victim.Metrics(timeoutContext(t, 20*time.Second))
 	if err != nil || m.Value("troupe_scrub_damage_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
-		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v", m.Value("troupe_scrub_damage_total"), m.Value("troupe_scrub_bytes_total"), err)
+		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v",
+			m.Value("troupe_scrub_damage_total"), m.Value("troupe_scrub_bytes_total"), err)
 	}
 
 	r.victim.Stop() // Shutdown flushes an SSTable.

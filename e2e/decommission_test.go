@@ -100,7 +100,8 @@ func TestDecommissionCancelled(t *testing.T) {
 	w := startWorkload(t, c, "kept")
 	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 || !strings.Contains(out, "is not being decommissioned") {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--cancel"); code != 1 ||
+		!strings.Contains(out, "is not being decommissioned") {
 		t.Errorf("cancel without a decommission: got exit code %d, want 1: %s", code, out)
 	}
 
@@ -135,26 +136,27 @@ func TestDecommissionCancelled(t *testing.T) {
 // the current and highest observed counts.
 func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remaining, initial int) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id), func(ctx context.Context) error {
-		body, err := observer.Get(ctx, "/admin/moves")
-		if err != nil {
-			return err
-		}
-		var s node.ClusterStatus
-		if err := json.Unmarshal(body, &s); err != nil {
-			return err
-		}
-		at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == metadata.NodeID(id) })
-		if at < 0 {
-			t.Fatalf("node %d was already removed: %+v", id, s.Nodes)
-		}
-		if d := s.Nodes[at].Drain; d != nil {
-			initial, remaining = max(initial, d.Partitions), d.Partitions
-		}
-		if initial == 0 || remaining > initial*3/4 {
-			return fmt.Errorf("%d of %d partitions remain", remaining, initial)
-		}
-		return nil
-	})
+	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
+		func(ctx context.Context) error {
+			body, err := observer.Get(ctx, "/admin/moves")
+			if err != nil {
+				return err
+			}
+			var s node.ClusterStatus
+			if err := json.Unmarshal(body, &s); err != nil {
+				return err
+			}
+			at := slices.IndexFunc(s.Nodes, func(n supervisor.NodeStatus) bool { return n.ID == metadata.NodeID(id) })
+			if at < 0 {
+				t.Fatalf("node %d was already removed: %+v", id, s.Nodes)
+			}
+			if d := s.Nodes[at].Drain; d != nil {
+				initial, remaining = max(initial, d.Partitions), d.Partitions
+			}
+			if initial == 0 || remaining > initial*3/4 {
+				return fmt.Errorf("%d of %d partitions remain", remaining, initial)
+			}
+			return nil
+		})
 	return remaining, initial
 }

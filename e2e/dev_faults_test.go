@@ -38,7 +38,8 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.Command(bin, append([]string{"dev", "--ports", "auto", "--print", "json", "--until-stdin-closes"}, args...)...)
+	command := exec.Command(bin,
+		append([]string{"dev", "--ports", "auto", "--print", "json", "--until-stdin-closes"}, args...)...)
 	command.Dir = t.TempDir()
 	command.Env = append(os.Environ(), "TMPDIR="+command.Dir)
 	var log bytes.Buffer
@@ -101,7 +102,8 @@ func (s *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 func (s *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 	s.Helper()
 	// Without cancellation, an in-flight record is retried indefinitely.
-	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(timeout), kgo.AllowIdempotentProduceCancellation())
+	client := s.client(kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(timeout),
+		kgo.AllowIdempotentProduceCancellation())
 	from := time.Now()
 	err := client.ProduceSync(s.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr()
 	return time.Since(from), err
@@ -141,7 +143,9 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	s.post("/slow?node=1&by=1s", 409)
 	s.post("/restart?node=1", 204)
 	mustProduce()
-	for path, want := range map[string]int{"/kill": 400, "/kill?node=2": 400, "/drop?node=1&api=x": 409, "/other?node=1": 404} {
+	for path, want := range map[string]int{
+		"/kill": 400, "/kill?node=2": 400, "/drop?node=1&api=x": 409, "/other?node=1": 404,
+	} {
 		s.post(path, want)
 	}
 	s.post("/kill?node=1", 403, "Origin", "https://evil.example")

@@ -37,34 +37,37 @@ func (s *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32,
 // waitReachable waits until node reports exactly the given brokers.
 func (s *devCluster) waitReachable(node int, want ...int32) {
 	s.Helper()
-	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want), func(ctx context.Context) error {
-		got, err := s.reachableNodes(ctx, node)
-		if err == nil && !slices.Equal(got, want) {
-			err = fmt.Errorf("reachable nodes: %v", got)
-		}
-		return err
-	})
+	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
+		func(ctx context.Context) error {
+			got, err := s.reachableNodes(ctx, node)
+			if err == nil && !slices.Equal(got, want) {
+				err = fmt.Errorf("reachable nodes: %v", got)
+			}
+			return err
+		})
 }
 
 // waitMetricLines waits until the node's metrics contain all of the given lines.
 func (s *devCluster) waitMetricLines(node int, lines ...string) {
 	s.Helper()
-	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines), func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes[node-1].HTTP+"/metrics", nil)
-		if err != nil {
+	cluster.Eventually(s.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
+		func(ctx context.Context) error {
+			req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Nodes[node-1].HTTP+"/metrics", nil)
+			if err != nil {
+				return err
+			}
+			resp, err := http.DefaultClient.Do(req)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			text, err := io.ReadAll(resp.Body)
+			if i := slices.IndexFunc(lines,
+				func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
+				err = fmt.Errorf("missing metric line %s", lines[i])
+			}
 			return err
-		}
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		text, err := io.ReadAll(resp.Body)
-		if i := slices.IndexFunc(lines, func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
-			err = fmt.Errorf("missing metric line %s", lines[i])
-		}
-		return err
-	})
+		})
 }
 
 // The fault API creates and heals network partitions, including while nodes are paused or
@@ -83,7 +86,8 @@ func TestLocalClusterNetworkPartitions(t *testing.T) {
 	s.waitReachable(3, 1, 2, 3)
 	s.post("/isolate?node=all", 204)
 	// An idempotent producer would take 30 seconds to fail.
-	shortTimeoutClient := s.client(kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(time.Second), kgo.RecordDeliveryTimeout(2*time.Second))
+	shortTimeoutClient := s.client(kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(time.Second),
+		kgo.RecordDeliveryTimeout(2*time.Second))
 	if shortTimeoutClient.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() == nil {
 		t.Error("record acknowledged while all nodes are isolated")
 	}

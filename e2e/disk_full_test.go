@@ -74,18 +74,19 @@ func (zeroReader) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // waitDisk waits until the node reports one of the given disk states.
 func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...string) {
 	t.Helper()
-	cluster.Eventually(t, timeout, fmt.Sprintf("the disk of node %d is %v", n.ID, levels), func(ctx context.Context) error {
-		s, err := n.Status(ctx)
-		if err != nil {
-			return err
-		}
-		for _, level := range levels {
-			if s.Disk == level {
-				return nil
+	cluster.Eventually(t, timeout, fmt.Sprintf("the disk of node %d is %v", n.ID, levels),
+		func(ctx context.Context) error {
+			s, err := n.Status(ctx)
+			if err != nil {
+				return err
 			}
-		}
-		return fmt.Errorf("disk state is %s with %d MiB free", s.Disk, s.DiskFree/mib)
-	})
+			for _, level := range levels {
+				if s.Disk == level {
+					return nil
+				}
+			}
+			return fmt.Errorf("disk state is %s with %d MiB free", s.Disk, s.DiskFree/mib)
+		})
 }
 
 // waitBallast waits for the ballast file, which a node creates in the background and deletes to
@@ -196,8 +197,10 @@ func TestAllDisksFill(t *testing.T) {
 	for _, n := range c.Nodes {
 		waitDisk(t, n, 60*time.Second, "low", "full")
 	}
-	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(), kgo.ProduceRequestTimeout(5*time.Second))
-	produceErr := once.ProduceSync(timeoutContext(t, 20*time.Second), &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
+	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(),
+		kgo.ProduceRequestTimeout(5*time.Second))
+	produceErr := once.ProduceSync(timeoutContext(t, 20*time.Second),
+		&kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
 	if !errors.Is(produceErr, kerr.KafkaStorageError) || !kerr.IsRetriable(produceErr) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}

@@ -69,7 +69,8 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 				first = *resp.ClusterID
 			}
 			if *resp.ClusterID != first {
-				return fmt.Errorf("node %d reports cluster ID %s, but node %d reports %s", c.Nodes[0].ID, first, n.ID, *resp.ClusterID)
+				return fmt.Errorf("node %d reports cluster ID %s, but node %d reports %s",
+					c.Nodes[0].ID, first, n.ID, *resp.ClusterID)
 			}
 		}
 		return nil
@@ -80,7 +81,8 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	c := cluster.Start(t, 3)
 	skipUnlessTroupe(t, c)
-	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control, c.Node(2).Ports.Control, c.Node(3).Ports.Control)
+	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control,
+		c.Node(2).Ports.Control, c.Node(3).Ports.Control)
 	fourth := c.Add()
 	fourth.Peers(c.Nodes...)
 	fourth.Start()
@@ -158,7 +160,8 @@ func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest gap %s, from %s", gap, from.Format("15:04:05.000"))
 	if gap > time.Second && c.Flavor() == "troupe" {
-		t.Errorf("acknowledgements paused for %s from %s, want at most 1s; log of the stopped node:\n%s", gap, from.Format("15:04:05.000"), leader.Tail(20))
+		t.Errorf("acknowledgements paused for %s from %s, want at most 1s; log of the stopped node:\n%s",
+			gap, from.Format("15:04:05.000"), leader.Tail(20))
 	}
 	load.Check(t, c, rec, "stopped")
 	return leader

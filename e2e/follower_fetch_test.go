@@ -65,12 +65,20 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	// Disable compression so that byte counts are predictable.
 	uncompressed := []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
 	rec := history.NewRecorder()
-	p := load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: time.Millisecond, Options: uncompressed})
+	p := load.Start(t, c, rec, load.Config{
+		Topic:      "near",
+		Partitions: 1,
+		Limit:      n,
+		Size:       size,
+		Interval:   time.Millisecond,
+		Options:    uncompressed,
+	})
 	p.StopClean(60 * time.Second)
 	c.WaitReplicas("near", 0, n)
 
 	var from fetchByteCounter
-	consumer := c.Client(kgo.ConsumeTopics("near"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"), kgo.WithHooks(&from))
+	consumer := c.Client(kgo.ConsumeTopics("near"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
+		kgo.WithHooks(&from))
 	var seen []string
 	read := func(upto int) {
 		t.Helper()
@@ -89,7 +97,14 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	}
 	// The consumer must also receive new records from the follower, without offsets going
 	// backwards.
-	p = load.Start(t, c, rec, load.Config{Topic: "near", Partitions: 1, Limit: n, Size: size, Interval: 3 * time.Millisecond, Options: uncompressed})
+	p = load.Start(t, c, rec, load.Config{
+		Topic:      "near",
+		Partitions: 1,
+		Limit:      n,
+		Size:       size,
+		Interval:   3 * time.Millisecond,
+		Options:    uncompressed,
+	})
 	before := from.bytesFrom(2)
 	read(2 * n)
 	p.StopClean(60 * time.Second)
@@ -114,7 +129,8 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "outlived", Partitions: 1, Interval: 3 * time.Millisecond})
 	var from fetchByteCounter
-	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
+	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
 		kgo.RecheckPreferredReplicaInterval(2*time.Second), kgo.WithHooks(&from))
 	ctx := timeoutContext(t, 90*time.Second)
 	next := int64(0)
@@ -123,7 +139,8 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 		for !done() {
 			fetches := consumer.PollFetches(ctx)
 			if ctx.Err() != nil {
-				t.Fatalf("consumer stalled after %d records; bytes by node: %d, %d, %d", next, from.bytesFrom(1), from.bytesFrom(2), from.bytesFrom(3))
+				t.Fatalf("consumer stalled after %d records; bytes by node: %d, %d, %d",
+					next, from.bytesFrom(1), from.bytesFrom(2), from.bytesFrom(3))
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
 				if r.Offset != next {
@@ -156,7 +173,8 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 		cluster.Eventually(t, 20*time.Second, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
 			p, err := n.Fetch(ctx, "followed", 0, 0)
 			if err == nil && (p.HighWatermark != 10 || len(p.RecordBatches) == 0 || p.PreferredReadReplica != -1) {
-				return fmt.Errorf("high watermark %d, %d bytes, preferred %d", p.HighWatermark, len(p.RecordBatches), p.PreferredReadReplica)
+				return fmt.Errorf("high watermark %d, %d bytes, preferred %d",
+					p.HighWatermark, len(p.RecordBatches), p.PreferredReadReplica)
 			}
 			return err
 		})

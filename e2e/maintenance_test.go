@@ -30,7 +30,8 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(timeoutContext(t, 60*time.Second), bin, append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
+	cmd := exec.CommandContext(timeoutContext(t, 60*time.Second), bin,
+		append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		t.Fatalf("troupe %s: %v", strings.Join(args, " "), err)
@@ -108,7 +109,8 @@ func TestRollingRestart(t *testing.T) {
 	load.Check(t, c, rec, "rolled", "rolled.plain")
 }
 
-var drainSummaryPattern = regexp.MustCompile(`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
+var drainSummaryPattern = regexp.MustCompile(
+	`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
 
 // checkLeadershipDrain checks the drain summary of a stopped node. Every leadership must be
 // transferred. A transfer normally takes well under 100 ms; the limits allow one election timeout
@@ -123,7 +125,8 @@ func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
 	t.Logf("node %d transferred %s leaderships in %s (slowest %s)", n.ID, found[1], found[3], found[2])
 	longest, err := time.ParseDuration(found[2])
 	took, err2 := time.ParseDuration(found[3])
-	if err := errors.Join(err, err2); err != nil || longest > 5*time.Second || took > 7500*time.Millisecond || found[1] == "0" || found[4] != "0" {
+	if err := errors.Join(err, err2); err != nil || longest > 5*time.Second || took > 7500*time.Millisecond ||
+		found[1] == "0" || found[4] != "0" {
 		t.Errorf("node %d: %s (%v)", n.ID, found[0], err)
 	}
 }
@@ -171,7 +174,8 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	c.WaitInSync("nine")
 	cluster.Consistently(t, 4*time.Second, "node leads no partitions after the restart", checkNoLeaders)
 	cluster.Eventually(t, 20*time.Second, "status is healthy and reports maintenance", func(context.Context) error {
-		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 || !strings.Contains(out, "maintenance") {
+		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 ||
+			!strings.Contains(out, "maintenance") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)
 		}
 		return nil
@@ -192,7 +196,10 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	c.Node(3).Kill()
 	cluster.Eventually(t, 20*time.Second, "can-restart rejects a second node", func(context.Context) error {
 		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
-		if code != 1 || !strings.Contains(out, "__meta: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)") || strings.Count(out, "nine-") != 9 {
+		if code != 1 ||
+			!strings.Contains(out,
+				"__meta: 1 of 3 voters are in sync without it, 2 are needed; not in sync: node 3 (down)") ||
+			strings.Count(out, "nine-") != 9 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
 		return nil
@@ -201,14 +208,16 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	cluster.Eventually(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealth(t, c.Node(1))
 		reported := slices.ContainsFunc(h.Problems, func(p health.Problem) bool {
-			return p.Kind == health.Waiting && p.Partition == "nine-4" && p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
+			return p.Kind == health.Waiting && p.Partition == "nine-4" &&
+				p.Reason == "waiting for quorum: nodes [2 3], which are down" && p.MS >= health.StallThresholdMS
 		})
 		if !reported || h.Healthy || h.Partitions.Leaderless != 10 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 1 || !strings.Contains(out, "NOT healthy; metadata leader: unknown") {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 1 ||
+		!strings.Contains(out, "NOT healthy; metadata leader: unknown") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 	c.Node(2).Restart()

@@ -162,18 +162,26 @@ func TestMalformedBatchesRejected(t *testing.T) {
 		want    error
 		wantLog string
 	}{
-		"null":                                  {nil, kerr.InvalidRecord, "no records were sent"},
-		"a wrong checksum":                      {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage, "checksum mismatch"},
-		"a flipped value":                       {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage, "checksum mismatch"},
-		"incorrect length":                      {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage, "invalid batch length 2130706"},
-		"truncated":                             {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
-		"truncated header":                      {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
-		"message format 1":                      {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
-		"an unknown format":                     {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
-		"too many records":                      {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }), kerr.CorruptMessage, "checksum mismatch"},
-		"a wrong count":                         {fixChecksum(changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord, "invalid record count 1073741824"},
-		"incorrect count and last offset delta": {fixChecksum(changed(claimRecords(1 << 30))), kerr.InvalidRecord, "record 1 of 1073741824"},
-		"trailing bytes":                        {append(append([]byte{}, good...), "garbage"...), kerr.InvalidRecord, "more than one batch"},
+		"null": {nil, kerr.InvalidRecord, "no records were sent"},
+		"a wrong checksum": {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage,
+			"checksum mismatch"},
+		"a flipped value": {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage,
+			"checksum mismatch"},
+		"incorrect length": {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage,
+			"invalid batch length 2130706"},
+		"truncated":         {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
+		"truncated header":  {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
+		"message format 1":  {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
+		"an unknown format": {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
+		"too many records": {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }),
+			kerr.CorruptMessage, "checksum mismatch"},
+		"a wrong count": {fixChecksum(changed(
+			func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord,
+			"invalid record count 1073741824"},
+		"incorrect count and last offset delta": {fixChecksum(changed(claimRecords(1 << 30))), kerr.InvalidRecord,
+			"record 1 of 1073741824"},
+		"trailing bytes": {append(append([]byte{}, good...), "garbage"...), kerr.InvalidRecord,
+			"more than one batch"},
 	} {
 		if got := produceBytes(t, c.Node(1), "refuse", test.records); got != test.want {
 			t.Errorf("%s: %v, want %v", name, got, test.want)

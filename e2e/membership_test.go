@@ -33,21 +33,24 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s node.ClusterStatus, err erro
 // preferred leader counts differ by at most one.
 func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
-	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes), func(context.Context) error {
-		s, err := clusterMoves(t, observer)
-		if err != nil {
-			return err
-		}
-		var ids, replicas, leaders []int
-		for _, n := range s.Nodes {
-			ids, replicas, leaders = append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.Leaders)
-		}
-		if len(s.Moving)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
-			slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
-			return fmt.Errorf("nodes %v have %v replicas and lead %v; moving %+v, %d planned", ids, replicas, leaders, s.Moving, len(s.Planned))
-		}
-		return nil
-	})
+	cluster.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
+		func(context.Context) error {
+			s, err := clusterMoves(t, observer)
+			if err != nil {
+				return err
+			}
+			var ids, replicas, leaders []int
+			for _, n := range s.Nodes {
+				ids, replicas, leaders =
+					append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.Leaders)
+			}
+			if len(s.Moving)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
+				slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
+				return fmt.Errorf("nodes %v have %v replicas and lead %v; moving %+v, %d planned",
+					ids, replicas, leaders, s.Moving, len(s.Planned))
+			}
+			return nil
+		})
 }
 
 // Under client load, a fourth node joins and receives replicas, and another node is decommissioned
@@ -57,7 +60,9 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
-	producers := load.Start(t, c, rec, load.Config{Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond})
+	producers := load.Start(t, c, rec, load.Config{
+		Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond,
+	})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "moved", Topic: "moved", Members: 2})
 	unwatch := load.Watch(t, c, rec, "moved")
 	producers.Wait(500, 30*time.Second)
@@ -77,7 +82,8 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	if len(seen) < 2 || seen[0] < 2 {
 		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
-	if code, out := leaving.WaitExit(30 * time.Second); code != 0 || !strings.Contains(out, "removed from the cluster") {
+	if code, out := leaving.WaitExit(30 * time.Second); code != 0 ||
+		!strings.Contains(out, "removed from the cluster") {
 		t.Fatalf("node 2 exited with code %d, want 0 and a removal message:\n%s", code, out)
 	}
 	waitBalanced(t, c.Node(1), 1, 3, 4)
@@ -127,7 +133,8 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
 	producers.Wait(200, 30*time.Second)
 
-	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3"); code != 1 || !strings.Contains(out, "add a node first") {
+	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3"); code != 1 ||
+		!strings.Contains(out, "add a node first") {
 		t.Errorf("decommission below the replication factor: got exit code %d, want 1: %s", code, out)
 	}
 	duplicate := c.Add()
@@ -165,7 +172,8 @@ func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
 	foreignNode.Stop()
 	foreignNode.Join(target.Node(1))
 	foreignNode.Start()
-	if code, out := foreignNode.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "belongs to another cluster") {
+	if code, out := foreignNode.WaitExit(30 * time.Second); code != 1 ||
+		!strings.Contains(out, "belongs to another cluster") {
 		t.Fatalf("got exit code %d, want 1 and a cluster mismatch error:\n%s", code, out)
 	}
 }

@@ -57,7 +57,8 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 		for i, n := range c.Nodes {
 			t.Logf("node %d peak memory: %d MiB", n.ID, peak[i]/mib)
 			if peak[i] > memoryLimit+memoryTolerance {
-				t.Errorf("node %d used %d MiB, want at most %d MiB plus a tolerance of %d MiB", n.ID, peak[i]/mib, memoryLimit/mib, memoryTolerance/mib)
+				t.Errorf("node %d used %d MiB, want at most %d MiB plus a tolerance of %d MiB",
+					n.ID, peak[i]/mib, memoryLimit/mib, memoryTolerance/mib)
 			}
 		}
 	})
@@ -106,7 +107,8 @@ func startSaturatingLoad(t *testing.T, c *cluster.Cluster, topic string, clients
 	value := make([]byte, saturatingRecordBytes)
 	rand.Read(value)
 	for range clients {
-		cl := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		cl := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+			kgo.ProducerBatchCompression(kgo.NoCompression()),
 			kgo.ProducerLinger(0), kgo.MaxBufferedBytes(16*mib), kgo.StopProducerOnDataLossDetected())
 		f.clients = append(f.clients, cl)
 		f.done.Go(func() {
@@ -222,7 +224,8 @@ func writeRequest(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 	t.Helper()
 	r.SetVersion(version)
 	nc.SetWriteDeadline(time.Now().Add(30 * time.Second))
-	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r, 1)); err != nil {
+	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r,
+		1)); err != nil {
 		t.Fatal(err)
 	}
 }

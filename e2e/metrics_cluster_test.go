@@ -38,7 +38,9 @@ func (w *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 	}
 	preferred := map[int32]int{}
 	all.EachPartition(func(p kadm.PartitionDetail) { preferred[p.Replicas[0]]++ })
-	return slices.SortedFunc(slices.Values([]int32{3, 2, 1}), func(a, b int32) int { return preferred[a] - preferred[b] })
+	return slices.SortedFunc(slices.Values([]int32{3, 2, 1}), func(a, b int32) int {
+		return preferred[a] - preferred[b]
+	})
 }
 
 // testStorageMetrics writes 4 MiB to a new topic, fetches the first and last records, and deletes
@@ -71,8 +73,10 @@ func (w *partitionMetrics) testStorageMetrics(t *testing.T) {
 		baseline := before[n.ID].Value("troupe_storage_live_bytes")
 		live(n, baseline+sent, baseline+sent+slack)
 		m := w.scrape(n)
-		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent || m.Value("troupe_storage_free_bytes") <= 0 {
-			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent", disk, n.ID, m.Value("troupe_storage_free_bytes"), sent)
+		if disk := m.Value("troupe_storage_disk_bytes"); disk < baseline+sent ||
+			m.Value("troupe_storage_free_bytes") <= 0 {
+			t.Errorf("%g bytes of the disk are used at node %d and %g are free, %d were sent",
+				disk, n.ID, m.Value("troupe_storage_free_bytes"), sent)
 		}
 		// Each of the two topics caches at most 2 MiB.
 		if cached := m.Value("troupe_storage_cache_bytes"); cached < 512<<10 || cached > 4<<20 {
@@ -177,9 +181,12 @@ func (w *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	}
 	after := w.scrape(caller)
 	paused.Resume()
-	checkEqual(t, "calls", valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
-	checkEqual(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before, "troupe_raft_rpc_errors_total", paused), 1)
-	checkEqual(t, "errors for the third node", valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
+	checkEqual(t, "calls",
+		valueOf(after, "troupe_raft_rpc_calls_total", paused)-valueOf(before, "troupe_raft_rpc_calls_total", paused), 1)
+	checkEqual(t, "errors", valueOf(after, "troupe_raft_rpc_errors_total", paused)-valueOf(before,
+		"troupe_raft_rpc_errors_total", paused), 1)
+	checkEqual(t, "errors for the third node",
+		valueOf(after, "troupe_raft_rpc_errors_total", other)-valueOf(before, "troupe_raft_rpc_errors_total", other), 0)
 	w.c.WaitReady()
 	w.c.WaitInSync(w.topic)
 }
@@ -210,20 +217,22 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 			return err
 		})
 	}
-	cluster.Eventually(t, 5*time.Minute, "every partition has its leader and followers", func(ctx context.Context) error {
-		leaders, followers := 0.0, 0.0
-		for _, n := range c.Nodes {
-			m, err := n.Metrics(ctx)
-			if err != nil {
-				return err
+	cluster.Eventually(t, 5*time.Minute, "every partition has its leader and followers",
+		func(ctx context.Context) error {
+			leaders, followers := 0.0, 0.0
+			for _, n := range c.Nodes {
+				m, err := n.Metrics(ctx)
+				if err != nil {
+					return err
+				}
+				leaders, followers =
+					leaders+m.Value("troupe_raft_leader_count"), followers+m.Value("troupe_raft_follower_count")
 			}
-			leaders, followers = leaders+m.Value("troupe_raft_leader_count"), followers+m.Value("troupe_raft_follower_count")
-		}
-		if leaders != 3001 || followers != 3001*float64(nodes-1) { // including the metadata Raft group
-			return fmt.Errorf("%g leaders and %g followers", leaders, followers)
-		}
-		return nil
-	})
+			if leaders != 3001 || followers != 3001*float64(nodes-1) { // including the metadata Raft group
+				return fmt.Errorf("%g leaders and %g followers", leaders, followers)
+			}
+			return nil
+		})
 	t.Logf("3,000 partitions with %d replicas were led after %s", nodes, time.Since(begin))
 	for _, n := range c.Nodes {
 		fastest := time.Hour // Use the best of five to reduce noise from other processes.

@@ -36,10 +36,13 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 		}
 	}
 	stageCount := func(m cluster.Metrics, stage string) float64 {
-		return float64(m.Count("troupe_produce_stage_ms", "stage", stage) - before.Count("troupe_produce_stage_ms", "stage", stage))
+		return float64(m.Count("troupe_produce_stage_ms", "stage", stage) - before.Count("troupe_produce_stage_ms",
+			"stage", stage))
 	}
 	for _, stage := range []string{"check", "answer", "request"} {
-		w.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) { return stageCount(m, stage), 1 })
+		w.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) {
+			return stageCount(m, stage), 1
+		})
 	}
 	// Internal writes also pass through these stages.
 	for _, stage := range []string{"queue", "stage", "wait", "sync", "replicate", "apply"} {
@@ -52,7 +55,8 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 	checkEqual(t, "start of the log", w.value(leader, "troupe_partition_log_start_offset"), 0)
 	empty := 0.0
 	for _, n := range w.c.Nodes {
-		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined", "troupe_node_draining", "troupe_request_bytes_in_flight",
+		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined",
+			"troupe_node_draining", "troupe_request_bytes_in_flight",
 			"troupe_partition_requests_waiting", "troupe_spans_total", "troupe_spans_dropped_total"} {
 			w.waitEqual(n, name, func(m cluster.Metrics) (got, want float64) { return m.Value(name), 0 })
 		}
@@ -64,32 +68,40 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 }
 
 // waitEqual polls a node's metrics until evaluate returns equal values.
-func (w *partitionMetrics) waitEqual(n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64)) {
+func (w *partitionMetrics) waitEqual(
+	n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64),
+) {
 	w.t.Helper()
-	cluster.Eventually(w.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID), func(ctx context.Context) error {
-		m, err := n.Metrics(ctx)
-		if err != nil {
-			return err
-		}
-		if got, want := evaluate(m); got != want {
-			return fmt.Errorf("got %g, want %g", got, want)
-		}
-		return nil
-	})
+	cluster.Eventually(w.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
+		func(ctx context.Context) error {
+			m, err := n.Metrics(ctx)
+			if err != nil {
+				return err
+			}
+			if got, want := evaluate(m); got != want {
+				return fmt.Errorf("got %g, want %g", got, want)
+			}
+			return nil
+		})
 }
 
 // checkGroupCommitMetrics checks that a batch of the given size in bytes was written since
 // baseline.
-func (w *partitionMetrics) checkGroupCommitMetrics(t *testing.T, n *cluster.Node, baseline cluster.Metrics, batch float64) {
+func (w *partitionMetrics) checkGroupCommitMetrics(
+	t *testing.T, n *cluster.Node, baseline cluster.Metrics, batch float64,
+) {
 	m := w.scrape(n)
 	groups, writes := m.Value("troupe_journal_groups_total"), m.Value("troupe_journal_group_writes")
-	if groups <= baseline.Value("troupe_journal_groups_total") || float64(m.Count("troupe_journal_sync_ms")) < groups || m.Value("troupe_journal_sync_ms") <= 0 {
-		t.Errorf("inconsistent metrics: %g group commits, %d sync samples totaling %g ms", groups, m.Count("troupe_journal_sync_ms"), m.Value("troupe_journal_sync_ms"))
+	if groups <= baseline.Value("troupe_journal_groups_total") || float64(m.Count("troupe_journal_sync_ms")) < groups ||
+		m.Value("troupe_journal_sync_ms") <= 0 {
+		t.Errorf("inconsistent metrics: %g group commits, %d sync samples totaling %g ms",
+			groups, m.Count("troupe_journal_sync_ms"), m.Value("troupe_journal_sync_ms"))
 	}
 	if waited := w.scrape(n).Count("troupe_journal_wait_ms"); writes < groups-1 || float64(waited) < writes {
 		t.Errorf("inconsistent metrics: %g writes, %g group commits, %d wait samples", writes, groups, waited)
 	}
-	if bytes := m.Value("troupe_journal_group_bytes") - baseline.Value("troupe_journal_group_bytes"); bytes < batch || bytes > batch+64<<10 {
+	if bytes := m.Value("troupe_journal_group_bytes") - baseline.Value("troupe_journal_group_bytes"); bytes < batch ||
+		bytes > batch+64<<10 {
 		t.Errorf("group commits wrote %g bytes for a %g-byte batch", bytes, batch)
 	}
 	for _, name := range []string{"troupe_journal_queue_writes", "troupe_journal_queue_bytes"} {
@@ -100,7 +112,9 @@ func (w *partitionMetrics) checkGroupCommitMetrics(t *testing.T, n *cluster.Node
 // checkPeerMetrics checks that follower n received the batch as bulk traffic since baseline, and no
 // more than node 1 sent. before is an earlier sample from node 1. Deltas are compared because a
 // node does not count responses sent before it knows its peers.
-func (w *partitionMetrics) checkPeerMetrics(t *testing.T, n *cluster.Node, baseline, before cluster.Metrics, batch float64) {
+func (w *partitionMetrics) checkPeerMetrics(
+	t *testing.T, n *cluster.Node, baseline, before cluster.Metrics, batch float64,
+) {
 	from := []string{"peer", "1", "lane", ""}
 	to := []string{"peer", nodeLabel(n), "lane", ""}
 	for class, minimum := range map[string]float64{"control": 1, "bulk": batch} {
@@ -109,12 +123,13 @@ func (w *partitionMetrics) checkPeerMetrics(t *testing.T, n *cluster.Node, basel
 			name := "troupe_remote_" + unit + "_received_total"
 			var delta float64
 			// Wait for the next heartbeat.
-			cluster.Eventually(t, 20*time.Second, unit+" received for traffic class "+class, func(context.Context) error {
-				if delta = w.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
-					return fmt.Errorf("%g, want %g", delta, minimum)
-				}
-				return nil
-			})
+			cluster.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
+				func(context.Context) error {
+					if delta = w.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
+						return fmt.Errorf("%g, want %g", delta, minimum)
+					}
+					return nil
+				})
 			name = "troupe_remote_" + unit + "_sent_total"
 			if sent := w.scrape(w.c.Node(1)).Value(name, to...) - before.Value(name, to...); sent < delta {
 				t.Errorf("received %g %s for traffic class %s, but only %g were sent", delta, unit, class, sent)
@@ -129,16 +144,24 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 		return m.Value("troupe_metadata_index"), w.scrape(w.c.Controller()).Value("troupe_metadata_index")
 	})
 	m := w.scrape(n)
-	for name, value := range map[string]float64{"troupe_remote_up": 2, "troupe_nodes": 3, "troupe_node_joined": 1, "troupe_build_info": 1} {
+	for name, value := range map[string]float64{
+		"troupe_remote_up":   2,
+		"troupe_nodes":       3,
+		"troupe_node_joined": 1,
+		"troupe_build_info":  1,
+	} {
 		checkEqual(t, fmt.Sprintf("%s at node %d", name, n.ID), m.Value(name), value)
 	}
 	checkEqual(t, "topics", m.Value("troupe_topics"), w.scrape(w.c.Node(1)).Value("troupe_topics"))
-	for _, name := range []string{"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds"} {
+	for _, name := range []string{
+		"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds",
+	} {
 		if m.Value(name) <= 0 {
 			t.Errorf("%s at node %d is %g", name, n.ID, m.Value(name))
 		}
 	}
-	if heap, total := m.Value("troupe_process_memory_bytes", "kind", "heap"), m.Value("troupe_process_memory_bytes", "kind", "total"); heap <= 0 || heap > total {
+	if heap, total := m.Value("troupe_process_memory_bytes", "kind", "heap"),
+		m.Value("troupe_process_memory_bytes", "kind", "total"); heap <= 0 || heap > total {
 		t.Errorf("the heap of node %d has %g bytes of %g", n.ID, heap, total)
 	}
 }
@@ -164,9 +187,13 @@ func (w *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node)
 		if err != nil {
 			return err
 		}
-		accepted, rejected := m.Value("troupe_connections_total")-before.Value("troupe_connections_total"), m.Value("troupe_connections_refused_total")-before.Value("troupe_connections_refused_total")
-		if open := m.Value("troupe_connections"); accepted < 3 || rejected != 1 || open < 2 || open > m.Value("troupe_connections_total") {
-			return fmt.Errorf("got %g accepted, %g rejected and %g open connections, want at least 3, exactly 1 and at least 2", accepted, rejected, open)
+		accepted, rejected := m.Value("troupe_connections_total")-before.Value("troupe_connections_total"),
+			m.Value("troupe_connections_refused_total")-before.Value("troupe_connections_refused_total")
+		if open := m.Value("troupe_connections"); accepted < 3 || rejected != 1 || open < 2 ||
+			open > m.Value("troupe_connections_total") {
+			return fmt.Errorf(
+				"got %g accepted, %g rejected and %g open connections, want at least 3, exactly 1 and at least 2",
+				accepted, rejected, open)
 		}
 		return nil
 	})

@@ -62,16 +62,17 @@ func (w *partitionMetrics) sumOverNodes(name string, labels ...string) (sum floa
 func (w *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
 	w.t.Helper()
 	labels = append(labels, w.labels...)
-	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID), func(ctx context.Context) error {
-		m, err := n.Metrics(ctx)
-		if err != nil {
-			return err
-		}
-		if got := m.Value(name, labels...); got != want || !m.Has(name, labels...) {
-			return fmt.Errorf("got %g, want %g", got, want)
-		}
-		return nil
-	})
+	cluster.Eventually(w.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
+		func(ctx context.Context) error {
+			m, err := n.Metrics(ctx)
+			if err != nil {
+				return err
+			}
+			if got := m.Value(name, labels...); got != want || !m.Has(name, labels...) {
+				return fmt.Errorf("got %g, want %g", got, want)
+			}
+			return nil
+		})
 }
 
 // TestMetricsMatchWorkload checks metric values against a known sequence of operations.
@@ -117,10 +118,13 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	}
 	checkEqual(t, "records", delta("troupe_produce_records_total", w.labels...), 10)
 	checkEqual(t, "commits", delta("troupe_raft_commits_total", w.labels...), 10)
-	samples := w.scrape(leader).Count("troupe_raft_commit_latency_ms") - before[leader.ID].Count("troupe_raft_commit_latency_ms")
+	samples := w.scrape(leader).Count("troupe_raft_commit_latency_ms") - before[leader.ID].Count(
+		"troupe_raft_commit_latency_ms")
 	ms := delta("troupe_raft_commit_latency_ms")
-	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 || float64(samples) > 10+metadataCommits {
-		t.Errorf("got %d commit latency samples, want 10 plus at most %g for metadata commands", samples, metadataCommits)
+	if metadataCommits := delta("troupe_raft_commits_total", "topic", "__meta"); samples < 10 ||
+		float64(samples) > 10+metadataCommits {
+		t.Errorf("got %d commit latency samples, want 10 plus at most %g for metadata commands",
+			samples, metadataCommits)
 	}
 	if ms <= 0 || samples == 10 && ms > float64(took.Microseconds())/1000 {
 		t.Errorf("ten commits took %g ms, the client waited for them %s", ms, took)
@@ -128,9 +132,11 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	// A request is counted after its response is sent.
 	w.waitEqual(leader, "produce requests", func(m cluster.Metrics) (got, want float64) {
 		successLabels := []string{"api", "Produce", "error", "NONE"}
-		return m.Value("troupe_requests_total", successLabels...), before[leader.ID].Value("troupe_requests_total", successLabels...) + 10
+		return m.Value("troupe_requests_total", successLabels...),
+			before[leader.ID].Value("troupe_requests_total", successLabels...) + 10
 	})
-	if all := delta("troupe_request_latency_ms", "api", "Produce"); samples == 10 && all <= ms || all > float64(took.Microseconds())/1000 {
+	if all := delta("troupe_request_latency_ms", "api", "Produce"); samples == 10 && all <= ms ||
+		all > float64(took.Microseconds())/1000 {
 		t.Errorf("ten requests took %g ms with their commits, the client waited %s", all, took)
 	}
 	// Both metrics are totals over all Raft groups since startup.
@@ -140,14 +146,16 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 	checkEqual(t, "appends rejected", delta("troupe_raft_append_entries_rejected_total", w.labels...), 0)
 	// Each entry is sent before the next is proposed, but appends to a slow follower may be
 	// batched.
-	withEntries := float64(w.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count("troupe_raft_append_entries_size_bytes"))
+	withEntries := float64(w.scrape(leader).Count("troupe_raft_append_entries_size_bytes") - before[leader.ID].Count(
+		"troupe_raft_append_entries_size_bytes"))
 	if sent := delta("troupe_raft_append_entries_sent_total"); withEntries < 10 || sent < withEntries {
 		t.Errorf("%g appends were sent, %g with entries, want ten at least", sent, withEntries)
 	}
 	// An entry is the record batch and 24 bytes; each went to two followers.
 	bytes := 2 * (delta("troupe_produce_bytes_total", w.labels...) + 10*24)
 	cluster.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
-		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes || withEntries == 20 && samples == 10 && got != bytes {
+		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes ||
+			withEntries == 20 && samples == 10 && got != bytes {
 			return fmt.Errorf("%g bytes of appends, want %g", got, bytes)
 		}
 		return nil
@@ -156,7 +164,8 @@ func (w *partitionMetrics) testProduceMetrics(t *testing.T) {
 		sent := delta("troupe_raft_append_entries_sent_total", w.labels...)
 		received := 0.0
 		for _, n := range w.c.Nodes[1:] {
-			received += w.scrape(n).Value("troupe_raft_append_entries_received_total", w.labels...) - before[n.ID].Value("troupe_raft_append_entries_received_total", w.labels...)
+			received += w.scrape(n).Value("troupe_raft_append_entries_received_total",
+				w.labels...) - before[n.ID].Value("troupe_raft_append_entries_received_total", w.labels...)
 		}
 		// One message per peer may have been in flight at the baseline.
 		if off := sent - received; off < -2 || off > 2 {
@@ -178,9 +187,11 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		w.waitValue(n, commit, "troupe_raft_commit_index")
 		w.waitValue(n, commit, "troupe_raft_last_applied")
 		checkEqual(t, "term", w.value(n, "troupe_raft_current_term"), w.value(leader, "troupe_raft_current_term"))
-		checkEqual(t, "state of node "+nodeLabel(n), w.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)), states[n.ID])
+		checkEqual(t, "state of node "+nodeLabel(n), w.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
+			states[n.ID])
 		checkEqual(t, "entries", w.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
-		checkEqual(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"), w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
+		checkEqual(t, "bytes", w.value(n, "troupe_raft_log_size_bytes"),
+			w.scrape(leader).Value("troupe_produce_bytes_total", w.labels...))
 		checkEqual(t, "members", w.value(n, "troupe_raft_cluster_size"), 3)
 		checkEqual(t, "quorum", w.value(n, "troupe_raft_quorum_size"), 2)
 		checkEqual(t, "high watermark", w.value(n, "troupe_partition_high_watermark"), 10)
@@ -188,7 +199,8 @@ func (w *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		m := w.scrape(n)
 		// Each node hosts the partition and the metadata Raft group.
 		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
-		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"), m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
+		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"),
+			m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
 		checkEqual(t, "nodes", m.Value("troupe_nodes_up"), 3)
 	}
 	w.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
@@ -271,7 +283,8 @@ func (w *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 				return fmt.Errorf("no snapshot yet")
 			}
 			m := w.scrape(n)
-			if created := m.Count("troupe_raft_snapshot_create_latency_ms"); float64(created) < taken || m.Value("troupe_raft_snapshot_create_latency_ms") <= 0 {
+			if created := m.Count("troupe_raft_snapshot_create_latency_ms"); float64(created) < taken ||
+				m.Value("troupe_raft_snapshot_create_latency_ms") <= 0 {
 				return fmt.Errorf("%g taken, %d durable", taken, created)
 			}
 			last, applied := w.value(n, "troupe_raft_snapshot_last_index"), w.value(n, "troupe_raft_last_applied")
@@ -302,7 +315,8 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	maxLag := time.Since(begin)
 	labels := append([]string{"follower_id", nodeLabel(follower)}, w.labels...)
 	checkEqual(t, "lag in entries", m.Value("troupe_raft_follower_lag_entries", labels...), 7)
-	if lag := m.Value("troupe_raft_follower_lag_ms", labels...); lag < float64(minLag.Milliseconds()) || lag > float64(maxLag.Milliseconds())+15 {
+	if lag := m.Value("troupe_raft_follower_lag_ms", labels...); lag < float64(minLag.Milliseconds()) ||
+		lag > float64(maxLag.Milliseconds())+15 {
 		t.Errorf("the lag is %g ms, the oldest entry was appended between %s and %s ago", lag, minLag, maxLag)
 	}
 	checkEqual(t, "under-replicated partitions", m.Value("troupe_partitions_under_replicated") >= 1, true)
@@ -314,7 +328,8 @@ func (w *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	follower.Resume()
 	w.waitValue(successor, 1, "troupe_raft_node_state", "node_id", nodeLabel(successor))
 	w.waitValue(successor, 2, "troupe_raft_isr_size")
-	checkEqual(t, "elections won by the successor", w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
+	checkEqual(t, "elections won by the successor",
+		w.value(successor, "troupe_raft_election_count", "result", "won"), won+1)
 	checkEqual(t, "elections won by the follower", w.value(follower, "troupe_raft_election_count", "result", "won"), 0)
 	checkEqual(t, "votes", w.value(successor, "troupe_raft_votes_received"), 2)
 	if now := w.value(successor, "troupe_raft_current_term"); now <= term {
@@ -350,7 +365,8 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 			for range 70 {
 				value := "1000"
 				req := kadm.AlterConfig{Op: kadm.SetConfig, Name: "segment.ms", Value: &value}
-				if _, err := kadm.NewClient(cl).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{req}, w.topic); err != nil {
+				if _, err := kadm.NewClient(cl).AlterTopicConfigs(context.Background(), []kadm.AlterConfig{req},
+					w.topic); err != nil {
 					t.Error(err)
 					return
 				}
@@ -362,7 +378,8 @@ func (w *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 	if n := meta.value(leader, "troupe_raft_log_compactions_total"); n < 1 {
 		t.Errorf("%g compactions of __meta after 2,240 changes", n)
 	}
-	entries, commit := meta.value(leader, "troupe_raft_log_size_entries"), meta.value(leader, "troupe_raft_commit_index")
+	entries, commit :=
+		meta.value(leader, "troupe_raft_log_size_entries"), meta.value(leader, "troupe_raft_commit_index")
 	if entries >= commit-bootstrapIndex {
 		t.Errorf("metadata log retains %g of %g entries, want it trimmed", entries, commit-bootstrapIndex)
 	}
@@ -390,15 +407,16 @@ func TestReadiness(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	alone := c.Node(1)
 	alone.Start()
-	cluster.Eventually(t, 20*time.Second, "node without peers is healthy but not ready", func(ctx context.Context) error {
-		if _, err := alone.Get(ctx, "/healthz"); err != nil {
-			return err
-		}
-		if err := alone.Ready(ctx); err == nil {
-			t.Fatal("node is ready without a cluster")
-		}
-		return nil
-	})
+	cluster.Eventually(t, 20*time.Second, "node without peers is healthy but not ready",
+		func(ctx context.Context) error {
+			if _, err := alone.Get(ctx, "/healthz"); err != nil {
+				return err
+			}
+			if err := alone.Ready(ctx); err == nil {
+				t.Fatal("node is ready without a cluster")
+			}
+			return nil
+		})
 	c.Node(2).Start()
 	c.Node(3).Start()
 	c.WaitReady()

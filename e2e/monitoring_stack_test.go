@@ -68,7 +68,11 @@ func startBackground(t *testing.T, dir, name string, args ...string) (log string
 	if err := c.Start(); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	t.Cleanup(func() { _ = c.Process.Kill(); _ = c.Wait(); f.Close() })
+	t.Cleanup(func() {
+		_ = c.Process.Kill()
+		_ = c.Wait()
+		f.Close()
+	})
 	return log
 }
 
@@ -95,7 +99,8 @@ func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
 	}
 	_, config := readDeployFile(t, "prometheus.yml")
 	rules, _ := readDeployFile(t, "rules.yml")
-	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config, "targets: ["+strings.Join(targets, ", ")+"]")
+	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config,
+		"targets: ["+strings.Join(targets, ", ")+"]")
 	config = strings.NewReplacer("5s", "1s", "rules.yml", rules).Replace(config)
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
@@ -109,13 +114,15 @@ func startPrometheus(t *testing.T, c *cluster.Cluster, dir string) *prometheus {
 		t.Logf("promtool %s: %s", strings.Join(check[:2], " "), strings.TrimSpace(string(out)))
 	}
 	p := &prometheus{freeAddress(t)}
-	startBackground(t, dir, toolPath(t, "prometheus"), "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
+	startBackground(t, dir, toolPath(t, "prometheus"), "--config.file="+file,
+		"--storage.tsdb.path="+filepath.Join(dir, "tsdb"), "--web.listen-address="+p.address)
 	return p
 }
 
 // query returns the number of series that expr currently yields.
 func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.address+"/api/v1/query?"+url.Values{"query": {expr}}.Encode(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		"http://"+p.address+"/api/v1/query?"+url.Values{"query": {expr}}.Encode(), nil)
 	if err != nil {
 		return 0, err
 	}
@@ -173,7 +180,9 @@ func shippedQueries(t *testing.T) map[string]string {
 		}
 		for _, p := range board.Panels {
 			for i, q := range p.Targets {
-				all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title, i)] = strings.NewReplacer("$__rate_interval", "20s", "$topic", ".*", "$group", ".*", "$node", ".*").Replace(q.Expr)
+				all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title,
+					i)] = strings.NewReplacer("$__rate_interval", "20s", "$topic", ".*", "$group", ".*", "$node",
+					".*").Replace(q.Expr)
 			}
 		}
 	}
@@ -210,7 +219,8 @@ func TestObserve(t *testing.T) {
 	c := cluster.New(t, 3)
 	certFile, caFile := writePeerCertificates(t, dir)
 	for _, n := range c.Nodes {
-		n.Args("--otlp.endpoint", "http://"+receiver, "--otlp.metrics.interval", "2s", "--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
+		n.Args("--otlp.endpoint", "http://"+receiver,
+			"--otlp.metrics.interval", "2s", "--peer.tls.certificate", certFile, "--peer.tls.ca", caFile)
 		n.Start()
 	}
 	c.WaitReady()
@@ -229,7 +239,8 @@ func TestObserve(t *testing.T) {
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "observers", Topic: "observed", Members: 2})
 	group.Wait(50, 60*time.Second)
 	for range 4 { // Write enough to trigger a snapshot.
-		produce(t, c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())), &kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
+		produce(t, c.Client(kgo.ProducerBatchCompression(kgo.NoCompression())),
+			&kgo.Record{Topic: "observed", Value: make([]byte, 900<<10)})
 	}
 	all := shippedQueries(t)
 	for name, q := range all {
@@ -278,13 +289,16 @@ func writePeerCertificates(t *testing.T, dir string) (certFile, caFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificate, key, err := authority.Issue(certs.Request{URI: certs.Member{Cluster: "observed", Node: certs.AnyNode}.URI().String()})
+	certificate, key, err := authority.Issue(certs.Request{
+		URI: certs.Member{Cluster: "observed", Node: certs.AnyNode}.URI().String(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	public, _ := authority.PEM()
 	certFile, caFile = filepath.Join(dir, "peers.pem"), filepath.Join(dir, "ca.pem")
-	if err := errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600), os.WriteFile(caFile, public, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600),
+		os.WriteFile(caFile, public, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return certFile, caFile
@@ -297,7 +311,9 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	c.CreateTopicAt("single", []int32{1, 2, 3})
 	trace, span, header := traceparent(true)
 	begin := time.Now()
-	produce(t, c.Client(manualPartitioner()), &kgo.Record{Topic: "single", Value: []byte("one"), Headers: []kgo.RecordHeader{header}})
+	produce(t, c.Client(manualPartitioner()), &kgo.Record{
+		Topic: "single", Value: []byte("one"), Headers: []kgo.RecordHeader{header},
+	})
 	took := time.Since(begin)
 	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"single": {0: kgo.NewOffset().At(0)}}))
 	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 {
@@ -316,7 +332,8 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 	root := got.Named("produce")[0]
 	t.Logf("the client waited %.3f ms; the collector got %d spans from nodes %v, %.1f %% of the request within them\n%s",
 		float64(took.Microseconds())/1000, len(got), got.Nodes(), 100*got.CoveredFraction(root), &tree)
-	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) || root.Parent != span || got.CoveredFraction(root) < 0.95 {
+	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) || root.Parent != span ||
+		got.CoveredFraction(root) < 0.95 {
 		t.Errorf("want 8 spans at least from three nodes below %s, covering 95 %%", span)
 	}
 }
@@ -383,7 +400,8 @@ func screenshot(t *testing.T, n *cluster.Node, name string) {
 	if dir == "" {
 		return
 	}
-	out, err := exec.Command("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1150,820",
+	out, err := exec.Command("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
+		"--window-size=1150,820",
 		"--screenshot="+filepath.Join(dir, name), "http://"+n.MetricsAddr()+"/statusz").CombinedOutput()
 	if err != nil {
 		t.Errorf("chromium: %v\n%s", err, out)

@@ -58,7 +58,9 @@ func TestThreePartitionsThreeLeaders(t *testing.T) {
 // wantAssigned consumes a manually assigned partition and compares its records with want.
 func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int32, want []string) {
 	t.Helper()
-	cl := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
+	cl := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+		topic: {partition: kgo.NewOffset().AtStart()},
+	}))
 	defer cl.Close()
 	ctx := timeoutContext(t, 30*time.Second)
 	var got []string
@@ -92,7 +94,8 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	c.Node(2).Pause()
 	cut := c.Client(manualPartitioner(), kgo.SeedBrokers(c.Node(3).Addr()))
 	acked := make(chan error, 1)
-	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")}, func(_ *kgo.Record, err error) { acked <- err })
+	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")},
+		func(_ *kgo.Record, err error) { acked <- err })
 	during := measureLatencies(t, c, seeds, 8*time.Second, 1, 2)
 	select {
 	case err := <-acked:
@@ -145,7 +148,9 @@ func (l latency) String() string {
 }
 
 // measureLatencies runs one sequential producer per partition concurrently for duration d.
-func measureLatencies(t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration, partitions ...int32) map[int32]latency {
+func measureLatencies(
+	t *testing.T, c *cluster.Cluster, seeds kgo.Opt, d time.Duration, partitions ...int32,
+) map[int32]latency {
 	t.Helper()
 	type result struct {
 		partition int32
@@ -182,7 +187,9 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Durati
 	var took []time.Duration
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		begin := time.Now()
-		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: partition, Value: []byte("measured")}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(ctx, &kgo.Record{
+			Topic: topic, Partition: partition, Value: []byte("measured"),
+		}).FirstErr(); err != nil {
 			return latency{}, err
 		}
 		took = append(took, time.Since(begin))
@@ -207,7 +214,8 @@ func TestClientsBootstrapFromAnyNode(t *testing.T) {
 			produce(t, producer, records...)
 			want = append(want, values...)
 		}
-		consumer := n.Client(kgo.ConsumeTopics("all"), kgo.ConsumerGroup(fmt.Sprint("via", n.ID)), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		consumer := n.Client(kgo.ConsumeTopics("all"), kgo.ConsumerGroup(fmt.Sprint("via", n.ID)),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		pollUntilConsumed(t, consumer, want)
 		consumer.CloseAllowingRebalance()
 	}

@@ -24,7 +24,8 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
 			for _, n := range c.Nodes {
-				cluster.Eventually(t, time.Second, fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
+				cluster.Eventually(t, time.Second,
+					fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
 					func(ctx context.Context) error { _, err := n.Topic(ctx, topic); return err })
 			}
 		}

@@ -31,7 +31,9 @@ func TestKillsUnderLoad(t *testing.T) {
 	for _, topic := range []string{"idempotent", "plain"} {
 		c.CreateTopic(topic, 3, 3)
 	}
-	producers := load.Start(t, c, rec, load.Config{Topic: "idempotent", Partitions: 3, Producers: 3, Interval: 3 * time.Millisecond})
+	producers := load.Start(t, c, rec, load.Config{
+		Topic: "idempotent", Partitions: 3, Producers: 3, Interval: 3 * time.Millisecond,
+	})
 	plain := load.Start(t, c, rec, load.Config{Topic: "plain", Partitions: 3, NonIdempotent: true})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "kills", Topic: "idempotent", Members: 2})
 	unwatch := load.Watch(t, c, rec, "idempotent")

@@ -30,7 +30,8 @@ func TestReadReplicas(t *testing.T) {
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
 	p.Wait(100, 30*time.Second)
-	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 || !strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
+	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 ||
+		!strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
 		t.Errorf("two read replicas with one spare node: got exit code %d, want rejection: %s", code, out)
 	}
 	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "1"); code != 0 {
@@ -68,25 +69,27 @@ func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 // waitReplica waits until a node's replica of partition 0 has the given role and is in sync.
 func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	t.Helper()
-	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role), func(context.Context) error {
-		out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
-		var all []node.ReplicaStatus
-		if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		for _, r := range all {
-			if r.Node == metadata.NodeID(nodeID) && r.Role == role && r.InSync && !r.Pending {
-				return nil
+	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
+		func(context.Context) error {
+			out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
+			var all []node.ReplicaStatus
+			if err := json.NewDecoder(strings.NewReader(out)).Decode(&all); err != nil {
+				return fmt.Errorf("%w: %s", err, out)
 			}
-		}
-		return fmt.Errorf("%+v", all)
-	})
+			for _, r := range all {
+				if r.Node == metadata.NodeID(nodeID) && r.Role == role && r.InSync && !r.Pending {
+					return nil
+				}
+			}
+			return fmt.Errorf("%+v", all)
+		})
 }
 
 func checkReadReplicaServesRack(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	var from fetchByteCounter
-	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"), kgo.WithHooks(&from))
+	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"),
+		kgo.WithHooks(&from))
 	defer consumer.Close()
 	ctx := timeoutContext(t, 60*time.Second)
 	for n := 0; n < 100 || from.bytesFrom(4) == 0; {
@@ -108,7 +111,8 @@ func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 	c.Node(3).Kill()
 	cl := c.Client(manualPartitioner(), kgo.SeedBrokers(c.Node(1).Addr()))
 	acked := make(chan error, 1)
-	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")}, func(_ *kgo.Record, err error) { acked <- err })
+	cl.Produce(context.Background(), &kgo.Record{Topic: "read", Value: []byte("unheard")},
+		func(_ *kgo.Record, err error) { acked <- err })
 	cluster.Consistently(t, 3*time.Second, "leader and read replica cannot commit alone", func(context.Context) error {
 		select {
 		case err := <-acked:

@@ -39,7 +39,13 @@ func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 	c := cluster.Start(t, 3, options...)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 3)
-	return &rejoinFixture{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3), produceInterval: 2 * time.Millisecond}
+	return &rejoinFixture{
+		t:               t,
+		c:               c,
+		rec:             history.NewRecorder(),
+		victim:          c.Node(3),
+		produceInterval: 2 * time.Millisecond,
+	}
 }
 
 // prefill writes n records of about 1 KiB per partition without recording them in the history.
@@ -67,7 +73,14 @@ func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 	if err != nil {
 		r.t.Fatalf("end of %s: %v", rejoinTopic, err)
 	}
-	r.load = load.Start(r.t, r.c, r.rec, load.Config{Topic: rejoinTopic, Partitions: 3, Producers: 3, Interval: r.produceInterval, Size: 1000, Options: []kgo.Opt{noCompression}})
+	r.load = load.Start(r.t, r.c, r.rec, load.Config{
+		Topic:      rejoinTopic,
+		Partitions: 3,
+		Producers:  3,
+		Interval:   r.produceInterval,
+		Size:       1000,
+		Options:    []kgo.Opt{noCompression},
+	})
 	r.load.Wait(500, 30*time.Second)
 	return starts
 }
@@ -178,7 +191,8 @@ func (r *rejoinFixture) waitRepaired() {
 func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
 	cluster.Eventually(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
-		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 || strings.Count(out, ": OK") < 4 {
+		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 ||
+			strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
 		}
 		return nil

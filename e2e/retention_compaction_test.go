@@ -20,7 +20,8 @@ import (
 
 // withFrequentCleanup appends options that run retention and compaction checks every 200 ms.
 func withFrequentCleanup(more ...cluster.Option) []cluster.Option {
-	return append(more, cluster.Set("log.retention.check.interval.ms", "200"), cluster.Set("log.cleaner.backoff.ms", "200"))
+	return append(more, cluster.Set("log.retention.check.interval.ms", "200"),
+		cluster.Set("log.cleaner.backoff.ms", "200"))
 }
 
 // createTopicWithConfig creates a topic with one partition and three replicas, and waits for a full
@@ -68,7 +69,9 @@ func logStartOffset(ctx context.Context, c *cluster.Cluster, topic string) (int6
 }
 
 // waitLogStartOffset waits until the log start offset satisfies ok and returns it.
-func waitLogStartOffset(t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool) (start int64) {
+func waitLogStartOffset(
+	t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool,
+) (start int64) {
 	t.Helper()
 	cluster.Eventually(t, 30*time.Second, description, func(ctx context.Context) (err error) {
 		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
@@ -96,13 +99,15 @@ func TestRetention(t *testing.T) {
 	waitLogStartOffset(t, c, "bytes", "old records are deleted", func(at int64) bool { return at >= start })
 	leader := c.Leader("bytes", 0)
 	for _, at := range []int64{0, start - 1} {
-		if _, err := leader.Fetch(timeoutContext(t, 5*time.Second), "bytes", 0, at); !errors.Is(err, kerr.OffsetOutOfRange) {
+		if _, err := leader.Fetch(timeoutContext(t, 5*time.Second), "bytes", 0, at); !errors.Is(err,
+			kerr.OffsetOutOfRange) {
 			t.Fatalf("fetch at offset %d with log start offset %d: got %v, want OFFSET_OUT_OF_RANGE", at, start, err)
 		}
 	}
 	got := readLog(t, c, "bytes")
 	if int64(len(got)) != 300-start || got[0].Offset != start {
-		t.Fatalf("got %d records starting at offset %d, want all records from offset %d", len(got), got[0].Offset, start)
+		t.Fatalf("got %d records starting at offset %d, want all records from offset %d",
+			len(got), got[0].Offset, start)
 	}
 	c.WaitReplicas("bytes", 0, 300)
 
@@ -180,7 +185,8 @@ func (k *compactionModel) check(got []*kgo.Record) error {
 			return fmt.Errorf("offset %d comes after %d", r.Offset, last)
 		case want == nil:
 			return fmt.Errorf("offset %d contains an unacknowledged record with key %s", r.Offset, r.Key)
-		case string(want.Key) != string(r.Key) || string(want.Value) != string(r.Value) || (want.Value == nil) != (r.Value == nil):
+		case string(want.Key) != string(r.Key) || string(want.Value) != string(r.Value) ||
+			(want.Value == nil) != (r.Value == nil):
 			return fmt.Errorf("offset %d: got %s=%.20s, want %s=%.20s", r.Offset, r.Key, r.Value, want.Key, want.Value)
 		}
 		last, found[string(r.Key)] = r.Offset, r.Offset
@@ -200,11 +206,16 @@ func TestCompaction(t *testing.T) {
 	c := cluster.Start(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
 	createTopicWithConfig(t, c, "table", map[string]string{
-		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3", "delete.retention.ms": "2000",
+		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3",
+		"delete.retention.ms": "2000",
 	})
 	var codecs []*kgo.Client
-	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
-		codecs = append(codecs, c.Client(manualPartitioner(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
+	for _, codec := range []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression(),
+	} {
+		codecs = append(codecs,
+			c.Client(manualPartitioner(), kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Millisecond)))
 	}
 	var all compactionModel
 	rng := rand.New(rand.NewSource(1))
@@ -270,7 +281,8 @@ func TestCompaction(t *testing.T) {
 		return nil
 	})
 	unkeyed := &kgo.Record{Topic: "table", Value: []byte("without a key")}
-	if err := codecs[0].ProduceSync(timeoutContext(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+	if err := codecs[0].ProduceSync(timeoutContext(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err,
+		kerr.InvalidRecord) {
 		t.Fatalf("record without a key: got %v, want INVALID_RECORD", err)
 	}
 	if len(deletedKeys) == 0 {
@@ -281,7 +293,8 @@ func TestCompaction(t *testing.T) {
 // Committed offsets survive compaction of __consumer_offsets followed by coordinator failover.
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"), cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
+	c := cluster.Start(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"),
+		cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("t", 10, 3)
 	want := map[int32]int64{}

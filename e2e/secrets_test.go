@@ -78,13 +78,16 @@ func (s *capturedOutput) checkNoSecrets(t *testing.T, secrets ...string) {
 func encodingsOf(secret []byte) []string {
 	return []string{
 		string(secret), base64.RawStdEncoding.EncodeToString(secret), base64.RawURLEncoding.EncodeToString(secret),
-		hex.EncodeToString(secret), fmt.Sprintf("%X", secret), strings.Trim(fmt.Sprint(secret), "[]"), strings.Trim(fmt.Sprintf("%q", secret), `"`),
+		hex.EncodeToString(secret), fmt.Sprintf("%X", secret), strings.Trim(fmt.Sprint(secret), "[]"),
+		strings.Trim(fmt.Sprintf("%q", secret), `"`),
 	}
 }
 
 // writeConfigWithSecrets writes a node configuration with many kinds of secrets. It returns the
 // path and one line of each private key.
-func writeConfigWithSecrets(t *testing.T, dir, collector string, tokens *oauthserver.Issuer) (file string, keys []string) {
+func writeConfigWithSecrets(
+	t *testing.T, dir, collector string, tokens *oauthserver.Issuer,
+) (file string, keys []string) {
 	t.Helper()
 	a, err := certs.NewAuthority("test")
 	if err != nil {
@@ -92,7 +95,11 @@ func writeConfigWithSecrets(t *testing.T, dir, collector string, tokens *oauthse
 	}
 	issue := func() (chain, key string) {
 		t.Helper()
-		c, k, err := a.Issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}, URI: certs.Member{Cluster: "here", Node: 1}.URI().String()})
+		c, k, err := a.Issue(certs.Request{
+			Name:  "broker",
+			Hosts: []string{"127.0.0.1"},
+			URI:   certs.Member{Cluster: "here", Node: 1}.URI().String(),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,13 +122,22 @@ func writeConfigWithSecrets(t *testing.T, dir, collector string, tokens *oauthse
 	all := map[string]string{
 		"admin.token": secretMarker + "-token", configdef.TokenSecret: secretMarker + "-key",
 		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "connection.failed.authentication.delay.ms": "0",
-		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"), "listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
-		"sasl.plain.users.file": write("users", "bob:"+secretMarker+"\n"), "sasl.scram.first.users.file": write("first", "root:"+secretMarker+"\n"),
-		"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain, "ssl.keystore.key": key, "ssl.keystore.password": secretMarker, "ssl.key.password": secretMarker,
-		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain, "listener.name.ssl.ssl.keystore.key": listenersKey, "listener.name.ssl.ssl.key.password": secretMarker,
-		"peer.tls.certificate": write("peer.pem", peersKey+peersChain), "peer.tls.ca": write("ca.crt", string(authority)),
-		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
-		"audit.log": filepath.Join(dir, "audit"), "audit.allowed.operations": "all", "log.level": "debug",
+		"sasl.jaas.config": fmt.Sprintf(jaas, "dave"),
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": fmt.Sprintf(jaas, "alice"),
+		"sasl.plain.users.file":                               write("users", "bob:"+secretMarker+"\n"),
+		"sasl.scram.first.users.file":                         write("first", "root:"+secretMarker+"\n"),
+		"ssl.keystore.type":                                   "PEM", "ssl.keystore.certificate.chain": chain,
+		"ssl.keystore.key":      key,
+		"ssl.keystore.password": secretMarker, "ssl.key.password": secretMarker,
+		"listener.name.ssl.ssl.keystore.certificate.chain": listenersChain,
+		"listener.name.ssl.ssl.keystore.key":               listenersKey,
+		"listener.name.ssl.ssl.key.password":               secretMarker,
+		"peer.tls.certificate":                             write("peer.pem", peersKey+peersChain),
+		"peer.tls.ca":                                      write("ca.crt", string(authority)),
+		"authorizer.class.name":                            configdef.StandardAuthorizer,
+		"super.users":                                      "User:ANONYMOUS;User:alice",
+		"audit.log":                                        filepath.Join(dir, "audit"),
+		"audit.allowed.operations":                         "all", "log.level": "debug",
 		"otlp.endpoint": collector, "otlp.protocol": "http", "otlp.metrics.interval": "100ms", "trace.ratio": "1",
 	}
 	maps.Copy(all, tokens.Settings())
@@ -169,12 +185,15 @@ func usePasswords(t *testing.T, d saslListener, output *capturedOutput) {
 	t.Helper()
 	d.mustAuthenticate(t, scram.Auth{User: "root", Pass: secretMarker}.AsSha256Mechanism())
 	bob := d.mustAuthenticate(t, plain.Auth{User: "bob", Pass: secretMarker}.AsMechanism())
-	if _, err := bob.CreateTopic(timeoutContext(t, time.Minute), 1, 1, nil, "bobs"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if _, err := bob.CreateTopic(timeoutContext(t, time.Minute), 1, 1, nil, "bobs"); !errors.Is(err,
+		kerr.TopicAuthorizationFailed) {
 		t.Errorf("create topic without ACLs: got %v, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
 	for _, user := range []string{"root", "mallory"} {
-		output.add("authentication error", d.mustReject(t, plain.Auth{User: user, Pass: secretMarker + "-wrong"}.AsMechanism()))
-		output.add("authentication error", d.mustReject(t, scram.Auth{User: user, Pass: secretMarker + "-wrong"}.AsSha256Mechanism()))
+		output.add("authentication error",
+			d.mustReject(t, plain.Auth{User: user, Pass: secretMarker + "-wrong"}.AsMechanism()))
+		output.add("authentication error",
+			d.mustReject(t, scram.Auth{User: user, Pass: secretMarker + "-wrong"}.AsSha256Mechanism()))
 	}
 }
 
@@ -194,7 +213,8 @@ func useBearers(t *testing.T, d saslListener, output *capturedOutput, tokens *oa
 // active so that later checks can detect leaks.
 func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.DelegationToken {
 	t.Helper()
-	ctx, alice := timeoutContext(t, time.Minute), d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
+	ctx, alice := timeoutContext(t, time.Minute),
+		d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
 	token, err := alice.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -216,8 +236,13 @@ func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.De
 func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 	t.Helper()
 	basic := base64.StdEncoding.EncodeToString([]byte("root:" + secretMarker))
-	for authorization, code := range map[string]int{"Basic " + basic: 403, "Bearer " + secretMarker + "-token": 200, "Bearer " + secretMarker: 401} {
-		r, err := http.NewRequestWithContext(timeoutContext(t, time.Minute), http.MethodGet, "http://"+n.MetricsAddr()+"/statusz", nil)
+	for authorization, code := range map[string]int{
+		"Basic " + basic:                    403,
+		"Bearer " + secretMarker + "-token": 200,
+		"Bearer " + secretMarker:            401,
+	} {
+		r, err := http.NewRequestWithContext(timeoutContext(t, time.Minute), http.MethodGet,
+			"http://"+n.MetricsAddr()+"/statusz", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -278,7 +303,8 @@ func readTree(t *testing.T, path string) string {
 
 // diagnosticPaths lists the HTTP endpoints that expose node state.
 var diagnosticPaths = []string{
-	"/metrics", "/statusz", "/statusz?format=json", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2",
+	"/metrics", "/statusz", "/statusz?format=json", "/admin/status", "/admin/connections", "/debug/stages",
+	"/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2",
 	"/debug/storage", "/console/", "/console/access", "/console/nodes/1",
 }
 
@@ -330,5 +356,6 @@ func TestSecretsNeverExposed(t *testing.T) {
 	output.add("the audit log", readTree(t, filepath.Join(dir, "audit")))
 	output.add("/v1/traces", "")
 	output.add("/v1/metrics", "")
-	output.checkNoSecrets(t, slices.Concat(encodingsOf([]byte(secretMarker)), encodingsOf(delegated.HMAC), keys, bearers, []string{basic})...)
+	output.checkNoSecrets(t, slices.Concat(encodingsOf([]byte(secretMarker)), encodingsOf(delegated.HMAC), keys,
+		bearers, []string{basic})...)
 }

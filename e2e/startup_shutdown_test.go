@@ -136,7 +136,8 @@ func waitReady(t *testing.T, port int) {
 
 func newClient(t *testing.T, port int, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append(cluster.ClientOptions(fmt.Sprintf("127.0.0.1:%d", port)), append(options, kgo.AllowAutoTopicCreation())...)...)
+	cl, err := kgo.NewClient(append(cluster.ClientOptions(fmt.Sprintf("127.0.0.1:%d", port)),
+		append(options, kgo.AllowAutoTopicCreation())...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +182,8 @@ func TestStandaloneServer(t *testing.T) {
 		r := startProcess(t, dir, args...)
 		records, _ := numberedRecords("greetings", 0, fmt.Sprint(round), 2)
 		produceAt(t, 9092, records)
-		if got := consumeValues(t, 9092, "greetings", 2*(round+1)); !slices.Equal(got, []string{"0-0", "0-1", "1-0", "1-1"}[:2*(round+1)]) {
+		if got := consumeValues(t, 9092, "greetings", 2*(round+1)); !slices.Equal(got,
+			[]string{"0-0", "0-1", "1-0", "1-1"}[:2*(round+1)]) {
 			t.Errorf("round %d: read %q", round, got)
 		}
 		r.cmd.Process.Signal(syscall.SIGTERM)
@@ -201,7 +203,8 @@ func TestSecondSignalForcesExit(t *testing.T) {
 	}
 	defer collector.Close()
 	base := cluster.FreeRange(t, 4)
-	r := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", base), "--shutdown.timeout=10m",
+	r := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", base),
+		"--shutdown.timeout=10m",
 		"--otlp.endpoint=http://"+collector.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
 	waitReady(t, base)
 	r.cmd.Process.Signal(syscall.SIGTERM)
@@ -218,7 +221,8 @@ func TestSecondSignalForcesExit(t *testing.T) {
 
 // leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
 func (r *process) leadershipTransfers() (sum int) {
-	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(r.output(), -1) {
+	for _, found := range regexp.MustCompile(`leadership drain finished.* transferred=(\d+)`).FindAllStringSubmatch(
+		r.output(), -1) {
 		n, _ := strconv.Atoi(found[1])
 		sum += n
 	}
@@ -311,7 +315,8 @@ func TestLocalCluster(t *testing.T) {
 	r.cmd.Process.Signal(os.Interrupt)
 	r.waitExit(20*time.Second, 0)
 	if transfers := r.leadershipTransfers(); transfers > 60 {
-		t.Errorf("got %d leadership transfers during cluster shutdown, want at most one for each of 60 partitions", transfers)
+		t.Errorf("got %d leadership transfers during cluster shutdown, want at most one for each of 60 partitions",
+			transfers)
 	}
 
 	r = local()
@@ -326,7 +331,8 @@ func TestLocalCluster(t *testing.T) {
 	r.waitOutput("ready in", 30*time.Second)
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), newClient(t, base))
 	if err != nil || len(resp.Brokers) != 5 || len(resp.Topics) != 0 {
-		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics", len(resp.Brokers), len(resp.Topics), err)
+		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics",
+			len(resp.Brokers), len(resp.Topics), err)
 	}
 	r.signal(2, syscall.SIGSTOP) // Block the graceful shutdown.
 	r.cmd.Process.Signal(os.Interrupt)

@@ -60,7 +60,8 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 		return nil
 	})
 	if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
-		t.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed", live, reclaimed/mib, full/mib)
+		t.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
+			live, reclaimed/mib, full/mib)
 	}
 	wantExactly(t, c, "stays", 0, values)
 }

@@ -55,14 +55,17 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("sampled"), Headers: []kgo.RecordHeader{header}})
 	took := time.Since(begin)
 	consumer := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"traced": {0: kgo.NewOffset().At(2)}}))
-	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 || string(got[0].Value) != "sampled" {
+	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 ||
+		string(got[0].Value) != "sampled" {
 		t.Fatalf("fetched %v", got)
 	}
 
 	var got otlp.Trace
 	cluster.Eventually(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
 		got = receiver.Trace(trace)
-		for name, n := range map[string]int{"produce": 1, "commit": 1, "replicate": 2, "sync": 3, "apply": 3, "fetch": 1} {
+		for name, n := range map[string]int{
+			"produce": 1, "commit": 1, "replicate": 2, "sync": 3, "apply": 3, "fetch": 1,
+		} {
 			if have := len(got.Named(name)); have != n {
 				return fmt.Errorf("%d spans called %s, want %d", have, name, n)
 			}
@@ -71,7 +74,8 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	})
 	var tree strings.Builder
 	got.Print(&tree)
-	t.Logf("the client waited %.3f ms; %d spans from nodes %v\n%s", float64(took.Microseconds())/1000, len(got), got.Nodes(), &tree)
+	t.Logf("the client waited %.3f ms; %d spans from nodes %v\n%s",
+		float64(took.Microseconds())/1000, len(got), got.Nodes(), &tree)
 
 	if len(got) < 8 || !slices.Equal(got.Nodes(), []string{"1", "2", "3"}) {
 		t.Errorf("%d spans from nodes %v, want eight at least from all three", len(got), got.Nodes())
@@ -94,12 +98,18 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 	w, counted, dropped := newPartitionMetrics(t, c, "traced"), 0.0, 0.0
 	for _, n := range c.Nodes {
-		counted, dropped = counted+w.scrape(n).Value("troupe_spans_total"), dropped+w.scrape(n).Value("troupe_spans_dropped_total")
+		counted, dropped =
+			counted+w.scrape(n).Value("troupe_spans_total"), dropped+w.scrape(n).Value("troupe_spans_dropped_total")
 	}
 	if counted != float64(len(got)) || dropped != 0 {
 		t.Errorf("the nodes counted %g spans and %g that were dropped, %d arrived", counted, dropped, len(got))
 	}
-	for name, want := range map[string]int{"troupe_raft_commit_latency_ms": 3, "troupe_raft_current_term": 3, "troupe_requests_total": 3, "troupe_build_info": 3} {
+	for name, want := range map[string]int{
+		"troupe_raft_commit_latency_ms": 3,
+		"troupe_raft_current_term":      3,
+		"troupe_requests_total":         3,
+		"troupe_build_info":             3,
+	} {
 		cluster.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
 				return fmt.Errorf("%d nodes report the metric", n)
@@ -113,8 +123,9 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 func checkParents(t *testing.T, got otlp.Trace) {
 	t.Helper()
 	allowedParents := map[string][]string{
-		"read": {"produce"}, "check": {"produce"}, "queue": {"produce"}, "propose": {"produce"}, "commit": {"produce"}, "answer": {"produce", "fetch"},
-		"fetch": {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
+		"read": {"produce"}, "check": {"produce"}, "queue": {"produce"}, "propose": {"produce"}, "commit": {"produce"},
+		"answer": {"produce", "fetch"},
+		"fetch":  {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
 		"append": {"commit", "replicate"}, "sync": {"commit", "replicate"}, "apply": {"produce", "commit"},
 	}
 	commit := got.Named("commit")[0].Attributes
@@ -141,7 +152,8 @@ func checkParents(t *testing.T, got otlp.Trace) {
 		} else if ok && s.Attributes["troupe.term"] != term {
 			t.Errorf("span %s: got term %q, want %s", s.Name, s.Attributes["troupe.term"], term)
 		}
-		if s.Attributes["troupe.shard"] == "" || s.Attributes["messaging.kafka.offset"] == "" && s.Name != "read" && s.Name != "check" {
+		if s.Attributes["troupe.shard"] == "" || s.Attributes["messaging.kafka.offset"] == "" && s.Name != "read" &&
+			s.Name != "check" {
 			t.Errorf("span %s lacks the Raft group or offset attribute: %v", s.Name, s.Attributes)
 		}
 	}
@@ -151,7 +163,8 @@ func checkParents(t *testing.T, got otlp.Trace) {
 func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	longtest.Require(t)
 	receiver := otlp.Listen(t)
-	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"), cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
+	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
+		cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args("--otlp.endpoint", receiver.URL())
@@ -169,23 +182,24 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 
 	member, accepted := c.Client(kgo.ConsumeTopics("shared"), kgo.ShareGroup("crew")), 0
-	cluster.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery", func(ctx context.Context) error {
-		member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			switch {
-			case string(r.Value) == "never":
-				r.Ack(kgo.AckReject)
-			case string(r.Value) == "again" && r.DeliveryCount() == 1:
-				r.Ack(kgo.AckRelease)
-			default:
-				r.Ack(kgo.AckAccept)
-				accepted++
+	cluster.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery",
+		func(ctx context.Context) error {
+			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				switch {
+				case string(r.Value) == "never":
+					r.Ack(kgo.AckReject)
+				case string(r.Value) == "again" && r.DeliveryCount() == 1:
+					r.Ack(kgo.AckRelease)
+				default:
+					r.Ack(kgo.AckAccept)
+					accepted++
+				}
+			})
+			if err := member.FlushAcks(ctx); err != nil || accepted < 2 {
+				return fmt.Errorf("%d are accepted (%v)", accepted, err)
 			}
+			return nil
 		})
-		if err := member.FlushAcks(ctx); err != nil || accepted < 2 {
-			return fmt.Errorf("%d are accepted (%v)", accepted, err)
-		}
-		return nil
-	})
 
 	want := map[string][]string{
 		"again": {"acquire/accept 2", "acquire/release 1", "produce/acquire 1", "produce/acquire 2"},

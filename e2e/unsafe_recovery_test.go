@@ -51,7 +51,8 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 		return nil
 	})
 	cluster.Consistently(t, 4*time.Second, "recovery does not start automatically", func(context.Context) error {
-		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 || len(h.Recoveries) > 0 {
+		if h := clusterHealth(t, survivor); h.MetaLeader != -1 || h.Partitions.Leaderless != 5 ||
+			len(h.Recoveries) > 0 {
 			return errors.New("cluster state changed without operator action")
 		}
 		return nil
@@ -62,7 +63,10 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 	if code == 0 || !strings.Contains(out, "aborted") {
 		t.Errorf("unconfirmed recovery: got exit code %d, want it aborted: %s", code, out)
 	}
-	for _, word := range []string{"4 Raft groups have lost quorum", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ", "cannot be recovered: gone-0"} {
+	for _, word := range []string{
+		"4 Raft groups have lost quorum", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ",
+		"cannot be recovered: gone-0",
+	} {
 		if !strings.Contains(out, word) {
 			t.Errorf("recovery plan lacks %q:\n%s", word, out)
 		}
@@ -71,7 +75,8 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	checkRecoveredCluster(t, c, rec, survivor)
-	if out, code = runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code == 0 || !strings.Contains(out, "nothing to recover") {
+	if out, code = runAdminCommand(t, survivor, "cluster", "recover", "--lost=2,3", "--accept-data-loss"); code == 0 ||
+		!strings.Contains(out, "nothing to recover") {
 		t.Errorf("repeated recovery: got exit code %d, want rejection: %s", code, out)
 	}
 	rejoinLostNodes(t, c, rec, survivor)
@@ -83,12 +88,18 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	t.Helper()
 	cluster.Eventually(t, 20*time.Second, "the partitions are led again", func(context.Context) error {
 		// gone-0 remains leaderless.
-		if h := clusterHealth(t, survivor); h.MetaLeader != metadata.NodeID(survivor.ID) || h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
+		if h := clusterHealth(t, survivor); h.MetaLeader != metadata.NodeID(survivor.ID) ||
+			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
 	})
-	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Limit: 300, Options: []kgo.Opt{kgo.SeedBrokers(survivor.Addr())}})
+	p := load.Start(t, c, rec, load.Config{
+		Topic:      "kept",
+		Partitions: 3,
+		Limit:      300,
+		Options:    []kgo.Opt{kgo.SeedBrokers(survivor.Addr())},
+	})
 	p.StopClean(60 * time.Second)
 	load.Check(t, c, rec, "kept")
 	createAt(t, survivor, "after", 1)
@@ -99,7 +110,8 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 		t.Errorf("producer ID %d may already have been issued by a lost node", id)
 	}
 	h := clusterHealth(t, survivor)
-	if len(h.Recoveries) != 1 || fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].RaftGroups)) != "[2 3] [gone-0] 4" {
+	if len(h.Recoveries) != 1 ||
+		fmt.Sprint(h.Recoveries[0].Lost, h.Recoveries[0].Gone, len(h.Recoveries[0].RaftGroups)) != "[2 3] [gone-0] 4" {
 		t.Errorf("unexpected recovery records: %+v", h.Recoveries)
 	}
 }

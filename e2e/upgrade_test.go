@@ -148,13 +148,19 @@ func TestOldBuildRejectsNewerFeatureLevel(t *testing.T) {
 	admin := kadm.NewClient(n.Client())
 	user := kadm.ClientQuotaEntity{{Type: "user", Name: kadm.StringPtr("billing")}}
 	for _, remove := range []bool{false, true} {
-		entry := kadm.AlterClientQuotaEntry{Entity: user, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20, Remove: remove}}}
-		if resp, err := admin.AlterClientQuotas(timeoutContext(t, 10*time.Second), []kadm.AlterClientQuotaEntry{entry}); err != nil || resp[0].Err != nil {
+		entry := kadm.AlterClientQuotaEntry{
+			Entity: user,
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20, Remove: remove}},
+		}
+		if resp, err := admin.AlterClientQuotas(timeoutContext(t, 10*time.Second),
+			[]kadm.AlterClientQuotaEntry{entry}); err != nil || resp[0].Err != nil {
 			t.Fatal(resp, err)
 		}
 	}
 	downgrade := kmsg.NewPtrUpdateFeaturesRequest()
-	downgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "troupe.version", MaxVersionLevel: 2, UpgradeType: 2, AllowDowngrade: true}}
+	downgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "troupe.version", MaxVersionLevel: 2, UpgradeType: 2, AllowDowngrade: true},
+	}
 	resp, err := downgrade.RequestWith(timeoutContext(t, 10*time.Second), n.Client())
 	if err != nil || resp.ErrorCode == 0 {
 		t.Fatalf("feature level downgrade: got %+v, %v, want rejection", resp, err)

@@ -33,7 +33,8 @@ func ParseBody(h Header, body []byte) (kmsg.Request, error) {
 	}
 	if len(body) > MaxElements && h.Key != kmsg.Produce { // each element occupies at least one byte
 		if n := countElements(reflect.ValueOf(request).Elem()); n > MaxElements {
-			return nil, malformedErrorf("%s v%d: %d array elements exceed the limit of %d", h.Key.Name(), h.Version, n, MaxElements)
+			return nil, malformedErrorf("%s v%d: %d array elements exceed the limit of %d",
+				h.Key.Name(), h.Version, n, MaxElements)
 		}
 	}
 	return request, nil
@@ -63,7 +64,8 @@ func checkBodyLimits(h Header, body []byte, flexible bool) error {
 		return walkProduce(h.Version, body, flexible)
 	}
 	if len(body) > MaxControlBytes {
-		return malformedErrorf("%s v%d: body size of %d bytes exceeds the limit of %d", h.Key.Name(), h.Version, len(body), MaxControlBytes)
+		return malformedErrorf("%s v%d: body size of %d bytes exceeds the limit of %d",
+			h.Key.Name(), h.Version, len(body), MaxControlBytes)
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ func TestWalkProduceAcceptsKmsgEncoding(t *testing.T) {
 			return
 		}
 		cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
-		if _, err := ParseBody(Header{Key: kmsg.Produce, Version: r.Version}, body[:cut]); !errors.Is(err, ErrMalformed) {
+		if _, err := ParseBody(Header{Key: kmsg.Produce, Version: r.Version}, body[:cut]); !errors.Is(err,
+			ErrMalformed) {
 			t.Fatalf("v%d truncated to %d of %d bytes: got %v, want ErrMalformed", r.Version, cut, len(body), err)
 		}
 	})

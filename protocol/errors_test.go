@@ -12,7 +12,8 @@ import (
 // Regression test: errors for 10,000 partitions of a topic with a 32 KB name used 300 MB.
 func TestErrorfTruncatesDetail(t *testing.T) {
 	err := Errorf(kerr.UnknownTopicOrPartition, "unknown topic %q", strings.Repeat("ä", 1<<20))
-	if len(err.Detail) > maxDetailBytes+3 || !utf8.ValidString(err.Detail) || !strings.HasPrefix(err.Detail, "unknown topic \"ä") {
+	if len(err.Detail) > maxDetailBytes+3 || !utf8.ValidString(err.Detail) ||
+		!strings.HasPrefix(err.Detail, "unknown topic \"ä") {
 		t.Errorf("%d bytes: %.40s", len(err.Detail), err.Detail)
 	}
 	if short := Errorf(kerr.UnknownTopicOrPartition, "unknown topic %q", "t"); short.Detail != `unknown topic "t"` {

@@ -40,7 +40,8 @@ func randomPartition(r *rand.Rand, maybe func() bool) kmsg.FetchResponseTopicPar
 	if maybe() {
 		p.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 		for range r.IntN(3) {
-			p.AbortedTransactions = append(p.AbortedTransactions, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: r.Int64(), FirstOffset: r.Int64()})
+			p.AbortedTransactions = append(p.AbortedTransactions,
+				kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: r.Int64(), FirstOffset: r.Int64()})
 		}
 	}
 	if maybe() {
@@ -114,7 +115,8 @@ func TestRecordsAreNotCopied(t *testing.T) {
 	f.Version = 13
 	at := f.AddTopic(kmsg.NewFetchResponseTopic())
 	for range 5 {
-		f.AddPartition(at, kmsg.NewFetchResponseTopicPartition(), RecordChunks{make([]byte, 1<<20), make([]byte, 1<<20)})
+		f.AddPartition(at, kmsg.NewFetchResponseTopicPartition(),
+			RecordChunks{make([]byte, 1<<20), make([]byte, 1<<20)})
 	}
 	e := ResponseBuffer{}
 	e.Append(1, f)

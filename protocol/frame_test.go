@@ -24,7 +24,10 @@ func TestReadFrameRoundTrip(t *testing.T) {
 			body[i] = byte(i * 7)
 		}
 		reserved := 0
-		got, err := ReadFrame(iotest.HalfReader(bytes.NewReader(frameOf(body))), 1<<20, func(n int) error { reserved += n; return nil })
+		got, err := ReadFrame(iotest.HalfReader(bytes.NewReader(frameOf(body))), 1<<20, func(n int) error {
+			reserved += n
+			return nil
+		})
 		if err != nil || !bytes.Equal(got, body) {
 			t.Fatalf("got %d bytes and %v, sent %d", len(got), err, len(body))
 		}

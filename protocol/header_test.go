@@ -127,7 +127,10 @@ func TestResponseBufferPreallocatesForFetch(t *testing.T) {
 	}
 	r.Topics = append(r.Topics, topic)
 	// slices.Grow allocates twice under the race detector.
-	if n := testing.AllocsPerRun(3, func() { e := ResponseBuffer{CopyRecords: true}; e.Append(1, r) }); n > 2 {
+	if n := testing.AllocsPerRun(3, func() {
+		e := ResponseBuffer{CopyRecords: true}
+		e.Append(1, r)
+	}); n > 2 {
 		t.Errorf("got %v allocations per response, want at most 2", n)
 	}
 }

@@ -33,8 +33,10 @@ func TestMaxDecodedBytesIsUpperBound(t *testing.T) {
 					body := r.AppendTo(nil)
 					allocated := measureDecodeAllocation(t, r, body)
 					maxRatio = max(maxRatio, float64(allocated)/float64(len(body)))
-					if bound, err := MaxDecodedBytes(Header{Key: kmsg.Key(key), Version: version}, body); err != nil || allocated > uint64(bound) {
-						t.Errorf("%s v%d: decoding %d bytes allocated %d, want at most %d (array of %s with %d tags): %v", kmsg.NameForKey(key), version, len(body), allocated, bound, of, tags, err)
+					if bound, err := MaxDecodedBytes(Header{Key: kmsg.Key(key), Version: version}, body); err != nil ||
+						allocated > uint64(bound) {
+						t.Errorf("%s v%d: decoding %d bytes allocated %d, want at most %d (array of %s with %d tags): %v",
+							kmsg.NameForKey(key), version, len(body), allocated, bound, of, tags, err)
 					}
 				})
 			}
@@ -110,7 +112,8 @@ func TestProduceTagLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if allocated, counted := measureDecodeAllocation(t, r, r.AppendTo(nil)), DecodedBytes(r); uint64(counted) < allocated/2 {
+	if allocated, counted :=
+		measureDecodeAllocation(t, r, r.AppendTo(nil)), DecodedBytes(r); uint64(counted) < allocated/2 {
 		t.Errorf("estimated %d bytes, want at least half of %d", counted, allocated)
 	}
 }
@@ -122,16 +125,20 @@ func TestMaxDecodedBytesIsTightForLargeGroups(t *testing.T) {
 		t.Helper()
 		r.SetVersion(version)
 		body := r.AppendTo(nil)
-		if n, err := MaxDecodedBytes(Header{Key: kmsg.Key(r.Key()), Version: version}, body); err != nil || n > times*len(body) || len(body) < 1<<20 {
+		if n, err := MaxDecodedBytes(Header{Key: kmsg.Key(r.Key()), Version: version}, body); err != nil ||
+			n > times*len(body) || len(body) < 1<<20 {
 			t.Errorf("%T v%d: %d-byte body has decode estimate %d: %v", r, version, len(body), n, err)
 		}
 	}
 	join, sync := kmsg.NewPtrJoinGroupRequest(), kmsg.NewPtrSyncGroupRequest()
 	join.Group, join.MemberID, join.ProtocolType, join.InstanceID, join.Reason = "g", "m", "consumer", text, text
-	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 1<<20)}, {Name: "sticky", Metadata: make([]byte, 1000)}}
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{
+		{Name: "range", Metadata: make([]byte, 1<<20)}, {Name: "sticky", Metadata: make([]byte, 1000)},
+	}
 	sync.Group, sync.MemberID, sync.InstanceID, sync.ProtocolType, sync.Protocol = "g", "m", text, text, text
 	for range 100 {
-		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: "m", MemberAssignment: make([]byte, 20_000)})
+		sync.GroupAssignment = append(sync.GroupAssignment,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: "m", MemberAssignment: make([]byte, 20_000)})
 	}
 	for v := range join.MaxVersion() + 1 {
 		checkBound(join, v, 2)
@@ -141,12 +148,16 @@ func TestMaxDecodedBytesIsTightForLargeGroups(t *testing.T) {
 	}
 	commit, inTransaction := kmsg.NewPtrOffsetCommitRequest(), kmsg.NewPtrTxnOffsetCommitRequest()
 	commit.Group, commit.MemberID, commit.InstanceID = "g", "m", text
-	inTransaction.TransactionalID, inTransaction.Group, inTransaction.MemberID, inTransaction.InstanceID = "x", "g", "m", text
-	commit.Topics, inTransaction.Topics = make([]kmsg.OffsetCommitRequestTopic, 100), make([]kmsg.TxnOffsetCommitRequestTopic, 100)
+	inTransaction.TransactionalID, inTransaction.Group, inTransaction.MemberID, inTransaction.InstanceID =
+		"x", "g", "m", text
+	commit.Topics, inTransaction.Topics =
+		make([]kmsg.OffsetCommitRequestTopic, 100), make([]kmsg.TxnOffsetCommitRequestTopic, 100)
 	for i := range 100 {
 		for range 1000 {
-			commit.Topics[i].Partitions = append(commit.Topics[i].Partitions, kmsg.OffsetCommitRequestTopicPartition{Metadata: text})
-			inTransaction.Topics[i].Partitions = append(inTransaction.Topics[i].Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Metadata: text})
+			commit.Topics[i].Partitions = append(commit.Topics[i].Partitions,
+				kmsg.OffsetCommitRequestTopicPartition{Metadata: text})
+			inTransaction.Topics[i].Partitions = append(inTransaction.Topics[i].Partitions,
+				kmsg.TxnOffsetCommitRequestTopicPartition{Metadata: text})
 		}
 	}
 	for v := range commit.MaxVersion() + 1 {

@@ -30,7 +30,12 @@ type benchGroup struct {
 }
 
 func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
-	t := &benchGroup{b: b, read: read, members: map[storage.ReplicaID]*Replica{}, disks: map[storage.ReplicaID]*memory.Store{}}
+	t := &benchGroup{
+		b:       b,
+		read:    read,
+		members: map[storage.ReplicaID]*Replica{},
+		disks:   map[storage.ReplicaID]*memory.Store{},
+	}
 	ids := []storage.ReplicaID{1, 2, 3}
 	for _, id := range ids {
 		disk := memory.New()
@@ -38,7 +43,14 @@ func newBenchGroup(b testing.TB, read func() bool) *benchGroup {
 		if err := disk.Write([]storage.Append{initial}); err != nil {
 			b.Fatal(err)
 		}
-		r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &noopMachine{}, Compact: true, HasReaders: read})
+		r, err := Open(Config{
+			State:      initial.State,
+			Checkpoint: initial.Checkpoint,
+			Entries:    disk,
+			Machine:    &noopMachine{},
+			Compact:    true,
+			HasReaders: read,
+		})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -19,7 +19,8 @@ const checkpointBytesPerEntry = 2 << 10
 // bound write amplification.
 func (r *Replica) checkpointDue() bool {
 	size := uint64(len(r.log.snap.Machine))
-	return r.bytesSinceCheckpoint >= max(r.limits.CheckpointBytes, size) || r.entriesSinceCheckpoint >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
+	return r.bytesSinceCheckpoint >= max(r.limits.CheckpointBytes, size) ||
+		r.entriesSinceCheckpoint >= max(r.limits.CheckpointCount, size/checkpointBytesPerEntry)
 }
 
 // attachCheckpoint adds a state machine checkpoint to w and advances the log start past reclaimable
@@ -31,7 +32,8 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		Machine:  r.machine.Snapshot(),
 	}
 	if r.reclaimPending {
-		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks + uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
+		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks +
+			uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
 	}
 	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending = 0, 0, false, false
 	start := r.clampToPins(r.reclaimableIndex())

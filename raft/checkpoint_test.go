@@ -20,7 +20,12 @@ func TestCheckpointIntervalScalesWithStateSize(t *testing.T) {
 	const entries, size = 256, 64 << 10
 	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
 	disk := newDisk(t, initial)
-	r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &largeStateMachine{state: make([]byte, 8<<20)}})
+	r, err := Open(Config{
+		State:      initial.State,
+		Checkpoint: initial.Checkpoint,
+		Entries:    disk,
+		Machine:    &largeStateMachine{state: make([]byte, 8<<20)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +53,12 @@ func TestCheckpointCoalescesSmallTrims(t *testing.T) {
 	const trims, perTick = 400, 8
 	initial := Bootstrap(7, 1, []storage.ReplicaID{1}, nil)
 	disk := newDisk(t, initial)
-	r, err := Open(Config{State: initial.State, Checkpoint: initial.Checkpoint, Entries: disk, Machine: &trimmingMachine{}})
+	r, err := Open(Config{
+		State:      initial.State,
+		Checkpoint: initial.Checkpoint,
+		Entries:    disk,
+		Machine:    &trimmingMachine{},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

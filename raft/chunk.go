@@ -51,7 +51,9 @@ const (
 // as big-endian integers.
 func (p *ChunkRequest) Encode() []byte {
 	b := make([]byte, 0, chunkRequestSize)
-	for _, v := range []uint64{uint64(p.RaftGroup), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit} {
+	for _, v := range []uint64{
+		uint64(p.RaftGroup), uint64(p.From), uint64(p.To), p.Stream, p.Seq, p.Next, p.Upto, p.Credit,
+	} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return b
@@ -101,7 +103,12 @@ func ParseChunk(b []byte) (*Chunk, error) {
 	}
 	v := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	c := &Chunk{
-		RaftGroup: storage.RaftGroupID(v(4)), To: storage.ReplicaID(v(12)), Stream: v(20), Seq: v(28), Unavailable: b[36] != 0, First: v(37),
+		RaftGroup:   storage.RaftGroupID(v(4)),
+		To:          storage.ReplicaID(v(12)),
+		Stream:      v(20),
+		Seq:         v(28),
+		Unavailable: b[36] != 0,
+		First:       v(37),
 	}
 	var err error
 	c.Entries, err = parseEntries(b[45:], c.First)

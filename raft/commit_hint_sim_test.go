@@ -18,7 +18,14 @@ type scriptedGroup struct{ *simGroup }
 type messageFilter func(*raftpb.Message) bool
 
 func newScriptedGroup(t *testing.T) *scriptedGroup {
-	s := &scriptedGroup{&simGroup{t: t, rng: rand.New(rand.NewSource(1)), pending: map[storage.ReplicaID]map[uint64]uint64{}, stalled: map[storage.ReplicaID]bool{}}}
+	s := &scriptedGroup{
+		&simGroup{
+			t:       t,
+			rng:     rand.New(rand.NewSource(1)),
+			pending: map[storage.ReplicaID]map[uint64]uint64{},
+			stalled: map[storage.ReplicaID]bool{},
+		},
+	}
 	members := ids{1, 2, 3, 4, 5}
 	for _, id := range members {
 		s.open(s.addMember(Bootstrap(7, id, members, nil)))
@@ -30,7 +37,12 @@ func newScriptedGroup(t *testing.T) *scriptedGroup {
 func (s *scriptedGroup) open(m *member) {
 	s.t.Helper()
 	m.machine = &recordingMachine{}
-	r, err := Open(Config{State: s.storedState(m), Checkpoint: mustCheckpoint(s.t, m), Entries: m.disk, Machine: m.machine})
+	r, err := Open(Config{
+		State:      s.storedState(m),
+		Checkpoint: mustCheckpoint(s.t, m),
+		Entries:    m.disk,
+		Machine:    m.machine,
+	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -102,7 +114,8 @@ func (s *scriptedGroup) tryElect(id storage.ReplicaID, by ...uint64) bool {
 		s.memberByID(id).replica.Campaign()
 		s.processReady(s.memberByID(id))
 		s.run(func(m *raftpb.Message) bool {
-			return onlyBetween(by...)(m) && (isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
+			return onlyBetween(by...)(m) &&
+				(isVoteResponse(m.GetType()) || m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote)
 		})
 		if s.memberByID(id).replica.Status().Role == Leader {
 			return true
@@ -141,8 +154,10 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.stalled[3] = true
 	s.propose(2, 'X', 8)
 	s.tickMembers(10, onlyBetween(2, 3), 2)
-	if have := s.memberByID(3).replica.Status().Last; have != base+2 || s.storedState(s.memberByID(3)).Last.Index != base+3 {
-		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v", have, s.storedState(s.memberByID(3)).Last)
+	if have := s.memberByID(3).replica.Status().Last; have != base+2 ||
+		s.storedState(s.memberByID(3)).Last.Index != base+3 {
+		t.Fatalf("setup failed: replica 3 has last index %d and durable position %v",
+			have, s.storedState(s.memberByID(3)).Last)
 	}
 	s.crash(s.memberByID(2)) // X is now durable on no running replica
 	s.network = nil
@@ -152,7 +167,8 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.tickMembers(30, onlyBetween(1, 2, 4), 1)
 	// 5 gets a and b only, and learns that they are committed
 	s.tickMembers(30, func(m *raftpb.Message) bool {
-		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 && m.GetIndex() <= s.memberByID(5).replica.Status().Last
+		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 &&
+			m.GetIndex() <= s.memberByID(5).replica.Status().Last
 		return onlyBetween(1, 5)(m) && !lagging
 	}, 1)
 	if five := s.memberByID(5).replica.Status(); five.Applied != base+2 {

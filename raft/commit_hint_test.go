@@ -15,7 +15,9 @@ func TestCommitHintDoesNotAbortTransfereeElection(t *testing.T) {
 	w.drain()
 	leader.replica.Propose([]byte("12345678"))
 	w.processReady(leader)
-	w.drainDropping(func(m *raftpb.Message) bool { return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last })
+	w.drainDropping(func(m *raftpb.Message) bool {
+		return m.GetTo() == 2 && m.GetCommit() >= leader.replica.Status().Last
+	})
 	leader.replica.TransferLeadership(2)
 	w.processReady(leader)
 	w.drain()

@@ -93,9 +93,11 @@ func (c *Config) validate() error {
 	case c.Checkpoint == nil || c.Checkpoint.Conf == nil:
 		return errors.New("raft: a checkpoint with the group membership is required")
 	case c.Checkpoint.Index < c.State.Start.Index || c.Checkpoint.Index > c.State.Last.Index:
-		return fmt.Errorf("raft: checkpoint index %d is outside the log range (%d, %d]", c.Checkpoint.Index, c.State.Start.Index, c.State.Last.Index)
+		return fmt.Errorf("raft: checkpoint index %d is outside the log range (%d, %d]",
+			c.Checkpoint.Index, c.State.Start.Index, c.State.Last.Index)
 	case c.State.Commit > c.State.Last.Index:
-		return fmt.Errorf("raft: commit index %d exceeds last index %d: the log tail is missing", c.State.Commit, c.State.Last.Index)
+		return fmt.Errorf("raft: commit index %d exceeds last index %d: the log tail is missing",
+			c.State.Commit, c.State.Last.Index)
 	}
 	return nil
 }

@@ -90,7 +90,10 @@ func TestDivergenceDetectedOnSnapshot(t *testing.T) {
 		m, at := w.members[2], BootstrapPosition.Index+85
 		p := snapshotPayload{start: m.replica.Start(), machine: (&recordingMachine{index: at}).Snapshot()}
 		err := m.replica.Step(&raftpb.Message{
-			Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(3)), Term: new(BootstrapPosition.Term + 2),
+			Type: raftpb.MsgSnap.Enum(),
+			From: new(uint64(2)),
+			To:   new(uint64(3)),
+			Term: new(BootstrapPosition.Term + 2),
 			Snapshot: &raftpb.Snapshot{Data: p.encode(), Metadata: &raftpb.SnapshotMetadata{
 				ConfState: m.replica.Members(), Index: new(at), Term: new(BootstrapPosition.Term + termDelta),
 			}},
@@ -99,7 +102,8 @@ func TestDivergenceDetectedOnSnapshot(t *testing.T) {
 			_, err = m.replica.Ready()
 		}
 		if errors.Is(err, storage.ErrCorrupt) != (termDelta == 1) {
-			t.Errorf("snapshot term %d, log term %d: unexpected result %v", BootstrapPosition.Term+termDelta, BootstrapPosition.Term, err)
+			t.Errorf("snapshot term %d, log term %d: unexpected result %v",
+				BootstrapPosition.Term+termDelta, BootstrapPosition.Term, err)
 		}
 	}
 }
@@ -113,12 +117,22 @@ func TestDivergenceIgnoresDuplicateAppends(t *testing.T) {
 	again := w.newAppendAfter(leader, m, s.Last-4)
 	next := func(term uint64, commit uint64) *raftpb.Message {
 		return &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: new(uint64(3)), To: new(uint64(m.id)), Term: new(term), Index: new(s.Last), LogTerm: new(s.Term), Commit: new(commit),
-			Entries: []*raftpb.Entry{{Type: raftpb.EntryNormal.Enum(), Index: new(s.Last + 1), Term: new(term), Data: []byte("12345678")}},
+			Type:    raftpb.MsgApp.Enum(),
+			From:    new(uint64(3)),
+			To:      new(uint64(m.id)),
+			Term:    new(term),
+			Index:   new(s.Last),
+			LogTerm: new(s.Term),
+			Commit:  new(commit),
+			Entries: []*raftpb.Entry{
+				{Type: raftpb.EntryNormal.Enum(), Index: new(s.Last + 1), Term: new(term), Data: []byte("12345678")},
+			},
 		}
 	}
 	newer := next(s.Term+2, s.Last+1)
-	for _, batch := range [][]*raftpb.Message{{again}, {next(s.Term+1, s.Last)}, {newer, next(s.Term+2, s.Last+1), newer}} {
+	for _, batch := range [][]*raftpb.Message{
+		{again}, {next(s.Term+1, s.Last)}, {newer, next(s.Term+2, s.Last+1), newer},
+	} {
 		for _, msg := range slices.Clone(batch) {
 			if err := m.replica.Step(msg); err != nil {
 				t.Fatal(err)

@@ -66,7 +66,10 @@ func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 }
 
 func snapshotPosition(m *raftpb.Message) storage.Position {
-	return storage.Position{Index: m.GetSnapshot().GetMetadata().GetIndex(), Term: m.GetSnapshot().GetMetadata().GetTerm()}
+	return storage.Position{
+		Index: m.GetSnapshot().GetMetadata().GetIndex(),
+		Term:  m.GetSnapshot().GetMetadata().GetTerm(),
+	}
 }
 
 // containsPosition reports whether the submitted log has an entry with p's index and term.
@@ -86,7 +89,8 @@ func (p *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 		return // duplicate
 	}
 	p.snapshot, p.start, p.target = m, start, at
-	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index || stored == (storage.LogRange{}) {
+	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index ||
+		stored == (storage.LogRange{}) {
 		stored.Last, same = start, false // the stored range is unusable
 	}
 	p.requestDue, p.idleTicks, p.retries = true, 0, 0
@@ -132,12 +136,15 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 	last := p.lastReceived
 	for _, e := range c.Entries {
 		if e.GetIndex() > p.target.Index || e.GetTerm() < last.Term {
-			return fmt.Errorf("raft: %w: downloaded entry %d at term %d is not between previous entry %v and snapshot %v", storage.ErrCorrupt, e.GetIndex(), e.GetTerm(), last, p.target)
+			return fmt.Errorf(
+				"raft: %w: downloaded entry %d at term %d is not between previous entry %v and snapshot %v",
+				storage.ErrCorrupt, e.GetIndex(), e.GetTerm(), last, p.target)
 		}
 		last = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 	}
 	if last.Index == p.target.Index && last != p.target {
-		return fmt.Errorf("raft: %w: downloaded log ends at %v, expected snapshot position %v", storage.ErrCorrupt, last, p.target)
+		return fmt.Errorf("raft: %w: downloaded log ends at %v, expected snapshot position %v",
+			storage.ErrCorrupt, last, p.target)
 	}
 	p.received = append(p.received, c)
 	p.lastReceived, p.idleTicks, p.retries = last, 0, 0
@@ -172,7 +179,9 @@ func (r *Replica) advanceDownload(fx *Effects) {
 		if c.First == p.start.Index+1 {
 			start = p.start
 		}
-		r.state.Next = storage.LogRange{Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()}}
+		r.state.Next = storage.LogRange{
+			Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()},
+		}
 		p.pendingWrites++
 		r.submitWrite(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
 	}
@@ -194,7 +203,8 @@ func (r *Replica) advanceDownload(fx *Effects) {
 // maybeFinishDownload steps the snapshot once its entire log is durable.
 func (r *Replica) maybeFinishDownload() error {
 	p := &r.download
-	if p.snapshot == nil || p.pendingWrites > 0 || len(p.received) > 0 || p.lastReceived != p.target || r.state.Next.Last != p.target {
+	if p.snapshot == nil || p.pendingWrites > 0 || len(p.received) > 0 || p.lastReceived != p.target ||
+		r.state.Next.Last != p.target {
 		return nil
 	}
 	m := p.snapshot

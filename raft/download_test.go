@@ -39,7 +39,8 @@ func newGroupWithLaggingMember(t *testing.T, values int) (w *simGroup, leader, l
 	w.crash(lagging)
 	w.commitValues(leader, values)
 	if w.storedState(leader).Start.Index <= w.storedState(lagging).Last.Index {
-		t.Fatalf("log was not trimmed past the lagging replica: %+v, %+v", w.storedState(leader), w.storedState(lagging))
+		t.Fatalf("log was not trimmed past the lagging replica: %+v, %+v",
+			w.storedState(leader), w.storedState(lagging))
 	}
 	w.start(lagging)
 	return w, leader, lagging
@@ -74,7 +75,8 @@ func (w *simGroup) waitForCatchUp(leader, m *member) {
 func TestSnapshotLogIsDownloaded(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)
 	w.waitForCatchUp(leader, lagging)
-	if s := w.storedState(lagging); s.Generation != 1 || s.Next != (storage.LogRange{}) || s.Last.Index-s.Start.Index < 20 {
+	if s := w.storedState(lagging); s.Generation != 1 || s.Next != (storage.LogRange{}) ||
+		s.Last.Index-s.Start.Index < 20 {
 		t.Fatalf("unexpected state after download: %+v", s)
 	}
 	if w.downloads != 1 || w.chunkRequests < 3 {
@@ -222,7 +224,10 @@ func TestLogPinReleaseReclaimsSpace(t *testing.T) {
 			w.dropChunkRequests = false
 			w.waitForCatchUp(leader, lagging)
 		},
-		"expired": func(w *simGroup, _, lagging *member) { w.crash(lagging); w.advanceTicks(pinTimeoutTicks) },
+		"expired": func(w *simGroup, _, lagging *member) {
+			w.crash(lagging)
+			w.advanceTicks(pinTimeoutTicks)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, leader, lagging := newGroupWithLaggingMember(t, 200)
@@ -249,7 +254,11 @@ func TestUninitializedReplicaJoins(t *testing.T) {
 			w.commitValues(leader, values)
 			m := w.addMember(Join(7, 4))
 			w.start(m)
-			change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))}}}
+			change := &raftpb.ConfChangeV2{
+				Changes: []*raftpb.ConfChangeSingle{
+					{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))},
+				},
+			}
 			if !leader.replica.ProposeMembers(change) {
 				t.Fatal("proposal dropped")
 			}
@@ -272,7 +281,14 @@ func TestUninitializedReplicaIgnoresVoteRequests(t *testing.T) {
 	m := w.addMember(Join(7, 4))
 	w.start(m)
 	for _, kind := range []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgPreVote} {
-		vote := &raftpb.Message{Type: kind.Enum(), From: new(uint64(1)), To: new(uint64(4)), Term: new(uint64(9)), Index: new(uint64(99)), LogTerm: new(uint64(8))}
+		vote := &raftpb.Message{
+			Type:    kind.Enum(),
+			From:    new(uint64(1)),
+			To:      new(uint64(4)),
+			Term:    new(uint64(9)),
+			Index:   new(uint64(99)),
+			LogTerm: new(uint64(8)),
+		}
 		if err := m.replica.Step(vote); err != nil {
 			t.Fatal(err)
 		}
@@ -319,7 +335,8 @@ func TestHeartbeatDetectsLostLogTail(t *testing.T) {
 				}
 			}
 			if err != nil {
-				if to != m || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "acknowledged entries were lost") {
+				if to != m || !errors.Is(err, storage.ErrCorrupt) ||
+					!strings.Contains(err.Error(), "acknowledged entries were lost") {
 					t.Fatalf("replica %d: %v", to.id, err)
 				}
 				return
@@ -351,7 +368,13 @@ func TestHeartbeatBatchedWithEntriesIsAccepted(t *testing.T) {
 			entries = msg
 		}
 	}
-	heartbeat := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: entries.From, To: entries.To, Term: entries.Term, Commit: new(entries.GetIndex() + 1)}
+	heartbeat := &raftpb.Message{
+		Type:   raftpb.MsgHeartbeat.Enum(),
+		From:   entries.From,
+		To:     entries.To,
+		Term:   entries.Term,
+		Commit: new(entries.GetIndex() + 1),
+	}
 	for _, msg := range []*raftpb.Message{entries, heartbeat} {
 		if err := m.replica.Step(msg); err != nil {
 			t.Fatal(err)

@@ -21,7 +21,13 @@ func TestReorderedResponsesDoNotAmplifyAppends(t *testing.T) {
 		}
 	}
 	respond := func(index uint64, rejected bool) {
-		m := &raftpb.Message{Type: new(raftpb.MsgAppResp), From: new(uint64(3)), To: new(uint64(1)), Term: new(leader.Status().Term), Index: new(index)}
+		m := &raftpb.Message{
+			Type:  new(raftpb.MsgAppResp),
+			From:  new(uint64(3)),
+			To:    new(uint64(1)),
+			Term:  new(leader.Status().Term),
+			Index: new(index),
+		}
 		if rejected {
 			m.Reject, m.RejectHint, m.LogTerm = new(true), new(match), new(leader.Status().Term)
 		}

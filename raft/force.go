@@ -34,7 +34,8 @@ type ForceOptions struct {
 // by normal replication.
 func Force(f ForceOptions) (storage.Append, error) {
 	if f.Term <= f.State.Term || f.Term <= f.State.Last.Term {
-		return storage.Append{}, fmt.Errorf("raft: forced recovery term %d must exceed replica term %d", f.Term, f.State.Term)
+		return storage.Append{}, fmt.Errorf("raft: forced recovery term %d must exceed replica term %d",
+			f.Term, f.State.Term)
 	}
 	conf, err := MembersAtEnd(f.State, f.Checkpoint, f.Entries)
 	if err != nil {
@@ -57,7 +58,12 @@ func Force(f ForceOptions) (storage.Append, error) {
 	}
 	for _, data := range f.ExtraEntries {
 		state.Last = storage.Position{Index: state.Last.Index + 1, Term: f.Term}
-		a.Entries = append(a.Entries, &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Index: new(state.Last.Index), Term: new(f.Term), Data: data})
+		a.Entries = append(a.Entries, &raftpb.Entry{
+			Type:  raftpb.EntryNormal.Enum(),
+			Index: new(state.Last.Index),
+			Term:  new(f.Term),
+			Data:  data,
+		})
 	}
 	state.Term, state.Vote, state.Commit = f.Term, 0, state.Last.Index
 	a.State = state
@@ -80,7 +86,9 @@ func MembersAtEnd(state storage.State, checkpoint *storage.Checkpoint, log Reade
 
 // MembersAt returns the membership as of index, or as of the checkpoint if that is later. etcd/raft
 // uses the membership as of the commit index.
-func MembersAt(index uint64, state storage.State, checkpoint *storage.Checkpoint, log Reader) (*raftpb.ConfState, error) {
+func MembersAt(
+	index uint64, state storage.State, checkpoint *storage.Checkpoint, log Reader,
+) (*raftpb.ConfState, error) {
 	if checkpoint == nil || checkpoint.Conf == nil {
 		return nil, fmt.Errorf("raft: a checkpoint with the group membership is required")
 	}
@@ -133,14 +141,17 @@ func applyConfChangeEntry(t *tracker.ProgressTracker, e *raftpb.Entry) error {
 // requires outside a joint configuration.
 func (f *ForceOptions) removalChanges(conf *raftpb.ConfState) (changes []*raftpb.ConfChangeV2) {
 	addChange := func(t raftpb.ConfChangeType, r uint64) {
-		changes = append(changes, &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: t.Enum(), NodeId: new(r)}}})
+		changes = append(changes, &raftpb.ConfChangeV2{
+			Changes: []*raftpb.ConfChangeSingle{{Type: t.Enum(), NodeId: new(r)}},
+		})
 	}
 	voters, learners := conf.GetVoters(), conf.GetLearners()
 	if len(conf.GetVotersOutgoing()) > 0 {
 		changes = append(changes, &raftpb.ConfChangeV2{})
 		learners = append(slices.Clone(learners), conf.GetLearnersNext()...)
 	}
-	if self := uint64(f.State.Replica); !slices.Contains(voters, self) && (slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
+	if self := uint64(f.State.Replica); !slices.Contains(voters, self) &&
+		(slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
 		addChange(raftpb.ConfChangeAddNode, self) // only this replica has the recovered log
 	}
 	for _, r := range slices.Concat(voters, learners) {

@@ -23,7 +23,14 @@ func TestForcePreservesSurvivorEntries(t *testing.T) {
 }
 
 func runForcedRecovery(t *testing.T, seed int64, n int) {
-	w := &simGroup{t: t, rng: rand.New(rand.NewSource(seed)), compact: seed%2 == 1, meanDowntimeSteps: 20, limits: smallLimits, pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	w := &simGroup{
+		t:                 t,
+		rng:               rand.New(rand.NewSource(seed)),
+		compact:           seed%2 == 1,
+		meanDowntimeSteps: 20,
+		limits:            smallLimits,
+		pending:           map[storage.ReplicaID]map[uint64]uint64{},
+	}
 	var ids []storage.ReplicaID
 	for i := range n {
 		ids = append(ids, storage.ReplicaID(i+1))
@@ -100,7 +107,14 @@ func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := Force(ForceOptions{State: w.storedState(best), Checkpoint: checkpoint, Entries: best.disk, Lost: lost, Term: term, ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)}})
+	a, err := Force(ForceOptions{
+		State:        w.storedState(best),
+		Checkpoint:   checkpoint,
+		Entries:      best.disk,
+		Lost:         lost,
+		Term:         term,
+		ExtraEntries: [][]byte{binary.BigEndian.AppendUint64(nil, extraEntryValue)},
+	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -109,7 +123,13 @@ func (w *simGroup) forceRecovery(survivors []*member, lost []storage.ReplicaID) 
 
 // A learner that is the only survivor becomes the voter.
 func TestForcePromotesSurvivingLearner(t *testing.T) {
-	w := &simGroup{t: t, rng: rand.New(rand.NewSource(1)), meanDowntimeSteps: 20, limits: smallLimits, pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	w := &simGroup{
+		t:                 t,
+		rng:               rand.New(rand.NewSource(1)),
+		meanDowntimeSteps: 20,
+		limits:            smallLimits,
+		pending:           map[storage.ReplicaID]map[uint64]uint64{},
+	}
 	m := w.addMember(Bootstrap(7, 3, []storage.ReplicaID{1, 2}, []storage.ReplicaID{3, 4}))
 	w.forceRecovery([]*member{m}, []storage.ReplicaID{1, 2, 4})
 	w.start(m)
@@ -121,7 +141,8 @@ func TestForcePromotesSurvivingLearner(t *testing.T) {
 			w.processReady(m)
 		}
 	}
-	if s := m.replica.Status(); s.Role != Leader || !s.Established || len(m.replica.Members().GetVoters()) != 1 || len(m.replica.Members().GetLearners()) != 0 {
+	if s := m.replica.Status(); s.Role != Leader || !s.Established || len(m.replica.Members().GetVoters()) != 1 ||
+		len(m.replica.Members().GetLearners()) != 0 {
 		t.Fatalf("%+v, members %+v", s, m.replica.Members())
 	}
 }
@@ -131,7 +152,9 @@ func TestForcePromotesSurvivingLearner(t *testing.T) {
 func TestForceCommitsPendingRemoval(t *testing.T) {
 	w := newSimGroupOfSize(t, 2, 1, false)
 	leader := w.elect()
-	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(2))}}}
+	change := &raftpb.ConfChangeV2{
+		Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(2))}},
+	}
 	if !leader.replica.ProposeMembers(change) {
 		t.Fatal("proposal dropped")
 	}
@@ -156,7 +179,13 @@ func TestForceRejectsInvalidOptions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	good := ForceOptions{State: w.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Lost: []storage.ReplicaID{2, 3}, Term: 99}
+	good := ForceOptions{
+		State:      w.storedState(m),
+		Checkpoint: checkpoint,
+		Entries:    m.disk,
+		Lost:       []storage.ReplicaID{2, 3},
+		Term:       99,
+	}
 	for name, mutate := range map[string]func(*ForceOptions){
 		"term not increased":            func(f *ForceOptions) { f.Term = f.State.Term },
 		"lost replicas are not members": func(f *ForceOptions) { f.Lost = []storage.ReplicaID{8, 9} },

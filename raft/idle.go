@@ -23,7 +23,8 @@ func (b *IdleHeartbeat) Absent() bool { return b.In == nil }
 // Expects reports whether m is the expected idle message, which would only update the sender's last
 // contact time. A heartbeat with a read context never matches.
 func (b *IdleHeartbeat) Expects(m *raftpb.Message) bool {
-	return !b.Absent() && m.GetType() == b.In.GetType() && m.GetFrom() == b.In.GetFrom() && m.GetTo() == b.In.GetTo() && m.GetTerm() == b.In.GetTerm() &&
+	return !b.Absent() && m.GetType() == b.In.GetType() && m.GetFrom() == b.In.GetFrom() && m.GetTo() == b.In.GetTo() &&
+		m.GetTerm() == b.In.GetTerm() &&
 		m.GetCommit() <= b.In.GetCommit() && len(m.Context) == 0 && !m.GetReject()
 }
 
@@ -53,7 +54,9 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 		switch m := storage.ReplicaID(id); {
 		case m == r.id:
 		case r.isCaughtUp(m, &p):
-			heartbeats = append(heartbeats, IdleHeartbeat{m, r.newHeartbeat(r.id, m, r.last), r.newHeartbeatResponse(m, r.id)})
+			heartbeats = append(heartbeats, IdleHeartbeat{
+				m, r.newHeartbeat(r.id, m, r.last), r.newHeartbeatResponse(m, r.id),
+			})
 		case r.isRecentlyActive(m) || p.State == tracker.StateSnapshot:
 			busy = true
 		default: // Like etcd/raft, cap the commit index at the member's match index.
@@ -72,7 +75,8 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 // isCaughtUp reports whether a member has the entire log and has responded since the second-to-last
 // heartbeat.
 func (r *Replica) isCaughtUp(m storage.ReplicaID, p *tracker.Progress) bool {
-	return p.State == tracker.StateReplicate && p.Match == r.last && r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
+	return p.State == tracker.StateReplicate && p.Match == r.last &&
+		r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
 }
 
 // isLocallyIdle reports whether this replica has a leader and no operation in progress.
@@ -96,7 +100,8 @@ func (r *Replica) isLocallyIdle() bool {
 // hasPendingWork reports whether any input or write is unfinished. A delayed checkpoint counts
 // because it needs ticks, which idle replicas do not receive.
 func (r *Replica) hasPendingWork() bool {
-	return r.reclaimPending || len(r.inflight)+len(r.pendingSnapshots)+len(r.suspectHeartbeats)+len(r.pins) > 0 || r.hint.ticksLeft > 0 || r.restored > 0 || r.download.snapshot != nil
+	return r.reclaimPending || len(r.inflight)+len(r.pendingSnapshots)+len(r.suspectHeartbeats)+len(r.pins) > 0 ||
+		r.hint.ticksLeft > 0 || r.restored > 0 || r.download.snapshot != nil
 }
 
 // followerIdleHeartbeat returns a follower's heartbeat exchange with its leader.
@@ -105,9 +110,20 @@ func (r *Replica) followerIdleHeartbeat() IdleHeartbeat {
 }
 
 func (r *Replica) newHeartbeat(from, to storage.ReplicaID, commit uint64) *raftpb.Message {
-	return &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(from)), To: new(uint64(to)), Term: new(r.term()), Commit: &commit}
+	return &raftpb.Message{
+		Type:   raftpb.MsgHeartbeat.Enum(),
+		From:   new(uint64(from)),
+		To:     new(uint64(to)),
+		Term:   new(r.term()),
+		Commit: &commit,
+	}
 }
 
 func (r *Replica) newHeartbeatResponse(from, to storage.ReplicaID) *raftpb.Message {
-	return &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(from)), To: new(uint64(to)), Term: new(r.term())}
+	return &raftpb.Message{
+		Type: raftpb.MsgHeartbeatResp.Enum(),
+		From: new(uint64(from)),
+		To:   new(uint64(to)),
+		Term: new(r.term()),
+	}
 }

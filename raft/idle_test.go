@@ -36,14 +36,16 @@ func (w *simGroup) checkHeartbeatIsNoop(to *member, b IdleHeartbeat, m *raftpb.M
 	}
 	fx, err := to.replica.Ready()
 	if err != nil || len(fx.Writes)+len(fx.Applied)+len(fx.ChunkRequests) > 0 || to.replica.Status() != before {
-		w.t.Fatalf("idle replica %d with status %+v: %v was not a no-op: status %+v, effects %+v, error %v", to.id, before, m, to.replica.Status(), fx, err)
+		w.t.Fatalf("idle replica %d with status %+v: %v was not a no-op: status %+v, effects %+v, error %v",
+			to.id, before, m, to.replica.Status(), fx, err)
 	}
 	switch n := len(fx.Messages); {
 	case before.Role == Leader && n == 0:
 	case before.Role != Leader && n == 1 && proto.Equal(fx.Messages[0], b.Out):
 		w.network = append(w.network, packet{b.Peer, b.Out})
 	default:
-		w.t.Fatalf("idle replica %d with status %+v: response to %v: got %v, want %v", to.id, before, m, fx.Messages, b.Out)
+		w.t.Fatalf("idle replica %d with status %+v: response to %v: got %v, want %v",
+			to.id, before, m, fx.Messages, b.Out)
 	}
 }
 
@@ -173,7 +175,10 @@ func (w *simGroup) checkIdleHeartbeats(leader *member) {
 		w.processReady(leader)
 	}
 	for _, b := range heartbeats {
-		if !slices.ContainsFunc(w.network, func(p packet) bool { m, _ := p.payload.(*raftpb.Message); return proto.Equal(m, b.Out) }) {
+		if !slices.ContainsFunc(w.network, func(p packet) bool {
+			m, _ := p.payload.(*raftpb.Message)
+			return proto.Equal(m, b.Out)
+		}) {
 			w.t.Fatalf("idle heartbeat %v not found in sent messages %v", b.Out, w.network)
 		}
 	}

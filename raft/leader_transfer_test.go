@@ -92,7 +92,8 @@ func TestReconfigureRetriesDroppedAutoLeave(t *testing.T) {
 	leader.replica.node.TransferLeader(2) // unconditionally, as older versions do
 	d.processReady(leader)
 	d.runTicks(30, 2)
-	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 || len(c.GetVotersOutgoing()) == 0 {
+	if s, c := leader.replica.Status(), leader.replica.Members(); s.Role != Leader || s.Transferee != 0 ||
+		len(c.GetVotersOutgoing()) == 0 {
 		t.Fatalf("setup failed: want a leader in a joint configuration, got %+v %v", s, c)
 	}
 	for range 20 {
@@ -187,7 +188,11 @@ func TestTransferAbortsIfTransfereeUnresponsive(t *testing.T) {
 	d.processReady(leader)
 	last := leader.replica.Status().Last
 	stale := &raftpb.Message{
-		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(leader.replica.Status().Term), Index: new(last - 1),
+		Type:  raftpb.MsgTimeoutNow.Enum(),
+		From:  new(uint64(1)),
+		To:    new(uint64(2)),
+		Term:  new(leader.replica.Status().Term),
+		Index: new(last - 1),
 	}
 	d.runTicks(5)
 	if err := d.members[1].replica.Step(stale); err != nil { // delayed MsgTimeoutNow

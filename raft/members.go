@@ -41,7 +41,9 @@ type reconfigStep struct {
 // they are promoted in the same change that removes departing voters, so the voter count never
 // drops below both the old and the new count. A quorum of the new voters must be reachable, because
 // a change that cannot commit blocks all later entries.
-func nextReconfigStep(conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth) reconfigStep {
+func nextReconfigStep(
+	conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth,
+) reconfigStep {
 	if len(conf.GetVotersOutgoing()) > 0 {
 		if !conf.GetAutoLeave() {
 			return reconfigStep{change: &raftpb.ConfChangeV2{}}
@@ -96,7 +98,8 @@ func newConfChange(t raftpb.ConfChangeType, r storage.ReplicaID) *raftpb.ConfCha
 func (m *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) {
 	for _, wanted := range [][]storage.ReplicaID{m.target.Voters, m.target.Learners} {
 		for _, r := range wanted {
-			if !slices.Contains(m.voters, r) && !slices.Contains(m.learners, r) && !slices.Contains(m.target.Joined, r) {
+			if !slices.Contains(m.voters, r) && !slices.Contains(m.learners, r) &&
+				!slices.Contains(m.target.Joined, r) {
 				changes = append(changes, newConfChange(raftpb.ConfChangeAddLearnerNode, r))
 			}
 		}
@@ -162,7 +165,9 @@ func (m *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 		}
 	}
 	if reachable <= voters/2 {
-		return reconfigStep{waitReason: fmt.Sprintf("a quorum of the new voters is reachable (currently %d of %d)", reachable, voters)}
+		return reconfigStep{
+			waitReason: fmt.Sprintf("a quorum of the new voters is reachable (currently %d of %d)", reachable, voters),
+		}
 	}
 	c := &raftpb.ConfChangeV2{}
 	for _, r := range promote {

@@ -74,7 +74,13 @@ func (s *reassignmentModel) stepLeader() {
 func (s *reassignmentModel) queueReport() {
 	voters, learners := toReplicaIDs(s.conf.Voters), toReplicaIDs(s.conf.Learners)
 	if s.leaderView.NeedsMembershipReport(voters, learners) {
-		s.reports = append(s.reports, metadata.MembershipReport{RaftGroup: s.raftGroup, Version: s.leaderView.Version, Index: s.applied, Voters: voters, Learners: learners})
+		s.reports = append(s.reports, metadata.MembershipReport{
+			RaftGroup: s.raftGroup,
+			Version:   s.leaderView.Version,
+			Index:     s.applied,
+			Voters:    voters,
+			Learners:  learners,
+		})
 	}
 }
 
@@ -86,9 +92,17 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 		initialNodes := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
 		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes}})
 		for n, incarnation := range initialNodes {
-			s.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation, Control: fmt.Sprint(n)}}})
+			s.applyCommand(metadata.Command{
+				RegisterNode: &metadata.RegisterNode{
+					Node: metadata.Node{ID: n, Incarnation: incarnation, Control: fmt.Sprint(n)},
+				},
+			})
 		}
-		s.applyCommand(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
+		s.applyCommand(metadata.Command{
+			CreateTopic: &metadata.CreateTopic{
+				Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}},
+			},
+		})
 		s.leaderView = s.meta.Image().Partition("t", 0)
 		s.raftGroup = s.leaderView.RaftGroup
 		for _, r := range s.leaderView.Replicas {
@@ -97,10 +111,13 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"move": func(t *rapid.T) {
 				var targets []metadata.Target
-				for _, n := range rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t, "nodes")[:rapid.IntRange(1, 4).Draw(t, "replicas")] {
+				for _, n := range rapid.Permutation([]metadata.NodeID{1, 2, 3, 4}).Draw(t,
+					"nodes")[:rapid.IntRange(1, 4).Draw(t, "replicas")] {
 					targets = append(targets, metadata.Target{Node: n})
 				}
-				s.applyCommand(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets}})
+				s.applyCommand(metadata.Command{
+					AlterReplicas: &metadata.AlterReplicas{RaftGroup: s.raftGroup, Targets: targets},
+				})
 			},
 			"hear":   func(*rapid.T) { s.leaderView = s.partition() },
 			"lead":   func(*rapid.T) { s.stepLeader() },
@@ -110,7 +127,9 @@ func TestMetadataNeverDropsActiveMember(t *testing.T) {
 					return // no report is in flight
 				}
 				at := rapid.IntRange(0, len(s.reports)-1).Draw(t, "report")
-				s.applyCommand(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports[at : at+1]}})
+				s.applyCommand(metadata.Command{
+					ReportMembership: &metadata.ReportMembership{RaftGroups: s.reports[at : at+1]},
+				})
 				s.reports = slices.Delete(s.reports, at, at+1)
 			},
 			"": func(t *rapid.T) { s.checkMembersInMetadata(t) },

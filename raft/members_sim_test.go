@@ -169,7 +169,8 @@ func (d *reconfigSim) converged() bool {
 		switch {
 		case !d.isTarget(m):
 			continue
-		case m.replica == nil || len(m.queue) > 0 || !d.want.Matches(m.replica.Members()) || m.replica.Status().Last != m.machine.index:
+		case m.replica == nil || len(m.queue) > 0 || !d.want.Matches(m.replica.Members()) ||
+			m.replica.Status().Last != m.machine.index:
 			return false
 		case index != 0 && index != m.machine.index:
 			return false
@@ -185,7 +186,12 @@ func TestUninitializedReplicaDoesNotVoteOrCampaign(t *testing.T) {
 	m := d.members[d.addEmptyReplica()-1]
 	for _, kind := range []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgPreVote} {
 		err := m.replica.Step(&raftpb.Message{
-			Type: kind.Enum(), To: new(uint64(m.id)), From: new(uint64(2)), Term: new(uint64(99)), LogTerm: new(uint64(50)), Index: new(uint64(500)),
+			Type:    kind.Enum(),
+			To:      new(uint64(m.id)),
+			From:    new(uint64(2)),
+			Term:    new(uint64(99)),
+			LogTerm: new(uint64(50)),
+			Index:   new(uint64(500)),
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -23,7 +23,11 @@ func formatStep(m reconfigStep) string {
 	case m.change != nil:
 		var parts []string
 		for _, c := range m.change.Changes {
-			sign := map[raftpb.ConfChangeType]string{raftpb.ConfChangeAddLearnerNode: "+l", raftpb.ConfChangeAddNode: "+v", raftpb.ConfChangeRemoveNode: "-"}
+			sign := map[raftpb.ConfChangeType]string{
+				raftpb.ConfChangeAddLearnerNode: "+l",
+				raftpb.ConfChangeAddNode:        "+v",
+				raftpb.ConfChangeRemoveNode:     "-",
+			}
 			parts = append(parts, fmt.Sprint(sign[c.GetType()], c.GetNodeId()))
 		}
 		return strings.Join(parts, " ")
@@ -56,26 +60,48 @@ func TestNextReconfigStep(t *testing.T) {
 		health map[storage.ReplicaID]MemberHealth
 		next   string
 	}{
-		"target reached":                   {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 1, 2}, nil, nil}, nil, "done"},
-		"new member joins as learner":      {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3), "+l4"},
-		"learner is catching up":           {newConf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 4}, nil, nil}, all(near, 2, 3, 4), "wait: 1 replicas catch up"},
-		"learner replaces voter":           {newConf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3, 4), "+v4 -3"},
-		"unreachable voter replaced first": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}), TargetMembers{ids{1, 4, 5}, nil, nil}, all(ready, 2, 4), "+v4 -3"},
-		"fewer replicas":                   {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, nil, nil}, all(ready, 2, 3), "-3"},
-		"voter demoted":                    {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, ids{3}, nil}, all(ready, 2, 3), "+l3"},
-		"learner promoted":                 {newConf([]uint64{1, 2}, []uint64{3}), TargetMembers{ids{1, 2, 3}, nil, nil}, all(ready, 2, 3), "+v3"},
-		"removed voter not re-added":       {newConf([]uint64{1, 2, 4}, nil), TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 4), "wait: 1 replicas catch up"},
-		"removed learner not re-added":     {newConf([]uint64{1, 2}, nil), TargetMembers{ids{1, 2}, ids{3}, ids{3}}, all(ready, 2), "wait: the metadata assigns a replacement for a removed replica"},
-		"removal canceled in time":         {newConf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 3, 4), "-4"},
-		"unwanted learner":                 {newConf([]uint64{1, 2}, []uint64{9}), TargetMembers{ids{1, 2}, nil, nil}, all(ready, 2), "-9"},
-		"departing leader transfers":       {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 2}, nil, nil}, all(near, 2, 3), ">3"},
-		"followers removed before leader":  {newConf([]uint64{1, 2, 3, 4}, nil), TargetMembers{ids{4}, nil, nil}, all(ready, 2, 3, 4), "-2 -3"},
-		"removed leader":                   {newConf([]uint64{2, 3}, nil), TargetMembers{ids{4, 5}, nil, nil}, all(ready, 2, 3), ">2"},
-		"no reachable transferee":          {newConf([]uint64{1, 2}, nil), TargetMembers{ids{2}, nil, nil}, nil, "wait: another voter is reachable for leadership transfer"},
-		"single voter promotes successor":  {newConf([]uint64{1}, []uint64{2}), TargetMembers{ids{2}, nil, nil}, all(ready, 2), "+v2"},
-		"no majority of the new voters":    {newConf([]uint64{1, 2, 3}, []uint64{4}), TargetMembers{ids{2, 3, 4}, nil, nil}, all(ready, 4), "wait: a quorum of the new voters is reachable (currently 2 of 4)"},
-		"joint with auto-leave":            {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true)}, TargetMembers{ids{1}, nil, nil}, nil, "wait: the joint configuration ends"},
-		"joint without auto-leave":         {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}}, TargetMembers{ids{1}, nil, nil}, nil, "leave"},
+		"target reached": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 1, 2}, nil, nil},
+			nil, "done"},
+		"new member joins as learner": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2, 4}, nil, nil},
+			all(ready, 2, 3), "+l4"},
+		"learner is catching up": {newConf([]uint64{1, 2, 3}, []uint64{4}),
+			TargetMembers{ids{1, 2, 4}, nil, nil}, all(near, 2, 3, 4), "wait: 1 replicas catch up"},
+		"learner replaces voter": {newConf([]uint64{1, 2, 3}, []uint64{4}),
+			TargetMembers{ids{1, 2, 4}, nil, nil}, all(ready, 2, 3, 4), "+v4 -3"},
+		"unreachable voter replaced first": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
+			TargetMembers{ids{1, 4, 5}, nil, nil}, all(ready, 2, 4), "+v4 -3"},
+		"fewer replicas": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, nil, nil},
+			all(ready, 2, 3), "-3"},
+		"voter demoted": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{1, 2}, ids{3}, nil},
+			all(ready, 2, 3), "+l3"},
+		"learner promoted": {newConf([]uint64{1, 2}, []uint64{3}),
+			TargetMembers{ids{1, 2, 3}, nil, nil}, all(ready, 2, 3), "+v3"},
+		"removed voter not re-added": {newConf([]uint64{1, 2, 4}, nil), TargetMembers{ids{1, 2, 3}, nil, ids{3}},
+			all(ready, 2, 4), "wait: 1 replicas catch up"},
+		"removed learner not re-added": {newConf([]uint64{1, 2}, nil), TargetMembers{ids{1, 2}, ids{3}, ids{3}},
+			all(ready, 2), "wait: the metadata assigns a replacement for a removed replica"},
+		"removal canceled in time": {newConf([]uint64{1, 2, 3}, []uint64{4}),
+			TargetMembers{ids{1, 2, 3}, nil, ids{3}}, all(ready, 2, 3, 4), "-4"},
+		"unwanted learner": {newConf([]uint64{1, 2}, []uint64{9}), TargetMembers{ids{1, 2}, nil, nil},
+			all(ready, 2), "-9"},
+		"departing leader transfers": {newConf([]uint64{1, 2, 3}, nil), TargetMembers{ids{3, 2}, nil, nil},
+			all(near, 2, 3), ">3"},
+		"followers removed before leader": {newConf([]uint64{1, 2, 3, 4}, nil), TargetMembers{ids{4}, nil, nil},
+			all(ready, 2, 3, 4), "-2 -3"},
+		"removed leader": {newConf([]uint64{2, 3}, nil), TargetMembers{ids{4, 5}, nil, nil},
+			all(ready, 2, 3), ">2"},
+		"no reachable transferee": {newConf([]uint64{1, 2}, nil), TargetMembers{ids{2}, nil, nil}, nil,
+			"wait: another voter is reachable for leadership transfer"},
+		"single voter promotes successor": {newConf([]uint64{1}, []uint64{2}), TargetMembers{ids{2}, nil, nil},
+			all(ready, 2), "+v2"},
+		"no majority of the new voters": {newConf([]uint64{1, 2, 3}, []uint64{4}),
+			TargetMembers{ids{2, 3, 4}, nil, nil}, all(ready, 4),
+			"wait: a quorum of the new voters is reachable (currently 2 of 4)"},
+		"joint with auto-leave": {&raftpb.ConfState{
+			Voters: []uint64{1}, VotersOutgoing: []uint64{2}, AutoLeave: new(true),
+		}, TargetMembers{ids{1}, nil, nil}, nil, "wait: the joint configuration ends"},
+		"joint without auto-leave": {&raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{2}},
+			TargetMembers{ids{1}, nil, nil}, nil, "leave"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := formatStep(nextReconfigStep(c.conf, c.want, 1, c.health)); got != c.next {
@@ -91,10 +117,13 @@ func TestNextReconfigStep(t *testing.T) {
 func TestReconfigurationConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		drawIDs := func(label string, minCount int) ids {
-			return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(1, 9), func(n int) storage.ReplicaID { return storage.ReplicaID(n) }), minCount, 5, rapid.ID).Draw(t, label)
+			return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(1, 9),
+				func(n int) storage.ReplicaID { return storage.ReplicaID(n) }), minCount, 5, rapid.ID).Draw(t, label)
 		}
 		without := func(list, other ids) ids {
-			return slices.DeleteFunc(slices.Clone(list), func(r storage.ReplicaID) bool { return slices.Contains(other, r) })
+			return slices.DeleteFunc(slices.Clone(list), func(r storage.ReplicaID) bool {
+				return slices.Contains(other, r)
+			})
 		}
 		before := TargetMembers{Voters: drawIDs("voters", 1)}
 		before.Learners = without(drawIDs("learners", 0), before.Voters)
@@ -130,8 +159,10 @@ func TestReconfigurationConverges(t *testing.T) {
 				}
 				return
 			}
-			if minCount := min(len(before.Voters), len(want.Voters)); len(now.Voters) < minCount || !slices.Contains(now.Voters, uint64(leader)) {
-				t.Fatalf("change from %v to %v: unsafe intermediate configuration %v with leader %d", before, want, now, leader)
+			if minCount := min(len(before.Voters), len(want.Voters)); len(now.Voters) < minCount ||
+				!slices.Contains(now.Voters, uint64(leader)) {
+				t.Fatalf("change from %v to %v: unsafe intermediate configuration %v with leader %d",
+					before, want, now, leader)
 			}
 		}
 	})
@@ -149,7 +180,9 @@ func toConfState(t *rapid.T, w TargetMembers) *raftpb.ConfState {
 }
 
 // applyChange applies c with etcd/raft's Changer and leaves any resulting joint configuration.
-func applyChange(t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, health map[storage.ReplicaID]MemberHealth) *raftpb.ConfState {
+func applyChange(
+	t *rapid.T, now *raftpb.ConfState, c *raftpb.ConfChangeV2, health map[storage.ReplicaID]MemberHealth,
+) *raftpb.ConfState {
 	for _, s := range c.Changes {
 		if s.GetType() == raftpb.ConfChangeAddNode && !health[storage.ReplicaID(s.GetNodeId())].Promotable {
 			t.Fatalf("replica %d was promoted before it caught up", s.GetNodeId())

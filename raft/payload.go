@@ -44,7 +44,8 @@ func (p *snapshotPayload) encode() []byte {
 }
 
 func parsePayload(b []byte) (p snapshotPayload, err error) {
-	if len(b) < payloadHeaderSize || b[0] != payloadVersion || uint64(binary.BigEndian.Uint32(b[17:])) > uint64(len(b)-payloadHeaderSize) {
+	if len(b) < payloadHeaderSize || b[0] != payloadVersion ||
+		uint64(binary.BigEndian.Uint32(b[17:])) > uint64(len(b)-payloadHeaderSize) {
 		return p, errUnknownFormat
 	}
 	p.start = decodePosition(b[1:])
@@ -100,7 +101,11 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 		if n > uint64(len(b)) {
 			return nil, errUnknownFormat
 		}
-		e := &raftpb.Entry{Type: raftpb.EntryType(head[0]).Enum(), Term: new(head[1]), Index: new(first + uint64(len(entries)))}
+		e := &raftpb.Entry{
+			Type:  raftpb.EntryType(head[0]).Enum(),
+			Term:  new(head[1]),
+			Index: new(first + uint64(len(entries))),
+		}
 		if n > 0 {
 			e.Data = b[:n:n]
 		}

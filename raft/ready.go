@@ -105,7 +105,8 @@ func (r *Replica) roleForState(s raft.StateType) Role {
 // isVoter reports whether the replica is an incoming or outgoing voter in its applied
 // configuration.
 func (r *Replica) isVoter() bool {
-	return slices.Contains(r.conf.GetVoters(), uint64(r.id)) || slices.Contains(r.conf.GetVotersOutgoing(), uint64(r.id))
+	return slices.Contains(r.conf.GetVoters(), uint64(r.id)) ||
+		slices.Contains(r.conf.GetVotersOutgoing(), uint64(r.id))
 }
 
 // setConf sets the membership and updates the role of a follower or learner accordingly.
@@ -188,7 +189,13 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 	if checkpoint == nil {
 		checkpoint = w.snapshot
 	}
-	fx.Writes = append(fx.Writes, storage.Append{State: r.state, Entries: w.entries, NextEntries: w.chunkEntries, Checkpoint: checkpoint, Cold: r.isCold()})
+	fx.Writes = append(fx.Writes, storage.Append{
+		State:       r.state,
+		Entries:     w.entries,
+		NextEntries: w.chunkEntries,
+		Checkpoint:  checkpoint,
+		Cold:        r.isCold(),
+	})
 	w.submittedAt = r.tracker.now
 	r.inflight = append(r.inflight, w)
 	r.log.compactingIndex = r.state.Start.Index
@@ -231,7 +238,8 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 		Machine:  p.machine,
 	}
 	if !p.isComplete(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
-		return fmt.Errorf("raft: cannot restore snapshot at %v: downloaded log %v is incomplete", snap.Position, r.state.Next)
+		return fmt.Errorf("raft: cannot restore snapshot at %v: downloaded log %v is incomplete",
+			snap.Position, r.state.Next)
 	}
 	if err := r.machine.Restore(snap.Machine); err != nil {
 		return fmt.Errorf("raft: restore the snapshot at %d: %w", snap.Index, err)
@@ -244,7 +252,8 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	r.state.Commit = snap.Index
 	r.applied, r.last = snap.Position, snap.Index
 	r.setConf(snap.Conf)
-	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending, r.log.confChangeIndex = 0, 0, false, false, snap.Index
+	r.bytesSinceCheckpoint, r.entriesSinceCheckpoint, r.membersChanged, r.reclaimPending, r.log.confChangeIndex =
+		0, 0, false, false, snap.Index
 	r.submitWrite(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
 	return nil
 }

@@ -79,7 +79,8 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 // leave it. etcd/raft drops its automatic proposal during a leadership transfer and retries only
 // when another entry is applied, which may never happen.
 func (r *Replica) isAutoLeaveDropped() bool {
-	return len(r.conf.GetVotersOutgoing()) > 0 && r.applied.Index == r.last && r.node.BasicStatus().LeadTransferee == raft.None
+	return len(r.conf.GetVotersOutgoing()) > 0 && r.applied.Index == r.last &&
+		r.node.BasicStatus().LeadTransferee == raft.None
 }
 
 // Membership is a Raft group's configuration as applied by one replica.
@@ -106,7 +107,8 @@ func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 	near := make(map[storage.ReplicaID]int)
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		if m != r.id && (!r.isRecentlyActive(m) || p.Match+maxLagEntries < r.last || p.State != tracker.StateReplicate) {
+		if m != r.id &&
+			(!r.isRecentlyActive(m) || p.Match+maxLagEntries < r.last || p.State != tracker.StateReplicate) {
 			return
 		}
 		near[m] = r.reconfig.healthyChecks[m] + 1
@@ -118,7 +120,8 @@ func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 
 // Matches reports whether conf is non-joint and has exactly the target voters and learners.
 func (w TargetMembers) Matches(conf *raftpb.ConfState) bool {
-	return len(conf.GetVotersOutgoing()) == 0 && sameReplicas(w.Voters, conf.GetVoters()) && sameReplicas(w.Learners, conf.GetLearners())
+	return len(conf.GetVotersOutgoing()) == 0 && sameReplicas(w.Voters, conf.GetVoters()) &&
+		sameReplicas(w.Learners, conf.GetLearners())
 }
 
 // sameReplicas reports whether two duplicate-free lists contain the same IDs.

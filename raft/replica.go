@@ -253,7 +253,8 @@ func (r *Replica) Tick() {
 // etcd/raft does this only for voters, so a replica removed during a network partition would report
 // its last leader indefinitely.
 func (r *Replica) tickLearnerTimeout() {
-	if r.role == Learner && r.leader != 0 && r.tracker.now-max(r.tracker.lastContact[r.leader], r.tracker.since) > 2*uint64(r.limits.ElectionTicks) {
+	if r.role == Learner && r.leader != 0 &&
+		r.tracker.now-max(r.tracker.lastContact[r.leader], r.tracker.since) > 2*uint64(r.limits.ElectionTicks) {
 		r.ForgetLeader()
 	}
 }

@@ -189,12 +189,19 @@ func TestOpenReplaysLongTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := &recordingMachine{}
-	r, err := Open(Config{State: a.State, Checkpoint: checkpoint, Entries: d, Machine: l, Limits: Limits{MessageBytes: 20}})
+	r, err := Open(Config{
+		State:      a.State,
+		Checkpoint: checkpoint,
+		Entries:    d,
+		Machine:    l,
+		Limits:     Limits{MessageBytes: 20},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if last := BootstrapPosition.Index + 10; r.Status().Last != last || l.last != last || r.state.Last != a.State.Last {
-		t.Fatalf("replayed up to %d (machine %d, state %v), the log ends at %d", r.Status().Last, l.last, r.state.Last, last)
+		t.Fatalf("replayed up to %d (machine %d, state %v), the log ends at %d",
+			r.Status().Last, l.last, r.state.Last, last)
 	}
 }
 
@@ -203,7 +210,9 @@ func newAppend(s storage.State, n int) storage.Append {
 	a := storage.Append{State: s}
 	for range n {
 		a.State.Last.Index++
-		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term), Data: make([]byte, 8)})
+		a.Entries = append(a.Entries, &raftpb.Entry{
+			Index: new(a.State.Last.Index), Term: new(a.State.Last.Term), Data: make([]byte, 8),
+		})
 	}
 	return a
 }
@@ -280,7 +289,12 @@ func TestLearnerClearsUnresponsiveLeader(t *testing.T) {
 	m := w.addMember(Join(7, 9))
 	w.start(m)
 	heartbeat := func() {
-		err := m.replica.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(9)), Term: new(uint64(8))})
+		err := m.replica.Step(&raftpb.Message{
+			Type: raftpb.MsgHeartbeat.Enum(),
+			From: new(uint64(1)),
+			To:   new(uint64(9)),
+			Term: new(uint64(8)),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

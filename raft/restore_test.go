@@ -118,7 +118,9 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 	w := newSimGroup(t, 1, false)
 	leader, lagging := w.elect(), w.members[2]
 	w.commitValues(leader, 8)
-	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))}}}
+	change := &raftpb.ConfChangeV2{
+		Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: new(uint64(4))}},
+	}
 	w.start(w.addMember(Join(7, 4)))
 	if !leader.replica.ProposeMembers(change) {
 		t.Fatal("proposal dropped")
@@ -130,7 +132,11 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 		t.Fatalf("got follower status %+v, want an uncommitted change at %d", s, at)
 	}
 	heartbeat := &raftpb.Message{
-		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(leader.id)), To: new(uint64(lagging.id)), Term: new(leader.replica.Status().Term), Commit: new(at),
+		Type:   raftpb.MsgHeartbeat.Enum(),
+		From:   new(uint64(leader.id)),
+		To:     new(uint64(lagging.id)),
+		Term:   new(leader.replica.Status().Term),
+		Commit: new(at),
 	}
 	old := lagging.replica
 	w.crash(lagging) // isolate it temporarily
@@ -172,10 +178,23 @@ func TestSnapshotDownloadedDuringPendingTruncation(t *testing.T) {
 	before := w.newAppendAfter(leader, m, s.Last)
 	append := func(term uint64, n int) *raftpb.Message {
 		msg := &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: new(uint64(3)), To: new(uint64(m.id)), Term: new(term), Index: new(s.Last), LogTerm: before.LogTerm, Commit: new(s.Commit),
+			Type:    raftpb.MsgApp.Enum(),
+			From:    new(uint64(3)),
+			To:      new(uint64(m.id)),
+			Term:    new(term),
+			Index:   new(s.Last),
+			LogTerm: before.LogTerm,
+			Commit:  new(s.Commit),
 		}
 		for i := range uint64(n) {
-			msg.Entries = slices.Concat(msg.Entries, []*raftpb.Entry{{Type: raftpb.EntryNormal.Enum(), Index: new(s.Last + 1 + i), Term: new(term), Data: []byte("12345678")}})
+			msg.Entries = slices.Concat(msg.Entries, []*raftpb.Entry{
+				{
+					Type:  raftpb.EntryNormal.Enum(),
+					Index: new(s.Last + 1 + i),
+					Term:  new(term),
+					Data:  []byte("12345678"),
+				},
+			})
 		}
 		return msg
 	}
@@ -196,7 +215,10 @@ func TestSnapshotDownloadedDuringPendingTruncation(t *testing.T) {
 	p := snapshotPayload{start: leader.replica.Start(), machine: (&recordingMachine{index: at}).Snapshot()}
 	step(&raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), From: new(uint64(1)), To: new(uint64(m.id)), Term: new(s.Term + 3),
-		Snapshot: &raftpb.Snapshot{Data: p.encode(), Metadata: &raftpb.SnapshotMetadata{ConfState: m.replica.Members(), Index: new(at), Term: new(s.Term + 1)}},
+		Snapshot: &raftpb.Snapshot{
+			Data:     p.encode(),
+			Metadata: &raftpb.SnapshotMetadata{ConfState: m.replica.Members(), Index: new(at), Term: new(s.Term + 1)},
+		},
 	})
 	if _, target, ok := m.replica.DownloadProgress(); !ok || target != at {
 		t.Fatalf("download did not start: %+v", m.replica.Status())

@@ -60,7 +60,8 @@ func (d *reconfigSim) formatStatus() string {
 	var out []string
 	for _, m := range d.members {
 		s := m.replica.Status()
-		out = append(out, fmt.Sprintf("%d %s in term %d, last index %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))
+		out = append(out,
+			fmt.Sprintf("%d %s in term %d, last index %d, committed %d", m.id, roles[s.Role], s.Term, s.Last, s.Commit))
 	}
 	return strings.Join(out, "\n")
 }

@@ -133,7 +133,13 @@ func newSimGroup(t testing.TB, seed int64, compact bool) *simGroup {
 
 // newSimGroupOfSize starts a group of n voters.
 func newSimGroupOfSize(t testing.TB, n int, seed int64, compact bool) *simGroup {
-	w := &simGroup{t: t, rng: rand.New(rand.NewSource(seed)), compact: compact, meanDowntimeSteps: 20 + 180*int(seed%2), pending: map[storage.ReplicaID]map[uint64]uint64{}}
+	w := &simGroup{
+		t:                 t,
+		rng:               rand.New(rand.NewSource(seed)),
+		compact:           compact,
+		meanDowntimeSteps: 20 + 180*int(seed%2),
+		pending:           map[storage.ReplicaID]map[uint64]uint64{},
+	}
 	w.limits, w.readerPeriod = smallLimits, uint64(seed%3)*8
 	w.seedElectionTimeouts()
 	ids := make([]storage.ReplicaID, n)
@@ -286,7 +292,8 @@ func (w *simGroup) deliver(faults bool) {
 		return
 	}
 	to := w.members[p.to-1]
-	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && w.dropChunkRequests || faults && w.rng.Intn(30) == 0 {
+	if _, isChunkRequest := p.payload.(*ChunkRequest); to.replica == nil || isChunkRequest && w.dropChunkRequests ||
+		faults && w.rng.Intn(30) == 0 {
 		return
 	}
 	if err := w.receivePacket(to, p.payload); err != nil {
@@ -398,7 +405,8 @@ func (w *simGroup) heal() {
 
 func (w *simGroup) converged() bool {
 	for _, m := range w.members {
-		if m.replica == nil || m.machine.index != w.members[0].machine.index || m.replica.Status().Last != m.machine.index || len(m.queue) > 0 {
+		if m.replica == nil || m.machine.index != w.members[0].machine.index ||
+			m.replica.Status().Last != m.machine.index || len(m.queue) > 0 {
 			return false
 		}
 	}
@@ -421,7 +429,8 @@ func (w *simGroup) checkLogs() {
 		s := w.storedState(m)
 		from, last = max(from, s.Start.Index), s.Last.Index
 		if !w.compact && s.Start.Index > max(m.machine.reclaimable, BootstrapPosition.Index) {
-			w.t.Fatalf("replica %d: log start %d exceeds reclaimable index %d", m.id, s.Start.Index, m.machine.reclaimable)
+			w.t.Fatalf("replica %d: log start %d exceeds reclaimable index %d",
+				m.id, s.Start.Index, m.machine.reclaimable)
 		}
 	}
 	if from == last {

@@ -29,8 +29,10 @@ func (s *ChunkSource) expectChunk(t *testing.T, logs Reader, to storage.ReplicaI
 		t.Fatalf("no chunk is pending, want chunk %d for replica %d", seq, to)
 	}
 	c, bytes, err := s.Next(logs)
-	if err != nil || c.Unavailable || c.To != to || c.Seq != seq || c.First != first || len(c.Entries) != 5 || bytes != 40 {
-		t.Fatalf("got chunk %+v with %d bytes, %v; want chunk %d for replica %d starting at %d", c, bytes, err, seq, to, first)
+	if err != nil || c.Unavailable || c.To != to || c.Seq != seq || c.First != first || len(c.Entries) != 5 ||
+		bytes != 40 {
+		t.Fatalf("got chunk %+v with %d bytes, %v; want chunk %d for replica %d starting at %d",
+			c, bytes, err, seq, to, first)
 	}
 }
 
@@ -81,7 +83,8 @@ func TestChunkSourceReportsUnavailableLog(t *testing.T) {
 		err     error
 	}{
 		{"trimmed", ChunkRequest{From: 8, To: 1, Stream: 1, Next: 5, Upto: 110, Credit: 2}, nil},
-		{"no such replica", ChunkRequest{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2}, storage.ErrNotFound},
+		{"no such replica", ChunkRequest{From: 8, To: 5, Stream: 2, Next: 11, Upto: 110, Credit: 2},
+			storage.ErrNotFound},
 	} {
 		s.HandleRequest(&c.request)
 		if !s.HasPending() {

@@ -114,14 +114,20 @@ func (w *termSim) sendHint(m *member, index uint64) {
 	if _, err := fmt.Sscanf(w.applied[index], "term %d", &term); err != nil {
 		w.t.Fatal(err)
 	}
-	if onDisk, err := m.replica.log.Term(index); err == nil && onDisk == term && slices.ContainsFunc(m.queue, func(a storage.Append) bool {
-		return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
-	}) {
+	if onDisk, err := m.replica.log.Term(index); err == nil && onDisk == term &&
+		slices.ContainsFunc(m.queue, func(a storage.Append) bool {
+			return len(a.Entries) > 0 && a.Entries[0].GetIndex() <= index
+		}) {
 		w.misleading++
 	}
 	err := m.replica.Step(&raftpb.Message{
-		Type: raftpb.MsgPreVoteResp.Enum(), From: new(uint64(w.randomPeer(m).id)), To: new(uint64(m.id)), Term: new(m.replica.term()),
-		Reject: new(true), Commit: new(index), LogTerm: new(term),
+		Type:    raftpb.MsgPreVoteResp.Enum(),
+		From:    new(uint64(w.randomPeer(m).id)),
+		To:      new(uint64(m.id)),
+		Term:    new(m.replica.term()),
+		Reject:  new(true),
+		Commit:  new(index),
+		LogTerm: new(term),
 	})
 	if err != nil {
 		w.t.Fatalf("replica %d: %v", m.id, err)

@@ -15,12 +15,17 @@ func TestVotesDoNotCountAfterCandidateRestart(t *testing.T) {
 	s.run(onlyBetween(1, 2, 3, 4, 5))
 	base := s.memberByID(1).replica.Status()
 	timeoutNow := &raftpb.Message{ // Delayed message from an aborted transfer.
-		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(base.Term), Index: new(base.Last),
+		Type:  raftpb.MsgTimeoutNow.Enum(),
+		From:  new(uint64(1)),
+		To:    new(uint64(2)),
+		Term:  new(base.Term),
+		Index: new(base.Last),
 	}
 	s.stalled[2] = true
 	s.propose(1, 'a', 8)
 	s.run(onlyBetween(1, 2, 3, 4))
-	if got := s.memberByID(1).replica.Status(); got.Commit != base.Last+1 || s.memberByID(2).replica.Status().Last != base.Last+1 {
+	if got := s.memberByID(1).replica.Status(); got.Commit != base.Last+1 ||
+		s.memberByID(2).replica.Status().Last != base.Last+1 {
 		t.Fatalf("%+v", s.states())
 	}
 
@@ -82,7 +87,13 @@ func runLostElection(t *testing.T, then func(*Replica)) {
 	if status.Role != Candidate {
 		t.Fatalf("got status %+v, want a candidate", status)
 	}
-	heartbeat := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: new(status.Term), Commit: new(uint64(0))}
+	heartbeat := &raftpb.Message{
+		Type:   raftpb.MsgHeartbeat.Enum(),
+		From:   new(uint64(3)),
+		To:     new(uint64(2)),
+		Term:   new(status.Term),
+		Commit: new(uint64(0)),
+	}
 	if err := s.memberByID(2).replica.Step(heartbeat); err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,8 @@ type MergedAppend struct {
 // Entries slices remain valid.
 func (p *MergedAppend) Merge(a *Append) bool {
 	switch {
-	case p.Remove || p.Quarantine || a.Quarantine || !a.Remove && p.State.Generation != a.State.Generation || p.State.Next != a.State.Next || len(a.NextEntries) > 0:
+	case p.Remove || p.Quarantine || a.Quarantine || !a.Remove && p.State.Generation != a.State.Generation ||
+		p.State.Next != a.State.Next || len(a.NextEntries) > 0:
 		return false
 	case a.Remove:
 		*p = MergedAppend{Append: *a}

@@ -38,7 +38,9 @@ type AllocReader interface {
 
 // EntriesWithAlloc reads entries into buffers from alloc. It falls back to s.Entries if alloc is
 // nil or s is not an AllocReader.
-func EntriesWithAlloc(s Store, r ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) ([]*raftpb.Entry, error) {
+func EntriesWithAlloc(
+	s Store, r ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
+) ([]*raftpb.Entry, error) {
 	if p, ok := s.(AllocReader); ok && alloc != nil {
 		return p.EntriesWithAlloc(r, lo, hi, maxBytes, alloc)
 	}

@@ -51,7 +51,8 @@ func (h ReplicaStatus) AfterAppend(a *Append) (ReplicaStatus, error) {
 	case h.Suspect:
 		return h, fmt.Errorf("%w: replica is quarantined and can only be removed", ErrCorrupt)
 	}
-	if err := errors.Join(validateAppend(a), h.checkContiguous(a), h.checkNextGeneration(a), h.checkCheckpointInLog(a)); err != nil {
+	if err := errors.Join(validateAppend(a), h.checkContiguous(a), h.checkNextGeneration(a),
+		h.checkCheckpointInLog(a)); err != nil {
 		return h, err
 	}
 	after := ReplicaStatus{State: a.State, Checkpoint: h.Checkpoint, Known: true}
@@ -90,7 +91,8 @@ func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 			return invalidAppendf("got entry %d, expected entry %d", e.GetIndex(), first+uint64(i))
 		}
 		if len(e.Data) > MaxEntryBytes {
-			return invalidAppendf("entry %d has %d bytes, exceeding the maximum of %d", e.GetIndex(), len(e.Data), MaxEntryBytes)
+			return invalidAppendf("entry %d has %d bytes, exceeding the maximum of %d",
+				e.GetIndex(), len(e.Data), MaxEntryBytes)
 		}
 	}
 	if end := entryPosition(entries[len(entries)-1]); end != bounds.Last {
@@ -157,7 +159,8 @@ func (h ReplicaStatus) checkNextGeneration(a *Append) error {
 	case len(a.NextEntries) == 0 || a.NextEntries[0].GetIndex() == next.Start.Index+1:
 		return nil
 	case next.Start != before.Start || a.NextEntries[0].GetIndex() != before.Last.Index+1:
-		return invalidAppendf("entry %d of the next generation does not continue %v", a.NextEntries[0].GetIndex(), before)
+		return invalidAppendf("entry %d of the next generation does not continue %v",
+			a.NextEntries[0].GetIndex(), before)
 	}
 	return nil
 }
@@ -174,7 +177,8 @@ func (h ReplicaStatus) checkCheckpointInLog(a *Append) error {
 		return nil
 	}
 	if at.Index < a.State.Start.Index || at.Index > a.State.Last.Index {
-		return invalidAppendf("checkpoint index %d is outside the log range (%d, %d]", at.Index, a.State.Start.Index, a.State.Last.Index)
+		return invalidAppendf("checkpoint index %d is outside the log range (%d, %d]",
+			at.Index, a.State.Start.Index, a.State.Last.Index)
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func main() {
 	for _, one := range slices.Sorted(maps.Keys(moduleVulns)) {
 		fmt.Println(one)
 	}
-	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n", len(moduleVulns), len(stdlibVulns))
+	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n",
+		len(moduleVulns), len(stdlibVulns))
 	if err != nil || len(moduleVulns) > 0 {
 		fmt.Fprintln(os.Stderr, "vulndb:", errors.Join(err, errors.New("see https://pkg.go.dev/vuln/")))
 		os.Exit(1)
@@ -65,6 +66,7 @@ func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, _ err
 		if at.Module == stdlibModule {
 			in = stdlibVulns
 		}
-		in[fmt.Sprintf("%s %s@%s, fixed in %s: %s", m.Finding.OSV, at.Package, at.Version, m.Finding.FixedVersion, summaries[m.Finding.OSV])] = true
+		in[fmt.Sprintf("%s %s@%s, fixed in %s: %s", m.Finding.OSV, at.Package, at.Version, m.Finding.FixedVersion,
+			summaries[m.Finding.OSV])] = true
 	}
 }

@@ -92,10 +92,24 @@ func (b *Broker) startHTTP() (err error) {
 	if err != nil {
 		return err
 	}
-	g := httpauth.New(httpauth.Options{Token: b.config.AdminToken, LocalToken: localToken, Access: b.node.Authorizer, Users: users, HostAliases: b.advertisedHosts(), Audit: c.Audit})
+	g := httpauth.New(httpauth.Options{
+		Token:       b.config.AdminToken,
+		LocalToken:  localToken,
+		Access:      b.node.Authorizer,
+		Users:       users,
+		HostAliases: b.advertisedHosts(),
+		Audit:       c.Audit,
+	})
 	b.http.Serve(g.AuditDenials(httpapi.Handler(httpapi.Options{
-		Node: b.node, Metrics: b.telemetry.MetricsHandler(), PublicMetrics: b.config.PublicMetrics, Logger: c.Logger, Level: c.Level, Version: c.Version,
-		Gate: g, Console: b.openConsole(g), Faults: b.config.FaultHandler,
+		Node:          b.node,
+		Metrics:       b.telemetry.MetricsHandler(),
+		PublicMetrics: b.config.PublicMetrics,
+		Logger:        c.Logger,
+		Level:         c.Level,
+		Version:       c.Version,
+		Gate:          g,
+		Console:       b.openConsole(g),
+		Faults:        b.config.FaultHandler,
 	})), users.TLS)
 	go b.watchHTTPServer()
 	return nil
@@ -192,7 +206,9 @@ func (b *Broker) Addresses() Addresses {
 		Bulk:    ListenerAddress{"bulk", addrs.Bulk.Listen, addrs.Bulk.Advertised},
 	}
 	for _, l := range addrs.Listeners {
-		a.Kafka = append(a.Kafka, ListenerAddress{l.Name, l.Listen, fmt.Sprintf("%s:%d", l.AdvertisedHost, l.AdvertisedPort)})
+		a.Kafka = append(a.Kafka, ListenerAddress{
+			l.Name, l.Listen, fmt.Sprintf("%s:%d", l.AdvertisedHost, l.AdvertisedPort),
+		})
 	}
 	if b.http != nil {
 		a.HTTP = b.http.Address().String()

@@ -168,7 +168,8 @@ func TestBrokerRestartRetainsData(t *testing.T) {
 	if got := b.Node().Image().ClusterID; got != cluster {
 		t.Errorf("got cluster ID %q, want %q", got, cluster)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -83,7 +83,8 @@ func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 	for _, b := range brokers {
 		seeds = append(seeds, b.Addresses().Kafka[0].Advertised)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("t"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,13 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	if c.Console == ConsoleOff {
 		return nil
 	}
-	o := console.Options{Node: b.node, Gate: g, Access: b.node.Authorizer, Logger: c.Node.Logger, Version: c.Node.Version}
+	o := console.Options{
+		Node:    b.node,
+		Gate:    g,
+		Access:  b.node.Authorizer,
+		Logger:  c.Node.Logger,
+		Version: c.Node.Version,
+	}
 	var publicAddrs []string
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, c.Node.Settings["listener.security.protocol.map"])
@@ -73,7 +79,8 @@ func (b *Broker) newSchemaRegistry() *schema.Registry {
 	o.Timeout, o.UserAgent = console.RegistryTimeout, "troupe-console/"+b.config.Node.Version
 	r, err := schema.New(o)
 	if err != nil {
-		b.config.Node.Logger.Warn("console schema decoding disabled: cannot create schema registry client", "error", err)
+		b.config.Node.Logger.Warn("console schema decoding disabled: cannot create schema registry client",
+			"error", err)
 		return nil
 	}
 	return r
@@ -104,19 +111,25 @@ func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
 func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SASLListener {
 	listener := b.node.Security().Listener(l.Name)
 	local, _ := localDialAddress(l)
-	return &console.SASLListener{Brokers: []string{advertised}, Mechanisms: listener.Mechanisms(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		// VerifyConnection replaces the default verification.
-		tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
-		tlsConfig.ServerName, _, _ = net.SplitHostPort(address)
-		tlsConfig.VerifyConnection = func(s tls.ConnectionState) error { return b.verifyBrokerCertificate(listener, tlsConfig.ServerName, s) }
-		if address == advertised { // this process's own listener needs no verification
-			address, tlsConfig.VerifyConnection = local, nil
-		}
-		if listener.TLS == nil {
-			return (&net.Dialer{}).DialContext(ctx, network, address)
-		}
-		return (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, network, address)
-	}}
+	return &console.SASLListener{
+		Brokers:    []string{advertised},
+		Mechanisms: listener.Mechanisms(),
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			// VerifyConnection replaces the default verification.
+			tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+			tlsConfig.ServerName, _, _ = net.SplitHostPort(address)
+			tlsConfig.VerifyConnection = func(s tls.ConnectionState) error {
+				return b.verifyBrokerCertificate(listener, tlsConfig.ServerName, s)
+			}
+			if address == advertised { // this process's own listener needs no verification
+				address, tlsConfig.VerifyConnection = local, nil
+			}
+			if listener.TLS == nil {
+				return (&net.Dialer{}).DialContext(ctx, network, address)
+			}
+			return (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, network, address)
+		},
+	}
 }
 
 // verifyBrokerCertificate verifies the certificate of another node's client listener. The

@@ -81,7 +81,8 @@ func TestConsoleEnforcesACLHosts(t *testing.T) {
 		code, page := getFromHost(t, b, host, user, "/console/topics/hers/messages", header...)
 		denied := code == http.StatusForbidden && strings.Contains(page, "troupe consume")
 		if shown := strings.Contains(page, "for alice"); shown != want || denied == want {
-			t.Errorf("%s from %s %q: unexpected access result: status %d, record visible=%t", user, host, header, code, shown)
+			t.Errorf("%s from %s %q: unexpected access result: status %d, record visible=%t",
+				user, host, header, code, shown)
 		}
 	}
 

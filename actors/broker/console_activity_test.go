@@ -33,7 +33,8 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 			t.Fatal("timed out waiting for the group's lag metric")
 		}
 	}
-	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`, `aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
+	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`,
+		`aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 120.0,1.0"/>`)
 }
 
 // Throttled clients are listed with their client IDs escaped.
@@ -42,14 +43,20 @@ func TestConsoleShowsThrottledClients(t *testing.T) {
 	b, client := startConsoleBroker(t, kgo.ClientID(injection), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	createTopic(t, client, "t", 1, nil)
 	checkContains(t, getPage(t, b, "/console/quotas"), "No clients are throttled")
-	quotas := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &injection}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}}}}
+	quotas := []kadm.AlterClientQuotaEntry{
+		{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &injection}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}},
+		},
+	}
 	if _, err := kadm.NewClient(client).AlterClientQuotas(t.Context(), quotas); err != nil {
 		t.Fatal(err)
 	}
 	// exceeds the burst allowance of 1000 bytes
 	produceRecords(t, client, &kgo.Record{Topic: "t", Value: make([]byte, 1100)})
 	page := getPage(t, b, "/console/quotas")
-	checkContains(t, page, "Throttled clients", "&lt;img src=x onerror=alert(1)&gt;", "<td>node 1<td><b>100 B</b> produced per second")
+	checkContains(t, page, "Throttled clients", "&lt;img src=x onerror=alert(1)&gt;",
+		"<td>node 1<td><b>100 B</b> produced per second")
 	if strings.Contains(page, injection) {
 		t.Error("page contains the unescaped client ID")
 	}
@@ -63,7 +70,9 @@ func TestConsoleShowsTraceIDs(t *testing.T) {
 	tracedRecord := func(value string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "traceparent", Value: []byte(value)}}}
 	}
-	produceRecords(t, client, tracedRecord("00-"+id+"-b7ad6b7169203331-01"), tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`), &kgo.Record{Topic: "t"})
+	produceRecords(t, client, tracedRecord("00-"+id+"-b7ad6b7169203331-01"),
+		tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`),
+		&kgo.Record{Topic: "t"})
 	copied := `<code class="copy">` + id + `</code>`
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), copied, `href="/console/topics/t/messages?find=`+id+`"`)
 	checkContains(t, getPage(t, b, "/console/topics/t/0/1"), copied, "not sampled")

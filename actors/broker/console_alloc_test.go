@@ -29,7 +29,8 @@ func TestConsoleAllocationsPerTopic(t *testing.T) {
 			perTopic = min(perTopic, (c.measurePageAllocations(t, page.path)-baseline[i])/extraTopics)
 		}
 		if perTopic > page.bytes {
-			t.Errorf("/%s allocates %d bytes per topic, want at most %d; profile BenchmarkConsole with -memprofile", page.path, perTopic, page.bytes)
+			t.Errorf("/%s allocates %d bytes per topic, want at most %d; profile BenchmarkConsole with -memprofile",
+				page.path, perTopic, page.bytes)
 		}
 	}
 }

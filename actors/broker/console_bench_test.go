@@ -33,7 +33,8 @@ func newManyTopicsBroker(t testing.TB) *manyTopicsBroker {
 	t.Cleanup(client.Close)
 	c := &manyTopicsBroker{Broker: b, admin: kadm.NewClient(client)}
 	c.createTopicsUpTo(t, topicsPerRequest)
-	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "topic-00099", Value: []byte("v")}).FirstErr(); err != nil {
+	if err := client.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "topic-00099", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	offsets := kadm.Offsets{}
@@ -76,9 +77,11 @@ var pageAllocationBudgets = []struct {
 	path  string
 	bytes int64
 }{
-	{"", healthCheckBytes}, {"nodes/1", healthCheckBytes + metadataListBytes}, {"nodes/1?leads=1&page=3", healthCheckBytes + metadataListBytes},
+	{"", healthCheckBytes}, {"nodes/1", healthCheckBytes + metadataListBytes},
+	{"nodes/1?leads=1&page=3", healthCheckBytes + metadataListBytes},
 	{"topics", metadataListBytes}, {"topics?find=TOPIC-000", metadataListBytes}, {"topics?ailing=1", metadataListBytes},
-	{"topics/topic-00099", baselineBytes}, {"topics/topic-00099/0", healthCheckBytes}, {"topics/topic-00099/messages", baselineBytes},
+	{"topics/topic-00099", baselineBytes}, {"topics/topic-00099/0", healthCheckBytes},
+	{"topics/topic-00099/messages", baselineBytes},
 	{"topics/topic-00099/0/0", baselineBytes}, {"topics/topic-00099/new", baselineBytes},
 	{"groups", baselineBytes}, {"group?name=billing", baselineBytes}, {"group/reset?name=billing", baselineBytes},
 	{"transactions", baselineBytes}, {"access", baselineBytes}, {"quotas", baselineBytes},

@@ -21,14 +21,16 @@ func TestConsoleRejectsForgedDeadLetter(t *testing.T) {
 	payments := func() string { return getPage(t, b, "/console/topics/payments/messages") }
 	before := strings.Count(payments(), "pay bob")
 
-	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)), nil); code < 400 {
+	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)),
+		nil); code < 400 {
 		t.Errorf("redriving forged records: got status %d, want an error", code)
 	}
 	if page := payments(); strings.Contains(page, "pay alice") || strings.Count(page, "pay bob") != before {
 		t.Fatal("forged dead-letter records were redriven to payments")
 	}
 	for _, form := range []string{"do=count", "do=write"} {
-		checkContains(t, submitRedriveAndWait(t, b, form, "Incomplete"), "dlq.jobs-0 at 1", "dlq.jobs-1 at 0", "payments")
+		checkContains(t, submitRedriveAndWait(t, b, form, "Incomplete"), "dlq.jobs-0 at 1",
+			"dlq.jobs-1 at 0", "payments")
 	}
 	if page := payments(); strings.Contains(page, "pay alice") || jobsEndOffset(t, client) != 2 {
 		t.Errorf("jobs has %d records, want 2 and no forged record in payments: %s", jobsEndOffset(t, client), page)

@@ -18,7 +18,9 @@ import (
 
 // submitForm submits a page's form as user (anonymously if empty). It returns the status and
 // redirect location, which is empty if the form was rejected.
-func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Values, change func(*http.Request)) (code int, location string) {
+func submitForm(
+	t *testing.T, b *broker.Broker, user, path string, fields url.Values, change func(*http.Request),
+) (code int, location string) {
 	t.Helper()
 	_, page := getAsUser(t, b, user, "secret", path)
 	token := regexp.MustCompile(`name="token" value="([0-9a-f]+)"`).FindStringSubmatch(page)
@@ -27,7 +29,8 @@ func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Va
 	}
 	fields.Set("token", token[1])
 	path, _, _ = strings.Cut(path, "?")
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+b.Addresses().HTTP+path, strings.NewReader(fields.Encode()))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+b.Addresses().HTTP+path,
+		strings.NewReader(fields.Encode()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +52,9 @@ func submitForm(t *testing.T, b *broker.Broker, user, path string, fields url.Va
 // Forms create topics, produce records and reset offsets. Cross-site submissions are rejected.
 func TestConsoleForms(t *testing.T) {
 	b, client := startConsoleBroker(t)
-	code, location := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {"orders"}, "partitions": {"3"}, "settings": {"retention.ms = 1000\r\n\r\n"}}, nil)
+	code, location := submitForm(t, b, "", "/console/new-topic", url.Values{
+		"name": {"orders"}, "partitions": {"3"}, "settings": {"retention.ms = 1000\r\n\r\n"},
+	}, nil)
 	if code != http.StatusSeeOther || location != "/console/topics/orders" {
 		t.Fatal(code, location)
 	}
@@ -59,7 +64,8 @@ func TestConsoleForms(t *testing.T) {
 	}
 
 	record := url.Values{"key": {"k"}, "value": {"one\r\ntwo"}, "headers": {"trace: a:b"}, "partition": {"2"}}
-	if code, location = submitForm(t, b, "", "/console/topics/orders/new", record, nil); code != http.StatusSeeOther || location != "/console/topics/orders/2/0" {
+	if code, location = submitForm(t, b, "", "/console/topics/orders/new", record, nil); code != http.StatusSeeOther ||
+		location != "/console/topics/orders/2/0" {
 		t.Fatal(code, location)
 	}
 	checkContains(t, getPage(t, b, location), "one\ntwo", "trace", "a:b")
@@ -98,17 +104,20 @@ func TestConsoleForms(t *testing.T) {
 	if committed() != 1 {
 		t.Error("reset preview changed the committed offset")
 	}
-	if code, _ := submitForm(t, b, "", plan, url.Values{"name": {"billing"}, "row": {"orders/2/0"}}, nil); code != http.StatusSeeOther || committed() != 0 {
+	if code, _ := submitForm(t, b, "", plan, url.Values{"name": {"billing"}, "row": {"orders/2/0"}},
+		nil); code != http.StatusSeeOther || committed() != 0 {
 		t.Errorf("got status %d and offset %d, want 303 and 0", code, committed())
 	}
 	for _, invalid := range []url.Values{
-		{"name": {"billing"}}, {"name": {"billing"}, "row": {"orders/2/-1"}}, {"name": {"billing"}, "row": {"orders/2"}}, {"name": {"nobody"}, "row": {"orders/2/1"}},
+		{"name": {"billing"}}, {"name": {"billing"}, "row": {"orders/2/-1"}},
+		{"name": {"billing"}, "row": {"orders/2"}}, {"name": {"nobody"}, "row": {"orders/2/1"}},
 	} {
 		if code, _ := submitForm(t, b, "", plan, invalid, nil); code < 400 || code >= 500 || committed() != 0 {
 			t.Errorf("%v: got status %d and offset %d, want 4xx and 0", invalid, code, committed())
 		}
 	}
-	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"), "reset target must be start, newest, time or offset")
+	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"),
+		"reset target must be start, newest, time or offset")
 }
 
 // A redrive produces to the source topic, using the copy in the dead-letter record or else the
@@ -116,7 +125,8 @@ func TestConsoleForms(t *testing.T) {
 func TestConsoleRedrivesSingleRecord(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	for _, topic := range []string{"jobs", "dlq.jobs"} {
-		if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {topic}, "partitions": {"1"}}, nil); code != http.StatusSeeOther {
+		if code, _ := submitForm(t, b, "", "/console/new-topic", url.Values{"name": {topic}, "partitions": {"1"}},
+			nil); code != http.StatusSeeOther {
 			t.Fatal(code)
 		}
 	}
@@ -128,7 +138,8 @@ func TestConsoleRedrivesSingleRecord(t *testing.T) {
 		return r
 	}
 	job := &kgo.Record{Topic: "jobs", Value: []byte("as it was")}
-	if err := client.ProduceSync(t.Context(), job, deadLetter("0", nil), deadLetter("0", []byte("a copy")), deadLetter("9", nil)).FirstErr(); err != nil {
+	if err := client.ProduceSync(t.Context(), job, deadLetter("0", nil), deadLetter("0", []byte("a copy")),
+		deadLetter("9", nil)).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	checkContains(t, getPage(t, b, "/console/topics/dlq.jobs/0/0"), "0/redrive")
@@ -139,9 +150,11 @@ func TestConsoleRedrivesSingleRecord(t *testing.T) {
 		if code != http.StatusSeeOther || location != fmt.Sprintf("/console/topics/jobs/0/%d", deadLetter+1) {
 			t.Fatal(code, location)
 		}
-		checkContains(t, getPage(t, b, location), want, "troupe.redriven.letter", fmt.Sprintf("dlq.jobs-0-%d", deadLetter))
+		checkContains(t, getPage(t, b, location), want,
+			"troupe.redriven.letter", fmt.Sprintf("dlq.jobs-0-%d", deadLetter))
 	}
-	if code, _ := submitForm(t, b, "", "/console/topics/dlq.jobs/0/2/redrive", url.Values{}, nil); code != http.StatusNotFound {
+	if code, _ := submitForm(t, b, "", "/console/topics/dlq.jobs/0/2/redrive", url.Values{},
+		nil); code != http.StatusNotFound {
 		t.Errorf("missing source record: got status %d, want 404", code)
 	}
 	if code, page := getAsUser(t, b, "", "secret", "/console/topics/jobs/0/0/redrive"); code != http.StatusNotFound {
@@ -158,26 +171,36 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	}
 	checkContains(t, getPage(t, b, "/console/group/letters?name=crew"), "This group has no dead-letter topic")
 	set := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")}}}}
+	set.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: "crew",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.jobs")},
+		}}}
 	if resp, err := set.RequestWith(t.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
 	initShareOffsets(t, client, "jobs")
 	deadLetter := func(group, topic, value string) *kgo.Record {
 		r := &kgo.Record{Topic: "dlq.jobs", Value: []byte(value)}
-		for _, h := range [][2]string{{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", "7"}, {"message", "<b>too often"}} {
+		for _, h := range [][2]string{
+			{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", "7"}, {"message", "<b>too often"},
+		} {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
 		}
 		return r
 	}
-	produceRecords(t, client, deadLetter("crew", "jobs", "one"), deadLetter("others", "jobs", "not ours"), deadLetter("crew", "jobs", "two"), deadLetter("crew", "gone", "three"), deadLetter("crew", "jobs", "four"))
+	produceRecords(t, client, deadLetter("crew", "jobs", "one"), deadLetter("others", "jobs", "not ours"),
+		deadLetter("crew", "jobs", "two"), deadLetter("crew", "gone", "three"), deadLetter("crew", "jobs", "four"))
 
 	page := "/console/group/letters?name=crew"
 	form := func(path string, change url.Values) (url.Values, []string) {
 		t.Helper()
 		fields, text := url.Values{}, getPage(t, b, path)
-		for _, f := range regexp.MustCompile(`(?:type="hidden"|type="checkbox") name="([a-z]+)" value="([^"]*)"( checked aria-label)?`).FindAllStringSubmatch(text[strings.Index(text, `method="post"`)+1:], -1) {
+		for _, f := range regexp.MustCompile(
+			`(?:type="hidden"|type="checkbox") name="([a-z]+)" value="([^"]*)"( checked aria-label)?`).FindAllStringSubmatch(
+			text[strings.Index(text,
+				`method="post"`)+1:],
+			-1) {
 			fields.Add(f[1], f[2])
 		}
 		for name, values := range change {
@@ -187,7 +210,8 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 	}
 	written := func() (all []string) {
 		t.Helper()
-		for _, row := range regexp.MustCompile(`<span class="line">([a-z ]+)</span> <small`).FindAllStringSubmatch(getPage(t, b, "/console/topics/jobs/messages?from=start"), -1) {
+		for _, row := range regexp.MustCompile(`<span class="line">([a-z ]+)</span> <small`).FindAllStringSubmatch(
+			getPage(t, b, "/console/topics/jobs/messages?from=start"), -1) {
 			all = append(all, row[1])
 		}
 		return all
@@ -199,7 +223,8 @@ func TestConsoleRedrivesSelectedRecords(t *testing.T) {
 
 	// Redriving a search result does not commit progress.
 	fields, rows := form(page+"&find=two", nil)
-	if code, location := submitForm(t, b, "", page, fields, nil); len(rows) != 1 || code != http.StatusSeeOther || !strings.Contains(location, "written=1") {
+	if code, location := submitForm(t, b, "", page, fields, nil); len(rows) != 1 || code != http.StatusSeeOther ||
+		!strings.Contains(location, "written=1") {
 		t.Errorf("%q: %d %s", rows, code, location)
 	}
 	// Redrive all records. One is rejected.

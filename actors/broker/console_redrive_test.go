@@ -92,7 +92,11 @@ func TestConsoleRedriveJob(t *testing.T) {
 	}
 
 	submitRedriveAndWait(t, b, "do=write&rate=2", "2\u00a0records redriven")
-	for form, want := range map[string]int{"rate=5": http.StatusConflict, "rate=0": http.StatusBadRequest, "rate=100001": http.StatusBadRequest} {
+	for form, want := range map[string]int{
+		"rate=5":      http.StatusConflict,
+		"rate=0":      http.StatusBadRequest,
+		"rate=100001": http.StatusBadRequest,
+	} {
 		fields, _ := url.ParseQuery("name=crew&do=write&" + form)
 		if code, _ := submitForm(t, b, "", redrivePath, fields, nil); code != want {
 			t.Errorf("%s: %d, want %d", form, code, want)
@@ -111,20 +115,28 @@ func TestConsoleRedriveJob(t *testing.T) {
 // preserved.
 func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
 	_, client := startWithDeadLetters(t, 8)
-	produceRecords(t, client, newDeadLetter("nowhere", 0, 0, []byte("v")), newDeadLetter("jobs", 0, 0, []byte("behind it")))
+	produceRecords(t, client, newDeadLetter("nowhere", 0, 0, []byte("v")),
+		newDeadLetter("jobs", 0, 0, []byte("behind it")))
 	var trim kadm.Offsets
 	trim.AddOffset("dlq.jobs", 1, 1, -1)
 	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), trim); err != nil {
 		t.Fatal(err)
 	}
-	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}}}
+	request := redrive.Request{
+		Group:           "crew",
+		DeadLetterTopic: "dlq.jobs",
+		CommitProgress:  true,
+		Spans:           []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}},
+	}
 	for _, written := range []int64{7, 0} {
 		out, err := redrive.Client{Kafka: client, Timeout: testTimeout}.Run(t.Context(), request, nil)
-		if err != nil || out.Written != written || out.Next[0] != 4 || out.Next[1] != 4 || len(out.Failures) != 1 || out.Failures[0].Err != redrive.ErrNoTopic {
+		if err != nil || out.Written != written || out.Next[0] != 4 || out.Next[1] != 4 || len(out.Failures) != 1 ||
+			out.Failures[0].Err != redrive.ErrNoTopic {
 			t.Errorf("%+v, %v; want %d written", out, err, written)
 		}
 	}
-	reader, err := kgo.NewClient(append(client.Opts(), kgo.ConsumeTopics("jobs"), kgo.ConsumeStartOffset(kgo.NewOffset().At(8)))...)
+	reader, err := kgo.NewClient(append(client.Opts(), kgo.ConsumeTopics("jobs"),
+		kgo.ConsumeStartOffset(kgo.NewOffset().At(8)))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,9 +159,15 @@ func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 	large := make([]byte, 2000)
 	_, _ = rand.Read(large) // it never fails
 	produceRecords(t, client, newDeadLetter("jobs", 1, 0, large), newDeadLetter("jobs", 0, 0, []byte("behind it")))
-	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: 2}}}
+	request := redrive.Request{
+		Group:           "crew",
+		DeadLetterTopic: "dlq.jobs",
+		CommitProgress:  true,
+		Spans:           []redrive.Span{{Upto: 2}},
+	}
 	for range 3 {
-		if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err != nil || len(out.Failures) != 1 {
+		if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request,
+			nil); err != nil || len(out.Failures) != 1 {
 			t.Fatalf("%+v, %v", out, err)
 		}
 	}
@@ -168,8 +186,14 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 	}
 	defer member.Close()
 	member.PollFetches(t.Context()) // an active group rejects commits from non-members
-	request := redrive.Request{Group: "crew", DeadLetterTopic: "dlq.jobs", CommitProgress: true, Spans: []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}}}
-	if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err == nil || out.Written != 1 {
+	request := redrive.Request{
+		Group:           "crew",
+		DeadLetterTopic: "dlq.jobs",
+		CommitProgress:  true,
+		Spans:           []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}},
+	}
+	if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err == nil ||
+		out.Written != 1 {
 		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
 	}
 }
@@ -179,11 +203,14 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 	b, client := startWithDeadLetters(t, 50)
 	page := submitRedriveAndWait(t, b, "do=write&rate=1", "In progress")
-	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)), nil); code != http.StatusConflict {
+	if code, _ := submitForm(t, b, "", deadLettersPath, parseFormFields(getPage(t, b, deadLettersPath)),
+		nil); code != http.StatusConflict {
 		t.Errorf("manual redrive during a job: got status %d, want 409", code)
 	}
 	unset := kmsg.NewPtrAlterConfigsRequest()
-	unset.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew"}}
+	unset.Resources = []kmsg.AlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "crew"},
+	}
 	if resp, err := unset.RequestWith(t.Context(), client); err != nil || resp.Resources[0].ErrorCode != 0 {
 		t.Fatal(resp, err, page)
 	}
@@ -209,7 +236,8 @@ func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
 	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {
 		t.Fatal(err)
 	}
-	if code, _ := submitForm(t, b, "admin", redrivePath, url.Values{"name": {"crew"}}, nil); code != http.StatusSeeOther {
+	if code, _ := submitForm(t, b, "admin", redrivePath, url.Values{"name": {"crew"}},
+		nil); code != http.StatusSeeOther {
 		t.Fatal(code)
 	}
 	for user, wantVisible := range map[string]bool{"admin": true, "alice": false} {

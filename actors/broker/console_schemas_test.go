@@ -24,18 +24,23 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 			<-r.Context().Done()
 			return
 		}
-		_, _ = w.Write([]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
+		_, _ = w.Write(
+			[]byte(`{"schema": "{\"type\": \"record\", \"name\": \"r\", \"fields\": [{\"name\": \"said\", \"type\": \"string\"}]}"}`))
 	}))
 	defer registry.Close()
-	b, client := startConsoleBrokerWith(t, func(c *broker.Config) { c.SchemaRegistry = schema.Options{URL: registry.URL} })
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.SchemaRegistry = schema.Options{URL: registry.URL}
+	})
 	createTopic(t, client, "t", 1, nil)
 	value := func(id byte, text string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(text))}, text...)}
 	}
-	produceRecords(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")}, &kgo.Record{Topic: "t", Key: []byte("plain")})
+	produceRecords(t, client, value(1, "<b>hi"), &kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x01\x09")},
+		&kgo.Record{Topic: "t", Key: []byte("plain")})
 
 	page := getPage(t, b, "/console/topics/t/messages")
-	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "raw data", "00 00 00 00 01 0a 3c 62  3e", "cannot decode some records: data does not match schema 1", "plain")
+	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "raw data", "00 00 00 00 01 0a 3c 62  3e",
+		"cannot decode some records: data does not match schema 1", "plain")
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "raw data")
 	if page := getPage(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
 		t.Errorf("got a decoded value, want hex:\n%s", page)
@@ -50,7 +55,8 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 	}
 	start := time.Now()
 	for range 3 {
-		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "schema registry is unreachable", "later")
+		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "schema registry is unreachable",
+			"later")
 	}
 	if took := time.Since(start); took > 30*time.Second {
 		t.Errorf("three pages took %v, want at most 30s", took)

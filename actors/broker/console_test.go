@@ -63,11 +63,14 @@ func startConsoleBroker(t *testing.T, options ...kgo.Opt) (*broker.Broker, *kgo.
 }
 
 // startConsoleBrokerWith is like startConsoleBroker but modifies the configuration first.
-func startConsoleBrokerWith(t *testing.T, change func(*broker.Config), options ...kgo.Opt) (*broker.Broker, *kgo.Client) {
+func startConsoleBrokerWith(
+	t *testing.T, change func(*broker.Config), options ...kgo.Opt,
+) (*broker.Broker, *kgo.Client) {
 	t.Helper()
 	checkLeaks := newLeakCheck(t)
 	b := startSingleBroker(t, memory.New(), change)
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,12 +107,15 @@ func TestConsoleOverviewPages(t *testing.T) {
 		produceRecords(t, client, &kgo.Record{Topic: "orders", Partition: 2, Value: []byte("v")})
 	}
 	checkContains(t, getPage(t, b, "/"), "Healthy", "local node") // redirects to the console
-	checkContains(t, getPage(t, b, "/console/topics"), `href="/console/topics/orders"`, `<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
-	checkContains(t, getPage(t, b, "/console/topics/orders"), `href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
+	checkContains(t, getPage(t, b, "/console/topics"), `href="/console/topics/orders"`,
+		`<div class="chips"><span>retention.ms = 86400000</span></div>`, `<td class="n">12`, " B<td>")
+	checkContains(t, getPage(t, b, "/console/topics/orders"),
+		`href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
 	checkContains(t, getPage(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer ID")
 	createTopic(t, client, "bills", 1, nil)
 	page := getPage(t, b, "/console/nodes/1") // the new topic appears immediately
-	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1), []string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
+	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1),
+		[]string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
 		t.Errorf("the node has %v, want %v", got, want)
 	}
 	checkContains(t, page, " B</tr>")
@@ -151,7 +157,13 @@ func TestConsoleMessagePagination(t *testing.T) {
 	at := map[int32]int{}
 	for i := range 333 {
 		p := int32(i*i) % 3
-		all = append(all, &kgo.Record{Topic: "t", Partition: p, Timestamp: begin.Add(time.Duration(i) * time.Second), Key: fmt.Append(nil, "k", i%10), Value: fmt.Append(nil, "value ", i)})
+		all = append(all, &kgo.Record{
+			Topic:     "t",
+			Partition: p,
+			Timestamp: begin.Add(time.Duration(i) * time.Second),
+			Key:       fmt.Append(nil, "k", i%10),
+			Value:     fmt.Append(nil, "value ", i),
+		})
 		want = append(want, fmt.Sprintf("%d-%d", p, at[p]))
 		at[p]++
 	}
@@ -162,7 +174,8 @@ func TestConsoleMessagePagination(t *testing.T) {
 	if got := collectAllPages(t, b, path+"&from=start"); !slices.Equal(got, want) {
 		t.Errorf("paging from oldest: got %d messages, want %d: %v", len(got), len(want), got)
 	}
-	if got := collectAllPages(t, b, path+"&from=time&at="+begin.Add(300*time.Second).UTC().Format("2006-01-02T15:04:05.000Z")); !slices.Equal(got, want[300:]) {
+	if got := collectAllPages(t, b, path+"&from=time&at="+
+		begin.Add(300*time.Second).UTC().Format("2006-01-02T15:04:05.000Z")); !slices.Equal(got, want[300:]) {
 		t.Errorf("paging from timestamp: got %v, want %v", got, want[300:])
 	}
 	if got := collectAllPages(t, b, path+"&find=value+33"); len(got) != 4 { // 33 and 330 to 332
@@ -180,7 +193,8 @@ func TestConsoleMessagePagination(t *testing.T) {
 // transactionLabels returns the transaction status of each record on a page, newest first.
 func transactionLabels(page string) (all []string) {
 	for _, row := range regexp.MustCompile(`(?s)<tr id="r.*?</tr>`).FindAllString(page, -1) {
-		label := regexp.MustCompile(`<span class="tag [a-z]+" title="[^"]*">(aborted|open|blocked)</span>`).FindStringSubmatch(row)
+		label := regexp.MustCompile(
+			`<span class="tag [a-z]+" title="[^"]*">(aborted|open|blocked)</span>`).FindStringSubmatch(row)
 		all = append(all, strings.Join(label[min(1, len(label)):], ""))
 	}
 	return all
@@ -234,7 +248,8 @@ func TestConsoleLabelsTransactionalRecords(t *testing.T) {
 	runTxn(one, kgo.TryAbort)
 	end("aborted", "blocked", "blocked", "open", "", "aborted", "")
 	checkContains(t, getPage(t, b, "/console/topics/t/0"), "<span class=\"tag warn\">open</span> since offset")
-	checkContains(t, getPage(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`, "offsets blocked", `<dt>open</dt><dd>1`)
+	checkContains(t, getPage(t, b, "/console/transactions"), `<th scope="row" class="code">two<td>Ongoing`,
+		"offsets blocked", `<dt>open</dt><dd>1`)
 	if err := two.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +263,12 @@ func TestConsoleEscapesRecordContent(t *testing.T) {
 	injection := `</pre></details><script src="//evil.example/x.js"></script><img src=x onerror=alert(1)>`
 	large := bytes.Repeat([]byte(injection), 10<<20/len(injection))
 	produceRecords(t, client,
-		&kgo.Record{Topic: "t", Key: []byte(injection), Value: []byte(injection), Headers: []kgo.RecordHeader{{Key: injection, Value: []byte(injection)}}},
+		&kgo.Record{
+			Topic:   "t",
+			Key:     []byte(injection),
+			Value:   []byte(injection),
+			Headers: []kgo.RecordHeader{{Key: injection, Value: []byte(injection)}},
+		},
 		&kgo.Record{Topic: "t", Value: []byte("a\x1b[2Jb\x00c\u202ed\u2028e")},
 		&kgo.Record{Topic: "t", Value: []byte(`{"id": 9007199254740993, "html": "` + `<b>` + `"}`)},
 		&kgo.Record{Topic: "t", Value: []byte{0xff, 0, 1, 2}},
@@ -276,9 +296,11 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 	b, client := startConsoleBroker(t)
 	createTopic(t, client, "t", 2, nil)
 	old := time.Now().Add(-3*time.Hour - time.Minute)
-	produceRecords(t, client, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old})
+	produceRecords(t, client, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old},
+		&kgo.Record{Topic: "t", Timestamp: old})
 	name := `a/b?c=<b>&"d"`
-	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumerGroup(name), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID("billing"))
+	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumerGroup(name),
+		kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID("billing"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -293,8 +315,10 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 	if err := member.CommitRecords(t.Context(), &kgo.Record{Topic: "t"}); err != nil {
 		t.Fatal(err)
 	}
-	checkContains(t, getPage(t, b, "/console/groups"), `href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
-	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min", "up to date", "billing", "stable")
+	checkContains(t, getPage(t, b, "/console/groups"),
+		`href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
+	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min",
+		"up to date", "billing", "stable")
 	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "local node")
 }
 
@@ -328,22 +352,31 @@ func TestConsoleShowsAllGroupTypes(t *testing.T) {
 	sendHeartbeat(t, client, share)
 	process := "one"
 	streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	streams.Group, streams.MemberID, streams.ProcessID, streams.RebalanceTimeoutMillis = "counting", "one", &process, 10_000
-	streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	streams.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
+	streams.Group, streams.MemberID, streams.ProcessID, streams.RebalanceTimeoutMillis =
+		"counting", "one", &process, 10_000
+	streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks =
+		[]kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	streams.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: "0", SourceTopics: []string{"t"}},
+		},
+	}
 	sendHeartbeat(t, client, streams)
 	idle := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	idle.Group, idle.MemberID, idle.RebalanceTimeoutMillis, idle.SubscribedTopicNames, idle.Topics = "idle", "AAAAAAAAAAAAAAAAAAAAAg", 10_000, []string{"nothing"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	idle.Group, idle.MemberID, idle.RebalanceTimeoutMillis, idle.SubscribedTopicNames, idle.Topics =
+		"idle", "AAAAAAAAAAAAAAAAAAAAAg", 10_000, []string{"nothing"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	sendHeartbeat(t, client, idle)
 
 	page := getPage(t, b, "/console/groups")
-	checkContains(t, page, `<td>share<td class="n">1<td class="n">2`, `<td>streams<td class="n">1`, `<td>consumer<td class="n">1<td class="n">–`)
+	checkContains(t, page, `<td>share<td class="n">1<td class="n">2`, `<td>streams<td class="n">1`,
+		`<td>consumer<td class="n">1<td class="n">–`)
 	checkContains(t, getPage(t, b, "/console/group?name=crew"), "t-0", "AAAAAAAAAAAAAAAAAAAAAQ", "share")
 	checkContains(t, getPage(t, b, "/console/group?name=counting"), "streams", `<th scope="row" class="code">one`)
 
 	share.MemberEpoch = -1 // leave the group so that its offsets can be reset
 	sendHeartbeat(t, client, share)
-	if code, _ := submitForm(t, b, "", "/console/group/reset?name=crew&to=start", url.Values{"name": {"crew"}, "row": {"t/0/1"}}, nil); code != http.StatusSeeOther {
+	if code, _ := submitForm(t, b, "", "/console/group/reset?name=crew&to=start",
+		url.Values{"name": {"crew"}, "row": {"t/0/1"}}, nil); code != http.StatusSeeOther {
 		t.Errorf("offset reset: got status %d, want 303", code)
 	}
 	checkContains(t, getPage(t, b, "/console/group?name=crew"), `<td class="n">1<td class="n">2<td class="n">1`)
@@ -362,7 +395,9 @@ func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broke
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for name, text := range map[string][]byte{"node.pem": append(key, chain...), "users": []byte("admin:secret\nalice:secret\n")} {
+	for name, text := range map[string][]byte{
+		"node.pem": append(key, chain...), "users": []byte("admin:secret\nalice:secret\n"),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -372,8 +407,10 @@ func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broke
 		// the advertised host is deliberately unresolvable
 		c.Node.Listeners[0].Name, c.Node.Listeners[0].AdvertisedHost = "SASL_SSL", "broker.example"
 		c.Node.Settings = map[string]string{
-			"ssl.keystore.location": filepath.Join(dir, "node.pem"), "sasl.enabled.mechanisms": "SCRAM-SHA-512", "sasl.scram.first.users.file": filepath.Join(dir, "users"),
-			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin",
+			"ssl.keystore.location": filepath.Join(dir, "node.pem"), "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+			"sasl.scram.first.users.file": filepath.Join(dir, "users"),
+			"authorizer.class.name":       "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"super.users":                 "User:admin",
 		}
 		for _, change := range overrides {
 			change(c)
@@ -384,7 +421,8 @@ func startSecuredBroker(t *testing.T, overrides ...func(*broker.Config)) (*broke
 	return b, []kgo.Opt{
 		kgo.SeedBrokers(listener.Advertised), kgo.SASL(scram.Auth{User: "admin", Pass: "secret"}.AsSha512Mechanism()),
 		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network, listener.Listen)
+			return (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext(ctx, network,
+				listener.Listen)
 		}),
 	}
 }
@@ -436,16 +474,26 @@ func TestConsoleEnforcesACLs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	produceRecords(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")}, &kgo.Record{Topic: "secret", Value: []byte("for nobody")})
-	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("hers").Operations(kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs)
+	produceRecords(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")},
+		&kgo.Record{Topic: "secret", Value: []byte("for nobody")})
+	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("hers").Operations(kadm.OpRead, kadm.OpDescribe,
+		kadm.OpDescribeConfigs)
 	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {
 		t.Fatal(err)
 	}
-	limit := []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 2 << 20}}}}
+	limit := []kadm.AlterClientQuotaEntry{
+		{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 2 << 20}},
+		},
+	}
 	if _, err := admin.AlterClientQuotas(t.Context(), limit); err != nil {
 		t.Fatal(err)
 	}
-	for path, all := range map[string][]string{"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"}, "quotas": {"alice", "<b>2.0 MiB</b> produced per second"}} {
+	for path, all := range map[string][]string{
+		"access": {"User:alice", "describe_configs", "SCRAM-SHA-512"},
+		"quotas": {"alice", "<b>2.0 MiB</b> produced per second"},
+	} {
 		_, page := getAsUser(t, b, "admin", "secret", "/console/"+path)
 		checkContains(t, page, all...)
 		if _, page = getAsUser(t, b, "alice", "secret", "/console/"+path); strings.Contains(page, all[1]) {
@@ -459,22 +507,29 @@ func TestConsoleEnforcesACLs(t *testing.T) {
 	if code, _ := submitForm(t, b, "admin", "/console/topics/hers/new", record, nil); code != http.StatusSeeOther {
 		t.Errorf("produce as admin: got status %d, want 303", code)
 	}
-	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics"); code != http.StatusOK || !strings.Contains(page, "hers") || strings.Contains(page, "secret") {
+	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics"); code != http.StatusOK ||
+		!strings.Contains(page, "hers") || strings.Contains(page, "secret") {
 		t.Errorf("%d: %s", code, page)
 	}
-	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics/hers/messages"); code != http.StatusOK || !strings.Contains(page, "for alice") {
+	if code, page := getAsUser(t, b, "alice", "secret", "/console/topics/hers/messages"); code != http.StatusOK ||
+		!strings.Contains(page, "for alice") {
 		t.Errorf("%d: %s", code, page)
 	}
 	for _, c := range []struct {
 		user, password, path string
 		want                 int
 	}{
-		{"", "", "/console/topics", 401}, {"", "", "/console/", 401}, {"", "", "/console/topics/hers/messages", 401}, {"", "", "/console/login", 401},
-		{"alice", "guess", "/console/topics", 401}, {"alice", "guess", "/console/topics/hers/messages", 401}, {"alice", "secret", "/console/", 403},
-		{"alice", "secret", "/console/topics/secret/messages", 403}, {"alice", "secret", "/console/topics/secret/0/0/value", 403}, {"alice", "secret", "/console/nodes/1", 403},
-		{"admin", "secret", "/console/", 200}, {"admin", "secret", "/console/topics/secret/messages", 200}, {"admin", "secret", "/console/login", 200},
+		{"", "", "/console/topics", 401}, {"", "", "/console/", 401}, {"", "", "/console/topics/hers/messages", 401},
+		{"", "", "/console/login", 401},
+		{"alice", "guess", "/console/topics", 401}, {"alice", "guess", "/console/topics/hers/messages", 401},
+		{"alice", "secret", "/console/", 403},
+		{"alice", "secret", "/console/topics/secret/messages", 403},
+		{"alice", "secret", "/console/topics/secret/0/0/value", 403}, {"alice", "secret", "/console/nodes/1", 403},
+		{"admin", "secret", "/console/", 200}, {"admin", "secret", "/console/topics/secret/messages", 200},
+		{"admin", "secret", "/console/login", 200},
 	} {
-		if code, page := getAsUser(t, b, c.user, c.password, c.path); code != c.want || code != 200 && (strings.Contains(page, "for alice") || strings.Contains(page, "for nobody")) {
+		if code, page := getAsUser(t, b, c.user, c.password, c.path); code != c.want ||
+			code != 200 && (strings.Contains(page, "for alice") || strings.Contains(page, "for nobody")) {
 			t.Errorf("%s as %q with %q: %d, want %d: %s", c.path, c.user, c.password, code, c.want, page)
 		}
 	}
@@ -490,7 +545,8 @@ func TestConsoleVerifiesBrokerHostname(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Close()
-	if _, err := b.DialAsPeer(t.Context(), "localhost:"+port); err == nil || !strings.Contains(err.Error(), "not localhost") {
+	if _, err := b.DialAsPeer(t.Context(), "localhost:"+port); err == nil ||
+		!strings.Contains(err.Error(), "not localhost") {
 		t.Errorf("got %v, want a hostname mismatch", err)
 	}
 }

@@ -12,7 +12,10 @@ import (
 // the original cause.
 func TestFatalErrorReportedDuringShutdown(t *testing.T) {
 	calls, first := 0, errors.New("HTTP server failed")
-	b := &Broker{config: Config{Node: node.Config{Logger: slog.New(slog.DiscardHandler)}, OnFatal: func(error) { calls++ }}, started: make(chan struct{})}
+	b := &Broker{
+		config:  Config{Node: node.Config{Logger: slog.New(slog.DiscardHandler)}, OnFatal: func(error) { calls++ }},
+		started: make(chan struct{}),
+	}
 	close(b.started)
 	b.stopping.Store(true)
 	b.cause.Store(&first)

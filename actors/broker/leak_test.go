@@ -22,14 +22,16 @@ func newLeakCheck(t *testing.T) func() {
 	return func() {
 		t.Helper()
 		err := goleak.Find(running) // retries internally
-		for deadline := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(deadline); err = goleak.Find(running) {
+		for deadline := time.Now().Add(20 * time.Second); err != nil &&
+			time.Now().Before(deadline); err = goleak.Find(running) {
 			runtime.Gosched()
 		}
 		if err != nil {
 			t.Errorf("leaked goroutines: %v", err)
 		}
 		current := openDescriptors(t)
-		for deadline := time.Now().Add(20 * time.Second); len(current) > len(open) && time.Now().Before(deadline); current = openDescriptors(t) {
+		for deadline := time.Now().Add(20 * time.Second); len(current) > len(open) &&
+			time.Now().Before(deadline); current = openDescriptors(t) {
 			runtime.Gosched()
 		}
 		if len(current) > len(open) {

@@ -22,7 +22,10 @@ func TestDescribeLogDirsFiltersPartitions(t *testing.T) {
 	}{
 		{nil, []string{"a-0", "a-1", "b-0", "b-1", "c-0", "c-1"}},
 		{requested{}, nil},
-		{requested{{Topic: "c", Partitions: []int32{1, 7, 1, -1}}, {Topic: "none", Partitions: []int32{0}}, {Topic: "b"}, {Topic: "a", Partitions: []int32{1}}, {Topic: "a", Partitions: []int32{0}}},
+		{requested{
+			{Topic: "c", Partitions: []int32{1, 7, 1, -1}}, {Topic: "none", Partitions: []int32{0}}, {Topic: "b"},
+			{Topic: "a", Partitions: []int32{1}}, {Topic: "a", Partitions: []int32{0}},
+		},
 			[]string{"a-0", "a-1", "c-1"}},
 	} {
 		resp, err := client.Broker(1).RetriableRequest(t.Context(), &kmsg.DescribeLogDirsRequest{Topics: tc.requested})

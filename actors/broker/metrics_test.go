@@ -16,10 +16,15 @@ func TestMetricsRequireAuthorization(t *testing.T) {
 	for _, open := range []bool{false, true} {
 		// Run sequentially, or the leak check would see the other subtest's goroutines.
 		t.Run(fmt.Sprint("open=", open), func(t *testing.T) {
-			b, _ := startSecuredBroker(t, func(c *broker.Config) { c.AdminToken, c.PublicMetrics = "for operators", open })
+			b, _ := startSecuredBroker(t, func(c *broker.Config) {
+				c.AdminToken, c.PublicMetrics = "for operators", open
+			})
 			for token, allowed := range map[string]bool{"": open, "Bearer guess": open, "Bearer for operators": true} {
-				code, text := getWithRequest(t, b, "/metrics", func(r *http.Request) { r.Header.Set("Authorization", token) })
-				if (code == http.StatusOK) != allowed || strings.Contains(text, "troupe_") != allowed || !allowed && code != http.StatusUnauthorized {
+				code, text := getWithRequest(t, b, "/metrics", func(r *http.Request) {
+					r.Header.Set("Authorization", token)
+				})
+				if (code == http.StatusOK) != allowed || strings.Contains(text, "troupe_") != allowed ||
+					!allowed && code != http.StatusUnauthorized {
 					t.Errorf("public=%t, Authorization %q: unexpected response %d %.200s", open, token, code, text)
 				}
 			}
@@ -38,7 +43,8 @@ func TestMetricsCountLogins(t *testing.T) {
 	for range 3 {
 		getAsUser(t, b, "mallory", "guess", "/statusz")
 	}
-	rejected := regexp.MustCompile(`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
+	rejected := regexp.MustCompile(
+		`troupe_logins_total\{.*listener="HTTPS",mechanism="BASIC",.*result="refused".*\} 3\n`)
 	if text := getPage(t, b, "/metrics"); !rejected.MatchString(text) {
 		t.Errorf("metrics do not report 3 rejected logins:\n%s", text)
 	}

@@ -31,7 +31,8 @@ func TestDescribeConfigsRedactsURLPassword(t *testing.T) {
 			continue
 		}
 		if c.MaybeValue() != want || len(c.Synonyms) == 0 || *c.Synonyms[0].Value != want {
-			t.Errorf("got %s with %d synonyms, want %s in the value and first synonym", c.MaybeValue(), len(c.Synonyms), want)
+			t.Errorf("got %s with %d synonyms, want %s in the value and first synonym",
+				c.MaybeValue(), len(c.Synonyms), want)
 		}
 		return
 	}

@@ -45,7 +45,10 @@ func issueNodeIdentity(t *testing.T, issuer *certs.Authority, n metadata.NodeID)
 		t.Fatal(err)
 	}
 	authority, _ := issuer.PEM()
-	s, err := certs.Open("test", certs.Stores{Keys: certs.Store{Text: string(append(certificate, key...))}, Trust: certs.Store{Text: string(authority)}})
+	s, err := certs.Open("test", certs.Stores{
+		Keys:  certs.Store{Text: string(append(certificate, key...))},
+		Trust: certs.Store{Text: string(authority)},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +72,9 @@ func TestPeerCertificateExpiryReported(t *testing.T) {
 		t.Errorf("got certificates %+v, want them to include %+v", got, want)
 	}
 	expiry := strconv.FormatFloat(float64(cert.Get().NotAfter.Unix()), 'g', -1, 64)
-	if text := getPage(t, b, "/metrics"); !regexp.MustCompile(`troupe_certificate_not_after_seconds\{.*"peer.tls".*\} ` + regexp.QuoteMeta(expiry) + "\n").MatchString(text) {
+	if text := getPage(t, b,
+		"/metrics"); !regexp.MustCompile(`troupe_certificate_not_after_seconds\{.*"peer.tls".*\} ` +
+		regexp.QuoteMeta(expiry) + "\n").MatchString(text) {
 		t.Errorf("metrics do not report expiry time %s:\n%s", expiry, text)
 	}
 }

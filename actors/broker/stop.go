@@ -109,7 +109,9 @@ func (b *Broker) closeComponents() error {
 
 // withDeadlineFraction returns a context that expires after the given fraction of ctx's remaining
 // time. If ctx has no deadline, neither does the result.
-func withDeadlineFraction(ctx context.Context, numerator, denominator time.Duration) (context.Context, context.CancelFunc) {
+func withDeadlineFraction(
+	ctx context.Context, numerator, denominator time.Duration,
+) (context.Context, context.CancelFunc) {
 	if end, bounded := ctx.Deadline(); bounded {
 		return context.WithTimeout(ctx, max(time.Until(end)*numerator/denominator, 0))
 	}

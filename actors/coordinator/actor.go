@@ -216,5 +216,7 @@ func (c *coordinator[C]) scheduleTimer() {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	c.timer = c.options.Runtime.After(time.Duration(max(next-c.now(), 1))*time.Millisecond, func() { c.send(deadlineReached) })
+	c.timer = c.options.Runtime.After(time.Duration(max(next-c.now(), 1))*time.Millisecond, func() {
+		c.send(deadlineReached)
+	})
 }

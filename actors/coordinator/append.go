@@ -10,16 +10,21 @@ import (
 
 // flushWrites appends the pending writes in order, in batches that fit in a log entry.
 func (c *coordinator[C]) flushWrites() {
-	for _, writes := range coordination.SplitIntoBatches(c.machine.TakeWrites(), cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
+	for _, writes := range coordination.SplitIntoBatches(c.machine.TakeWrites(),
+		cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
 		c.appendBatch(writes)
 	}
 }
 
 func (c *coordinator[C]) appendBatch(writes []*coordination.Write) {
 	gen, n, now := c.generation, len(writes), c.options.Runtime.Now()
-	c.ref.Append(&replica.AppendRequest{Batches: buildBatch(writes, c.now()), Epoch: c.epoch, Done: func(a replica.AppendResult) {
-		c.send(&appendResult{gen, now, n, a.Err})
-	}})
+	c.ref.Append(&replica.AppendRequest{
+		Batches: buildBatch(writes, c.now()),
+		Epoch:   c.epoch,
+		Done: func(a replica.AppendResult) {
+			c.send(&appendResult{gen, now, n, a.Err})
+		},
+	})
 }
 
 // buildBatch encodes writes, which must have the same producer, as one record batch.
@@ -43,7 +48,12 @@ const noSequence = -1
 
 // producerOf returns the producer fields of b.
 func producerOf(b batch.Batch) coordination.Producer {
-	return coordination.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), Transactional: b.Transactional(), Control: b.Control()}
+	return coordination.Producer{
+		ID:            b.ProducerID(),
+		Epoch:         b.ProducerEpoch(),
+		Transactional: b.Transactional(),
+		Control:       b.Control(),
+	}
 }
 
 // onAppendResult reports committed writes to the state machine in log order. A failure reloads the
@@ -57,7 +67,8 @@ func (c *coordinator[C]) onAppendResult(m *appendResult) {
 		c.machine.Committed(c.now(), m.writes)
 		return
 	}
-	c.options.Logger.Warn("coordinator write failed; reloading state from the log", "kind", c.kind.Name, "actor", c.name, "error", m.err)
+	c.options.Logger.Warn("coordinator write failed; reloading state from the log",
+		"kind", c.kind.Name, "actor", c.name, "error", m.err)
 	c.abandon(m.err)
 	c.lastFailure = c.options.Runtime.Now()
 	c.syncWithLeadership()

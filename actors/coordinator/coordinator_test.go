@@ -69,8 +69,11 @@ func newTestNode(t *testing.T) *testNode {
 	store := memory.New()
 	l := &testNode{
 		t: t, store: store, writer: groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }}),
-		system: actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(name string, cause any, _ []byte) { panic(cause) }}),
-		image:  &metadata.Image{Topics: map[string]*metadata.Topic{}},
+		system: actors.NewSystem(actors.Options{
+			Logger: slog.New(slog.DiscardHandler),
+			Fatal:  func(name string, cause any, _ []byte) { panic(cause) },
+		}),
+		image: &metadata.Image{Topics: map[string]*metadata.Topic{}},
 	}
 	t.Cleanup(func() { l.system.Shutdown(); l.writer.Close() })
 	return l
@@ -83,10 +86,19 @@ func (l *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 	if err := l.store.Write([]storage.Append{bootstrap}); err != nil {
 		l.t.Fatal(err)
 	}
-	l.image.Topics[topic] = &metadata.Topic{Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}}}
+	l.image.Topics[topic] = &metadata.Topic{
+		Name: topic, Partitions: []*metadata.Partition{{Topic: topic, RaftGroup: raftGroup}},
+	}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: raftGroup, Replica: replicaID, Self: 1, Members: replica.Members{{Replica: replicaID, Node: 1}}, State: bootstrap.State, Store: l.store, Node: stubNode{l.writer},
-		Now: func() int64 { return time.Now().UnixMilli() }, HasDiskSpace: func() bool { return !l.diskFull.Load() },
+		RaftGroup:    raftGroup,
+		Replica:      replicaID,
+		Self:         1,
+		Members:      replica.Members{{Replica: replicaID, Node: 1}},
+		State:        bootstrap.State,
+		Store:        l.store,
+		Node:         stubNode{l.writer},
+		Now:          func() int64 { return time.Now().UnixMilli() },
+		HasDiskSpace: func() bool { return !l.diskFull.Load() },
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := l.system.Spawn(a.Name(), a)
 		if err != nil {

@@ -11,7 +11,9 @@ import (
 
 // EndTransaction writes a transaction marker to a local __consumer_offsets partition and calls done
 // when it commits or fails. See group.Coordinator.EndTransaction.
-func EndTransaction(groups *Host[*group.Coordinator], partition int32, m batch.Marker, version int8, done func(*protocol.Error)) {
+func EndTransaction(
+	groups *Host[*group.Coordinator], partition int32, m batch.Marker, version int8, done func(*protocol.Error),
+) {
 	end := func(_ int64, machine *group.Coordinator) {
 		machine.EndTransaction(m, version, func(err *kerr.Error) { done(wrapEndTxnError(err, partition, m)) })
 	}
@@ -31,5 +33,6 @@ func wrapEndTxnError(err *kerr.Error, partition int32, m batch.Marker) *protocol
 	if err == nil {
 		return nil
 	}
-	return protocol.Errorf(err, "failed to end the transaction of producer %d in partition %d of %s", m.ProducerID, partition, metadata.ConsumerOffsets)
+	return protocol.Errorf(err, "failed to end the transaction of producer %d in partition %d of %s",
+		m.ProducerID, partition, metadata.ConsumerOffsets)
 }

@@ -67,9 +67,10 @@ func commitInTransaction(t *testing.T, c *Host[*group.Coordinator], at int64) {
 			response <- err.Code
 			return
 		}
-		machine.CommitInTransaction(now, r, a, func(string) ([16]byte, int) { return [16]byte{1}, 1 }, func(r kmsg.Response) {
-			response <- r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
-		})
+		machine.CommitInTransaction(now, r, a, func(string) ([16]byte, int) { return [16]byte{1}, 1 },
+			func(r kmsg.Response) {
+				response <- r.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+			})
 	}); rejection != nil {
 		t.Fatal(rejection)
 	}

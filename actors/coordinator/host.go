@@ -51,7 +51,12 @@ type Host[C coordination.StateMachine] struct {
 
 // New returns a Host for kind k and starts its retention timer, if any.
 func New[C coordination.StateMachine](k Kind[C], o Options) *Host[C] {
-	h := &Host[C]{kind: k, options: o, budget: &budget{limit: k.Memory}, actors: make(map[storage.RaftGroupID]actors.Address)}
+	h := &Host[C]{
+		kind:    k,
+		options: o,
+		budget:  &budget{limit: k.Memory},
+		actors:  make(map[storage.RaftGroupID]actors.Address),
+	}
 	if k.Retention > 0 {
 		h.scheduleRetention()
 	}
@@ -146,7 +151,8 @@ func (h *Host[C]) routeByKey(key string, r *request[C]) {
 func (h *Host[C]) DoAtPartition(partition int32, linearizable bool, run Command[C], reject func(*protocol.Error)) {
 	t := h.options.Image().Topics[h.kind.Topic]
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
-		reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %s does not exist", partition, h.kind.Topic))
+		reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %s does not exist",
+			partition, h.kind.Topic))
 		return
 	}
 	h.routeToPartition(t.Partitions[partition], &request[C]{run, reject, linearizable})
@@ -221,7 +227,13 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (ac
 	if a := h.actors[p.RaftGroup]; a != nil {
 		return a, nil
 	}
-	a := &coordinator[C]{host: h, kind: h.kind, options: h.options, ref: ref, name: fmt.Sprintf("%s-%d", h.kind.Name, ref.Replica)}
+	a := &coordinator[C]{
+		host:    h,
+		kind:    h.kind,
+		options: h.options,
+		ref:     ref,
+		name:    fmt.Sprintf("%s-%d", h.kind.Name, ref.Replica),
+	}
 	address, err := h.options.Host.Spawn(a.name, a)
 	if err != nil {
 		return nil, err

@@ -46,7 +46,9 @@ func (c *coordinator[C]) confirmLeadership(done func(*kerr.Error)) {
 func (c *coordinator[C]) runAfterConfirmation(m *request[C]) {
 	now := c.options.Runtime.Now()
 	c.awaitingConfirmation = append(c.awaitingConfirmation, m)
-	c.ref.Send(&replica.ConfirmLeadership{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&confirmResult[C]{m, now, err}) }})
+	c.ref.Send(&replica.ConfirmLeadership{Epoch: c.epoch, Done: func(err *protocol.Error) {
+		c.send(&confirmResult[C]{m, now, err})
+	}})
 }
 
 // onConfirmResult runs or rejects a request after its leadership check. On success, the state

@@ -24,7 +24,8 @@ func (s *manualClock) Now() time.Time { return s.began.Add(time.Duration(s.elaps
 func readWithoutWrite(t *testing.T, h *Host[*counters]) *kerr.Error {
 	t.Helper()
 	results := make(chan *kerr.Error, 1)
-	h.Do("a", func(_ int64, c *counters) { c.AfterCommit("a", func(err *kerr.Error) { results <- err }) }, func(err *protocol.Error) { results <- err.Kafka })
+	h.Do("a", func(_ int64, c *counters) { c.AfterCommit("a", func(err *kerr.Error) { results <- err }) },
+		func(err *protocol.Error) { results <- err.Kafka })
 	select {
 	case err := <-results:
 		return err
@@ -60,7 +61,10 @@ func TestSessionsStartAfterPreviousLease(t *testing.T) {
 	h, clock := hostCounters(l, l.openLeader(toyTopic, toyRaftGroup, toyReplica), 0), &manualClock{began: time.Now()}
 	h.options.Runtime = clock
 	loaded := make(chan int64, 1)
-	h.Do("a", func(_ int64, c *counters) { loaded <- c.loaded }, func(err *protocol.Error) { t.Error(err); loaded <- 0 })
+	h.Do("a", func(_ int64, c *counters) { loaded <- c.loaded }, func(err *protocol.Error) {
+		t.Error(err)
+		loaded <- 0
+	})
 	if at := <-loaded; at < clock.Now().Add(leaseDuration).UnixMilli() {
 		t.Errorf("sessions start %d ms after the load, want at least the lease duration", at-clock.Now().UnixMilli())
 	}

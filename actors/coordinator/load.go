@@ -117,7 +117,9 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRec
 	}
 	producer := producerOf(b)
 	for _, r := range records {
-		if err := machine.Replay(producer, coordination.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp}); err != nil {
+		if err := machine.Replay(producer, coordination.Record{
+			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp,
+		}); err != nil {
 			d.records++
 			if d.first == nil {
 				d.first = err
@@ -133,7 +135,8 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 		return
 	}
 	if m.err != nil {
-		c.options.Logger.Error("coordinator failed to load its partition; clients will retry", "kind", c.kind.Name, "actor", c.name, "error", m.err)
+		c.options.Logger.Error("coordinator failed to load its partition; clients will retry",
+			"kind", c.kind.Name, "actor", c.name, "error", m.err)
 		m.machine.Abandon(errLoading.Kafka)
 		c.abandon(errLoading) // the next request tries again, after a pause
 		c.lastFailure = c.options.Runtime.Now()

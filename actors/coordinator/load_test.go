@@ -32,7 +32,8 @@ func TestReplayLogFailsWithoutProgress(t *testing.T) {
 	} {
 		done := make(chan error, 1)
 		go func() {
-			done <- replayLog(group.New(group.Config{}, func() string { return "" }), c.log, 0, c.end, &corruptRecords{})
+			done <- replayLog(group.New(group.Config{}, func() string { return "" }), c.log, 0, c.end,
+				&corruptRecords{})
 		}()
 		select {
 		case err := <-done:

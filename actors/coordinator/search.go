@@ -39,7 +39,9 @@ const searchSliceMillis = 1
 // Client-supplied expressions can take a second to evaluate, so coordinator actors must not call
 // Search. Searches run one at a time in short time slices, with at most one active search per
 // client. Concurrent equal queries share one search.
-func (s *TopicTracker) Search(r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool) []string {
+func (s *TopicTracker) Search(
+	r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool,
+) []string {
 	for {
 		search, running := s.joinSearch(query)
 		if !running {
@@ -62,7 +64,8 @@ func (s *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, runnin
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.semaphore == nil {
-		s.semaphore, s.searches, s.clients = actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
+		s.semaphore, s.searches, s.clients =
+			actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
 	}
 	if search, running = s.searches[query]; !running {
 		search = &topicSearch{finished: make(chan struct{})}
@@ -80,7 +83,9 @@ func (s *TopicTracker) finishSearch(query TopicQuery, search *topicSearch) {
 
 // runForClient runs query after the client's earlier searches finish. It allocates no search state
 // while waiting, because a client can queue thousands.
-func (s *TopicTracker) runForClient(r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool) (found []string, done bool) {
+func (s *TopicTracker) runForClient(
+	r actors.Runtime, query TopicQuery, canceled <-chan struct{}, isAuthorized func(name string) bool,
+) (found []string, done bool) {
 	client := s.acquireClient(query.Client)
 	defer s.releaseClient(query.Client, client)
 	if r.Wait(actors.Forever, client.semaphore, canceled) == 1 {
@@ -112,7 +117,9 @@ func (s *TopicTracker) releaseClient(key any, client *searchClient) {
 
 // matchTopics scans all topics, holding semaphore for one time slice at a time. done is false if
 // the scan was canceled.
-func (w TopicQuery) matchTopics(r actors.Runtime, semaphore actors.Semaphore, canceled <-chan struct{}, isAuthorized func(name string) bool) (found []string, done bool) {
+func (w TopicQuery) matchTopics(
+	r actors.Runtime, semaphore actors.Semaphore, canceled <-chan struct{}, isAuthorized func(name string) bool,
+) (found []string, done bool) {
 	pattern, err := consumer.CompileAnchoredRegex(w.Regex)
 	if err != nil {
 		return nil, true // the group coordinator reports invalid expressions
@@ -122,7 +129,8 @@ func (w TopicQuery) matchTopics(r actors.Runtime, semaphore actors.Semaphore, ca
 		if r.Wait(actors.Forever, semaphore, canceled) == 1 {
 			return nil, false
 		}
-		for end := r.Now().Add(searchSliceMillis * time.Millisecond); len(names) > 0 && !r.Now().After(end); names = names[1:] {
+		for end := r.Now().Add(searchSliceMillis * time.Millisecond); len(names) > 0 &&
+			!r.Now().After(end); names = names[1:] {
 			if pattern.MatchString(names[0]) && isAuthorized(names[0]) {
 				found = append(found, names[0])
 			}

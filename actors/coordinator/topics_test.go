@@ -57,7 +57,10 @@ func TestSearchDeduplicatesQueries(t *testing.T) {
 			<-r.waits // client semaphore
 			<-r.waits // node semaphore
 			go func() {
-				other <- tracker.Search(r, query, nil, func(string) bool { t.Error("topics were scanned twice"); return true })
+				other <- tracker.Search(r, query, nil, func(string) bool {
+					t.Error("topics were scanned twice")
+					return true
+				})
 			}()
 			<-r.waits
 		}
@@ -67,7 +70,8 @@ func TestSearchDeduplicatesQueries(t *testing.T) {
 		t.Errorf("got %v, want %v", found, want)
 	}
 	query.Regex = "("
-	if found := tracker.Search(r, query, nil, func(string) bool { return true }); len(found) > 0 || len(tracker.searches) > 0 {
+	if found := tracker.Search(r, query, nil, func(string) bool { return true }); len(found) > 0 ||
+		len(tracker.searches) > 0 {
 		t.Errorf("got topics %v and %d running searches, want none", found, len(tracker.searches))
 	}
 }
@@ -101,14 +105,15 @@ func TestSearchIsFairAcrossClients(t *testing.T) {
 	begin := func() {
 		for i := range many {
 			all.Go(func() {
-				tracker.Search(a, TopicQuery{Image: image, Regex: fmt.Sprintf("t.|%d", i), Client: "a"}, canceled, func(string) bool {
-					for !b.waiting.Load() && !isClosed(over) { // Wait until b requests its next time slice.
-						runtime.Gosched()
-					}
-					calls.Add(1)
-					ms.Add(1)
-					return true
-				})
+				tracker.Search(a, TopicQuery{Image: image, Regex: fmt.Sprintf("t.|%d", i), Client: "a"}, canceled,
+					func(string) bool {
+						for !b.waiting.Load() && !isClosed(over) { // Wait until b requests its next time slice.
+							runtime.Gosched()
+						}
+						calls.Add(1)
+						ms.Add(1)
+						return true
+					})
 			})
 		}
 		for a.waits.Load() < many {

@@ -79,7 +79,9 @@ func TestOversizedCommitRejected(t *testing.T) {
 	r.Group = strings.Repeat("g", 1000)
 	code := make(chan int16, 1)
 	if rejection := runCommand(t, c, func(now int64, machine *group.Coordinator) {
-		machine.Commit(now, r, largeTopicLookup, func(r kmsg.Response) { code <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+		machine.Commit(now, r, largeTopicLookup, func(r kmsg.Response) {
+			code <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		})
 	}); rejection != nil {
 		t.Fatal(rejection)
 	}
@@ -97,7 +99,9 @@ func TestFailedWriteReloadsState(t *testing.T) {
 	o.diskFull.Store(true)
 	code := make(chan int16, 1)
 	if rejection := runCommand(t, c, func(now int64, machine *group.Coordinator) {
-		machine.Commit(now, newCommitRequest(1, 6), largeTopicLookup, func(r kmsg.Response) { code <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+		machine.Commit(now, newCommitRequest(1, 6), largeTopicLookup, func(r kmsg.Response) {
+			code <- r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		})
 	}); rejection != nil {
 		t.Fatal(rejection)
 	}
@@ -126,7 +130,8 @@ func TestRequestsCompleteDuringStop(t *testing.T) {
 			for i := range 200 {
 				responded := make(chan struct{})
 				join := kmsg.NewPtrJoinGroupRequest()
-				join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, fmt.Sprint("group", g, i), 60_000, 60_000
+				join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis =
+					3, fmt.Sprint("group", g, i), 60_000, 60_000
 				join.ProtocolType, join.Protocols = "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 				c.Do(join.Group, func(now int64, machine *group.Coordinator) {
 					switch i % 3 {

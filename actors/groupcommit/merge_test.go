@@ -29,14 +29,21 @@ func (a *appendGenerator) positionAt(i uint64) storage.Position {
 }
 
 func checkpointAt(p storage.Position) *storage.Checkpoint {
-	return &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{p.Term}}, Machine: fmt.Append(nil, p)}
+	return &storage.Checkpoint{
+		Position: p,
+		Conf:     &raftpb.ConfState{Voters: []uint64{p.Term}},
+		Machine:  fmt.Append(nil, p),
+	}
 }
 
 // draw returns a random valid append.
 func (a *appendGenerator) draw(t *rapid.T, term uint64) storage.Append {
 	from := func(lo, hi uint64) uint64 { return rapid.Uint64Range(lo, hi).Draw(t, "index") }
 	last := a.state.Last.Index
-	switch rapid.SampledFrom([]string{"append", "append", "append", "cut", "vote", "checkpoint", "snapshot", "rebuild", "fill", "fill", "flip", "remove", "distrust"}).Draw(t, "what") {
+	switch rapid.SampledFrom([]string{
+		"append", "append", "append", "cut", "vote", "checkpoint", "snapshot", "rebuild", "fill", "fill", "flip",
+		"remove", "distrust",
+	}).Draw(t, "what") {
 	case "append":
 		return a.append(from(a.checkpoint+1, last+1), from(1, 6), term)
 	case "cut":
@@ -69,7 +76,8 @@ func (a *appendGenerator) draw(t *rapid.T, term uint64) storage.Append {
 		if a.state.Next != (storage.LogRange{}) {
 			next := a.state.Next
 			a.terms = a.next
-			a.state.Start, a.state.Last, a.state.Next, a.checkpoint = next.Start, next.Last, storage.LogRange{}, next.Last.Index
+			a.state.Start, a.state.Last, a.state.Next, a.checkpoint =
+				next.Start, next.Last, storage.LogRange{}, next.Last.Index
 			a.state.Generation++
 			return storage.Append{State: a.state, Checkpoint: checkpointAt(next.Last)}
 		}
@@ -98,7 +106,11 @@ func (a *appendGenerator) stageEntries(restart bool, start, n, term uint64) stor
 	for range n {
 		next.Last = storage.Position{Index: next.Last.Index + 1, Term: term}
 		a.next[next.Last.Index] = term
-		entries = append(entries, &raftpb.Entry{Index: new(next.Last.Index), Term: new(term), Data: fmt.Appendf(nil, "%d/%d pulled", next.Last.Index, term)})
+		entries = append(entries, &raftpb.Entry{
+			Index: new(next.Last.Index),
+			Term:  new(term),
+			Data:  fmt.Appendf(nil, "%d/%d pulled", next.Last.Index, term),
+		})
 	}
 	return storage.Append{State: a.state, NextEntries: entries}
 }
@@ -107,7 +119,9 @@ func (a *appendGenerator) append(lo, n, term uint64) storage.Append {
 	var entries []*raftpb.Entry
 	for i := lo; i < lo+n; i++ {
 		a.terms[i] = term
-		entries = append(entries, &raftpb.Entry{Index: new(i), Term: new(term), Data: fmt.Appendf(nil, "%d/%d", i, term)})
+		entries = append(entries, &raftpb.Entry{
+			Index: new(i), Term: new(term), Data: fmt.Appendf(nil, "%d/%d", i, term),
+		})
 	}
 	a.state.Last = storage.Position{Index: lo + n - 1, Term: term}
 	return storage.Append{State: a.state, Entries: entries}
@@ -123,7 +137,11 @@ func TestMergedIsOneByOne(t *testing.T) {
 			a, ok := generators[r]
 			switch {
 			case !ok:
-				generators[r] = &appendGenerator{state: bootstrapAppend(r).State, terms: map[uint64]uint64{}, checkpoint: bootstrapPosition.Index}
+				generators[r] = &appendGenerator{
+					state:      bootstrapAppend(r).State,
+					terms:      map[uint64]uint64{},
+					checkpoint: bootstrapPosition.Index,
+				}
 				writes = append(writes, Write{Append: bootstrapAppend(r)})
 			case !a.removed:
 				writes = append(writes, Write{Append: a.draw(t, term)})

@@ -67,7 +67,10 @@ func TestRejectedAppendDoesNotAffectOtherGroups(t *testing.T) {
 			l.write("quarantine", storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Quarantine: true}),
 			l.write("better", appendN(good.State, 2, []byte("better"))),
 		})
-		j.WriteAll([]Write{l.write("later", appendN(one, 1, []byte("later"))), l.write("unknown", storage.Append{State: storage.State{RaftGroup: 9, Replica: 9}, Quarantine: true})})
+		j.WriteAll([]Write{
+			l.write("later", appendN(one, 1, []byte("later"))),
+			l.write("unknown", storage.Append{State: storage.State{RaftGroup: 9, Replica: 9}, Quarantine: true}),
+		})
 		j.Close()
 		if want := []string{"good", "barrier", "quarantine", "better"}; !slices.Equal(l.durable, want) {
 			t.Errorf("%s: %v are durable, want %v", kind, l.durable, want)

@@ -29,7 +29,12 @@ func appendN(s storage.State, n int, data []byte) storage.Append {
 	a := storage.Append{State: s}
 	for range n {
 		a.State.Last.Index++
-		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(a.State.Last.Index), Term: new(s.Last.Term), Type: raftpb.EntryNormal.Enum(), Data: data})
+		a.Entries = append(a.Entries, &raftpb.Entry{
+			Index: new(a.State.Last.Index),
+			Term:  new(s.Last.Term),
+			Type:  raftpb.EntryNormal.Enum(),
+			Data:  data,
+		})
 	}
 	return a
 }
@@ -75,7 +80,9 @@ func TestWritesQueuedDuringSyncAreMerged(t *testing.T) {
 	g := newGatedStore()
 	var groups []CommitStats
 	var recorder latency.Recorder
-	j := New(g, Options{Fatal: noFatal(t), Stages: &recorder, Observe: func(o CommitStats) { groups = append(groups, o) }})
+	j := New(g, Options{Fatal: noFatal(t), Stages: &recorder, Observe: func(o CommitStats) {
+		groups = append(groups, o)
+	}})
 	var order []storage.ReplicaID
 	write := func(r storage.ReplicaID, a storage.Append) {
 		j.Write(Write{Append: a, Done: func() { order = append(order, r) }})
@@ -96,7 +103,8 @@ func TestWritesQueuedDuringSyncAreMerged(t *testing.T) {
 	if len(groups) != 2 || groups[1].Writes != 50 || groups[1].Bytes != 9 || groups[1].Duration <= 0 {
 		t.Fatalf("groups %+v", groups)
 	}
-	if r := recorder.Read(); r["wait"].Count != 51 || r["sync"].Count != 2 || r["group_writes"].Sum != 51 || r["group_bytes"].Sum != 9 {
+	if r := recorder.Read(); r["wait"].Count != 51 || r["sync"].Count != 2 || r["group_writes"].Sum != 51 ||
+		r["group_bytes"].Sum != 9 {
 		t.Fatalf("stages %+v", r)
 	}
 	want := []storage.ReplicaID{1}
@@ -242,8 +250,19 @@ func appendMany(t *testing.T, j *Writer, s storage.Store, r storage.ReplicaID, w
 // A barrier completes after all earlier writes, whether or not it is grouped with them.
 func TestBarrier(t *testing.T) {
 	bootstrap := func(r storage.ReplicaID) storage.Append {
-		return storage.Append{State: storage.State{RaftGroup: 9, Replica: r, Term: 1, Last: storage.Position{Index: 1}, Start: storage.Position{Index: 1}},
-			Checkpoint: &storage.Checkpoint{Position: storage.Position{Index: 1}, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r)}}}}
+		return storage.Append{
+			State: storage.State{
+				RaftGroup: 9,
+				Replica:   r,
+				Term:      1,
+				Last:      storage.Position{Index: 1},
+				Start:     storage.Position{Index: 1},
+			},
+			Checkpoint: &storage.Checkpoint{
+				Position: storage.Position{Index: 1},
+				Conf:     &raftpb.ConfState{Voters: []uint64{uint64(r)}},
+			},
+		}
 	}
 	store := memory.New()
 	j := New(store, Options{Fatal: func(err error) { t.Error(err) }})

@@ -52,7 +52,9 @@ func (n *Node) registration() metadata.Node {
 		Features:    metadata.Features,
 	}
 	for _, l := range addrs.Listeners {
-		d.Listeners = append(d.Listeners, metadata.Listener{Name: l.Name, Host: l.AdvertisedHost, Port: l.AdvertisedPort})
+		d.Listeners = append(d.Listeners, metadata.Listener{
+			Name: l.Name, Host: l.AdvertisedHost, Port: l.AdvertisedPort,
+		})
 	}
 	describeNext(&d)
 	return d

@@ -37,7 +37,9 @@ func newNode(w Env, c Config) (*Node, error) {
 		c.Settings[name] = v.Text()
 	}
 	n := &Node{
-		nodeCtx:   nodectx.New(nodectx.Options{ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal}),
+		nodeCtx: nodectx.New(nodectx.Options{
+			ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
+		}),
 		config:    c,
 		static:    static,
 		env:       w,
@@ -49,7 +51,10 @@ func newNode(w Env, c Config) (*Node, error) {
 	n.config.Fatal = n.nodeCtx.ReportFatal
 	n.metaSync = metasync.New(n.nodeCtx)
 	n.clientMetrics = clientmetrics.NewManager(c.ClientMetrics, &n.counters)
-	for _, step := range []func() error{n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer, n.openServer} {
+	for _, step := range []func() error{
+		n.openStore, n.initMembership, n.openTransport, n.openCoordinators, n.initManagers, n.initAuthorizer,
+		n.openServer,
+	} {
 		if err := step(); err != nil {
 			return nil, errors.Join(err, n.close())
 		}
@@ -63,7 +68,9 @@ func (n *Node) openStore() error {
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
 	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !n.nodeCtx.Stopped() {
-		replace := func(initial storage.Node) (string, error) { return n.env.QuarantineStore(n.config, u.Cause, initial) }
+		replace := func(initial storage.Node) (string, error) {
+			return n.env.QuarantineStore(n.config, u.Cause, initial)
+		}
 		if err = membership.QuarantineStore(n.nodeCtx, n.config.Dir, n.config.Join, u, replace); err == nil {
 			store, err = n.env.Store(n.config)
 		}
@@ -73,10 +80,21 @@ func (n *Node) openStore() error {
 	}
 	n.store = store
 	for r, cause := range store.SuspectReplicas() {
-		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service", "replica", r, "error", cause)
+		n.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service",
+			"replica", r, "error", cause)
 	}
-	n.writer = n.env.Writer(store, groupcommit.Options{Fatal: n.config.Fatal, Stages: &n.stages, StallThreshold: n.config.Disk.SlowSync, OnStall: func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) }})
-	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{Disk: n.config.Disk, Dir: n.config.Dir, Store: store, Unwritten: n.writer.UnwrittenBytes})
+	n.writer = n.env.Writer(store, groupcommit.Options{
+		Fatal:          n.config.Fatal,
+		Stages:         &n.stages,
+		StallThreshold: n.config.Disk.SlowSync,
+		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(n.nodeCtx.Log, s) },
+	})
+	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
+		Disk:      n.config.Disk,
+		Dir:       n.config.Dir,
+		Store:     store,
+		Unwritten: n.writer.UnwrittenBytes,
+	})
 	n.leaders = leadership.New(n.nodeCtx, n.replicas, n.space)
 	n.host = n.env.Host(actors.Options{Logger: n.nodeCtx.Log, Fatal: n.onActorPanic})
 	return nil
@@ -92,7 +110,14 @@ func (n *Node) onActorPanic(actor string, cause any, stack []byte) {
 // initMembership creates the membership manager and loads or creates the node's identity on disk.
 func (n *Node) initMembership() error {
 	n.members = membership.New(n.nodeCtx, membership.Options{
-		Join: n.config.Join, Dir: n.config.Dir, Disk: n.store, Space: n.space, Leaders: n.leaders, Replicas: n.replicas, Submit: n.Submit, Describe: n.registration,
+		Join:     n.config.Join,
+		Dir:      n.config.Dir,
+		Disk:     n.store,
+		Space:    n.space,
+		Leaders:  n.leaders,
+		Replicas: n.replicas,
+		Submit:   n.Submit,
+		Describe: n.registration,
 		Serve: func() {
 			n.warnMalformedSettings()
 			n.server.Start()
@@ -124,27 +149,75 @@ func (n *Node) openTransport() error {
 // initManagers creates the controller, replica manager, log manager and status observer.
 func (n *Node) initManagers() (err error) {
 	n.controller = controller.New(n.nodeCtx, controller.Options{
-		Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Space: n.space, QuorumStatus: n.QuorumStatus, Setting: n.Setting, ProposalBytes: n.config.maxProposalBytes(),
-		OnIDsSkipped: n.members.MarkIDsSkipped,
+		Host:          n.host,
+		Leaders:       n.leaders,
+		Replicas:      n.replicas,
+		Space:         n.space,
+		QuorumStatus:  n.QuorumStatus,
+		Setting:       n.Setting,
+		ProposalBytes: n.config.maxProposalBytes(),
+		OnIDsSkipped:  n.members.MarkIDsSkipped,
 	})
 	n.replicaMgr, err = replicamgr.New(n.nodeCtx, n.replicas, replicamgr.Options{
-		Disk: n.store, Writer: n.writer, Host: n.host, Leaders: n.leaders, Coordinators: coordinators{n}, Space: n.space, Membership: n.members, Describe: n.registration, Submit: n.controller,
-		Replica: replica.Options{Limits: n.raftLimits(), Stages: &n.stages, Producers: n.producers, Metrics: &n.meters, Tracer: n.config.Tracer, VerifyTxn: n.transactions.Join},
-		Local:   n.localConfig(), CacheBytes: n.cacheBytes, IsWriteBacklogFull: n.isWriteBacklogFull, RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
+		Disk:         n.store,
+		Writer:       n.writer,
+		Host:         n.host,
+		Leaders:      n.leaders,
+		Coordinators: coordinators{n},
+		Space:        n.space,
+		Membership:   n.members,
+		Describe:     n.registration,
+		Submit:       n.controller,
+		Replica: replica.Options{
+			Limits:    n.raftLimits(),
+			Stages:    &n.stages,
+			Producers: n.producers,
+			Metrics:   &n.meters,
+			Tracer:    n.config.Tracer,
+			VerifyTxn: n.transactions.Join,
+		},
+		Local:                 n.localConfig(),
+		CacheBytes:            n.cacheBytes,
+		IsWriteBacklogFull:    n.isWriteBacklogFull,
+		RebuildBytesPerSecond: n.config.RebuildBytesPerSecond,
 	})
 	if err != nil {
 		return err
 	}
 	n.controller.ReplicaMgr, n.members.ReplicaMgr = n.replicaMgr, n.replicaMgr
 	n.logMgr = logmgr.New(n.nodeCtx, logmgr.Options{
-		Replicas: n.replicas, Space: n.space, Disk: n.store, Store: n.replicaMgr.RetryingStore(), Dir: n.config.Dir, Settings: n.Setting,
-		Scrub: n.config.Scrub, MaxCompactionKeys: n.config.maxCompactionKeys(), PeerClocks: n.members.PeerClocks, DiskLossBlocker: n.members.DiskLossBlocker,
-		SyncMetadata: n.metaSync.Sync,
+		Replicas:          n.replicas,
+		Space:             n.space,
+		Disk:              n.store,
+		Store:             n.replicaMgr.RetryingStore(),
+		Dir:               n.config.Dir,
+		Settings:          n.Setting,
+		Scrub:             n.config.Scrub,
+		MaxCompactionKeys: n.config.maxCompactionKeys(),
+		PeerClocks:        n.members.PeerClocks,
+		DiskLossBlocker:   n.members.DiskLossBlocker,
+		SyncMetadata:      n.metaSync.Sync,
 	})
 	n.observer = status.New(n.nodeCtx, status.Options{
-		Version: n.config.Version, Leaders: n.leaders, ReplicaMgr: n.replicaMgr, Replicas: n.replicas, Space: n.space, LogMgr: n.logMgr,
-		Writer: n.writer, Groups: n.groups, Transactions: n.transactions, DeadLetterStats: n.shares.DeadLetterStats, Shares: n.shares.Stats, Quotas: n.quotas, ClientMetrics: n.clientMetrics, Disk: n.store, InFlight: &n.counters, Meters: &n.meters, Stages: &n.stages,
-		Ready: n.ready, LastJoinError: n.members.LastJoinError,
+		Version:         n.config.Version,
+		Leaders:         n.leaders,
+		ReplicaMgr:      n.replicaMgr,
+		Replicas:        n.replicas,
+		Space:           n.space,
+		LogMgr:          n.logMgr,
+		Writer:          n.writer,
+		Groups:          n.groups,
+		Transactions:    n.transactions,
+		DeadLetterStats: n.shares.DeadLetterStats,
+		Shares:          n.shares.Stats,
+		Quotas:          n.quotas,
+		ClientMetrics:   n.clientMetrics,
+		Disk:            n.store,
+		InFlight:        &n.counters,
+		Meters:          &n.meters,
+		Stages:          &n.stages,
+		Ready:           n.ready,
+		LastJoinError:   n.members.LastJoinError,
 	})
 	return nil
 }

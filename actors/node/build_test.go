@@ -37,15 +37,21 @@ func TestStoreNotQuarantinedAfterFatalError(t *testing.T) {
 	w := DefaultEnv()
 	w.Store = func(c Config) (storage.Store, error) {
 		c.Fatal(errors.New("input/output error"))
-		return nil, &storage.UnreadableError{Dir: c.Dir, HasNode: true, Node: storage.Node{NodeID: 1}, Cause: storage.ErrCorrupt}
+		return nil, &storage.UnreadableError{
+			Dir: c.Dir, HasNode: true, Node: storage.Node{NodeID: 1}, Cause: storage.ErrCorrupt,
+		}
 	}
 	w.QuarantineStore = func(Config, error, storage.Node) (string, error) {
 		t.Error("healthy store was quarantined")
 		return "", errors.New("aborted by test")
 	}
 	_, err := newNode(w, Config{
-		ID: 1, Dir: t.TempDir(), Join: []string{"127.0.0.1:1"}, Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {},
+		ID:        1,
+		Dir:       t.TempDir(),
+		Join:      []string{"127.0.0.1:1"},
+		Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Logger:    slog.New(slog.DiscardHandler),
+		Fatal:     func(error) {},
 	})
 	if err == nil {
 		t.Error("newNode succeeded, want an error")

@@ -97,7 +97,12 @@ func listen(o server.Options) (Server, error) {
 func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }
 
 func openBadger(c Config) (storage.Store, error) {
-	store, err := wal.Open(badger.Options{Dir: storeDir(c), Logger: c.Logger, Fatal: c.Fatal, BallastBytes: c.Disk.BallastBytes})
+	store, err := wal.Open(badger.Options{
+		Dir:          storeDir(c),
+		Logger:       c.Logger,
+		Fatal:        c.Fatal,
+		BallastBytes: c.Disk.BallastBytes,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open the data directory %s: %w", c.Dir, err)
 	}

@@ -49,7 +49,9 @@ func TestWriteBacklogLimit(t *testing.T) {
 		t.Error("backlog reported full without a memory limit")
 	}
 	entries := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Entries: []*raftpb.Entry{{}}}
-	if logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup, entries) || !logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup+1, entries) || logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
+	if logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup, entries) ||
+		!logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup+1, entries) ||
+		logmgr.ConsumesDiskSpace(metadata.MetaRaftGroup+1, &raftpb.Message{Type: raftpb.MsgApp.Enum()}) {
 		t.Error("only partition appends with entries may be dropped when the backlog is full")
 	}
 }

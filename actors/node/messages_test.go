@@ -48,7 +48,8 @@ func fillNonZero(v reflect.Value) {
 		fillNonZero(v.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous) && v.Field(i).CanSet() {
+			if f := v.Type().Field(i); f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous) &&
+				v.Field(i).CanSet() {
 				fillNonZero(v.Field(i))
 			}
 		}
@@ -103,7 +104,8 @@ func TestGoldenMessages(t *testing.T) {
 			t.Errorf("%s: encoded as\n%s\nwant\n%s", name, got, want)
 		}
 		decoded := reflect.New(v.Type())
-		if err := json.Unmarshal(want, decoded.Interface()); err != nil || !reflect.DeepEqual(decoded.Elem().Interface(), v.Interface()) {
+		if err := json.Unmarshal(want, decoded.Interface()); err != nil ||
+			!reflect.DeepEqual(decoded.Elem().Interface(), v.Interface()) {
 			t.Errorf("%s: decoded as %+v (%v), want %+v", name, decoded.Elem(), err, v)
 		}
 	}
@@ -179,7 +181,8 @@ func TestMessagesTolerateUnknownFields(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		var first, current any
-		if json.Unmarshal(b, &first) != nil || json.Unmarshal(reencoded, &current) != nil || !isJSONSubset(first, current) {
+		if json.Unmarshal(b, &first) != nil || json.Unmarshal(reencoded, &current) != nil ||
+			!isJSONSubset(first, current) {
 			t.Errorf("%s: round trip produced %s from %s", name, reencoded, extended)
 		}
 		if name == "enter" && !strings.Contains(string(reencoded), "Tomorrow") {

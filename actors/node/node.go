@@ -103,7 +103,12 @@ func (n *Node) run() {
 		n.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
-	for _, f := range []func(){n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer, n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes, n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction, n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators} {
+	for _, f := range []func(){
+		n.members.Register, n.members.PreventDowngrade, n.bootstrapUsers, n.expireTokens, n.leaders.RunBalancer,
+		n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes,
+		n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction,
+		n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators,
+	} {
 		n.nodeCtx.StartTask(f)
 	}
 	n.nodeCtx.StartTask(func() { n.metaSync.Monitor(n.members.TakeCommitBound) })

@@ -32,16 +32,23 @@ import (
 // member.
 func (n *Node) openServer() error {
 	security, err := authn.New(authn.Options{
-		Listeners: n.config.listenerNames(), Settings: n.config.Settings, HTTPS: n.config.HTTPS, PeerIdentity: n.config.Security.Identity,
-		Users: &userStore{n: n}, Logger: n.nodeCtx.Log, Now: n.nodeCtx.Now,
+		Listeners:    n.config.listenerNames(),
+		Settings:     n.config.Settings,
+		HTTPS:        n.config.HTTPS,
+		PeerIdentity: n.config.Security.Identity,
+		Users:        &userStore{n: n},
+		Logger:       n.nodeCtx.Log,
+		Now:          n.nodeCtx.Now,
 	})
 	if err != nil {
 		return err
 	}
 	n.security = security
 	o := server.Options{
-		Security:        security,
-		Handler:         fencingHandler{handler.NewTable(n, n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx},
+		Security: security,
+		Handler: fencingHandler{
+			handler.NewTable(n, n.groups, n.transactions, n.shares, n.nodeCtx.Log), n.nodeCtx,
+		},
 		Logger:          n.nodeCtx.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
@@ -85,7 +92,8 @@ func (h fencingHandler) Handle(r *server.Request, p *server.Pending) {
 
 // openCoordinators creates the group, transaction and share coordinators.
 func (n *Node) openCoordinators() error {
-	kind := coordinator.GroupKind(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"), n.config.Memory/groupMemoryDivisor)
+	kind := coordinator.GroupKind(n.groupConfig, n.settings().Millis("offsets.retention.check.interval.ms"),
+		n.config.Memory/groupMemoryDivisor)
 	options := coordinator.Options{
 		Host:         n.host,
 		Runtime:      n.nodeCtx,
@@ -99,9 +107,21 @@ func (n *Node) openCoordinators() error {
 	}
 	n.groups = coordinator.New(kind, options)
 	n.transactions = txnmgr.New(n.nodeCtx, txnmgr.Options{
-		Coordinator: options, Leaders: n.leaders, Settings: n.Setting, Memory: n.config.Memory / txnMemoryDivisor, WriteMarkers: n.endTransactions, Submit: n.Submit,
+		Coordinator:  options,
+		Leaders:      n.leaders,
+		Settings:     n.Setting,
+		Memory:       n.config.Memory / txnMemoryDivisor,
+		WriteMarkers: n.endTransactions,
+		Submit:       n.Submit,
 	})
-	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{Coordinator: options, Groups: n.groups, Leader: n.leaders.LeaderOf, Memory: n.config.Memory / shareStateMemoryDivisor, Client: n.internalClient(), Tracer: n.config.Tracer})
+	n.shares = sharemgr.New(n.nodeCtx, sharemgr.Options{
+		Coordinator: options,
+		Groups:      n.groups,
+		Leader:      n.leaders.LeaderOf,
+		Memory:      n.config.Memory / shareStateMemoryDivisor,
+		Client:      n.internalClient(),
+		Tracer:      n.config.Tracer,
+	})
 	return nil
 }
 
@@ -126,9 +146,13 @@ func (n *Node) internalClient() sharemgr.Client {
 
 // endTransactions requests that the target node write transaction markers to the partitions that it
 // leads.
-func (n *Node) endTransactions(ctx context.Context, target metadata.NodeID, endings []txnmarker.Request) ([]txnmarker.Failure, error) {
+func (n *Node) endTransactions(
+	ctx context.Context, target metadata.NodeID, endings []txnmarker.Request,
+) ([]txnmarker.Failure, error) {
 	if target == n.nodeCtx.ID {
-		return replicamgr.WriteMarkersRPC.CallWith(endings, func(body []byte) ([]byte, error) { return n.callLocal(ctx, replicamgr.WriteMarkersRPC.Name, body) })
+		return replicamgr.WriteMarkersRPC.CallWith(endings, func(body []byte) ([]byte, error) {
+			return n.callLocal(ctx, replicamgr.WriteMarkersRPC.Name, body)
+		})
 	}
 	return replicamgr.WriteMarkersRPC.Call(ctx, n.nodeCtx.Transport, target, endings)
 }

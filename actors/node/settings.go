@@ -12,7 +12,8 @@ import (
 // names, where Kafka tools expect it.
 func kafkaSettings(c Config) map[string]string {
 	all := map[string]string{
-		"node.id": fmt.Sprint(c.ID), "broker.id": fmt.Sprint(c.ID), "process.roles": "broker,controller", "log.dirs": c.Dir,
+		"node.id": fmt.Sprint(c.ID), "broker.id": fmt.Sprint(c.ID), "process.roles": "broker,controller",
+		"log.dirs": c.Dir,
 	}
 	if c.Rack != "" {
 		all["broker.rack"] = c.Rack
@@ -20,7 +21,8 @@ func kafkaSettings(c Config) map[string]string {
 	var listen, advertised, protocols []string
 	for _, l := range c.Listeners {
 		listen = append(listen, l.Name+"://"+l.Listen)
-		advertised = append(advertised, fmt.Sprintf("%s://%s:%d", l.Name, bracketIPv6(l.AdvertisedHost), l.AdvertisedPort))
+		advertised = append(advertised,
+			fmt.Sprintf("%s://%s:%d", l.Name, bracketIPv6(l.AdvertisedHost), l.AdvertisedPort))
 		// authn.New reports any error.
 		p, _ := authn.ProtocolOf(l.Name, c.Settings["listener.security.protocol.map"])
 		protocols = append(protocols, l.Name+":"+string(p))

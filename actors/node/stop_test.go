@@ -33,10 +33,16 @@ func moduleGoroutines() (found []string) {
 func TestStopLeaksNoGoroutines(t *testing.T) {
 	before := len(moduleGoroutines())
 	n, err := Start(Config{
-		ID: 1, Dir: t.TempDir(), Listeners: []Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedHost: "127.0.0.1", AdvertisedPort: 27001}},
-		Control: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27002"}, Bulk: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27003"},
-		Peers:  map[metadata.NodeID]transport.Address{1: {Control: "127.0.0.1:27002", Bulk: "127.0.0.1:27003"}},
-		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+		ID:  1,
+		Dir: t.TempDir(),
+		Listeners: []Listener{
+			{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedHost: "127.0.0.1", AdvertisedPort: 27001},
+		},
+		Control: Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27002"},
+		Bulk:    Endpoint{Listen: "127.0.0.1:0", Advertised: "127.0.0.1:27003"},
+		Peers:   map[metadata.NodeID]transport.Address{1: {Control: "127.0.0.1:27002", Bulk: "127.0.0.1:27003"}},
+		Logger:  slog.New(slog.DiscardHandler),
+		Fatal:   func(err error) { t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +85,8 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 		}
 	}
 	remaining := moduleGoroutines()
-	for deadline := time.Now().Add(20 * time.Second); len(remaining) > before && time.Now().Before(deadline); remaining = moduleGoroutines() {
+	for deadline := time.Now().Add(20 * time.Second); len(remaining) > before &&
+		time.Now().Before(deadline); remaining = moduleGoroutines() {
 		<-time.After(20 * time.Millisecond) // library goroutines exit shortly after Stop
 	}
 	if len(remaining) > before {

@@ -25,8 +25,12 @@ func TestRPCsAllowedWithoutVerification(t *testing.T) {
 }
 
 func newUnbootstrappedNode(t *testing.T) *Node {
-	n := &Node{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})}
-	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
+	n := &Node{
+		nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}),
+	}
+	n.space = logmgr.NewSpaceMonitor(n.nodeCtx, logmgr.SpaceOptions{
+		Store: memory.New(), Unwritten: func() int64 { return 0 },
+	})
 	n.leaders = leadership.New(n.nodeCtx, &replicamgr.Replicas{}, n.space)
 	n.members = membership.New(n.nodeCtx, membership.Options{})
 	n.registerRPCHandlers()

@@ -58,8 +58,12 @@ func (n *Node) expireTokens() {
 		}
 		ctx, cancel := n.nodeCtx.Timeout(n.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
-		if _, err := n.Submit(ctx, metadata.Command{AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()}}); err != nil {
-			n.nodeCtx.Log.Warn("failed to delete expired delegation tokens; they remain invalid and deletion will be retried", "error", err)
+		if _, err := n.Submit(ctx, metadata.Command{
+			AlterTokens: &metadata.AlterTokens{Before: now.UnixMilli()},
+		}); err != nil {
+			n.nodeCtx.Log.Warn(
+				"failed to delete expired delegation tokens; they remain invalid and deletion will be retried",
+				"error", err)
 		}
 	})
 }
@@ -103,7 +107,8 @@ func (n *Node) waitForUserSupport() bool {
 		return false
 	}
 	if err := n.Image().RequireExtended("users"); err != nil {
-		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them", "error", err)
+		n.nodeCtx.Log.Warn("deferring creation of initial users until the cluster feature level supports them",
+			"error", err)
 	}
 	return await(func() bool { return n.Image().AtLevelExtended() })
 }
@@ -148,5 +153,12 @@ func newCredential(mechanism sasl.Scram, u authn.User) (metadata.Credential, err
 		return metadata.Credential{}, err
 	}
 	c := mechanism.NewCredential(salted, salt, sasl.MinIterations)
-	return metadata.Credential{User: u.Name, Mechanism: mechanism, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, nil
+	return metadata.Credential{
+		User:       u.Name,
+		Mechanism:  mechanism,
+		Salt:       c.Salt,
+		StoredKey:  c.StoredKey,
+		ServerKey:  c.ServerKey,
+		Iterations: c.Iterations,
+	}, nil
 }

@@ -265,7 +265,12 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	}
 	for _, w := range fx.Writes {
 		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.onWriteSubmitted(&w))
-		a.node.Write(groupcommit.Write{Append: w, Times: a.traces.timingForWrite(&w), Done: func() { a.ref.send(writeDurableMessage) }, OnRejected: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) }})
+		a.node.Write(groupcommit.Write{
+			Append:     w,
+			Times:      a.traces.timingForWrite(&w),
+			Done:       func() { a.ref.send(writeDurableMessage) },
+			OnRejected: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) },
+		})
 	}
 	before := a.status
 	a.status = a.replica.Status()
@@ -312,7 +317,10 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 	a.stats.onMessageSent(m)
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == noNode || !a.node.Send(node, transport.RaftMessage{RaftGroup: a.ref.RaftGroup, Message: m, Traces: a.traces.tracesForMessage(m)}) {
+	if node == noNode ||
+		!a.node.Send(node, transport.RaftMessage{
+			RaftGroup: a.ref.RaftGroup, Message: m, Traces: a.traces.tracesForMessage(m),
+		}) {
 		a.reportUnreachable(to)
 	}
 }
@@ -396,7 +404,8 @@ func (a *Actor) rejectMessages(messages []any) {
 
 func isControlMessage(m any) bool {
 	switch m.(type) {
-	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected, *NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
+	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected,
+		*NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
 		*ReadIndex:
 		return true
 	}

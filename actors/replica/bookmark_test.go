@@ -30,7 +30,8 @@ func (c *countingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([
 func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 	n := newSingleNode(t)
 	for i := range 120 {
-		n.produce(batch.Record{Key: fmt.Appendf(nil, "k%d", i%7), Value: []byte(strings.Repeat("x", i%50))}, batch.Record{Key: fmt.Appendf(nil, "k%d", i%5), Value: fmt.Appendf(nil, "%d", i)})
+		n.produce(batch.Record{Key: fmt.Appendf(nil, "k%d", i%7), Value: []byte(strings.Repeat("x", i%50))},
+			batch.Record{Key: fmt.Appendf(nil, "k%d", i%5), Value: fmt.Appendf(nil, "%d", i)})
 	}
 	stored := func() *View { // bypass the tail cache
 		v := *n.ref.View()
@@ -44,8 +45,10 @@ func TestBookmarksSpeedUpSequentialReads(t *testing.T) {
 		v := stored()
 		v.SetCaches(nil, nil) // disable bookmarks
 		uncached := n.readView(v, from)
-		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, uncached, sameRecord) || len(first) == 0 {
-			t.Fatalf("reads from offset %d differ: %d records initially, %d with bookmarks, %d without", from, len(first), len(second), len(uncached))
+		if !slices.EqualFunc(first, second, sameRecord) || !slices.EqualFunc(first, uncached, sameRecord) ||
+			len(first) == 0 {
+			t.Fatalf("reads from offset %d differ: %d records initially, %d with bookmarks, %d without",
+				from, len(first), len(second), len(uncached))
 		}
 	}
 	check(0)

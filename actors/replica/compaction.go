@@ -49,9 +49,16 @@ func (e *InsufficientSpaceError) Error() string {
 func (c *Compactor) Compact(r *Ref, t MaintenanceResult) (read, retained int64, err error) {
 	v := r.View()
 	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Compaction.Upto {
-		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset", ErrCompactionAborted)
+		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset",
+			ErrCompactionAborted)
 	}
-	p := &compactionRun{Compactor: c, ref: r, view: v, epoch: t.Epoch, compaction: partition.NewCompactor(t.Compaction, compactionEntryBytes)}
+	p := &compactionRun{
+		Compactor:  c,
+		ref:        r,
+		view:       v,
+		epoch:      t.Epoch,
+		compaction: partition.NewCompactor(t.Compaction, compactionEntryBytes),
+	}
 	if err := p.run(); err != nil {
 		return p.read, p.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
 	}
@@ -87,7 +94,8 @@ func (p *compactionRun) checkSpace() (err error) {
 	if p.maxOutputBytes = p.compaction.Bytes; p.HasSpace == nil || p.HasSpace(p.maxOutputBytes, false) {
 		return nil
 	}
-	if p.maxOutputBytes, err = p.compaction.OutputSize(p.forEachBatch); err == nil && !p.HasSpace(p.maxOutputBytes, false) {
+	if p.maxOutputBytes, err = p.compaction.OutputSize(p.forEachBatch); err == nil &&
+		!p.HasSpace(p.maxOutputBytes, false) {
 		err = &InsufficientSpaceError{p.maxOutputBytes}
 	}
 	return err
@@ -151,7 +159,10 @@ func (p *compactionRun) appendEntry(entry []byte) error {
 	}
 	var appendErr *protocol.Error
 	done := make(chan struct{})
-	p.ref.send(&AppendCompacted{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) { appendErr = err; close(done) }})
+	p.ref.send(&AppendCompacted{Entry: entry, Epoch: p.epoch, Done: func(err *protocol.Error) {
+		appendErr = err
+		close(done)
+	}})
 	if p.Runtime.Wait(actors.Forever, done, p.Stop) != 0 {
 		return errStopping
 	}

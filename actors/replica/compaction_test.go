@@ -89,7 +89,9 @@ func newSingleNode(t testing.TB) *singleNode {
 
 func newSingleNodeWithStore(t testing.TB, store storage.Store, reopen func() storage.Store) *singleNode {
 	n := &singleNode{t: t, store: store, reopen: reopen}
-	if err := n.store.Write([]storage.Append{raft.Bootstrap(256, singleReplicaID, []storage.ReplicaID{singleReplicaID}, nil)}); err != nil {
+	if err := n.store.Write([]storage.Append{
+		raft.Bootstrap(256, singleReplicaID, []storage.ReplicaID{singleReplicaID}, nil),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	n.open()
@@ -105,10 +107,22 @@ func (n *singleNode) open() {
 	}
 	var queue []any
 	n.ref, err = OpenPartition(Options{
-		RaftGroup: 256, Replica: singleReplicaID, Self: 1, Members: Members{{Replica: singleReplicaID, Node: 1}}, State: states[0], Store: n.store, Node: n, Metrics: &n.metrics, Producers: n.producers, VerifyTxn: n.verifyTxn,
+		RaftGroup: 256,
+		Replica:   singleReplicaID,
+		Self:      1,
+		Members:   Members{{Replica: singleReplicaID, Node: 1}},
+		State:     states[0],
+		Store:     n.store,
+		Node:      n,
+		Metrics:   &n.metrics,
+		Producers: n.producers,
+		VerifyTxn: n.verifyTxn,
 	}, func(a *Actor) (Mailbox, error) {
 		n.actor = a
-		return func(m any) { queue = append(queue, m); n.drainQueue(&queue) }, nil
+		return func(m any) {
+			queue = append(queue, m)
+			n.drainQueue(&queue)
+		}, nil
 	})
 	if err != nil {
 		n.t.Fatal(err)
@@ -155,7 +169,12 @@ func (n *singleNode) produce(records ...batch.Record) {
 func (n *singleNode) runMaintenance(policy partition.Policy, now int64) (got MaintenanceResult) {
 	n.t.Helper()
 	called := false
-	n.ref.Send(&Maintain{Policy: policy, Now: now, EnforceRetention: true, Done: func(t MaintenanceResult) { got, called = t, true }})
+	n.ref.Send(&Maintain{
+		Policy:           policy,
+		Now:              now,
+		EnforceRetention: true,
+		Done:             func(t MaintenanceResult) { got, called = t, true },
+	})
 	if !called || got.Err != nil {
 		n.t.Fatalf("Maintain did not succeed on the leader: %v", got.Err)
 	}
@@ -176,7 +195,8 @@ func (n *singleNode) readView(v *View, from int64) (all []batch.Record) {
 			n.t.Fatalf("offset %d: %v", offset, err)
 		}
 		if len(chunks) == 0 {
-			n.t.Fatalf("empty read at offset %d of [%d, %d) would stall a consumer", offset, v.LogStart, v.HighWatermark)
+			n.t.Fatalf("empty read at offset %d of [%d, %d) would stall a consumer",
+				offset, v.LogStart, v.HighWatermark)
 		}
 		for _, chunk := range chunks {
 			for rest := []byte(chunk); len(rest) > 0; {
@@ -197,7 +217,14 @@ func (n *singleNode) readView(v *View, from int64) (all []batch.Record) {
 	return all
 }
 
-var compactPolicy = partition.Policy{Compact: true, SegmentBytes: 1, RetentionMS: -1, RetentionBytes: -1, MaxLagMS: math.MaxInt64, TombstoneMS: 1 << 40}
+var compactPolicy = partition.Policy{
+	Compact:        true,
+	SegmentBytes:   1,
+	RetentionMS:    -1,
+	RetentionBytes: -1,
+	MaxLagMS:       math.MaxInt64,
+	TombstoneMS:    1 << 40,
+}
 
 func (n *singleNode) compactLog(now int64) {
 	n.t.Helper()
@@ -216,7 +243,11 @@ func (n *singleNode) compactLog(now int64) {
 func TestCompactedLogReads(t *testing.T) {
 	n := newSingleNode(t)
 	value := func(i int) batch.Record {
-		return batch.Record{Timestamp: int64(1000 + i), Key: fmt.Append(nil, "key ", i%10), Value: fmt.Append(nil, "value ", i)}
+		return batch.Record{
+			Timestamp: int64(1000 + i),
+			Key:       fmt.Append(nil, "key ", i%10),
+			Value:     fmt.Append(nil, "value ", i),
+		}
 	}
 	for i := range 95 {
 		n.produce(value(i))
@@ -268,7 +299,8 @@ func TestCompactionWithMultiplePasses(t *testing.T) {
 		}
 		due := n.runMaintenance(compactPolicy, 1)
 		due.Compaction.Keys = 4
-		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(n.ref, due); err != nil || !due.CompactionDue {
+		if _, _, err := (&Compactor{Runtime: actors.Goroutines{}}).Compact(n.ref, due); err != nil ||
+			!due.CompactionDue {
 			t.Fatalf("due: %v, %v", due.CompactionDue, err)
 		}
 		seen := map[string]bool{}
@@ -308,13 +340,22 @@ func TestCompactionAbortsOnLeadershipLoss(t *testing.T) {
 	due := n.runMaintenance(compactPolicy, 1)
 	due.Compaction.Keys = 4
 	depose := func() {
-		n.send(&Step{From: 2, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(7)), To: new(uint64(singleReplicaID)), Term: new(uint64(due.Epoch) + 1)}})
+		n.send(&Step{
+			From: 2,
+			Message: &raftpb.Message{
+				Type: raftpb.MsgHeartbeat.Enum(),
+				From: new(uint64(7)),
+				To:   new(uint64(singleReplicaID)),
+				Term: new(uint64(due.Epoch) + 1),
+			},
+		})
 		if n.ref.View().Role == Leader {
 			t.Fatal("replica is still the leader")
 		}
 	}
 	c := &Compactor{Runtime: hookRuntime{onWait: depose}, Limiter: &RateLimiter{BytesPerSecond: 1000}}
-	if read, retained, err := c.Compact(n.ref, due); !errors.Is(err, ErrCompactionAborted) || read > 2000 || retained != 0 {
+	if read, retained, err := c.Compact(n.ref, due); !errors.Is(err, ErrCompactionAborted) || read > 2000 ||
+		retained != 0 {
 		t.Errorf("got %d bytes read, %d retained, error %v; want an early abort", read, retained, err)
 	}
 }
@@ -332,14 +373,16 @@ func TestCompactionChecksDiskSpace(t *testing.T) {
 		requested = append(requested, left)
 		return !started || len(requested) < end
 	}}
-	if _, retained, err := c.Compact(n.ref, due); !errors.Is(err, errLowDiskSpace) || retained > 3*compactionEntryBytes || len(requested) != end {
+	if _, retained, err := c.Compact(n.ref, due); !errors.Is(err, errLowDiskSpace) ||
+		retained > 3*compactionEntryBytes || len(requested) != end {
 		t.Errorf("got %d bytes retained, error %v; want errLowDiskSpace", retained, err)
 	}
 	requested, end = nil, 1000
 	if _, _, err := c.Compact(n.ref, due); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.IsSortedFunc(requested, func(a, b int64) int { return cmp.Compare(b, a) }) || requested[0] < 5*compactionEntryBytes || requested[len(requested)-1] > compactionEntryBytes {
+	if !slices.IsSortedFunc(requested, func(a, b int64) int { return cmp.Compare(b, a) }) ||
+		requested[0] < 5*compactionEntryBytes || requested[len(requested)-1] > compactionEntryBytes {
 		t.Errorf("space checks = %d, want a decreasing sequence", requested)
 	}
 }
@@ -399,7 +442,8 @@ func TestRetentionTrimsLog(t *testing.T) {
 		t.Fatalf("[%d, %d)", v.LogStart, v.HighWatermark)
 	}
 	var protocolErr *protocol.Error
-	if _, err := v.Read(9, logreader.Limits{MaxBytes: 1, Upto: 10}); !errors.As(err, &protocolErr) || protocolErr.Kafka != kerr.OffsetOutOfRange {
+	if _, err := v.Read(9, logreader.Limits{MaxBytes: 1, Upto: 10}); !errors.As(err, &protocolErr) ||
+		protocolErr.Kafka != kerr.OffsetOutOfRange {
 		t.Fatalf("read below log start: got %v, want OFFSET_OUT_OF_RANGE", err)
 	}
 	n.ref.Send(&AppendCompacted{Epoch: v.Epoch - 1, Done: func(err *protocol.Error) { protocolErr = err }})

@@ -142,7 +142,13 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 	if skip == noNode {
 		step, downVoters = startupRankDelayTicks, 0
 	}
-	a.election = fastElection{active: true, rank: rank, waitTicks: rank * step, backoffTicks: initialBackoffTicks, downVoters: downVoters}
+	a.election = fastElection{
+		active:       true,
+		rank:         rank,
+		waitTicks:    rank * step,
+		backoffTicks: initialBackoffTicks,
+		downVoters:   downVoters,
+	}
 	if rank == 0 && !a.draining {
 		a.election.waitTicks, a.election.backoffTicks = preferredBackoffTicks, preferredBackoffTicks
 		a.replica.Campaign()
@@ -156,7 +162,13 @@ const candidateGraceTicks = 3
 // Otherwise the Raft group would be unavailable for an election timeout of at least 12 ticks.
 func (a *Actor) onLeaderLost() {
 	rank := max(slices.IndexFunc(a.members, func(m Member) bool { return m.Replica == a.ref.Replica }), 0)
-	a.election = fastElection{active: true, rank: rank, waitTicks: candidateGraceTicks + rank*rankDelayTicks, backoffTicks: initialBackoffTicks, downVoters: 1}
+	a.election = fastElection{
+		active:       true,
+		rank:         rank,
+		waitTicks:    candidateGraceTicks + rank*rankDelayTicks,
+		backoffTicks: initialBackoffTicks,
+		downVoters:   1,
+	}
 }
 
 // onNodeDown starts a fast election if the failed node hosted the current leader.

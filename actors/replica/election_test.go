@@ -63,7 +63,8 @@ func (w *testGroup) electInLockstep(maxTicks int) *testNode {
 			n.ref.Send(&Tick{1})
 		}
 	}
-	w.t.Fatalf("no leader after %d ticks and %d elections", maxTicks, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
+	w.t.Fatalf("no leader after %d ticks and %d elections",
+		maxTicks, w.nodes[0].actor.status.Term-raft.BootstrapPosition.Term)
 	return nil
 }
 

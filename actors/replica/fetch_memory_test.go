@@ -17,14 +17,20 @@ import (
 func (n *singleNode) appendPartialCompaction(bytes int) {
 	n.t.Helper()
 	compaction := partition.NewCompactor(partition.CompactionPlan{Upto: 1}, 1<<20)
-	if _, err := compaction.CompactBatch(batch.Build([]batch.Record{{Key: []byte("k"), Value: make([]byte, bytes)}})); err != nil {
+	if _, err := compaction.CompactBatch(batch.Build([]batch.Record{
+		{Key: []byte("k"), Value: make([]byte, bytes)},
+	})); err != nil {
 		n.t.Fatal(err)
 	}
-	n.ref.send(&AppendCompacted{Entry: compaction.Finish()[0], Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
-		if err != nil {
-			n.t.Fatal(err)
-		}
-	}})
+	n.ref.send(&AppendCompacted{
+		Entry: compaction.Finish()[0],
+		Epoch: n.ref.View().Epoch,
+		Done: func(err *protocol.Error) {
+			if err != nil {
+				n.t.Fatal(err)
+			}
+		},
+	})
 }
 
 // A fetch must not retain memory for interleaved compaction entries or for records that exceed the
@@ -53,7 +59,8 @@ func TestFetchReleasesUnreturnedData(t *testing.T) {
 		for _, chunk := range chunks {
 			got += len(chunk)
 		}
-		if err != nil || got < c.minBytes || logreader.ForEachBatch(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
+		if err != nil || got < c.minBytes ||
+			logreader.ForEachBatch(chunks, func(batch.Batch) {}) != int64(len(chunks)) {
 			t.Fatalf("got %d bytes in %d chunks, error %v, with MaxBytes %d", got, len(chunks), err, c.maxBytes)
 		}
 		if used := l.Read()["buffers"]; used > int64(c.blocks) {

@@ -161,7 +161,8 @@ func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
 		case heartbeat.Absent:
 			absent = append(absent, heartbeat)
 		default:
-			i.outbound, i.peers = append(i.outbound, heartbeat), append(i.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
+			i.outbound, i.peers = append(i.outbound, heartbeat),
+				append(i.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
 			i.peers[len(i.peers)-1].receivedRecently.Store(!i.isLeader)
 		}
 	}
@@ -209,7 +210,8 @@ func (e *heartbeatEncoder) encode(m *raftpb.Message) []byte {
 // current.
 func (a *Actor) canEnterIdle() bool {
 	switch {
-	case a.fatalErr != nil, a.election.active, a.change.inProgress, len(a.pendingCheckpoints) > 0, len(a.handler.leadershipChecks().pending) > 0:
+	case a.fatalErr != nil, a.election.active, a.change.inProgress, len(a.pendingCheckpoints) > 0,
+		len(a.handler.leadershipChecks().pending) > 0:
 		return false
 	case !a.isMembershipPublished(a.replica.Membership()):
 		return false
@@ -223,7 +225,10 @@ func (a *Actor) canEnterIdle() bool {
 // idle state, and reports whether it did so. Every metrics scrape queries all replicas, and
 // becoming idle again costs each member several mailbox batches.
 func (a *Actor) serveStatusWhileIdle(messages []any) bool {
-	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool { _, isStatusRequest := m.(*GetStatus); return !isStatusRequest }) {
+	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool {
+		_, isStatusRequest := m.(*GetStatus)
+		return !isStatusRequest
+	}) {
 		return false
 	}
 	for _, m := range messages {
@@ -251,7 +256,8 @@ func (a *Actor) exitIdle() {
 // next tick.
 func (a *Actor) replayIdleHeartbeats() error {
 	for _, m := range a.deferredHeartbeats {
-		if m.GetTerm() != a.status.Term || m.GetType() == raftpb.MsgHeartbeat && storage.ReplicaID(m.GetFrom()) != a.status.Leader {
+		if m.GetTerm() != a.status.Term ||
+			m.GetType() == raftpb.MsgHeartbeat && storage.ReplicaID(m.GetFrom()) != a.status.Leader {
 			// Skip messages from an old term or a failed leader, which a replay would reinstate.
 			continue
 		}

@@ -99,7 +99,14 @@ func newRaftGroup(t testing.TB, replicas int) *testGroup {
 			t.Fatal(err)
 		}
 		n.ref, err = OpenPartition(Options{
-			RaftGroup: 256, Replica: id, Self: n.id, Members: members, Version: 1, State: states[0], Store: n.store, Node: n,
+			RaftGroup: 256,
+			Replica:   id,
+			Self:      n.id,
+			Members:   members,
+			Version:   1,
+			State:     states[0],
+			Store:     n.store,
+			Node:      n,
 		}, func(a *Actor) (Mailbox, error) {
 			n.actor = a
 			return func(m any) { n.mailbox = append(n.mailbox, m) }, nil
@@ -248,13 +255,16 @@ func TestFullyReplicatedLeaderReportsNoLag(t *testing.T) {
 	l := w.leader()
 	for _, n := range w.nodes {
 		if n.ref.IsIdleAndFullyReplicated() != (n == l) {
-			t.Fatalf("node %d: IsIdleAndFullyReplicated() = %t, want true only on leader %d", n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
+			t.Fatalf("node %d: IsIdleAndFullyReplicated() = %t, want true only on leader %d",
+				n.id, n.ref.IsIdleAndFullyReplicated(), l.id)
 		}
 	}
 	checkStatus := func() {
 		replicated := l.ref.IsIdleAndFullyReplicated()
 		l.ref.Send(&GetStatus{Done: func(s Status) {
-			if replicated && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool { return f.Lag > 0 || !f.Reachable }) {
+			if replicated && slices.ContainsFunc(s.Followers, func(f FollowerStatus) bool {
+				return f.Lag > 0 || !f.Reachable
+			}) {
 				t.Errorf("fully replicated leader reports lagging followers: %+v", s.Followers)
 			}
 		}})
@@ -266,7 +276,8 @@ func TestFullyReplicatedLeaderReportsNoLag(t *testing.T) {
 		checkStatus()
 	}
 	if !l.ref.IsIdle() || l.ref.IsIdleAndFullyReplicated() {
-		t.Errorf("with a follower down: idle = %t, fully replicated = %t; want true, false", l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
+		t.Errorf("with a follower down: idle = %t, fully replicated = %t; want true, false",
+			l.ref.IsIdle(), l.ref.IsIdleAndFullyReplicated())
 	}
 }
 
@@ -276,12 +287,16 @@ func TestIdleGroupAcceptsWrites(t *testing.T) {
 	for want := range int64(5) {
 		w.runUntilIdle()
 		got := int64(-1)
-		w.leader().ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(a AppendResult) {
-			if a.Err != nil {
-				t.Error(a.Err)
-			}
-			got = a.BaseOffset
-		}})
+		w.leader().ref.Append(&AppendRequest{
+			Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+			Epoch:   -1,
+			Done: func(a AppendResult) {
+				if a.Err != nil {
+					t.Error(a.Err)
+				}
+				got = a.BaseOffset
+			},
+		})
 		w.run()
 		if got != want {
 			t.Fatalf("the record is at %d, want %d", got, want)
@@ -368,7 +383,13 @@ func TestTickBacklogDoesNotCauseElection(t *testing.T) {
 // The tick sum is capped at the heartbeat interval or the largest single Tick.
 func TestCoalesceTicks(t *testing.T) {
 	one, four := &Tick{1}, &Tick{4}
-	for want, all := range map[int][]any{0: {}, 1: {one}, 2: {one, one}, 4: {one, one, one, one, one, one}, 8: {four, &Tick{8}, one}} {
+	for want, all := range map[int][]any{
+		0: {},
+		1: {one},
+		2: {one, one},
+		4: {one, one, one, one, one, one},
+		8: {four, &Tick{8}, one},
+	} {
 		if got := coalesceTicks(all); got != want {
 			t.Errorf("%d messages bring %d ticks, want %d", len(all), got, want)
 		}
@@ -381,7 +402,11 @@ func TestInFlightEntriesDoNotShrinkISR(t *testing.T) {
 	w.runUntilIdle()
 	l := w.leader()
 	w.isolated = l.id%3 + 1
-	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
+	l.ref.Append(&AppendRequest{
+		Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+		Epoch:   -1,
+		Done:    func(AppendResult) {},
+	})
 	w.run()
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	w.run()
@@ -445,9 +470,16 @@ func TestQuarantinedReplicaRespondsOnce(t *testing.T) {
 	l.expectQuarantine = true
 	var responses [4]int
 	record := func(i int) *AppendRequest {
-		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) { responses[i]++ }}
+		return &AppendRequest{
+			Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+			Epoch:   -1,
+			Done:    func(AppendResult) { responses[i]++ },
+		}
 	}
-	l.actor.HandleBatch([]any{record(0), &Checkpoint{Done: func() { responses[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt}, record(2), &Checkpoint{Done: func() { responses[3]++ }}})
+	l.actor.HandleBatch([]any{
+		record(0), &Checkpoint{Done: func() { responses[1]++ }}, &CorruptionDetected{Cause: storage.ErrCorrupt},
+		record(2), &Checkpoint{Done: func() { responses[3]++ }},
+	})
 	l.actor.Stopped()
 	if responses != [4]int{1, 1, 1, 1} {
 		t.Errorf("response counts = %v, want 1 each", responses)
@@ -505,7 +537,11 @@ func TestIdleLeaderDetectsFollowerFailure(t *testing.T) {
 			t.Fatalf("isolated follower still in the ISR after %d heartbeats: %+v", n, l.ref.View())
 		}
 	}
-	l.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
+	l.ref.Append(&AppendRequest{
+		Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+		Epoch:   -1,
+		Done:    func(AppendResult) {},
+	})
 	w.advanceHeartbeats(4)
 	absent, batches := w.nodes[w.isolated-1], w.connectedNodeBatches()
 	if w.advanceHeartbeats(100); w.connectedNodeBatches() != batches {
@@ -542,7 +578,12 @@ func TestLeaderNotIdleWithStaleISR(t *testing.T) {
 	w.isolated = l.id%3 + 1
 	w.advanceHeartbeats(20)
 	absent := storage.ReplicaID(w.isolated)
-	response := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(absent)), To: new(uint64(l.id)), Term: new(uint64(l.ref.View().Epoch))}
+	response := &raftpb.Message{
+		Type: raftpb.MsgHeartbeatResp.Enum(),
+		From: new(uint64(absent)),
+		To:   new(uint64(l.id)),
+		Term: new(uint64(l.ref.View().Epoch)),
+	}
 	l.ref.Send(&Tick{raft.HeartbeatTicks})
 	l.ref.Send(&Step{From: w.isolated, Message: response})
 	w.isolated = 0

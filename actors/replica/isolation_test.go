@@ -32,7 +32,8 @@ const laggingLearner = singleReplicaID + 1
 func newColdLeader(t *testing.T) (*singleNode, *blockingStore) {
 	disk := memory.New()
 	store := &blockingStore{Store: disk}
-	bootstrap := raft.Bootstrap(256, singleReplicaID, []storage.ReplicaID{singleReplicaID}, []storage.ReplicaID{laggingLearner})
+	bootstrap := raft.Bootstrap(256, singleReplicaID, []storage.ReplicaID{singleReplicaID},
+		[]storage.ReplicaID{laggingLearner})
 	if err := store.Write([]storage.Append{bootstrap}); err != nil {
 		t.Fatal(err)
 	}

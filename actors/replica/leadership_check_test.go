@@ -13,7 +13,9 @@ func TestLeadershipChecksWaitForTheirConfirmation(t *testing.T) {
 	var d leadershipChecks
 	var responses []string
 	add := func(name string) {
-		d.add(func() { responses = append(responses, name+" confirmed") }, func(err *protocol.Error) { responses = append(responses, name+" "+err.Kafka.Message) })
+		d.add(func() { responses = append(responses, name+" confirmed") }, func(err *protocol.Error) {
+			responses = append(responses, name+" "+err.Kafka.Message)
+		})
 	}
 	add("a")
 	if !d.needsRound() {
@@ -38,7 +40,9 @@ func TestLeadershipChecksWaitForTheirConfirmation(t *testing.T) {
 }
 
 func TestResetsProducer(t *testing.T) {
-	if !resetsProducer(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) || resetsProducer(protocol.Errorf(kerr.NotLeaderForPartition, "")) || resetsProducer(protocol.Errorf(kerr.CorruptMessage, "")) {
+	if !resetsProducer(protocol.Errorf(kerr.OutOfOrderSequenceNumber, "")) ||
+		resetsProducer(protocol.Errorf(kerr.NotLeaderForPartition, "")) ||
+		resetsProducer(protocol.Errorf(kerr.CorruptMessage, "")) {
 		t.Error("resetsProducer misclassified an error")
 	}
 }
@@ -48,12 +52,16 @@ func TestConfirmLeadership(t *testing.T) {
 	n := newSingleNode(t)
 	var responses []*protocol.Error
 	confirm := func(epoch int32) {
-		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) { responses = append(responses, err) }})
+		n.ref.Send(&ConfirmLeadership{Epoch: epoch, Done: func(err *protocol.Error) {
+			responses = append(responses, err)
+		}})
 	}
 	confirm(n.ref.View().Epoch)
 	confirm(n.ref.View().Epoch + 1)
 	if len(responses) != 2 || !slices.ContainsFunc(responses, func(e *protocol.Error) bool { return e == nil }) ||
-		!slices.ContainsFunc(responses, func(e *protocol.Error) bool { return e != nil && e.Kafka == kerr.NotLeaderForPartition }) {
+		!slices.ContainsFunc(responses, func(e *protocol.Error) bool {
+			return e != nil && e.Kafka == kerr.NotLeaderForPartition
+		}) {
 		t.Errorf("got %v, want one success and one error", responses)
 	}
 }

@@ -13,7 +13,11 @@ func TestLogEndIncludesUncommittedRecords(t *testing.T) {
 	n.produce(batch.Record{Value: []byte("a")})
 	before := n.ref.View()
 	n.stallWrites = true
-	n.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("b")}, {Value: []byte("c")}}), Epoch: -1, Done: func(AppendResult) {}})
+	n.ref.Append(&AppendRequest{
+		Batches: batch.Build([]batch.Record{{Value: []byte("b")}, {Value: []byte("c")}}),
+		Epoch:   -1,
+		Done:    func(AppendResult) {},
+	})
 	v := n.ref.View()
 	if v.HighWatermark != before.HighWatermark {
 		t.Fatalf("the high watermark is %d before anything is written", v.HighWatermark)

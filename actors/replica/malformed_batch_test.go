@@ -83,7 +83,10 @@ func TestReadersTolerateMalformedBatches(t *testing.T) {
 			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
 		},
 		"superseded record in a multi-record batch": {
-			[]batch.Batch{plain(1000, "a"), gzipBatch(2000, 2, append(encodeRecord(0, "b", headers), encodeRecord(1, "c", 1)...)), plain(3000, "b")},
+			[]batch.Batch{
+				plain(1000, "a"), gzipBatch(2000, 2, append(encodeRecord(0, "b", headers), encodeRecord(1, "c", 1)...)),
+				plain(3000, "b"),
+			},
 			logreader.TimestampOffset{Offset: 1, Timestamp: 2000}, 2000, 4 << 20,
 		},
 		"invalid gzip": {
@@ -95,7 +98,9 @@ func TestReadersTolerateMalformedBatches(t *testing.T) {
 			logreader.TimestampOffset{Offset: 1_000_001, Timestamp: 3000}, 3000, 4 << 20,
 		},
 		"truncated 2 GiB record": {
-			[]batch.Batch{plain(1000, "a"), gzipBatch(2000, 1, binary.AppendVarint(nil, math.MaxInt32)), plain(3000, "a")},
+			[]batch.Batch{
+				plain(1000, "a"), gzipBatch(2000, 1, binary.AppendVarint(nil, math.MaxInt32)), plain(3000, "a"),
+			},
 			logreader.TimestampOffset{Offset: 2, Timestamp: 3000}, 3000, 4 << 20,
 		},
 	} {

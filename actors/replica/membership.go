@@ -156,7 +156,8 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 // is in progress.
 func (a *Actor) isMembershipPublished(now raft.Membership) bool {
 	last := a.ref.membership.Load()
-	return last != nil && !last.IsLeader && !a.change.inProgress && last.Conf == now.Conf && last.Durable == now.Durable && last.Version == a.change.version
+	return last != nil && !last.IsLeader && !a.change.inProgress && last.Conf == now.Conf &&
+		last.Durable == now.Durable && last.Version == a.change.version
 }
 
 // isMembershipStale implements requestHandler. A partition log does not contain its target

@@ -12,8 +12,10 @@ import (
 // completes.
 func TestCanceledReassignmentAdvancesIndex(t *testing.T) {
 	for name, wanted := range map[string]Members{
-		"before start":  {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3, Pending: true}, {Replica: 4, Node: 4, Leaving: true}},
-		"after removal": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 4, Node: 4, Pending: true, Reinstated: true}},
+		"before start": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3, Pending: true},
+			{Replica: 4, Node: 4, Leaving: true}},
+		"after removal": {{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3},
+			{Replica: 4, Node: 4, Pending: true, Reinstated: true}},
 	} {
 		t.Run(name, func(t *testing.T) { checkIndexAdvances(t, wanted) })
 	}
@@ -40,7 +42,8 @@ func checkIndexAdvances(t *testing.T, wanted Members) {
 	}
 	g := leader.ref.Membership()
 	if g.Version != 2 || g.Applied != before+1 || len(g.Conf.GetVoters()) != 3 || len(g.Conf.GetLearners()) != 0 {
-		t.Errorf("members %v as of entry %d and version %d, before the move as of entry %d", g.Conf, g.Applied, g.Version, before)
+		t.Errorf("members %v as of entry %d and version %d, before the move as of entry %d",
+			g.Conf, g.Applied, g.Version, before)
 	}
 }
 
@@ -57,7 +60,10 @@ func TestNewLeaderRefreshesMembersBeforeChange(t *testing.T) {
 func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 	w := newThreeReplicaGroup(t)
 	w.runUntilIdle()
-	old := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 4, Node: 4, Pending: true}, {Replica: 3, Node: 3, Leaving: true}}
+	old := Members{
+		{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 4, Node: 4, Pending: true},
+		{Replica: 3, Node: 3, Leaving: true},
+	}
 	for _, n := range w.nodes {
 		n.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2})
 	}
@@ -68,7 +74,9 @@ func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 	if conf := l.ref.Membership().Conf; l.refreshRequests != 1 || len(conf.GetLearners()) != 0 {
 		t.Fatalf("got %d refresh requests and members %v, want 1 and no learners", l.refreshRequests, conf)
 	}
-	next := Members{{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 5, Node: 5, Pending: true}}
+	next := Members{
+		{Replica: 1, Node: 1}, {Replica: 2, Node: 2}, {Replica: 3, Node: 3}, {Replica: 5, Node: 5, Pending: true},
+	}
 	if newerFirst {
 		l.ref.Send(&MembersChanged{Members: next, Version: 3, Index: 3})
 		l.ref.Send(&MembersChanged{Members: old, Version: 2, Index: 2, Term: l.actor.status.Term})

@@ -47,7 +47,8 @@ type Counters struct {
 // Plus returns the field-wise sum of c and d.
 func (c Counters) Plus(d Counters) Counters {
 	return Counters{
-		c.Commits + d.Commits, c.ElectionsWon + d.ElectionsWon, c.ElectionsLost + d.ElectionsLost, c.AppendsSent + d.AppendsSent, c.AppendsReceived + d.AppendsReceived,
+		c.Commits + d.Commits, c.ElectionsWon + d.ElectionsWon, c.ElectionsLost + d.ElectionsLost,
+		c.AppendsSent + d.AppendsSent, c.AppendsReceived + d.AppendsReceived,
 		c.AppendsRejected + d.AppendsRejected, c.Snapshots + d.Snapshots, c.SnapshotsSent + d.SnapshotsSent,
 		c.SnapshotsReceived + d.SnapshotsReceived, c.Compactions + d.Compactions, c.ConfigChanges + d.ConfigChanges,
 		c.Records + d.Records, c.Bytes + d.Bytes, c.FetchedBytes + d.FetchedBytes,

@@ -73,11 +73,14 @@ func (h *logModel) trimOrCompact() {
 	v := h.ref.View()
 	switch h.IntN(4) {
 	case 0:
-		h.ref.Trim(&Trim{Offset: v.LogStart + h.Int64N(v.HighWatermark-v.LogStart+1), Done: func(_ int64, err *protocol.Error) {
-			if err != nil {
-				h.t.Fatal(err)
-			}
-		}})
+		h.ref.Trim(&Trim{
+			Offset: v.LogStart + h.Int64N(v.HighWatermark-v.LogStart+1),
+			Done: func(_ int64, err *protocol.Error) {
+				if err != nil {
+					h.t.Fatal(err)
+				}
+			},
+		})
 	case 1:
 		policy := compactPolicy
 		policy.Delete, policy.Compact, policy.RetentionMS = true, false, 10_000
@@ -116,7 +119,8 @@ func (h *logModel) checkRetainedRecords(v *View) []batch.Record {
 	present := map[int64]bool{}
 	for _, r := range seen {
 		want := h.written[r.Offset]
-		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || r.Timestamp != want.Timestamp {
+		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) ||
+			r.Timestamp != want.Timestamp {
 			h.t.Fatalf("record at offset %d (after %d) is out of order or modified", r.Offset, last)
 		}
 		last, present[r.Offset] = r.Offset, true
@@ -186,15 +190,18 @@ func (h *logModel) checkTimes(v *View, seen []batch.Record) {
 		ms = max(ms, 0)
 		at, found, err := v.OffsetForTime(ms, nil)
 		if want := first(ms); err != nil || found != (want >= 0) || found && at.Offset != want {
-			h.t.Fatalf("time %d of [%d, %d) is at %+v (%v %v), want %d", ms, v.LogStart, v.HighWatermark, at, found, err, want)
+			h.t.Fatalf("time %d of [%d, %d) is at %+v (%v %v), want %d",
+				ms, v.LogStart, v.HighWatermark, at, found, err, want)
 		}
 		if found && (at.Timestamp != h.written[at.Offset].Timestamp || at.Epoch != h.epochs[at.Offset]) {
-			h.t.Fatalf("time %d is at %+v, written was time %d in epoch %d", ms, at, h.written[at.Offset].Timestamp, h.epochs[at.Offset])
+			h.t.Fatalf("time %d is at %+v, written was time %d in epoch %d",
+				ms, at, h.written[at.Offset].Timestamp, h.epochs[at.Offset])
 		}
 	}
 	at, found, err := v.MaxTimestamp(nil)
 	if err != nil || found != (len(seen) > 0) || found && (at.Timestamp != largest || at.Offset != first(largest)) {
-		h.t.Fatalf("the largest time of [%d, %d) is at %+v (%v %v), want %d at %d", v.LogStart, v.HighWatermark, at, found, err, largest, first(largest))
+		h.t.Fatalf("the largest time of [%d, %d) is at %+v (%v %v), want %d at %d",
+			v.LogStart, v.HighWatermark, at, found, err, largest, first(largest))
 	}
 }
 

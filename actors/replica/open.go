@@ -58,14 +58,23 @@ func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage
 	return ref, nil
 }
 
-func openActor(o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, compact bool, spawn Spawner) (*Ref, error) {
+func openActor(
+	o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, compact bool, spawn Spawner,
+) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
 	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}}
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
-	config := raft.Config{State: o.State, Checkpoint: checkpoint, Entries: o.Store, Machine: machine, Limits: o.Limits, Compact: compact}
+	config := raft.Config{
+		State:      o.State,
+		Checkpoint: checkpoint,
+		Entries:    o.Store,
+		Machine:    machine,
+		Limits:     o.Limits,
+		Compact:    compact,
+	}
 	if !compact { // excludes metadata, which every node reads locally
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 	}

@@ -107,7 +107,8 @@ func (c *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return errDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	at, err := c.producers.stageRecords(c.machine, m, partition.StageOptions{AppendTime: c.appendTime(m), RequireSequenceZero: fresh}, &c.producerUsage, c.now)
+	at, err := c.producers.stageRecords(c.machine, m,
+		partition.StageOptions{AppendTime: c.appendTime(m), RequireSequenceZero: fresh}, &c.producerUsage, c.now)
 	if err != nil {
 		c.rejectRecords(m, err)
 		return err
@@ -145,7 +146,8 @@ func (c *partitionHandler) appendTime(m *AppendRequest) int64 {
 
 // errDiskFull uses an error code that causes clients to refresh metadata and retry, because
 // leadership moves to nodes with free space.
-var errDiskFull = protocol.Errorf(kerr.KafkaStorageError, "disk on this node is nearly full: writes are rejected until space is freed")
+var errDiskFull = protocol.Errorf(kerr.KafkaStorageError,
+	"disk on this node is nearly full: writes are rejected until space is freed")
 
 // awaitCommit inserts w in order of required high watermark. Only duplicate batches arrive out of
 // order.
@@ -268,9 +270,19 @@ func (c *partitionHandler) fillView(v *View, first uint64) {
 	v.logEnd = c.machine.End()
 	v.LastStable = c.machine.LastStable()
 	v.SetSource(logreader.Source{
-		Store: c.store, Replica: c.replica, First: max(first, c.machine.Reclaimable()+1), Applied: c.last, LastRecordsIndex: c.machine.LastRecords(),
-		Cleaned: c.machine.CompactedRange(), Runs: c.machine.RetainedRuns(), Aborted: c.machine.Aborted(), AbortedFrom: c.machine.AbortedFrom(),
-		Epochs: c.machine.Epochs(), MaxTimestamp: c.maxTimestamp, Written: c.machine.Written(), Counter: c.timings.metrics,
+		Store:            c.store,
+		Replica:          c.replica,
+		First:            max(first, c.machine.Reclaimable()+1),
+		Applied:          c.last,
+		LastRecordsIndex: c.machine.LastRecords(),
+		Cleaned:          c.machine.CompactedRange(),
+		Runs:             c.machine.RetainedRuns(),
+		Aborted:          c.machine.Aborted(),
+		AbortedFrom:      c.machine.AbortedFrom(),
+		Epochs:           c.machine.Epochs(),
+		MaxTimestamp:     c.maxTimestamp,
+		Written:          c.machine.Written(),
+		Counter:          c.timings.metrics,
 	})
 	v.SetCaches(&c.tail, &v.publisher.logs)
 }
@@ -285,9 +297,17 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	}
 	var ref *Ref // assigned before use, because all requests arrive through ref
 	ref, err := openActor(o, machine, &partitionHandler{
-		machine: machine, store: o.Store, replica: o.Replica, maxTimestamp: -1,
-		now: o.Now, timings: k, hasDiskSpace: o.HasDiskSpace, traces: t, tail: logreader.Tail{Limit: o.TailCacheBytes}, producers: o.Producers,
-		verifier: txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
+		machine:      machine,
+		store:        o.Store,
+		replica:      o.Replica,
+		maxTimestamp: -1,
+		now:          o.Now,
+		timings:      k,
+		hasDiskSpace: o.HasDiskSpace,
+		traces:       t,
+		tail:         logreader.Tail{Limit: o.TailCacheBytes},
+		producers:    o.Producers,
+		verifier:     txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
 	}, k, t, false, spawn)
 	return ref, err
 }

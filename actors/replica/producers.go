@@ -75,7 +75,9 @@ func (p *ProducerLimiter) unreservedLimit() int {
 
 // stageRecords stages a client's records subject to the producer limit. The client's identity
 // matters only when the unreserved capacity is exhausted.
-func (p *ProducerLimiter) stageRecords(to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64) (partition.Staged, *protocol.Error) {
+func (p *ProducerLimiter) stageRecords(
+	to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64,
+) (partition.Staged, *protocol.Error) {
 	o.MaxProducers = p.unreservedLimit()
 	at, err := to.Stage(m.Batches, o)
 	if err == partition.ErrTooManyProducers && !p.isHeavyCreator(m.From, now()) {
@@ -119,7 +121,8 @@ func (p *ProducerLimiter) isHeavyCreator(c authz.Client, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity, partition.MaxProducers)/reserveDivisor, 1)
+	return int64(p.createdBy[p.resolveOwnerLocked(c, now)]) >= max(min(p.capacity,
+		partition.MaxProducers)/reserveDivisor, 1)
 }
 
 // recordCreation attributes a new producer to c.

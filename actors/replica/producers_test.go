@@ -59,7 +59,13 @@ func TestProducersAreBoundedForTheNode(t *testing.T) {
 	}
 	const expiration = 1000
 	for _, now := range []int64{1 << 40, 1<<40 + 2*expiration} {
-		second.ref.Send(&Maintain{Policy: compactPolicy, Now: now, EnforceRetention: true, Expiration: expiration, Done: func(MaintenanceResult) {}})
+		second.ref.Send(&Maintain{
+			Policy:           compactPolicy,
+			Now:              now,
+			EnforceRetention: true,
+			Expiration:       expiration,
+			Done:             func(MaintenanceResult) {},
+		})
 	}
 	if shared.Count() != 500 {
 		t.Errorf("count after expiration = %d, want 500", shared.Count())
@@ -124,7 +130,12 @@ func TestRejectedBatchExpires(t *testing.T) {
 		if a := n.produceIdempotent(1, 1); a.Err == nil {
 			t.Error("second batch accepted while the first could still be retried")
 		}
-		n.ref.Send(&Maintain{Now: now, EnforceRetention: true, Expiration: 86_400_000, Done: func(MaintenanceResult) {}})
+		n.ref.Send(&Maintain{
+			Now:              now,
+			EnforceRetention: true,
+			Expiration:       86_400_000,
+			Done:             func(MaintenanceResult) {},
+		})
 	}
 	if a := n.produceIdempotent(1, 1); a.Err != nil {
 		t.Errorf("second batch failed after an hour: %v", a.Err)
@@ -165,7 +176,10 @@ func TestProducerLimiterReservesCapacity(t *testing.T) {
 func TestProducerLimiterDecayAndOwnerLimit(t *testing.T) {
 	p := NewProducerLimiter(80)
 	from := func(i int) authz.Client {
-		return authz.Client{Principal: authz.Anonymous, Host: netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})}
+		return authz.Client{
+			Principal: authz.Anonymous,
+			Host:      netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}),
+		}
 	}
 	for range 10 {
 		p.recordCreation(from(0), 0)

@@ -69,14 +69,17 @@ func (a *Actor) visibleReaders() []storage.ReplicaID {
 func viewsEqual(a, b *View) bool {
 	return a.Role == b.Role && a.Leader == b.Leader && a.Epoch == b.Epoch &&
 		a.LogStart == b.LogStart && a.HighWatermark == b.HighWatermark && a.LastStable == b.LastStable &&
-		a.Applied() == b.Applied() && a.Conf == b.Conf && slices.Equal(a.InSync, b.InSync) && slices.Equal(a.Readers, b.Readers)
+		a.Applied() == b.Applied() && a.Conf == b.Conf && slices.Equal(a.InSync, b.InSync) &&
+		slices.Equal(a.Readers, b.Readers)
 }
 
 func notLeader(leader storage.ReplicaID) *protocol.Error {
 	if leader == 0 {
-		return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the partition leader; the leader is unknown")
+		return protocol.Errorf(kerr.NotLeaderForPartition,
+			"this node is not the partition leader; the leader is unknown")
 	}
-	return protocol.Errorf(kerr.NotLeaderForPartition, "this node is not the partition leader; the leader is replica %d", leader)
+	return protocol.Errorf(kerr.NotLeaderForPartition,
+		"this node is not the partition leader; the leader is replica %d", leader)
 }
 
 func errQuarantined(cause error) *protocol.Error {

@@ -13,15 +13,20 @@ func TestViewPublishedBeforeResponse(t *testing.T) {
 	n := newSingleNode(t)
 	responses := 0
 	for range 3 {
-		n.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}, {Value: []byte("b")}}), Epoch: -1, Done: func(a AppendResult) {
-			if a.Err != nil {
-				t.Fatal(a.Err)
-			}
-			if visible := n.ref.View().HighWatermark; visible < a.BaseOffset+2 {
-				t.Errorf("offsets %d and %d were acknowledged at high watermark %d", a.BaseOffset, a.BaseOffset+1, visible)
-			}
-			responses++
-		}})
+		n.ref.Append(&AppendRequest{
+			Batches: batch.Build([]batch.Record{{Value: []byte("a")}, {Value: []byte("b")}}),
+			Epoch:   -1,
+			Done: func(a AppendResult) {
+				if a.Err != nil {
+					t.Fatal(a.Err)
+				}
+				if visible := n.ref.View().HighWatermark; visible < a.BaseOffset+2 {
+					t.Errorf("offsets %d and %d were acknowledged at high watermark %d",
+						a.BaseOffset, a.BaseOffset+1, visible)
+				}
+				responses++
+			},
+		})
 	}
 	n.ref.Send(&Trim{Offset: 2, Done: func(start int64, err *protocol.Error) {
 		if visible := n.ref.View().LogStart; err != nil || start != 2 || visible != 2 {

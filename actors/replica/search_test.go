@@ -35,11 +35,15 @@ func TestMaxTimestampAvoidsScanAfterMarker(t *testing.T) {
 		b.SetTransaction(true, false)
 		b.SetCRC()
 	})
-	n.ref.send(&EndTransaction{Marker: batch.Marker{ProducerID: 7, Commit: true}, Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}})
+	n.ref.send(&EndTransaction{
+		Marker: batch.Marker{ProducerID: 7, Commit: true},
+		Epoch:  n.ref.View().Epoch,
+		Done: func(err *protocol.Error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		},
+	})
 	v := *n.ref.View()
 	v.DropTail()
 	if v.LastStable != 41 {

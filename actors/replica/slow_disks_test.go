@@ -14,7 +14,8 @@ func TestElectionWithSlowDisks(t *testing.T) {
 		maxTicks   int
 		writeTicks []int // write latency of each surviving node
 	}{
-		{100, []int{0, 10}}, {300, []int{0, 26}}, {300, []int{26, 0}}, {300, []int{13, 13}}, {600, []int{26, 26}}, {1200, []int{0, 100}},
+		{100, []int{0, 10}}, {300, []int{0, 26}}, {300, []int{26, 0}}, {300, []int{13, 13}}, {600, []int{26, 26}},
+		{1200, []int{0, 100}},
 		{600, []int{0, 0, 26, 26}}, {600, []int{26, 0, 26, 0}}, {600, []int{13, 26, 26, 26}},
 	} {
 		t.Run(fmt.Sprint(c.writeTicks), func(t *testing.T) {
@@ -55,7 +56,11 @@ func TestLeadershipTransferWithSlowDisks(t *testing.T) {
 				}
 				pass := func() {
 					if busy {
-						old.ref.Append(&AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("a")}}), Epoch: -1, Done: func(AppendResult) {}})
+						old.ref.Append(&AppendRequest{
+							Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+							Epoch:   -1,
+							Done:    func(AppendResult) {},
+						})
 					}
 					all.tickAll(round)
 					round++

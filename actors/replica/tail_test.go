@@ -10,7 +10,10 @@ import (
 
 // The tail cache stays bounded after a snapshot replaces the log.
 func TestTailLimitSurvivesSnapshot(t *testing.T) {
-	c := &partitionHandler{machine: partition.New(partition.Limits{}), tail: logreader.Tail{Limit: func() int { return 10 }}}
+	c := &partitionHandler{
+		machine: partition.New(partition.Limits{}),
+		tail:    logreader.Tail{Limit: func() int { return 10 }},
+	}
 	if c.onRestored(40); c.tail.Limit == nil || c.tail.Limit() != 10 {
 		t.Error("tail cache limit was reset")
 	}
@@ -33,7 +36,9 @@ func TestReadsAreCounted(t *testing.T) {
 	}
 	read := func(offset int64) {
 		t.Helper()
-		if chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1, MinOne: true, Upto: v.HighWatermark}); err != nil || len(chunks) != 1 {
+		if chunks, err := v.Read(offset, logreader.Limits{
+			MaxBytes: 1, MinOne: true, Upto: v.HighWatermark,
+		}); err != nil || len(chunks) != 1 {
 			t.Fatal(len(chunks), err)
 		}
 	}

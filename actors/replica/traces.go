@@ -71,8 +71,17 @@ func (t *entryTracer) spanLocation(m *tracedEntry) tracing.Location {
 	return p
 }
 
-func (t *entryTracer) recordSpan(m *tracedEntry, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Timestamp) {
-	t.tracer.Record(tracing.Span{Context: c, Parent: parent, Name: name, Begin: begin, End: end, Location: t.spanLocation(m)})
+func (t *entryTracer) recordSpan(
+	m *tracedEntry, c tracing.Context, parent tracing.SpanID, name string, begin, end latency.Timestamp,
+) {
+	t.tracer.Record(tracing.Span{
+		Context:  c,
+		Parent:   parent,
+		Name:     name,
+		Begin:    begin,
+		End:      end,
+		Location: t.spanLocation(m),
+	})
 }
 
 // recordChildSpan records a child of m.span.
@@ -101,12 +110,19 @@ func (t *entryTracer) onProposed(first, term uint64, data [][]byte) {
 		}
 		at := 0
 		for i := range data {
-			if h, ok, err := partition.ParseHeader(data[i]); ok && err == nil && h.Kind == partition.KindRecords && h.BaseOffset <= s.base {
+			if h, ok, err := partition.ParseHeader(data[i]); ok && err == nil && h.Kind == partition.KindRecords &&
+				h.BaseOffset <= s.base {
 				at = i
 			}
 		}
 		span := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
-		t.entries = append(t.entries, tracedEntry{tracedBatch: s, index: first + uint64(at), term: term, span: span, parent: s.traced.Span})
+		t.entries = append(t.entries, tracedEntry{
+			tracedBatch: s,
+			index:       first + uint64(at),
+			term:        term,
+			span:        span,
+			parent:      s.traced.Span,
+		})
 	}
 }
 
@@ -153,13 +169,17 @@ func (t *entryTracer) onMessageReceived(s *Step) {
 		return
 	}
 	for _, k := range s.Traces {
-		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool { return m.index == k.Index && m.parent == k.Span })
+		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool {
+			return m.index == k.Index && m.parent == k.Span
+		})
 		if known || len(t.entries) >= maxTracedEntries {
 			continue
 		}
 		span := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
 		m := tracedEntry{index: k.Index, term: s.Message.GetTerm(), span: span, parent: k.Span, arrived: s.Arrived}
-		at, _ := slices.BinarySearchFunc(t.entries, k.Index, func(m tracedEntry, index uint64) int { return int(int64(m.index - index)) })
+		at, _ := slices.BinarySearchFunc(t.entries, k.Index, func(m tracedEntry, index uint64) int {
+			return int(int64(m.index - index))
+		})
 		t.entries = slices.Insert(t.entries, at, m)
 	}
 }
@@ -218,7 +238,8 @@ func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 		m := &t.entries[n]
 		now := latency.Now()
 		if m.traced == nil {
-			t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.parent, "apply", batchStart, now)
+			t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.parent,
+				"apply", batchStart, now)
 			continue
 		}
 		m.traced.RecordStageAs(m.span, "commit", batchStart)

@@ -37,7 +37,8 @@ func stagedEntry(t *testing.T) [][]byte {
 	t.Helper()
 	p := partition.New(partition.Limits{})
 	p.BecomeLeader(5)
-	if _, err := p.Stage(batch.Build([]batch.Record{{Value: []byte("x")}}), partition.StageOptions{AppendTime: -1}); err != nil {
+	if _, err := p.Stage(batch.Build([]batch.Record{{Value: []byte("x")}}),
+		partition.StageOptions{AppendTime: -1}); err != nil {
 		t.Fatal(err)
 	}
 	return p.TakeStagedEntries()
@@ -49,7 +50,8 @@ func appendOf(index uint64, data []byte) *storage.Append {
 
 func TestTracedBatchSpans(t *testing.T) {
 	tracer, seen := newRecordingTracer()
-	leader, follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
+	leader, follower :=
+		&entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	root := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}
 	request := &AppendRequest{Trace: &tracing.RequestTrace{Context: root, Name: "produce", Tracer: tracer}, sent: 1}
 	data := stagedEntry(t)
@@ -74,7 +76,9 @@ func TestTracedBatchSpans(t *testing.T) {
 	leader.onApplied(11, 50)
 	follower.onApplied(11, 60)
 
-	want := []string{"queue", "propose", "append", "sync", "receive", "replicate", "append", "sync", "commit", "apply", "apply"}
+	want := []string{
+		"queue", "propose", "append", "sync", "receive", "replicate", "append", "sync", "commit", "apply", "apply",
+	}
 	if got := spanNames(seen()); !slices.Equal(got, want) {
 		t.Fatalf("recorded %v, want %v", got, want)
 	}
@@ -85,7 +89,13 @@ func TestTracedBatchSpans(t *testing.T) {
 			t.Errorf("%s is of trace %x at %+v", s.Name, s.Trace, s.Location)
 		}
 	}
-	parents := map[string]string{"commit": "", "replicate": "commit", "receive": "replicate", "queue": "", "propose": ""}
+	parents := map[string]string{
+		"commit":    "",
+		"replicate": "commit",
+		"receive":   "replicate",
+		"queue":     "",
+		"propose":   "",
+	}
 	for _, s := range seen() {
 		parent, known := parents[s.Name]
 		if known && by[s.Parent].Name != parent || parent == "" && known && s.Parent != root.Span {
@@ -107,7 +117,9 @@ func TestTracedBatchSpans(t *testing.T) {
 func TestTracesEndWithTheLeadership(t *testing.T) {
 	tracer, seen := newRecordingTracer()
 	tr := &entryTracer{tracer: tracer}
-	tr.onStaged(&AppendRequest{Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer}}, 0, 1, 2)
+	tr.onStaged(&AppendRequest{
+		Trace: &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}}, Tracer: tracer},
+	}, 0, 1, 2)
 	tr.onProposed(11, 5, stagedEntry(t))
 	tr.onRoleOrTermChange(raft.Status{Role: raft.Leader, Term: 5}, raft.Status{Role: raft.Follower, Term: 6})
 	tr.onApplied(11, 50)
@@ -126,7 +138,8 @@ func TestTracedRangesAreBounded(t *testing.T) {
 		}
 	}
 	if len(tr.committed) != maxTracedRanges || tr.committed[maxTracedRanges-1].Base != 3*maxTracedRanges-1 {
-		t.Errorf("got %d ranges ending at %d, want the latest maxTracedRanges", len(tr.committed), tr.committed[len(tr.committed)-1].Base)
+		t.Errorf("got %d ranges ending at %d, want the latest maxTracedRanges",
+			len(tr.committed), tr.committed[len(tr.committed)-1].Base)
 	}
 }
 
@@ -145,7 +158,13 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 	follower := &entryTracer{tracer: tracer, raftGroup: 7, replica: 2}
 	data := stagedEntry(t)
 	message := &raftpb.Message{Type: raftpb.MsgApp.Enum(), Term: new(uint64(5)), Entries: appendOf(11, data[0]).Entries}
-	follower.onMessageReceived(NewStep(2, transport.RaftMessage{Message: message, Traces: []tracing.EntryTrace{{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}}}, Arrived: 20}))
+	follower.onMessageReceived(NewStep(2, transport.RaftMessage{
+		Message: message,
+		Traces: []tracing.EntryTrace{
+			{Index: 11, Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}},
+		},
+		Arrived: 20,
+	}))
 	j := groupcommit.New(memory.New(), groupcommit.Options{Fatal: func(err error) { t.Error(err) }})
 	defer j.Close()
 	at := storage.Position{Index: 10, Term: 5}
@@ -166,8 +185,16 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 func TestTraceContinuesAfterRequestTimeout(t *testing.T) {
 	var mu sync.Mutex
 	var all []tracing.Span
-	tracer := tracing.NewTracer(1, func(s tracing.Span) { mu.Lock(); defer mu.Unlock(); all = append(all, s) })
-	traced := &tracing.RequestTrace{Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}}, Name: "produce", Tracer: tracer}
+	tracer := tracing.NewTracer(1, func(s tracing.Span) {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, s)
+	})
+	traced := &tracing.RequestTrace{
+		Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{9}},
+		Name:    "produce",
+		Tracer:  tracer,
+	}
 	leader, data := &entryTracer{tracer: tracer, raftGroup: 7, replica: 1}, stagedEntry(t)
 	var wg sync.WaitGroup
 	wg.Go(func() { traced.End(1000, "REQUEST_TIMED_OUT") })

@@ -95,8 +95,10 @@ func (c *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	switch {
 	case c.verifier.sendRequest == nil:
 		c.rejectRecords(m, errNoTransactions)
-	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID && b.BaseSequence() > rejected.sequence:
-		c.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
+	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID &&
+		b.BaseSequence() > rejected.sequence:
+		c.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber,
+			"producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
 	default:
 		j := &pendingVerification{waiting: []*AppendRequest{m}}
 		if c.verifier.pending == nil {
@@ -114,12 +116,15 @@ var errNoTransactions = protocol.Errorf(kerr.InvalidTxnState, "transaction coord
 // belongs to the batch's transaction, because the next transaction can only start after it.
 // Verifying again is unsafe: the next transaction has the same epoch and could adopt the aborted
 // batch.
-var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable, "transaction ended before the coordinator verified the partition")
+var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable,
+	"transaction ended before the coordinator verified the partition")
 
 func (c *partitionHandler) requestVerification(id int64, j *pendingVerification) {
 	j.markerSeen = false
 	sendToSelf := c.verifier.sendToSelf
-	c.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) { sendToSelf(&verificationResult{id, j, err}) })
+	c.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) {
+		sendToSelf(&verificationResult{id, j, err})
+	})
 }
 
 // stage resumes the requests that awaited this result. Requests from an earlier term have already
@@ -186,7 +191,8 @@ func (j *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 func (j *txnVerifier) onMarker(m batch.Marker, version int8) {
 	delete(j.rejected, m.ProducerID)
 	delete(j.owners, m.ProducerID)
-	if pending := j.pending[m.ProducerID]; pending != nil && m.CanEndTransaction(pending.waiting[0].Transaction.ProducerEpoch, version) {
+	if pending := j.pending[m.ProducerID]; pending != nil &&
+		m.CanEndTransaction(pending.waiting[0].Transaction.ProducerEpoch, version) {
 		pending.markerSeen = true
 	}
 }
@@ -207,7 +213,8 @@ func toProduceError(err *protocol.Error) *protocol.Error {
 	switch err.Kafka {
 	case kerr.ProducerFenced:
 		return protocol.Errorf(kerr.InvalidProducerEpoch, "%v", err)
-	case kerr.ConcurrentTransactions, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.RequestTimedOut:
+	case kerr.ConcurrentTransactions, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress,
+		kerr.RequestTimedOut:
 		return protocol.Errorf(kerr.NotEnoughReplicas, "partition could not be added to the transaction yet: %v", err)
 	}
 	return err

@@ -40,13 +40,18 @@ func (n *txnFixture) sendBatchWithEpoch(producer int64, epoch int16, sequence in
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(producer, epoch, sequence)
 	b.SetTransaction(true, false)
-	n.ref.Append(&AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.JoinRequest{TransactionalID: n.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify}, Done: func(a AppendResult) {
-		label := fmt.Sprint("at ", a.BaseOffset)
-		if a.Err != nil {
-			label = a.Err.Kafka.Message
-		}
-		n.responses = append(n.responses, fmt.Sprintf("%d/%d %s", producer, sequence, label))
-	}})
+	n.ref.Append(&AppendRequest{
+		Batches:     b,
+		Epoch:       -1,
+		Transaction: &txn.JoinRequest{TransactionalID: n.transactionalID, ProducerEpoch: epoch, VerifyOnly: verify},
+		Done: func(a AppendResult) {
+			label := fmt.Sprint("at ", a.BaseOffset)
+			if a.Err != nil {
+				label = a.Err.Kafka.Message
+			}
+			n.responses = append(n.responses, fmt.Sprintf("%d/%d %s", producer, sequence, label))
+		},
+	})
 }
 
 // respondAsCoordinator completes the oldest coordinator request.
@@ -67,7 +72,12 @@ func (n *txnFixture) respondAsCoordinator(err *kerr.Error) {
 func (n *txnFixture) endTxn(producer int64, epoch int16, commit bool) (got *protocol.Error) {
 	got = protocol.Errorf(kerr.RequestTimedOut, "no response")
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, Commit: commit}
-	n.ref.Send(&EndTransaction{Marker: m, Version: int8(2 * epoch), Epoch: n.ref.View().Epoch, Done: func(err *protocol.Error) { got = err }})
+	n.ref.Send(&EndTransaction{
+		Marker:  m,
+		Version: int8(2 * epoch),
+		Epoch:   n.ref.View().Epoch,
+		Done:    func(err *protocol.Error) { got = err },
+	})
 	return got
 }
 
@@ -98,7 +108,8 @@ func TestFirstTxnBatchWaitsForVerification(t *testing.T) {
 	n.sendBatch(1, 2, false)
 	n.expectResponses("2/0 at 4", "1/3 at 5", "1/2 at 3")
 	if v := n.ref.View(); len(n.pending) != 0 || v.LastStable != 1 || v.HighWatermark != 6 {
-		t.Fatalf("got %d pending requests, LSO %d, high watermark %d; want 0, 1, 6", len(n.pending), v.LastStable, v.HighWatermark)
+		t.Fatalf("got %d pending requests, LSO %d, high watermark %d; want 0, 1, 6",
+			len(n.pending), v.LastStable, v.HighWatermark)
 	}
 }
 
@@ -164,7 +175,11 @@ func TestStaleAndRedundantMarkersNotWritten(t *testing.T) {
 	n.respondAsCoordinator(nil)
 	n.expectResponses("1/0 at 0")
 	var got *protocol.Error
-	end := &EndTransaction{Marker: batch.Marker{ProducerID: 1}, Epoch: n.ref.View().Epoch - 1, Done: func(err *protocol.Error) { got = err }}
+	end := &EndTransaction{
+		Marker: batch.Marker{ProducerID: 1},
+		Epoch:  n.ref.View().Epoch - 1,
+		Done:   func(err *protocol.Error) { got = err },
+	}
 	if n.ref.Send(end); got == nil || got.Kafka != kerr.NotLeaderForPartition || n.ref.View().HighWatermark != 1 {
 		t.Fatalf("stale marker: got %v, want NOT_LEADER_OR_FOLLOWER and no append", got)
 	}
@@ -304,14 +319,16 @@ func TestReadCommitted(t *testing.T) {
 	read := func(offset int64) (next int64, aborted []partition.Aborted) {
 		t.Helper()
 		v := n.ref.View()
-		chunks, aborted, err := v.ReadCommitted(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.LastStable})
+		chunks, aborted, err := v.ReadCommitted(offset,
+			logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.LastStable})
 		if err != nil || len(chunks) == 0 {
 			t.Fatal(err, len(chunks))
 		}
 		return logreader.ForEachBatch(chunks, func(batch.Batch) {}), aborted
 	}
 	for range 2 {
-		if next, aborted := read(0); next != 5 || len(aborted) != 1 || aborted[0].ProducerID != 1 || aborted[0].First != 0 {
+		if next, aborted := read(0); next != 5 || len(aborted) != 1 || aborted[0].ProducerID != 1 ||
+			aborted[0].First != 0 {
 			t.Fatalf("up to %d, aborted %+v", next, aborted)
 		}
 		if next, aborted := read(3); next != 5 || len(aborted) != 0 {
@@ -343,7 +360,8 @@ func TestReadCommittedWithPartialAbortedIndex(t *testing.T) {
 		t.Fatalf("only %d transactions were aborted", len(all))
 	}
 	seen := func(v View, offset int64) (all []int64) {
-		chunks, aborted, err := v.ReadCommitted(offset, logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.LastStable})
+		chunks, aborted, err := v.ReadCommitted(offset,
+			logreader.Limits{MaxBytes: 300, MinOne: true, Upto: v.LastStable})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,20 +21,33 @@ import (
 // requestBuilders maps each request type name to a constructor that takes a completion callback.
 var requestBuilders = map[string]func(onDone func()) any{
 	"AppendRequest": func(onDone func()) any {
-		return &AppendRequest{Batches: batch.Build([]batch.Record{{Value: []byte("x")}}), Epoch: -1, Done: func(AppendResult) { onDone() }}
+		return &AppendRequest{
+			Batches: batch.Build([]batch.Record{{Value: []byte("x")}}),
+			Epoch:   -1,
+			Done:    func(AppendResult) { onDone() },
+		}
 	},
 	"transactional AppendRequest": func(onDone func()) any {
 		b := batch.Build([]batch.Record{{Value: []byte("x")}})
 		b.SetProducer(7, 0, 0)
 		b.SetTransaction(true, false)
-		return &AppendRequest{Batches: b, Epoch: -1, Transaction: &txn.JoinRequest{}, Done: func(AppendResult) { onDone() }}
+		return &AppendRequest{
+			Batches:     b,
+			Epoch:       -1,
+			Transaction: &txn.JoinRequest{},
+			Done:        func(AppendResult) { onDone() },
+		}
 	},
 	"EndTransaction": func(onDone func()) any {
 		return &EndTransaction{Marker: batch.Marker{ProducerID: 8}, Done: func(*protocol.Error) { onDone() }}
 	},
-	"Trim":            func(onDone func()) any { return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { onDone() }} },
-	"Maintain":        func(onDone func()) any { return &Maintain{Done: func(MaintenanceResult) { onDone() }} },
-	"AppendCompacted": func(onDone func()) any { return &AppendCompacted{Epoch: -2, Done: func(*protocol.Error) { onDone() }} },
+	"Trim": func(onDone func()) any {
+		return &Trim{Offset: -1, Done: func(int64, *protocol.Error) { onDone() }}
+	},
+	"Maintain": func(onDone func()) any { return &Maintain{Done: func(MaintenanceResult) { onDone() }} },
+	"AppendCompacted": func(onDone func()) any {
+		return &AppendCompacted{Epoch: -2, Done: func(*protocol.Error) { onDone() }}
+	},
 	"ConfirmLeadership": func(onDone func()) any {
 		return &ConfirmLeadership{Epoch: 1, Done: func(*protocol.Error) { onDone() }}
 	},
@@ -67,7 +80,8 @@ func TestRequestBuildersCoverAllTypes(t *testing.T) {
 			if s, ok := spec.Type.(*ast.StructType); ok {
 				for _, field := range s.Fields.List {
 					_, function := field.Type.(*ast.FuncType)
-					if _, known := requestBuilders[spec.Name.Name]; function && len(field.Names) > 0 && field.Names[0].Name == "Done" && !known {
+					if _, known := requestBuilders[spec.Name.Name]; function && len(field.Names) > 0 &&
+						field.Names[0].Name == "Done" && !known {
 						t.Errorf("request type %s is untested: add it to requestBuilders", spec.Name.Name)
 					}
 				}

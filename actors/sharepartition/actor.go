@@ -200,9 +200,10 @@ func (p *actor) handleRequest(now int64, r request) {
 func (p *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
 	p.requestID++
 	requestID, send := p.requestID, p.send
-	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state}, func(state sharestate.State, err *kerr.Error) {
-		send(&stateResponse{requestID, state, err})
-	})
+	p.host.options.State(sharestate.Command{Op: op, Key: p.target.Key, State: state},
+		func(state sharestate.State, err *kerr.Error) {
+			send(&stateResponse{requestID, state, err})
+		})
 }
 
 // onStateResponse handles a completed state read or write.
@@ -292,9 +293,11 @@ func translateStateError(err *kerr.Error) *protocol.Error {
 	case kerr.FencedLeaderEpoch, kerr.FencedStateEpoch:
 		return errNotLeader
 	case kerr.InvalidRequest: // clients continue only after the error code below
-		return protocol.Errorf(kerr.UnknownServerError, "share group has not initialized this partition: members must send a heartbeat first")
+		return protocol.Errorf(kerr.UnknownServerError,
+			"share group has not initialized this partition: members must send a heartbeat first")
 	}
-	return protocol.Errorf(kerr.CoordinatorNotAvailable, "share partition state is temporarily unavailable: %s", err.Description)
+	return protocol.Errorf(kerr.CoordinatorNotAvailable, "share partition state is temporarily unavailable: %s",
+		err.Description)
 }
 
 // stateBatchesPerMS limits the rate of state writes. Interleaved delayed records produce a large
@@ -329,7 +332,8 @@ const maxTimerMS = 24 * 60 * 60 * 1000
 func (p *actor) scheduleTimer(now int64) {
 	due := int64(0)
 	if p.isLoaded() {
-		if due = p.delivery.NextDeadline(); !p.stateWriteInFlight && p.nextWriteAt > now && (due == 0 || p.nextWriteAt < due) {
+		if due = p.delivery.NextDeadline(); !p.stateWriteInFlight && p.nextWriteAt > now &&
+			(due == 0 || p.nextWriteAt < due) {
 			due = p.nextWriteAt
 		}
 	}
@@ -342,6 +346,8 @@ func (p *actor) scheduleTimer(now int64) {
 	}
 	if p.timerDeadline = due; due > 0 {
 		host, send := p.host, p.send
-		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() { host.sendTimerFired(send) })
+		p.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() {
+			host.sendTimerFired(send)
+		})
 	}
 }

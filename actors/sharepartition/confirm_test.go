@@ -17,15 +17,23 @@ func TestDeposedLeaderRejectsFetch(t *testing.T) {
 	d.deposed.Store(true)
 	stateErr := make(chan *kerr.Error, 1)
 	next := sharestate.State{LeaderEpoch: d.target.Replica.View().Epoch + 1}
-	d.executeStateCommand(sharestate.Command{Op: sharestate.Read, Key: d.target.Key, State: next}, func(is sharestate.State, _ *kerr.Error) {
-		is.Snapshot = sharedelivery.Snapshot{Start: 4}
-		d.executeStateCommand(sharestate.Command{Op: sharestate.Write, Key: d.target.Key, State: is}, func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
-	})
+	d.executeStateCommand(sharestate.Command{Op: sharestate.Read, Key: d.target.Key, State: next},
+		func(is sharestate.State, _ *kerr.Error) {
+			is.Snapshot = sharedelivery.Snapshot{Start: 4}
+			d.executeStateCommand(sharestate.Command{Op: sharestate.Write, Key: d.target.Key, State: is},
+				func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
+		})
 	if err := <-stateErr; err != nil {
 		t.Fatal(err)
 	}
 	result := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 4, Done: func(t FetchResult) { result <- t }})
+	d.Fetch(d.target, &FetchRequest{
+		Member:     "a",
+		Settings:   d.settings(),
+		MaxBytes:   1 << 20,
+		MaxRecords: 4,
+		Done:       func(t FetchResult) { result <- t },
+	})
 	got := <-result
 	d.checkBatches("fetch from the stale leader", got.Acquired)
 	if got.Err == nil || got.Err.Kafka != kerr.NotLeaderForPartition {
@@ -68,7 +76,9 @@ func TestDeposedLeaderRejectsRenewal(t *testing.T) {
 	if err := d.ackRange("a", sharedelivery.Renew, 0, 3); err != kerr.NotLeaderForPartition {
 		t.Errorf("renew: got %v, want NOT_LEADER_OR_FOLLOWER", err)
 	}
-	both := []sharedelivery.AckBatch{{First: 0, Last: 1, Types: []int8{int8(sharedelivery.Accept), int8(sharedelivery.Renew)}}}
+	both := []sharedelivery.AckBatch{
+		{First: 0, Last: 1, Types: []int8{int8(sharedelivery.Accept), int8(sharedelivery.Renew)}},
+	}
 	if err := d.sendAcks("a", both); err != kerr.NotLeaderForPartition {
 		t.Errorf("accept and renew: got %v, want NOT_LEADER_OR_FOLLOWER", err)
 	}

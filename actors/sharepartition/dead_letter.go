@@ -34,8 +34,14 @@ func (p *actor) writeDeadLetters() {
 	p.deadLettersInFlight = true
 	ref, epoch := p.target.Replica, p.epoch
 	p.host.submitDeadLetters(p, p.delivery, deadletter.Request{
-		Key: p.target.Key, To: p.group.DeadLetter, Ranges: pending, Read: func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
-		IsLeader: func() bool { v := ref.View(); return v.Role == replica.Leader && v.Epoch == epoch },
+		Key:    p.target.Key,
+		To:     p.group.DeadLetter,
+		Ranges: pending,
+		Read:   func(offset int64) (batch.Batch, error) { return batchAt(ref, offset) },
+		IsLeader: func() bool {
+			v := ref.View()
+			return v.Role == replica.Leader && v.Epoch == epoch
+		},
 	})
 }
 
@@ -80,7 +86,9 @@ func (p *actor) onDeadLetterResult(m *deadLetterResult) {
 func (m *deadLetterResult) completedPrefix(pending []sharedelivery.DeadLetter) int64 {
 	for _, l := range pending {
 		for offset := l.First; offset <= l.Last; {
-			i := slices.IndexFunc(m.ranges, func(w sharedelivery.DeadLetter) bool { return w.First <= offset && offset <= w.Last })
+			i := slices.IndexFunc(m.ranges, func(w sharedelivery.DeadLetter) bool {
+				return w.First <= offset && offset <= w.Last
+			})
 			if i < 0 || offset >= m.upto {
 				return offset
 			}

@@ -20,10 +20,16 @@ func TestAckUsesArrivalTime(t *testing.T) {
 	d.join("b")
 	d.checkBatches("a fetches", d.fetch("a", 3), acquired(0, 2, 1))
 	held, free := make(chan struct{}), make(chan struct{})
-	d.Fetch(d.target, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 3, Done: func(FetchResult) {
-		close(held)
-		<-free // blocks the actor, which completes empty fetches inline
-	}})
+	d.Fetch(d.target, &FetchRequest{
+		Member:     "a",
+		Settings:   d.settings(),
+		MaxBytes:   1 << 20,
+		MaxRecords: 3,
+		Done: func(FetchResult) {
+			close(held)
+			<-free // blocks the actor, which completes empty fetches inline
+		},
+	})
 	<-held
 	sendAck := func(v sharedelivery.AckType, offset int64) <-chan *protocol.Error {
 		result := make(chan *protocol.Error, 1)

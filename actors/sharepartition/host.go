@@ -83,7 +83,13 @@ func compareStartOrder(a, b *actor) int { return cmp.Compare(a.sequence, b.seque
 
 // New returns a Host without actors.
 func New(o Options) *Host {
-	return &Host{options: o, startTime: o.Runtime.Now(), groups: make(map[string]*localGroup), running: make(map[*actor]actors.Address), deadLetterWaiters: make(map[sharestate.Key][]*actor)}
+	return &Host{
+		options:           o,
+		startTime:         o.Runtime.Now(),
+		groups:            make(map[string]*localGroup),
+		running:           make(map[*actor]actors.Address),
+		deadLetterWaiters: make(map[sharestate.Key][]*actor),
+	}
 }
 
 // now returns monotonic milliseconds since the host was created, starting at 1.
@@ -122,7 +128,8 @@ func (h *Host) RemoveMember(group, member string) {
 }
 
 // errNotLeader causes the client to refresh its metadata.
-var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition, "this node is not currently the leader of the share partition")
+var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition,
+	"this node is not currently the leader of the share partition")
 
 // Fetch submits a request to acquire records. The result is passed to t.Done.
 func (h *Host) Fetch(target Target, t *FetchRequest) { h.send(target, t.Member, true, t) }
@@ -171,7 +178,14 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 		s.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
 	h.started++
-	p := &actor{host: h, sequence: h.started, target: target, waiters: &waiters{}, epoch: -1, traces: traceTracker{tracer: h.options.Tracer, target: target}}
+	p := &actor{
+		host:     h,
+		sequence: h.started,
+		target:   target,
+		waiters:  &waiters{},
+		epoch:    -1,
+		traces:   traceTracker{tracer: h.options.Tracer, target: target},
+	}
 	address, err := h.options.Host.Spawn(fmt.Sprintf("share-%d-%d", target.Replica.Replica, h.started), p)
 	if err != nil {
 		return nil, err

@@ -65,27 +65,54 @@ const testTimeout = 20 * time.Second
 func newTestHost(t *testing.T) *testHost {
 	store := memory.New()
 	log := groupcommit.New(store, groupcommit.Options{Fatal: func(err error) { panic(err) }})
-	system := actors.NewSystem(actors.Options{Logger: slog.New(slog.DiscardHandler), Fatal: func(_ string, cause any, _ []byte) { panic(cause) }})
-	d := &testHost{T: t, coordinator: sharestate.New(sharestate.Config{}), coordinatorLock: actors.NewSemaphore(), lockMS: time.Hour.Milliseconds(), deadLetterRequests: make(chan deadletter.Request, 10), deadLetterCallbacks: make(chan func(int64), 10)}
+	system := actors.NewSystem(actors.Options{
+		Logger: slog.New(slog.DiscardHandler),
+		Fatal:  func(_ string, cause any, _ []byte) { panic(cause) },
+	})
+	d := &testHost{
+		T:                   t,
+		coordinator:         sharestate.New(sharestate.Config{}),
+		coordinatorLock:     actors.NewSemaphore(),
+		lockMS:              time.Hour.Milliseconds(),
+		deadLetterRequests:  make(chan deadletter.Request, 10),
+		deadLetterCallbacks: make(chan func(int64), 10),
+	}
 	d.spans.tracer = tracing.NewTracer(0, d.spans.record)
-	d.Host = New(Options{Host: system, Runtime: actors.Goroutines{}, State: d.executeStateCommand, Tracer: d.spans.tracer, WriteDeadLetters: func(o deadletter.Request, done func(int64)) {
-		upto := d.written.Load() // load before the test receives the request and changes it
-		d.deadLetterRequests <- o
-		if upto > 0 {
-			done(upto)
-		} else {
-			d.deadLetterCallbacks <- done
-		}
-	}})
-	t.Cleanup(func() { d.Close(); system.Shutdown(); log.Close() })
+	d.Host = New(Options{
+		Host:    system,
+		Runtime: actors.Goroutines{},
+		State:   d.executeStateCommand,
+		Tracer:  d.spans.tracer,
+		WriteDeadLetters: func(o deadletter.Request, done func(int64)) {
+			upto := d.written.Load() // load before the test receives the request and changes it
+			d.deadLetterRequests <- o
+			if upto > 0 {
+				done(upto)
+			} else {
+				d.deadLetterCallbacks <- done
+			}
+		},
+	})
+	t.Cleanup(func() {
+		d.Close()
+		system.Shutdown()
+		log.Close()
+	})
 	const raftGroup, own = storage.RaftGroupID(300), storage.ReplicaID(1 << 33)
 	found := raft.Bootstrap(raftGroup, own, []storage.ReplicaID{own}, nil)
 	if err := store.Write([]storage.Append{found}); err != nil {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: raftGroup, Replica: own, Self: 1, Members: replica.Members{{Replica: own, Node: 1}}, State: found.State, Store: store, Node: stubNode{log},
-		Now: func() int64 { return time.Now().UnixMilli() }, Tracer: d.spans.tracer,
+		RaftGroup: raftGroup,
+		Replica:   own,
+		Self:      1,
+		Members:   replica.Members{{Replica: own, Node: 1}},
+		State:     found.State,
+		Store:     store,
+		Node:      stubNode{log},
+		Now:       func() int64 { return time.Now().UnixMilli() },
+		Tracer:    d.spans.tracer,
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		address, err := system.Spawn(a.Name(), a)
 		if err != nil {
@@ -171,7 +198,18 @@ func (d *testHost) append(records []batch.Record, done func(replica.AppendResult
 }
 
 func (d *testHost) settings() Settings {
-	return Settings{Config: sharedelivery.Config{LockMS: d.lockMS, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true, DelayedDelivery: true}, Earliest: d.lookback == 0, Lookback: d.lookback, DeadLetter: deadletter.Destination{Topic: "dlq"}}
+	return Settings{
+		Config: sharedelivery.Config{
+			LockMS:          d.lockMS,
+			MaxRecords:      100,
+			MaxDeliveries:   5,
+			DeadLetters:     true,
+			DelayedDelivery: true,
+		},
+		Earliest:   d.lookback == 0,
+		Lookback:   d.lookback,
+		DeadLetter: deadletter.Destination{Topic: "dlq"},
+	}
 }
 
 // join adds a member and waits until the partition is active.
@@ -198,7 +236,13 @@ func (d *testHost) awaitLoaded(member string) {
 func (d *testHost) fetch(member string, maxValue int64) []sharedelivery.Batch {
 	d.Helper()
 	got := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: maxValue, Done: func(t FetchResult) { got <- t }})
+	d.Fetch(d.target, &FetchRequest{
+		Member:     member,
+		Settings:   d.settings(),
+		MaxBytes:   1 << 20,
+		MaxRecords: maxValue,
+		Done:       func(t FetchResult) { got <- t },
+	})
 	t := <-got
 	if t.Err != nil {
 		d.Fatalf("fetch for %s: %v", member, t.Err)
@@ -217,7 +261,12 @@ func (d *testHost) ackRange(member string, v sharedelivery.AckType, first, last 
 
 func (d *testHost) sendAcks(member string, all []sharedelivery.AckBatch) error {
 	got := make(chan *protocol.Error, 1)
-	d.Acknowledge(d.target, &AckRequest{Member: member, Settings: d.settings(), Acks: all, Done: func(err *protocol.Error) { got <- err }})
+	d.Acknowledge(d.target, &AckRequest{
+		Member:   member,
+		Settings: d.settings(),
+		Acks:     all,
+		Done:     func(err *protocol.Error) { got <- err },
+	})
 	if err := <-got; err != nil {
 		return err.Kafka
 	}
@@ -271,7 +320,13 @@ func TestFetchReturnsEmptyWhileLoading(t *testing.T) {
 	d.AddMember("g", "a")
 	d.AddMember("g", "b")
 	result := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t FetchResult) { result <- t }})
+	d.Fetch(d.target, &FetchRequest{
+		Member:     "a",
+		Settings:   d.settings(),
+		MaxBytes:   1,
+		MaxRecords: 1,
+		Done:       func(t FetchResult) { result <- t },
+	})
 	select {
 	case got := <-result:
 		d.checkBatches("fetch while loading", got.Acquired)
@@ -293,20 +348,23 @@ func TestDeliveryResumesAfterLogLoss(t *testing.T) {
 	d := newTestHost(t)
 	d.produce(4)
 	stateErr := make(chan *kerr.Error, 1)
-	d.executeStateCommand(sharestate.Command{Op: sharestate.Read, Key: d.target.Key}, func(state sharestate.State, _ *kerr.Error) {
-		state.Snapshot = sharedelivery.Snapshot{Start: 100}
-		d.executeStateCommand(sharestate.Command{Op: sharestate.Write, Key: d.target.Key, State: state}, func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
-	})
+	d.executeStateCommand(sharestate.Command{Op: sharestate.Read, Key: d.target.Key},
+		func(state sharestate.State, _ *kerr.Error) {
+			state.Snapshot = sharedelivery.Snapshot{Start: 100}
+			d.executeStateCommand(sharestate.Command{Op: sharestate.Write, Key: d.target.Key, State: state},
+				func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
+		})
 	if err := <-stateErr; err != nil {
 		t.Fatal(err)
 	}
 	d.join("a")
-	d.executeStateCommand(sharestate.Command{Op: sharestate.Describe, Key: d.target.Key}, func(state sharestate.State, err *kerr.Error) {
-		if state.Start != 4 {
-			t.Errorf("got persisted start offset %d, want 4", state.Start)
-		}
-		stateErr <- err
-	})
+	d.executeStateCommand(sharestate.Command{Op: sharestate.Describe, Key: d.target.Key},
+		func(state sharestate.State, err *kerr.Error) {
+			if state.Start != 4 {
+				t.Errorf("got persisted start offset %d, want 4", state.Start)
+			}
+			stateErr <- err
+		})
 	if err := <-stateErr; err != nil {
 		t.Fatal(err)
 	}
@@ -321,7 +379,11 @@ func TestStartOffsetBeyondLogEnd(t *testing.T) {
 	d := newTestHost(t)
 	d.produce(4)
 	stateErr := make(chan *kerr.Error, 1)
-	d.executeStateCommand(sharestate.Command{Op: sharestate.Set, Key: d.target.Key, State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: 6}}}, func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
+	d.executeStateCommand(sharestate.Command{
+		Op:    sharestate.Set,
+		Key:   d.target.Key,
+		State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: 6}},
+	}, func(_ sharestate.State, err *kerr.Error) { stateErr <- err })
 	if err := <-stateErr; err != nil {
 		t.Fatal(err)
 	}
@@ -335,17 +397,26 @@ func TestStartOffsetBeyondLogEnd(t *testing.T) {
 func TestFencedStateReadReturnsNotLeader(t *testing.T) {
 	d := newTestHost(t)
 	next := make(chan *kerr.Error, 1)
-	d.executeStateCommand(sharestate.Command{Op: sharestate.Read, Key: d.target.Key, State: sharestate.State{LeaderEpoch: 1000}}, func(_ sharestate.State, err *kerr.Error) { next <- err })
+	d.executeStateCommand(sharestate.Command{
+		Op: sharestate.Read, Key: d.target.Key, State: sharestate.State{LeaderEpoch: 1000},
+	}, func(_ sharestate.State, err *kerr.Error) { next <- err })
 	if err := <-next; err != nil {
 		t.Fatal(err)
 	}
 	d.AddMember("g", "a")
-	d.waitFor("fetch returns NOT_LEADER_OR_FOLLOWER", func(wake func()) func() { return d.Watch(d.target, "a", wake) }, func() bool {
-		result := make(chan FetchResult, 1)
-		d.Fetch(d.target, &FetchRequest{Member: "a", Settings: d.settings(), MaxBytes: 1, MaxRecords: 1, Done: func(t FetchResult) { result <- t }})
-		err := (<-result).Err
-		return err != nil && err.Kafka == kerr.NotLeaderForPartition
-	})
+	d.waitFor("fetch returns NOT_LEADER_OR_FOLLOWER",
+		func(wake func()) func() { return d.Watch(d.target, "a", wake) }, func() bool {
+			result := make(chan FetchResult, 1)
+			d.Fetch(d.target, &FetchRequest{
+				Member:     "a",
+				Settings:   d.settings(),
+				MaxBytes:   1,
+				MaxRecords: 1,
+				Done:       func(t FetchResult) { result <- t },
+			})
+			err := (<-result).Err
+			return err != nil && err.Kafka == kerr.NotLeaderForPartition
+		})
 }
 
 // An acknowledgement that cannot be persisted fails, and its records are redelivered.
@@ -389,7 +460,8 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 		t.Helper()
 		select {
 		case o := <-d.deadLetterRequests:
-			if want.State, want.Count = sharedelivery.Archiving, 1; len(o.Ranges) != 1 || o.Ranges[0].Batch != want || !o.IsLeader() || o.To.Topic != "dlq" {
+			if want.State, want.Count = sharedelivery.Archiving, 1; len(o.Ranges) != 1 || o.Ranges[0].Batch != want ||
+				!o.IsLeader() || o.To.Topic != "dlq" {
 				t.Errorf("got request %+v, want %+v", o, want)
 			}
 			if b, err := o.Read(want.First); err != nil || b.Count() != 4 {
@@ -423,7 +495,8 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 	}
 	d.waitFor("dead-letter completion persisted", d.watchStates, func() bool {
 		state := make(chan sharestate.State, 1)
-		d.executeStateCommand(sharestate.Command{Op: sharestate.Describe, Key: d.target.Key}, func(s sharestate.State, _ *kerr.Error) { state <- s })
+		d.executeStateCommand(sharestate.Command{Op: sharestate.Describe, Key: d.target.Key},
+			func(s sharestate.State, _ *kerr.Error) { state <- s })
 		return (<-state).Start == 3
 	})
 }
@@ -439,7 +512,10 @@ func TestWatchWakesOnExpiryAndProduce(t *testing.T) {
 	d.lockMS = time.Hour.Milliseconds()
 	watch := func(wake func()) func() { return d.Watch(d.target, "b", wake) }
 	var got []sharedelivery.Batch
-	taken := func() bool { got = d.fetch("b", 100); return len(got) > 0 }
+	taken := func() bool {
+		got = d.fetch("b", 100)
+		return len(got) > 0
+	}
 	d.waitFor("b acquires the expired record", watch, taken)
 	d.checkBatches("b fetches", got, acquired(0, 0, 2))
 	d.write(1, func(replica.AppendResult) {})
@@ -454,7 +530,9 @@ func TestDelayedDelivery(t *testing.T) {
 	clock := &fakeClock{now: d.startTime}
 	d.options.Runtime = clock
 	at := func(ms int64) batch.Record {
-		return batch.Record{Headers: []batch.Header{{Key: "other"}, {Key: TimeHeader, Value: strconv.AppendInt(nil, ms, 10)}}}
+		return batch.Record{
+			Headers: []batch.Header{{Key: "other"}, {Key: TimeHeader, Value: strconv.AppendInt(nil, ms, 10)}},
+		}
 	}
 	due := clock.Now().Add(200 * time.Millisecond).UnixMilli()
 	never := batch.Record{Headers: []batch.Header{{Key: TimeHeader, Value: []byte("soon")}}}
@@ -470,12 +548,13 @@ func TestDelayedDelivery(t *testing.T) {
 	d.join("b")
 	clock.advanceAndFire(199*time.Millisecond, 0)
 	var got []sharedelivery.Batch
-	d.waitFor("b acquires the due records", func(wake func()) func() { return d.Watch(d.target, "b", wake) }, func() bool {
-		if got = append(got, d.fetch("b", 100)...); len(got) == 1 && clock.Now().UnixMilli() < due {
-			clock.advanceAndKeepFiring(t, 202*time.Millisecond) // the timer includes 2 ms of clock tolerance
-		}
-		return len(got) == 2
-	})
+	d.waitFor("b acquires the due records",
+		func(wake func()) func() { return d.Watch(d.target, "b", wake) }, func() bool {
+			if got = append(got, d.fetch("b", 100)...); len(got) == 1 && clock.Now().UnixMilli() < due {
+				clock.advanceAndKeepFiring(t, 202*time.Millisecond) // the timer includes 2 ms of clock tolerance
+			}
+			return len(got) == 2
+		})
 	if clock.Now().UnixMilli() < due {
 		t.Error("record delivered before its due time")
 	}
@@ -519,13 +598,18 @@ func TestRequestRejectedAfterClose(t *testing.T) {
 
 // Control markers are never delivered, and read_committed also skips aborted records.
 func TestFetchSkipsMarkersAndAbortedRecords(t *testing.T) {
-	delivery := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5}, sharedelivery.Snapshot{})
+	delivery := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5},
+		sharedelivery.Snapshot{})
 	req, out := &FetchRequest{Member: "a", MaxRecords: 100}, FetchResult{}
 	from := int64(0)
-	for _, b := range []batch.Batch{newTransactionalBatch(7), newTransactionalBatch(8), batch.Marker{ProducerID: 7}.Batch(1), batch.Marker{ProducerID: 8, Commit: true}.Batch(1), newTransactionalBatch(7)} {
+	for _, b := range []batch.Batch{
+		newTransactionalBatch(7), newTransactionalBatch(8), batch.Marker{ProducerID: 7}.Batch(1),
+		batch.Marker{ProducerID: 8, Commit: true}.Batch(1), newTransactionalBatch(7),
+	} {
 		b.SetBaseOffset(from)
 		fetch := &sharedelivery.Fetch{Member: req.Member}
-		if !req.acquireFromBatch(1, delivery, fetch, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}}, &out) {
+		if !req.acquireFromBatch(1, delivery, fetch, b, from, []partition.Aborted{{ProducerID: 7, First: 0, Last: 4}},
+			&out) {
 			t.Fatal("acquireFromBatch = false, want true")
 		}
 		from = b.NextOffset()
@@ -572,7 +656,8 @@ func TestStats(t *testing.T) {
 	d := newTestHost(t)
 	sent := time.Now().Add(-time.Hour).UnixMilli()
 	done := make(chan replica.AppendResult, 1)
-	d.append([]batch.Record{{Timestamp: sent}, {Timestamp: sent}, {Timestamp: sent}}, func(a replica.AppendResult) { done <- a })
+	d.append([]batch.Record{{Timestamp: sent}, {Timestamp: sent}, {Timestamp: sent}},
+		func(a replica.AppendResult) { done <- a })
 	<-done
 	d.join("a")
 	d.checkBatches("a fetches", d.fetch("a", 3), acquired(0, 2, 1))
@@ -588,7 +673,8 @@ func TestStats(t *testing.T) {
 	}
 	d.Stats(t.Context())
 	r := d.Stats(canceled) // uses the cached timestamp
-	if r.FirstDeliveries != 3 || r.Redeliveries != 1 || len(r.Groups) != 1 || r.Groups[0].Locked != 2 || r.Groups[0].Oldest < time.Hour {
+	if r.FirstDeliveries != 3 || r.Redeliveries != 1 || len(r.Groups) != 1 || r.Groups[0].Locked != 2 ||
+		r.Groups[0].Oldest < time.Hour {
 		t.Errorf("%+v", r)
 	}
 }

@@ -134,7 +134,9 @@ func (t *FetchRequest) run(now int64, p *actor) {
 
 // readAndAcquire reads from the next available offset and adds acquired records to out. It reports
 // whether more records may follow.
-func (t *FetchRequest) readAndAcquire(now int64, p *actor, v *replica.View, out *FetchResult) (more bool, _ *protocol.Error) {
+func (t *FetchRequest) readAndAcquire(
+	now int64, p *actor, v *replica.View, out *FetchResult,
+) (more bool, _ *protocol.Error) {
 	limits := logreader.Limits{MaxBytes: t.MaxBytes, MinOne: true, Upto: v.HighWatermark}
 	if t.ReadCommitted {
 		limits.Upto = v.LastStable

@@ -38,7 +38,8 @@ func (p *actor) onSeekResult(s *seekResult) {
 		return
 	}
 	if s.err != nil {
-		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "failed to look up the share group start offset: %v", s.err)
+		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "failed to look up the share group start offset: %v",
+			s.err)
 		p.unloadState(err)
 		p.loadErr = err
 		return

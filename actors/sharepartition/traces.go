@@ -127,7 +127,13 @@ func (t *traceTracker) newSpan(h *tracedRange, name string) tracing.Span {
 	}
 	return tracing.Span{
 		Context: h.parent.NewChild(), Parent: h.parent.Span, Name: name, Begin: h.since, Location: at,
-		Delivery: &tracing.Delivery{Group: t.target.Group, Member: h.member, Last: h.last, Records: h.last - h.first + 1, Count: h.count},
+		Delivery: &tracing.Delivery{
+			Group:   t.target.Group,
+			Member:  h.member,
+			Last:    h.last,
+			Records: h.last - h.first + 1,
+			Count:   h.count,
+		},
 	}
 }
 
@@ -142,7 +148,15 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 			if len(out.Traced) == maxSpansPerFetch {
 				return
 			}
-			h := tracedRange{first: max(a.First, r.Base), last: min(a.Last, r.Next-1), parent: r.Context, member: req.Member, count: a.Count, since: at, lockDeadline: now + req.LockMS}
+			h := tracedRange{
+				first:        max(a.First, r.Base),
+				last:         min(a.Last, r.Next-1),
+				parent:       r.Context,
+				member:       req.Member,
+				count:        a.Count,
+				since:        at,
+				lockDeadline: now + req.LockMS,
+			}
 			s := t.newSpan(&h, "acquire")
 			h.parent = s.Context
 			t.locked.add(h)
@@ -179,7 +193,13 @@ func (e *spanBatch) record(failed string) {
 }
 
 // ackSpanNames maps acknowledgement types to span names.
-var ackSpanNames = [...]string{sharedelivery.Gap: "gap", sharedelivery.Accept: "accept", sharedelivery.Release: "release", sharedelivery.Reject: "reject", sharedelivery.Renew: "renew"}
+var ackSpanNames = [...]string{
+	sharedelivery.Gap:     "gap",
+	sharedelivery.Accept:  "accept",
+	sharedelivery.Release: "release",
+	sharedelivery.Reject:  "reject",
+	sharedelivery.Renew:   "renew",
+}
 
 // onAcknowledged traces a valid acknowledgement until its Done callback runs.
 func (t *traceTracker) onAcknowledged(now int64, r *AckRequest) {

@@ -35,7 +35,8 @@ func (r *spanRecorder) drainSummaries(parents map[tracing.SpanID]string) (summar
 	defer r.mu.Unlock()
 	for _, s := range r.all {
 		if d := s.Delivery; d != nil {
-			summaries = append(summaries, fmt.Sprintf("%s %s: %s has %d of %d-%d", parents[s.Parent], s.Name, d.Member, d.Records, s.Location.Offset, d.Last)+s.Error)
+			summaries = append(summaries, fmt.Sprintf("%s %s: %s has %d of %d-%d",
+				parents[s.Parent], s.Name, d.Member, d.Records, s.Location.Offset, d.Last)+s.Error)
 		}
 	}
 	r.all = nil
@@ -58,7 +59,13 @@ func (d *testHost) produceTraced(n int, root tracing.Context) {
 // fetchSpans fetches for member and returns the acquire spans.
 func (d *testHost) fetchSpans(member string) []tracing.Span {
 	got := make(chan FetchResult, 1)
-	d.Fetch(d.target, &FetchRequest{Member: member, Settings: d.settings(), MaxBytes: 1 << 20, MaxRecords: 100, Done: func(t FetchResult) { got <- t }})
+	d.Fetch(d.target, &FetchRequest{
+		Member:     member,
+		Settings:   d.settings(),
+		MaxBytes:   1 << 20,
+		MaxRecords: 100,
+		Done:       func(t FetchResult) { got <- t },
+	})
 	return (<-got).Traced
 }
 
@@ -74,7 +81,8 @@ func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 		for _, s := range all {
 			parents[s.Span] = fmt.Sprint("acquire ", s.Delivery.Count)
 			got = append(got, fmt.Sprintf("%d-%d", s.Location.Offset, s.Delivery.Last))
-			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" || s.Location.Topic != "jobs" || s.Location.RaftGroup == 0 {
+			if s.Parent != root.Span || s.Trace != root.Trace || s.Name != "acquire" || s.Delivery.Group != "g" ||
+				s.Location.Topic != "jobs" || s.Location.RaftGroup == 0 {
 				t.Errorf("unexpected acquire span %+v, %+v", s, s.Delivery)
 			}
 		}
@@ -93,10 +101,13 @@ func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 	d.join("a")
 	d.join("b")
 	checkAcquireSpans(d.fetchSpans("a"), "1-5")
-	if err := d.sendAcks("a", []sharedelivery.AckBatch{{First: 0, Last: 5, Types: []int8{1, 1, 2, 3, 4, 2}}}); err != nil {
+	if err := d.sendAcks("a", []sharedelivery.AckBatch{
+		{First: 0, Last: 5, Types: []int8{1, 1, 2, 3, 4, 2}},
+	}); err != nil {
 		t.Fatal(err)
 	}
-	checkRecorded("acquire 1 accept: a has 1 of 1-1", "acquire 1 release: a has 2 of 2-5", "acquire 1 reject: a has 1 of 3-3", "acquire 1 renew: a has 1 of 4-4")
+	checkRecorded("acquire 1 accept: a has 1 of 1-1", "acquire 1 release: a has 2 of 2-5",
+		"acquire 1 reject: a has 1 of 3-3", "acquire 1 renew: a has 1 of 4-4")
 
 	<-d.deadLetterRequests
 	(<-d.deadLetterCallbacks)(4)
@@ -108,10 +119,11 @@ func TestTraceCoversDeliveryLifecycle(t *testing.T) {
 	d.lockMS = time.Hour.Milliseconds()
 	clock.advanceAndKeepFiring(t, 50*time.Millisecond)
 	var again []tracing.Span
-	d.waitFor("b reacquires the expired records", func(wake func()) func() { return d.Watch(d.target, "b", wake) }, func() bool {
-		again = d.fetchSpans("b")
-		return len(again) > 0
-	})
+	d.waitFor("b reacquires the expired records",
+		func(wake func()) func() { return d.Watch(d.target, "b", wake) }, func() bool {
+			again = d.fetchSpans("b")
+			return len(again) > 0
+		})
 	checkRecorded("acquire 2 expire: b has 1 of 2-2", "acquire 2 expire: b has 2 of 4-5")
 	checkAcquireSpans(again, "2-2", "4-5")
 
@@ -149,7 +161,8 @@ func TestTracedRangesStayDisjoint(t *testing.T) {
 		var all tracedRanges
 		var has [maxValue]bool
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
-			first, last := rapid.Int64Range(0, maxValue-1).Draw(t, "first"), rapid.Int64Range(0, maxValue-1).Draw(t, "last")
+			first, last :=
+				rapid.Int64Range(0, maxValue-1).Draw(t, "first"), rapid.Int64Range(0, maxValue-1).Draw(t, "last")
 			keep := first <= last && rapid.Bool().Draw(t, "keep")
 			n := int64(0)
 			for _, h := range all.removeRange(first, last) {
@@ -191,7 +204,8 @@ func TestTracesAreCheap(t *testing.T) {
 		t.Errorf("got %d ranges ending with %v, want the newest maxTracedRanges", len(many), many[len(many)-1])
 	}
 	var none traceTracker
-	view, take, out := &replica.View{}, &FetchRequest{Member: "a"}, &FetchResult{Acquired: []sharedelivery.Batch{acquired(0, 9, 1)}}
+	view, take, out :=
+		&replica.View{}, &FetchRequest{Member: "a"}, &FetchResult{Acquired: []sharedelivery.Batch{acquired(0, 9, 1)}}
 	report := &AckRequest{Member: "a", Acks: []sharedelivery.AckBatch{{Last: 9, Types: []int8{1}}}}
 	if n := testing.AllocsPerRun(100, func() {
 		none.trim(5)
@@ -215,7 +229,8 @@ func TestForEachAckSkipsUntrackedPrefix(t *testing.T) {
 	all := tracedRanges{{first: 7000, last: 7010}, {first: 5000, last: 5001}}
 	for first, want := range map[int64]int{0: 0, 4000: 0, 4001: 1, 4002: 2, 5000: 1000} {
 		n := 0
-		all.forEachAck([]sharedelivery.AckBatch{{First: first, Last: first + 999, Types: types}}, func(int64, int64, sharedelivery.AckType) { n++ })
+		all.forEachAck([]sharedelivery.AckBatch{{First: first, Last: first + 999, Types: types}},
+			func(int64, int64, sharedelivery.AckType) { n++ })
 		if n != want {
 			t.Errorf("got %d callbacks for a batch at offset %d, want %d", n, first, want)
 		}

@@ -93,7 +93,11 @@ func TestLargeStateWritesRateLimited(t *testing.T) {
 	state := do(sharestate.Command{Op: sharestate.Read})
 	state.Start = 0
 	for i := range int64(records) {
-		state.Batches = append(state.Batches, sharedelivery.Batch{First: i, Last: i, State: []sharedelivery.State{sharedelivery.Available, sharedelivery.Archived}[i%2]})
+		state.Batches = append(state.Batches, sharedelivery.Batch{
+			First: i,
+			Last:  i,
+			State: []sharedelivery.State{sharedelivery.Available, sharedelivery.Archived}[i%2],
+		})
 	}
 	do(sharestate.Command{Op: sharestate.Write, State: state})
 
@@ -127,11 +131,15 @@ func TestLargeStateWritesRateLimited(t *testing.T) {
 func TestScanDeliveryTimesBoundsMemory(t *testing.T) {
 	const large = 16 << 20
 	late := batch.Header{Key: TimeHeader, Value: strconv.AppendInt(nil, 1000, 10)}
-	b, err := batch.Build([]batch.Record{{Value: make([]byte, large)}, {Headers: []batch.Header{{Key: "other"}, late}}}).Recompress(4)
+	b, err := batch.Build([]batch.Record{
+		{Value: make([]byte, large)}, {Headers: []batch.Header{{Key: "other"}, late}},
+	}).Recompress(4)
 	if err != nil {
 		t.Fatal(err)
 	}
-	delivery := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: 100, MaxDeliveries: 5, DelayedDelivery: true}, sharedelivery.Snapshot{})
+	delivery := sharedelivery.New(sharedelivery.Config{
+		LockMS: 1, MaxRecords: 100, MaxDeliveries: 5, DelayedDelivery: true,
+	}, sharedelivery.Snapshot{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	scanDeliveryTimes(1, delivery, b, 0)

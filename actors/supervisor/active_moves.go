@@ -26,7 +26,8 @@ func (s *Supervisor) countActiveMoves(in Input) *activeMoves {
 				to = append(to, r.Node)
 			}
 		}
-		active.addMove(to, slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost), s.transfers.remainingBytes(p.RaftGroup))
+		active.addMove(to, slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost),
+			s.transfers.remainingBytes(p.RaftGroup))
 	}
 	return active
 }

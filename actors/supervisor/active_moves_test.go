@@ -22,9 +22,19 @@ func newBusyRestoreCluster(t *testing.T) (*testCluster, []Report) {
 	h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
 	var reports []Report
 	for _, p := range h.image().Topics["moved"].Partitions {
-		h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 2}, {Node: 3}, {Node: 1}}}})
+		h.mustApply(metadata.Command{
+			AlterReplicas: &metadata.AlterReplicas{
+				RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 2}, {Node: 3}, {Node: 1}},
+			},
+		})
 		newReplica := h.image().RaftGroup(p.RaftGroup).Replicas[2].ID
-		reports = append(reports, Report{RaftGroup: p.RaftGroup, Bytes: 2 << 30, Last: 150, Start: 50, Matches: []Match{{Replica: newReplica}}})
+		reports = append(reports, Report{
+			RaftGroup: p.RaftGroup,
+			Bytes:     2 << 30,
+			Last:      150,
+			Start:     50,
+			Matches:   []Match{{Replica: newReplica}},
+		})
 	}
 	return h, reports
 }

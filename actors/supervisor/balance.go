@@ -73,7 +73,10 @@ func (s *planState) retargetNewReplica(from *planNode) bool {
 		if s.findPartition(searchKey{kind: hasNewTarget, from: at}) == nil {
 			continue
 		}
-		for _, next := range s.edgesFrom(retargetNew, at, func(h *planNode) bool { _, seen := reachedBy[h]; return seen || h.inCooldown }) {
+		for _, next := range s.edgesFrom(retargetNew, at, func(h *planNode) bool {
+			_, seen := reachedBy[h]
+			return seen || h.inCooldown
+		}) {
 			reachedBy[next.to] = replicaHop{next.p, next.p.targetIndex(at.id), at}
 			queue = append(queue, next.to)
 		}

@@ -41,7 +41,9 @@ func (s *Supervisor) startCooldowns(image *metadata.Image, m Move) {
 
 // nodesInCooldown returns the nodes with an active cooldown and prunes long-expired history.
 func (s *Supervisor) nodesInCooldown() map[metadata.NodeID]bool {
-	maps.DeleteFunc(s.cooldowns, func(_ metadata.NodeID, n cooldown) bool { return s.clock > n.until+maxCooldownSeconds })
+	maps.DeleteFunc(s.cooldowns, func(_ metadata.NodeID, n cooldown) bool {
+		return s.clock > n.until+maxCooldownSeconds
+	})
 	active := make(map[metadata.NodeID]bool)
 	for id, n := range s.cooldowns {
 		if s.clock < n.until {

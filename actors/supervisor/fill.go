@@ -12,7 +12,8 @@ import (
 func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metadata.NodeID]bool) {
 	for i, r := range p.current.Replicas {
 		rebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-		if !longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt || p.targets[i].Node != r.Node {
+		if !longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt ||
+			p.targets[i].Node != r.Node {
 			continue
 		}
 		to := s.findDepartingVoterNode(p)
@@ -28,7 +29,8 @@ func (s *planState) redirectPendingReplicas(p *planPartition, longDown map[metad
 // findDepartingVoterNode returns a usable node whose intact voter is being removed from p, or nil.
 func (s *planState) findDepartingVoterNode(p *planPartition) *planNode {
 	for _, r := range p.current.Leaving {
-		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) && !p.hasTargetOn(r.Node) {
+		if h := s.byID[r.Node]; h != nil && h.usable && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) &&
+			!p.hasTargetOn(r.Node) {
 			return h
 		}
 	}

@@ -11,9 +11,27 @@ import (
 // older versions use the configured replication factor.
 func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 	h := newTestCluster(t, testNodes(2, 0)...)
-	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, TargetVoters: 3, Placement: [][]metadata.NodeID{{1, 2}, {2, 1}}}})
-	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "two", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2}}}})
-	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{3}, Internal: true, Placement: [][]metadata.NodeID{{1, 2}}}})
+	h.mustApply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:         "t",
+			ID:           metadata.TopicID{1},
+			TargetVoters: 3,
+			Placement:    [][]metadata.NodeID{{1, 2}, {2, 1}},
+		},
+	})
+	h.mustApply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name: "two", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2}},
+		},
+	})
+	h.mustApply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      metadata.ConsumerOffsets,
+			ID:        metadata.TopicID{3},
+			Internal:  true,
+			Placement: [][]metadata.NodeID{{1, 2}},
+		},
+	})
 	s := New(DefaultLimits)
 	runRound := func() Output { return s.RunRound(Input{Image: h.image(), Usable: h.usable, Seconds: 1, Internal: 3}) }
 	for raftGroup, reason := range runRound().Reasons {
@@ -22,21 +40,26 @@ func TestMissingVotersAddedWhenNodesJoin(t *testing.T) {
 		}
 	}
 	for id := range metadata.NodeID(2) {
-		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 3, Incarnation: uint64(id) + 3}}})
+		h.mustApply(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 3, Incarnation: uint64(id) + 3}},
+		})
 	}
 	h.completeMoves()
 	filled := 0
 	for range 20 {
 		out := runRound()
 		for _, c := range out.Commands {
-			if c.AlterReplicas != nil && out.Reasons[c.AlterReplicas.RaftGroup] == ReasonFill && c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
+			if c.AlterReplicas != nil && out.Reasons[c.AlterReplicas.RaftGroup] == ReasonFill &&
+				c.AlterReplicas.RaftGroup != metadata.MetaRaftGroup {
 				filled++
 			}
 			h.mustApply(c)
 		}
 		h.completeMoves()
 	}
-	got := fmt.Sprint(h.image().Partition("t", 0).ReplicationFactor(), h.image().Partition("t", 1).ReplicationFactor(), h.image().Partition("two", 0).ReplicationFactor(), h.image().Partition(metadata.ConsumerOffsets, 0).ReplicationFactor())
+	got := fmt.Sprint(h.image().Partition("t", 0).ReplicationFactor(), h.image().Partition("t", 1).ReplicationFactor(),
+		h.image().Partition("two", 0).ReplicationFactor(),
+		h.image().Partition(metadata.ConsumerOffsets, 0).ReplicationFactor())
 	if got != "3 3 2 3" || filled != 3 {
 		t.Errorf("got voters %s and %d fill moves, want 3 3 2 3 and 3", got, filled)
 	}

@@ -18,7 +18,8 @@ import (
 func (s *planState) balanceLeaders() {
 	s.resetSearches()
 	stable := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
-	for s.offloadBusiestNode(s.moveCoordinator) || s.offloadBusiestNode(s.leaderMover(transferUserLeader)) || stable && s.offloadBusiestNode(s.leaderMover(transferAnyLeader)) {
+	for s.offloadBusiestNode(s.moveCoordinator) || s.offloadBusiestNode(s.leaderMover(transferUserLeader)) ||
+		stable && s.offloadBusiestNode(s.leaderMover(transferAnyLeader)) {
 	}
 }
 
@@ -26,7 +27,8 @@ func (s *planState) balanceLeaders() {
 func (s *planState) hasIncomingReplica(p *planPartition) bool {
 	for i, t := range p.targets {
 		pending := func(r metadata.Replica) bool { return r.Node == t.Node && r.Pending }
-		if h := s.byID[t.Node]; h != nil && h.usable && (p.isNewTarget(i) || slices.ContainsFunc(p.current.Replicas, pending)) {
+		if h := s.byID[t.Node]; h != nil && h.usable &&
+			(p.isNewTarget(i) || slices.ContainsFunc(p.current.Replicas, pending)) {
 			return true
 		}
 	}
@@ -85,7 +87,10 @@ func (s *planState) moveOneLeader(from *planNode, kind int) bool {
 			s.applyLeaderPath(from, at, reachedBy)
 			return true
 		}
-		for _, next := range s.edgesFrom(kind, at, func(h *planNode) bool { _, seen := reachedBy[h]; return seen || h == from }) {
+		for _, next := range s.edgesFrom(kind, at, func(h *planNode) bool {
+			_, seen := reachedBy[h]
+			return seen || h == from
+		}) {
 			reachedBy[next.to] = leaderHop{next.p, next.p.targetIndex(next.to.id)}
 			queue = append(queue, next.to)
 		}

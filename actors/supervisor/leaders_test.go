@@ -17,7 +17,14 @@ func (h *testCluster) createOffsetsTopic(partitions int) {
 	if err != nil {
 		h.t.Fatalf("%v", err)
 	}
-	h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{0, 2}, Internal: true, Placement: placement}})
+	h.mustApply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      metadata.ConsumerOffsets,
+			ID:        metadata.TopicID{0, 2},
+			Internal:  true,
+			Placement: placement,
+		},
+	})
 	h.completeMoves()
 }
 
@@ -42,13 +49,19 @@ func TestTopicChurnDoesNotMoveCoordinators(t *testing.T) {
 			if topic := h.image().Topics[name]; topic != nil {
 				h.mustApply(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: topic.ID}})
 			} else {
-				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
-				h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement}})
+				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t,
+					"partitions"), 3)
+				h.mustApply(metadata.Command{
+					CreateTopic: &metadata.CreateTopic{
+						Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement,
+					},
+				})
 			}
 			h.completeMoves()
 			h.runUntilStable()
 			if _, leaders := h.loadByNode(); imbalance(leaders) > 1 || !slices.Equal(h.coordinators(), before) {
-				t.Fatalf("got leaders %v and coordinators %v, want balanced leaders and %v", leaders, h.coordinators(), before)
+				t.Fatalf("got leaders %v and coordinators %v, want balanced leaders and %v",
+					leaders, h.coordinators(), before)
 			}
 		}
 	})

@@ -14,12 +14,16 @@ func PlanMeta(image *metadata.Image, usable func(metadata.NodeID) bool) (Move, b
 }
 
 // planMeta is like PlanMeta, but also replaces a change that is blocked by a node in longDown.
-func planMeta(image *metadata.Image, usable func(metadata.NodeID) bool, longDown map[metadata.NodeID]bool) (Move, bool) {
+func planMeta(
+	image *metadata.Image, usable func(metadata.NodeID) bool, longDown map[metadata.NodeID]bool,
+) (Move, bool) {
 	meta := image.Meta
 	isStuckVoter := func(r metadata.Replica) bool {
-		return r.Pending && r.Role == metadata.Voter && (longDown[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
+		return r.Pending && r.Role == metadata.Voter &&
+			(longDown[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
 	}
-	if meta == nil || meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, isStuckVoter) && hasAvailableQuorum(image, longDown, votersOf(meta)) {
+	if meta == nil || meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, isStuckVoter) &&
+		hasAvailableQuorum(image, longDown, votersOf(meta)) {
 		return Move{}, false
 	}
 	voters := chooseVoters(image, metadata.MetaVoters(eligibleNodeCount(image)), usable, isStuckVoter)
@@ -34,9 +38,13 @@ func planMeta(image *metadata.Image, usable func(metadata.NodeID) bool, longDown
 
 // removeStuckVoters removes the pending voters that cannot join. For example, a two-node cluster
 // continues with one voter while the second node is down.
-func removeStuckVoters(voters []metadata.NodeID, meta *metadata.Partition, isStuckVoter func(metadata.Replica) bool) []metadata.NodeID {
+func removeStuckVoters(
+	voters []metadata.NodeID, meta *metadata.Partition, isStuckVoter func(metadata.Replica) bool,
+) []metadata.NodeID {
 	return slices.DeleteFunc(voters, func(n metadata.NodeID) bool {
-		return slices.ContainsFunc(meta.Replicas, func(r metadata.Replica) bool { return r.Node == n && isStuckVoter(r) })
+		return slices.ContainsFunc(meta.Replicas, func(r metadata.Replica) bool {
+			return r.Node == n && isStuckVoter(r)
+		})
 	})
 }
 
@@ -83,7 +91,9 @@ func hasAvailableQuorum(image *metadata.Image, longDown map[metadata.NodeID]bool
 
 // chooseVoters selects up to n metadata voters. It prefers current voters, then nodes in racks
 // without a voter. Pending voters that cannot join are the last resort.
-func chooseVoters(image *metadata.Image, n int, usable func(metadata.NodeID) bool, isStuckVoter func(metadata.Replica) bool) (voters []metadata.NodeID) {
+func chooseVoters(
+	image *metadata.Image, n int, usable func(metadata.NodeID) bool, isStuckVoter func(metadata.Replica) bool,
+) (voters []metadata.NodeID) {
 	isHealthy := func(r metadata.Replica) bool { return usable(r.Node) && !image.IsReplicaLost(r) }
 	var candidates []metadata.NodeID
 	for _, r := range image.Meta.Replicas {
@@ -100,7 +110,9 @@ func chooseVoters(image *metadata.Image, n int, usable func(metadata.NodeID) boo
 
 // addFallbackVoters extends voters toward n with existing members: first healthy voters that are
 // draining or being demoted, then unavailable voters, and finally pending voters that cannot join.
-func addFallbackVoters(image *metadata.Image, voters []metadata.NodeID, n int, isHealthy, isStuckVoter func(metadata.Replica) bool) []metadata.NodeID {
+func addFallbackVoters(
+	image *metadata.Image, voters []metadata.NodeID, n int, isHealthy, isStuckVoter func(metadata.Replica) bool,
+) []metadata.NodeID {
 	isVoter := func(r metadata.Replica) bool { return r.Role == metadata.Voter && !isStuckVoter(r) }
 	leaving := func(r metadata.Replica) bool {
 		return isHealthy(r) && (isVoter(r) || r.Role == metadata.Reader && r.Pending)

@@ -35,8 +35,15 @@ type members struct{ voters, learners []metadata.Replica }
 // moves must not block other moves. After recovery, all moves and decommissions must complete.
 func TestReassignmentsConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{testCluster: testCluster{t: t}, rt: t, confs: map[storage.RaftGroupID]*members{}, disks: map[metadata.NodeID]uint64{}, rejecting: map[storage.RaftGroupID]bool{}}
-		m.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.SampledFrom([]int{0, 0, 3}).Draw(t, "racks")))
+		m := &model{
+			testCluster: testCluster{t: t},
+			rt:          t,
+			confs:       map[storage.RaftGroupID]*members{},
+			disks:       map[metadata.NodeID]uint64{},
+			rejecting:   map[storage.RaftGroupID]bool{},
+		}
+		m.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"),
+			rapid.SampledFrom([]int{0, 0, 3}).Draw(t, "racks")))
 		for id, n := range m.image().Nodes {
 			m.disks[id] = n.Incarnation
 		}
@@ -96,9 +103,12 @@ func (m *model) randomEvent() {
 	case 2:
 		delete(m.down, node)
 	case 3:
-		_ = m.submitCommand(metadata.Command{DrainNode: &metadata.DrainNode{Node: node, Cancel: rapid.IntRange(0, 3).Draw(m.rt, "cancel") == 0}})
+		_ = m.submitCommand(metadata.Command{
+			DrainNode: &metadata.DrainNode{Node: node, Cancel: rapid.IntRange(0, 3).Draw(m.rt, "cancel") == 0},
+		})
 	case 4: // lose a disk if every Raft group retains a quorum
-		if m.canLoseNode(node) && m.submitCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: node}}) == nil {
+		if m.canLoseNode(node) &&
+			m.submitCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: node}}) == nil {
 			m.down[node] = true
 		}
 	case 5:
@@ -106,7 +116,9 @@ func (m *model) randomEvent() {
 	case 6:
 		if next := metadata.NodeID(len(m.disks) + 1); next <= 7 {
 			m.disks[next] = uint64(next)
-			_ = m.submitCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next)}}})
+			_ = m.submitCommand(metadata.Command{
+				RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next)}},
+			})
 		}
 	case 7, 8:
 		m.randomAdminAction()
@@ -121,7 +133,9 @@ func (m *model) randomEvent() {
 func (m *model) rejoinWithNewDisk(id metadata.NodeID) {
 	if n := m.image().Nodes[id]; n != nil && n.State == metadata.Replacing {
 		m.disks[id] += 100
-		m.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: m.disks[id], Rack: n.Rack}}})
+		m.mustApply(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: m.disks[id], Rack: n.Rack}},
+		})
 		delete(m.down, id)
 	}
 }
@@ -140,7 +154,8 @@ func (m *model) randomAdminAction() {
 		return
 	}
 	randomNodes := func() []metadata.NodeID {
-		return rapid.Permutation(eligible).Draw(m.rt, "order")[:rapid.IntRange(1, min(4, len(eligible))).Draw(m.rt, "replicas")]
+		return rapid.Permutation(eligible).Draw(m.rt, "order")[:rapid.IntRange(1, min(4, len(eligible))).Draw(m.rt,
+			"replicas")]
 	}
 	if rapid.IntRange(0, 2).Draw(m.rt, "make") == 0 || len(image.Topics) == 0 {
 		var placement [][]metadata.NodeID
@@ -149,7 +164,11 @@ func (m *model) randomAdminAction() {
 			placement = append(placement, all)
 		}
 		m.topics++
-		c := &metadata.CreateTopic{Name: fmt.Sprint("m", m.topics), ID: metadata.TopicID{byte(m.topics), 7}, Placement: placement}
+		c := &metadata.CreateTopic{
+			Name:      fmt.Sprint("m", m.topics),
+			ID:        metadata.TopicID{byte(m.topics), 7},
+			Placement: placement,
+		}
 		c.TargetVoters = rapid.SampledFrom([]int{0, 0, 3, 5}).Draw(m.rt, "wanted")
 		_ = m.submitCommand(metadata.Command{CreateTopic: c})
 		return
@@ -157,7 +176,11 @@ func (m *model) randomAdminAction() {
 	nodes := randomNodes()
 	for p := range allPartitions(image) {
 		if rapid.Bool().Draw(m.rt, "this") {
-			_ = m.submitCommand(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
+			_ = m.submitCommand(metadata.Command{
+				AlterReplicas: &metadata.AlterReplicas{
+					RaftGroup: p.RaftGroup, Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes),
+				},
+			})
 		}
 	}
 }
@@ -244,7 +267,8 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 	if missing > 0 {
 		drop = drop[:min(len(drop), max(0, len(c.voters)+len(promote)-len(want)))]
 	}
-	next := slices.DeleteFunc(append(slices.Clone(c.voters), promote...), func(r metadata.Replica) bool { return has(drop, r) })
+	next := slices.DeleteFunc(append(slices.Clone(c.voters), promote...),
+		func(r metadata.Replica) bool { return has(drop, r) })
 	if m.hasQuorum(next) {
 		c.voters = next
 	}
@@ -254,8 +278,16 @@ func (m *model) reconfigure(p *metadata.Partition, c *members) {
 			c.learners = append(c.learners, r)
 		}
 	}
-	if s := (metadata.MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: p.ReportedIndex + 1, Voters: replicaIDs(c.voters), Learners: replicaIDs(c.learners)}); p.NeedsMembershipReport(s.Voters, s.Learners) {
-		m.mustApply(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}}})
+	if s := (metadata.MembershipReport{
+		RaftGroup: p.RaftGroup,
+		Version:   p.Version,
+		Index:     p.ReportedIndex + 1,
+		Voters:    replicaIDs(c.voters),
+		Learners:  replicaIDs(c.learners),
+	}); p.NeedsMembershipReport(s.Voters, s.Learners) {
+		m.mustApply(metadata.Command{
+			ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}},
+		})
 	}
 }
 
@@ -306,7 +338,8 @@ func (m *model) checkRedirected(out Output) {
 	image := m.image()
 	free := func(p *metadata.Partition) (n int) { // Count the possible destinations.
 		for id := range image.Nodes {
-			if image.CheckNodeEligible(id) == nil && m.usable(id) && !slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter }) {
+			if image.CheckNodeEligible(id) == nil && m.usable(id) && !slices.ContainsFunc(p.Replicas,
+				func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter }) {
 				n++
 			}
 		}
@@ -315,8 +348,10 @@ func (m *model) checkRedirected(out Output) {
 	for p := range allPartitions(image) {
 		for _, r := range p.Replicas {
 			rebuilt := slices.ContainsFunc(p.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt && m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
-				m.rt.Fatalf("%+v was not redirected from failed node %d; running moves: %+v", p, r.Node, out.Status.Moving)
+			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt &&
+				m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
+				m.rt.Fatalf("%+v was not redirected from failed node %d; running moves: %+v",
+					p, r.Node, out.Status.Moving)
 			}
 		}
 	}
@@ -341,7 +376,8 @@ func (m *model) checkConverged() {
 	image := m.image()
 	out := m.planner.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
 	if len(out.Status.Moving)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
-		m.rt.Fatalf("not converged: moving %+v, planned %+v, commands %+v, metadata %+v", out.Status.Moving, out.Status.Planned, out.Commands, image.Meta)
+		m.rt.Fatalf("not converged: moving %+v, planned %+v, commands %+v, metadata %+v",
+			out.Status.Moving, out.Status.Planned, out.Commands, image.Meta)
 	}
 	for id, n := range image.Nodes {
 		if n.State == metadata.Draining {
@@ -356,7 +392,8 @@ func (m *model) checkConverged() {
 	}
 	for p := range allPartitions(image) {
 		if p.ReplicationFactor() < min(p.TargetVoters, eligible) {
-			m.rt.Fatalf("%s-%d has %d voters, want %d (%d eligible nodes)", p.Topic, p.Index, p.ReplicationFactor(), p.TargetVoters, eligible)
+			m.rt.Fatalf("%s-%d has %d voters, want %d (%d eligible nodes)",
+				p.Topic, p.Index, p.ReplicationFactor(), p.TargetVoters, eligible)
 		}
 	}
 }

@@ -98,10 +98,13 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			order := preferUsable(a, b)
 			if i == 0 {
-				return cmp.Or(order, cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.node, b.node))
+				return cmp.Or(order, cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.replicas, b.replicas),
+					cmp.Compare(a.node, b.node))
 			}
 			return cmp.Or(order, cmp.Compare(racks[a.rack], racks[b.rack]), cmp.Compare(a.replicas, b.replicas),
-				cmp.Compare(l.followerCounts[nodePair{nodes[0].node, a.node}], l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders), cmp.Compare(a.node, b.node))
+				cmp.Compare(l.followerCounts[nodePair{nodes[0].node, a.node}],
+					l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders),
+				cmp.Compare(a.node, b.node))
 		}, taken)
 		taken[best.node] = true
 		racks[best.rack]++
@@ -119,7 +122,8 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
 	first := nodes[0].node
 	slices.SortStableFunc(nodes[1:], func(a, b *nodeLoad) int {
-		return cmp.Or(preferUsable(a, b), cmp.Compare(l.failoverCounts[nodePair{first, a.node}], l.failoverCounts[nodePair{first, b.node}]))
+		return cmp.Or(preferUsable(a, b),
+			cmp.Compare(l.failoverCounts[nodePair{first, a.node}], l.failoverCounts[nodePair{first, b.node}]))
 	})
 	ids := make([]metadata.NodeID, len(nodes))
 	for i, b := range nodes {

@@ -21,7 +21,8 @@ func TestPlacementBalancesFailoverLeaders(t *testing.T) {
 		for first := range h.image().Nodes {
 			for second := range h.image().Nodes {
 				if got := failovers[nodePair{first, second}]; first != second && (got < each-2 || got > each+2) {
-					t.Errorf("%d nodes: node %d takes over %d partitions of node %d, want about %d", n, second, got, first, each)
+					t.Errorf("%d nodes: node %d takes over %d partitions of node %d, want about %d",
+						n, second, got, first, each)
 				}
 			}
 		}

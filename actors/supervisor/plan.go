@@ -176,7 +176,12 @@ func newPlanState(in planInput) *planState {
 	s.racks = len(racks)
 	for _, t := range image.Topics {
 		for _, current := range t.Partitions {
-			p := &planPartition{current: current, stable: !current.IsReconfiguring(), internal: t.Internal, targetVoters: targetVoterCount(image, current, in.internal)}
+			p := &planPartition{
+				current:      current,
+				stable:       !current.IsReconfiguring(),
+				internal:     t.Internal,
+				targetVoters: targetVoterCount(image, current, in.internal),
+			}
 			for i, r := range current.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {
@@ -189,12 +194,20 @@ func newPlanState(in planInput) *planState {
 			s.partitions = append(s.partitions, p)
 		}
 	}
-	slices.SortFunc(s.partitions, func(a, b *planPartition) int { return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup) })
+	slices.SortFunc(s.partitions, func(a, b *planPartition) int {
+		return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup)
+	})
 	return s
 }
 
 func (p *planPartition) toMove() Move {
-	m := Move{Topic: p.current.Topic, Partition: p.current.Index, RaftGroup: p.current.RaftGroup, Reason: p.reason, Targets: p.targets}
+	m := Move{
+		Topic:     p.current.Topic,
+		Partition: p.current.Index,
+		RaftGroup: p.current.RaftGroup,
+		Reason:    p.reason,
+		Targets:   p.targets,
+	}
 	for _, r := range p.current.Replicas {
 		m.ExpectedReplicas = append(m.ExpectedReplicas, r.ID)
 	}
@@ -261,7 +274,8 @@ func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 }
 
 func (s *planState) compareDestinations(p *planPartition, i int, a, b *planNode) int {
-	return cmp.Or(cmp.Compare(s.countInRack(p, i, a.rack), s.countInRack(p, i, b.rack)), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
+	return cmp.Or(cmp.Compare(s.countInRack(p, i, a.rack), s.countInRack(p, i, b.rack)),
+		cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
 }
 
 // countInRack counts the targets of p in rack, excluding target i.
@@ -292,5 +306,7 @@ func (s *planState) spreadAcrossRacks(p *planPartition) {
 
 // isNewTarget reports whether target i is on a node that has no current replica of p.
 func (p *planPartition) isNewTarget(i int) bool {
-	return !slices.ContainsFunc(p.current.Replicas, func(r metadata.Replica) bool { return r.Node == p.targets[i].Node })
+	return !slices.ContainsFunc(p.current.Replicas, func(r metadata.Replica) bool {
+		return r.Node == p.targets[i].Node
+	})
 }

@@ -35,7 +35,9 @@ func (h *testCluster) bootstrap(nodes []metadata.Node) {
 	for _, n := range nodes[:min(3, len(nodes))] {
 		initialNodes[n.ID] = n.Incarnation
 	}
-	h.mustApply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes, Levels: metadata.LatestLevels()}})
+	h.mustApply(metadata.Command{
+		FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes, Levels: metadata.LatestLevels()},
+	})
 	for _, n := range nodes {
 		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: n}})
 	}
@@ -121,7 +123,9 @@ func (h *testCluster) completeMoves() {
 				s.Learners = append(s.Learners, r.ID)
 			}
 		}
-		h.mustApply(metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}}})
+		h.mustApply(metadata.Command{
+			ReportMembership: &metadata.ReportMembership{RaftGroups: []metadata.MembershipReport{s}},
+		})
 	}
 }
 
@@ -367,7 +371,10 @@ func (h *testCluster) createRandomTopics(t *rapid.T) {
 			placement = append(placement, all[:replicas])
 		}
 		h.mustApply(metadata.Command{CreateTopic: &metadata.CreateTopic{
-			Name: fmt.Sprint("t", i), ID: metadata.TopicID{byte(i + 1), 1}, Internal: rapid.Bool().Draw(t, "internal"), Placement: placement,
+			Name:      fmt.Sprint("t", i),
+			ID:        metadata.TopicID{byte(i + 1), 1},
+			Internal:  rapid.Bool().Draw(t, "internal"),
+			Placement: placement,
 		}})
 	}
 }
@@ -379,15 +386,29 @@ func applyRandomNodeChanges(t *rapid.T, h *testCluster) {
 		node := rapid.Int32Range(1, int32(next-1)).Draw(t, "node")
 		switch rapid.IntRange(0, 2).Draw(t, "trouble") {
 		case 0:
-			h.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: next, Incarnation: uint64(next), Rack: fmt.Sprint("rack", next%2)}}})
+			h.applyCommand(metadata.Command{
+				RegisterNode: &metadata.RegisterNode{
+					Node: metadata.Node{ID: next, Incarnation: uint64(next), Rack: fmt.Sprint("rack", next%2)},
+				},
+			})
 			next++
 		case 1:
 			h.applyCommand(metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(node)}})
 		case 2:
-			if h.applyCommand(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: metadata.NodeID(node)}}).Err == nil {
+			if h.applyCommand(metadata.Command{
+				ReplaceNode: &metadata.ReplaceNode{Node: metadata.NodeID(node)},
+			}).Err == nil {
 				// A lost incarnation cannot be reused.
 				disk := uint64(1000*(i+1)) + uint64(node)
-				h.applyCommand(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: metadata.NodeID(node), Incarnation: disk, Rack: h.image().Nodes[metadata.NodeID(node)].Rack}}})
+				h.applyCommand(metadata.Command{
+					RegisterNode: &metadata.RegisterNode{
+						Node: metadata.Node{
+							ID:          metadata.NodeID(node),
+							Incarnation: disk,
+							Rack:        h.image().Nodes[metadata.NodeID(node)].Rack,
+						},
+					},
+				})
 			}
 		}
 		h.completeMoves()
@@ -413,7 +434,9 @@ func (h *testCluster) checkInvariants(t *rapid.T, racks int) {
 	image := h.image()
 	for p := range allPartitions(image) {
 		in := map[string]bool{}
-		if slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool { return image.Nodes[r.Node].State == metadata.Replacing }) {
+		if slices.ContainsFunc(p.Replicas, func(r metadata.Replica) bool {
+			return image.Nodes[r.Node].State == metadata.Replacing
+		}) {
 			continue // awaiting node replacement
 		}
 		for _, r := range p.Replicas {
@@ -429,7 +452,8 @@ func (h *testCluster) checkInvariants(t *rapid.T, racks int) {
 			}
 		}
 		if len(in) < min(len(all), len(p.Replicas)) {
-			t.Fatalf("%s-%d is in %d racks of %d with %d replicas", p.Topic, p.Index, len(in), len(all), len(p.Replicas))
+			t.Fatalf("%s-%d is in %d racks of %d with %d replicas",
+				p.Topic, p.Index, len(in), len(all), len(p.Replicas))
 		}
 	}
 	replicas, leaders := h.loadByNode()

@@ -16,7 +16,8 @@ func planReadReplicas(
 	image *metadata.Image, usable func(metadata.NodeID) bool, t *metadata.Topic, n int,
 ) ([]metadata.AlterReplicas, error) {
 	if n < 0 {
-		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "invalid read replica count %d: must not be negative", n)
+		return nil, protocol.Errorf(kerr.InvalidReplicationFactor,
+			"invalid read replica count %d: must not be negative", n)
 	}
 	l := newClusterLoad(image, usable)
 	var changes []metadata.AlterReplicas
@@ -28,14 +29,18 @@ func planReadReplicas(
 		if unchanged {
 			continue
 		}
-		changes = append(changes, metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: partitionReplicaIDs(p)})
+		changes = append(changes, metadata.AlterReplicas{
+			RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: partitionReplicaIDs(p),
+		})
 	}
 	return changes, nil
 }
 
 // placeReadReplicas returns all targets of p with n read replicas, and whether they equal the
 // current replicas.
-func (l *clusterLoad) placeReadReplicas(image *metadata.Image, p *metadata.Partition, n int) (targets []metadata.Target, unchanged bool, err error) {
+func (l *clusterLoad) placeReadReplicas(
+	image *metadata.Image, p *metadata.Partition, n int,
+) (targets []metadata.Target, unchanged bool, err error) {
 	taken := make(map[metadata.NodeID]bool)
 	racks := make(map[string]int)
 	count := 0
@@ -56,11 +61,13 @@ func (l *clusterLoad) placeReadReplicas(image *metadata.Image, p *metadata.Parti
 	}
 	for ; count < n; count++ {
 		best := l.selectNode(func(a, b *nodeLoad) int {
-			return cmp.Or(preferUsable(a, b), cmp.Compare(racks[a.rack], racks[b.rack]), cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.node, b.node))
+			return cmp.Or(preferUsable(a, b), cmp.Compare(racks[a.rack], racks[b.rack]),
+				cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.node, b.node))
 		}, taken)
 		if best == nil {
-			return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor, "%s-%d has %d voting replicas in a cluster of %d nodes: at most %d read replicas are "+
-				"possible, requested %d",
+			return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor,
+				"%s-%d has %d voting replicas in a cluster of %d nodes: at most %d read replicas are "+
+					"possible, requested %d",
 				p.Topic, p.Index, p.ReplicationFactor(), len(l.nodes), len(l.nodes)-p.ReplicationFactor(), n)
 		}
 		taken[best.node], unchanged = true, false

@@ -49,10 +49,12 @@ func TestPlanReadReplicas(t *testing.T) {
 	if got, want := places(1), "[{1 0} {2 0} {3 0} {4 1}] [{1 0} {2 0} {3 0} {5 1}]"; got != want {
 		t.Errorf("count 1: got %s, want %s", got, want)
 	}
-	if got, want := places(3), "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}] [{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"; got != want {
+	if got, want :=
+		places(3), "[{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}] [{1 0} {2 0} {3 0} {4 1} {5 1} {6 1}]"; got != want {
 		t.Errorf("count 3: got %s, want %s", got, want)
 	}
-	if _, err := planReadReplicas(image, alwaysUsable, topic, 4); err == nil || !strings.Contains(err.Error(), "at most 3 read replicas are possible, requested 4") {
+	if _, err := planReadReplicas(image, alwaysUsable, topic, 4); err == nil ||
+		!strings.Contains(err.Error(), "at most 3 read replicas are possible, requested 4") {
 		t.Errorf("count 4: got %v, want a too-few-nodes error", err)
 	}
 	if _, err := planReadReplicas(image, alwaysUsable, topic, -1); err == nil {

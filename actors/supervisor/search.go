@@ -46,8 +46,10 @@ var movePredicates = [...]func(*planState, *planPartition, *planNode, *planNode)
 	retargetNew: func(s *planState, p *planPartition, from, to *planNode) bool {
 		return p.hasNewTargetOn(from) && s.canPlaceTarget(p, p.targetIndex(from.id), from, to)
 	},
-	hasNewTarget:      func(_ *planState, p *planPartition, from, _ *planNode) bool { return p.hasNewTargetOn(from) },
-	transferAnyLeader: func(_ *planState, p *planPartition, from, to *planNode) bool { return p.canTransferLeader(from, to) },
+	hasNewTarget: func(_ *planState, p *planPartition, from, _ *planNode) bool { return p.hasNewTargetOn(from) },
+	transferAnyLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
+		return p.canTransferLeader(from, to)
+	},
 	transferUserLeader: func(_ *planState, p *planPartition, from, to *planNode) bool {
 		return !p.internal && p.canTransferLeader(from, to)
 	},

@@ -66,10 +66,12 @@ func (s linearPlanner) retargetLinear(from *planNode) bool {
 
 func (s linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, int) {
 	for _, kind := range movePriority(from, to) {
-		internal, leads := kind == moveInternalFollower || kind == moveInternalLeader, kind == moveUserLeader || kind == moveInternalLeader
+		internal, leads := kind == moveInternalFollower || kind == moveInternalLeader, kind == moveUserLeader ||
+			kind == moveInternalLeader
 		for _, p := range s.partitions {
 			i := p.targetIndex(from.id)
-			if i >= 0 && (p.stable || p.changed) && s.canPlaceTarget(p, i, from, to) && p.internal == internal && (i == 0) == leads {
+			if i >= 0 && (p.stable || p.changed) && s.canPlaceTarget(p, i, from, to) && p.internal == internal &&
+				(i == 0) == leads {
 				return p, i
 			}
 		}
@@ -78,9 +80,12 @@ func (s linearPlanner) findMovableLinear(from, to *planNode) (*planPartition, in
 }
 
 func (s linearPlanner) balanceLeadersLinear() {
-	ordinary, all := func(h *planNode) bool { return s.moveLeaderLinear(h, false) }, func(h *planNode) bool { return s.moveLeaderLinear(h, true) }
+	ordinary, all := func(h *planNode) bool {
+		return s.moveLeaderLinear(h, false)
+	}, func(h *planNode) bool { return s.moveLeaderLinear(h, true) }
 	known := !slices.ContainsFunc(s.partitions, s.hasIncomingReplica)
-	for s.offloadBusiestNode(s.moveCoordinatorLinear) || s.offloadBusiestNode(ordinary) || known && s.offloadBusiestNode(all) {
+	for s.offloadBusiestNode(s.moveCoordinatorLinear) || s.offloadBusiestNode(ordinary) ||
+		known && s.offloadBusiestNode(all) {
 	}
 }
 
@@ -112,7 +117,8 @@ func (s linearPlanner) moveLeaderLinear(from *planNode, internal bool) bool {
 			}
 			for i, t := range p.targets {
 				to := s.byID[t.Node]
-				if _, seen := reachedBy[to]; i == 0 || to == nil || !to.usable || to == from || seen || t.Role != metadata.Voter || p.isNewTarget(i) {
+				if _, seen := reachedBy[to]; i == 0 || to == nil || !to.usable || to == from || seen ||
+					t.Role != metadata.Voter || p.isNewTarget(i) {
 					continue
 				}
 				reachedBy[to] = leaderHop{p, i}
@@ -127,7 +133,8 @@ func (s linearPlanner) moveLeaderLinear(from *planNode, internal bool) bool {
 func TestIncrementalSearchMatchesLinearScan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := &testCluster{t: t}
-		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")))
+		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"),
+			rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")))
 		h.createRandomTopics(t)
 		applyRandomNodeChanges(t, h)
 		h.down[metadata.NodeID(rapid.Int32Range(0, 7).Draw(t, "down"))] = true

@@ -54,7 +54,12 @@ func (w *stallTracker) update(in Input, m *transferTracker) {
 // positionOf returns the current position of the reassignment of p.
 func (m *transferTracker) positionOf(p *metadata.Partition) movePosition {
 	pending := pendingReplicas(p)
-	at := movePosition{version: p.Version, reportedIndex: p.ReportedIndex, pending: len(pending), leaving: len(p.Leaving)}
+	at := movePosition{
+		version:       p.Version,
+		reportedIndex: p.ReportedIndex,
+		pending:       len(pending),
+		leaving:       len(p.Leaving),
+	}
 	for _, id := range pending {
 		upto := m.snapshotIndex[id]
 		for _, match := range m.reports[p.RaftGroup].Matches {

@@ -39,7 +39,11 @@ func TestDecommissionFailedMoveTarget(t *testing.T) {
 	h.completeMoves()
 	h.down[4] = true
 	for p := range allPartitions(h.image()) {
-		h.mustApply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 4}}}})
+		h.mustApply(metadata.Command{
+			AlterReplicas: &metadata.AlterReplicas{
+				RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 4}},
+			},
+		})
 	}
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 	n := h.runDefaultRounds(1000)
@@ -52,7 +56,8 @@ func TestDecommissionFailedMoveTarget(t *testing.T) {
 		}
 	}
 	if left > 0 || h.image().Nodes[4] != nil {
-		t.Errorf("after 1000 rounds (%d commands): node 4 has %d replicas, registered = %v; want 0, false", n, left, h.image().Nodes[4] != nil)
+		t.Errorf("after 1000 rounds (%d commands): node 4 has %d replicas, registered = %v; want 0, false",
+			n, left, h.image().Nodes[4] != nil)
 	}
 	// Further commands are still accepted.
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 5}})
@@ -71,7 +76,9 @@ func TestDecommissionRebuildingNode(t *testing.T) {
 	h.completeMoves()
 	h.down[4] = true
 	for p := range allPartitions(h.image()) {
-		h.mustApply(metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[2].ID}})
+		h.mustApply(metadata.Command{
+			ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[2].ID},
+		})
 	}
 	h.mustApply(metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 	n := h.runDefaultRounds(1000)

@@ -79,7 +79,12 @@ func allPartitions(i *metadata.Image) iter.Seq[*metadata.Partition] {
 }
 
 func (s *Supervisor) buildStatus(in Input) Status {
-	out := Status{Planned: s.planned, BytesLeft: s.transfers.totalRemaining, BytesPerSec: s.transfers.rate, Rejected: s.rejectedChanges()}
+	out := Status{
+		Planned:     s.planned,
+		BytesLeft:   s.transfers.totalRemaining,
+		BytesPerSec: s.transfers.rate,
+		Rejected:    s.rejectedChanges(),
+	}
 	nodes := make(map[metadata.NodeID]*NodeStatus)
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		nodes[id] = newNodeStatus(in, in.Image.Nodes[id])
@@ -127,7 +132,14 @@ func (s *Supervisor) bytesToDrain(p *metadata.Partition, bytes int64) int64 {
 }
 
 func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
-	s := &NodeStatus{ID: n.ID, State: n.State.String(), Up: in.Usable(n.ID), Rack: n.Rack, Version: n.Version, Meta: "none"}
+	s := &NodeStatus{
+		ID:      n.ID,
+		State:   n.State.String(),
+		Up:      in.Usable(n.ID),
+		Rack:    n.Rack,
+		Version: n.Version,
+		Meta:    "none",
+	}
 	if n.State == metadata.Draining {
 		s.Drain = &DrainStatus{}
 	}
@@ -147,7 +159,13 @@ func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
 }
 
 func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
-	m := MoveStatus{Topic: p.Topic, Partition: p.Index, Done: -1, BytesLeft: s.transfers.remainingBytes(p.RaftGroup), Stalled: s.stallReason(in, p)}
+	m := MoveStatus{
+		Topic:     p.Topic,
+		Partition: p.Index,
+		Done:      -1,
+		BytesLeft: s.transfers.remainingBytes(p.RaftGroup),
+		Stalled:   s.stallReason(in, p),
+	}
 	for _, r := range p.Replicas {
 		if r.Pending {
 			m.To = append(m.To, r.Node)
@@ -157,7 +175,8 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 		m.From = append(m.From, r.Node)
 	}
 	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
-		m.Done, m.Waits, m.RejectedChanges = s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges
+		m.Done, m.Waits, m.RejectedChanges =
+			s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges
 	}
 	return m
 }

@@ -89,7 +89,11 @@ type planDependency struct {
 
 // New returns a supervisor with no history.
 func New(l Limits) *Supervisor {
-	return &Supervisor{limits: l, backoffs: make(map[string]commandBackoff), cooldowns: make(map[metadata.NodeID]cooldown)}
+	return &Supervisor{
+		limits:    l,
+		backoffs:  make(map[string]commandBackoff),
+		cooldowns: make(map[metadata.NodeID]cooldown),
+	}
 }
 
 // RunRound updates the plan and returns the commands to submit. Running reassignments are treated
@@ -133,7 +137,9 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 	current := planDependencies(in, longDown)
 	stale := func(m Move) bool {
 		p := in.Image.RaftGroup(m.RaftGroup)
-		return p == nil || !slices.EqualFunc(m.ExpectedReplicas, p.Replicas, func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID })
+		return p == nil ||
+			!slices.EqualFunc(m.ExpectedReplicas, p.Replicas,
+				func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID })
 	}
 	if len(s.planned) > 0 && slices.Equal(s.dependencies, current) && !slices.ContainsFunc(s.planned, stale) {
 		return s.planned
@@ -145,16 +151,24 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDependency) {
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		n := in.Image.Nodes[id]
-		all = append(all, planDependency{uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0})
+		all = append(all, planDependency{
+			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0,
+		})
 	}
 	for p := range allPartitions(in.Image) {
-		all = append(all, planDependency{id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal)})
+		all = append(all, planDependency{
+			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal),
+		})
 	}
 	return all
 }
 
 func (m *Move) command() metadata.Command {
-	return metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: m.RaftGroup, ExpectedReplicas: m.ExpectedReplicas, Targets: m.Targets}}
+	return metadata.Command{
+		AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup: m.RaftGroup, ExpectedReplicas: m.ExpectedReplicas, Targets: m.Targets,
+		},
+	}
 }
 
 // selectMovesToStart returns the indexes of the moves that the limits and backoffs allow.
@@ -183,7 +197,9 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 func (m *Move) destinationNodes(image *metadata.Image) (nodes []metadata.NodeID) {
 	p := image.RaftGroup(m.RaftGroup)
 	for _, t := range m.Targets {
-		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == t.Node && !image.IsReplicaLost(r) }) {
+		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool {
+			return r.Node == t.Node && !image.IsReplicaLost(r)
+		}) {
 			nodes = append(nodes, t.Node)
 		}
 	}

@@ -59,7 +59,8 @@ func (m *transferTracker) storeReports(in Input) {
 		if r.SnapshotProgress == nil {
 			m.reports[r.RaftGroup] = r
 		} else {
-			m.snapshotIndex[r.SnapshotProgress.Replica] = max(m.snapshotIndex[r.SnapshotProgress.Replica], r.SnapshotProgress.Upto)
+			m.snapshotIndex[r.SnapshotProgress.Replica] = max(m.snapshotIndex[r.SnapshotProgress.Replica],
+				r.SnapshotProgress.Upto)
 		}
 	}
 	pending := make(map[storage.ReplicaID]uint64)

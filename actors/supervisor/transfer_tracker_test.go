@@ -18,13 +18,22 @@ func TestSnapshotTransferProgress(t *testing.T) {
 	}
 	h.mustApply(metadata.Command{AlterReplicas: &move})
 	newReplica := h.image().Partition("t", 0).Replicas[2].ID
-	leaderReport := Report{RaftGroup: p.RaftGroup, Bytes: 1000, Last: 150, Start: 50, Matches: []Match{{Replica: newReplica}}}
+	leaderReport := Report{
+		RaftGroup: p.RaftGroup,
+		Bytes:     1000,
+		Last:      150,
+		Start:     50,
+		Matches:   []Match{{Replica: newReplica}},
+	}
 	s := New(DefaultLimits)
 	runRound := func(received uint64) MoveStatus {
 		t.Helper()
 		in := Input{Image: h.image(), Usable: h.usable, Seconds: 1, Reports: []Report{leaderReport}}
 		if received > 0 { // Reports can arrive in any order.
-			in.Reports = []Report{{RaftGroup: p.RaftGroup, SnapshotProgress: &Match{newReplica, received}}, leaderReport, {RaftGroup: p.RaftGroup + 1, SnapshotProgress: &Match{storage.ReplicaID(1), 1}}}
+			in.Reports = []Report{
+				{RaftGroup: p.RaftGroup, SnapshotProgress: &Match{newReplica, received}}, leaderReport,
+				{RaftGroup: p.RaftGroup + 1, SnapshotProgress: &Match{storage.ReplicaID(1), 1}},
+			}
 		}
 		out := s.RunRound(in)
 		if len(out.Status.Moving) != 1 {

@@ -15,7 +15,9 @@ import (
 // would not revert.
 
 // AddVoter returns the command that promotes node id to a metadata voter.
-func AddVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id metadata.NodeID) (metadata.AlterReplicas, error) {
+func AddVoter(
+	image *metadata.Image, usable func(metadata.NodeID) bool, id metadata.NodeID,
+) (metadata.AlterReplicas, error) {
 	r, err := metaReplica(image, id)
 	if err != nil {
 		return metadata.AlterReplicas{}, err
@@ -30,19 +32,24 @@ func AddVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id metad
 	case r.Role == metadata.Voter:
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.DuplicateVoter, "node %d is already a voter", id)
 	case !node.AcceptsReplicas():
-		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d is %s and cannot become a voter", id, node.State)
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d is %s and cannot become a voter",
+			id, node.State)
 	case !usable(id) || image.IsReplicaLost(r):
-		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "node %d is down: it must be running with an intact metadata replica to become a voter", id)
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
+			"node %d is down: it must be running with an intact metadata replica to become a voter", id)
 	case len(voters) > target:
-		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "cluster of %d nodes already has its target of %d metadata voters: remove a voter to "+
-			"make node %d a candidate for replacing it", eligibleNodeCount(image), target, id)
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
+			"cluster of %d nodes already has its target of %d metadata voters: remove a voter to "+
+				"make node %d a candidate for replacing it", eligibleNodeCount(image), target, id)
 	}
 	return withVoters(image, voters), nil
 }
 
 // RemoveVoter returns the command that demotes metadata voter id and, if necessary, promotes a
 // replacement.
-func RemoveVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id metadata.NodeID) (metadata.AlterReplicas, error) {
+func RemoveVoter(
+	image *metadata.Image, usable func(metadata.NodeID) bool, id metadata.NodeID,
+) (metadata.AlterReplicas, error) {
 	r, err := metaReplica(image, id)
 	if err != nil {
 		return metadata.AlterReplicas{}, err
@@ -63,8 +70,9 @@ func RemoveVoter(image *metadata.Image, usable func(metadata.NodeID) bool, id me
 	voters := chooseVoters(&demoted, target, isCandidate, func(metadata.Replica) bool { return false })
 	staying := func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() }
 	if countNodes(voters, staying) < target { // Draining nodes vote only until they can be replaced.
-		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest, "cannot remove voter %d: a cluster of %d nodes needs %d metadata voters and no "+
-			"replacement is available; add a node first", id, eligibleNodeCount(image), target)
+		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
+			"cannot remove voter %d: a cluster of %d nodes needs %d metadata voters and no "+
+				"replacement is available; add a node first", id, eligibleNodeCount(image), target)
 	}
 	return withVoters(image, voters), nil
 }
@@ -84,7 +92,9 @@ func metaReplica(image *metadata.Image, id metadata.NodeID) (metadata.Replica, e
 
 // eligibleNodeCount returns the number of nodes eligible to vote.
 func eligibleNodeCount(image *metadata.Image) int {
-	return countNodes(slices.Collect(maps.Keys(image.Nodes)), func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() })
+	return countNodes(slices.Collect(maps.Keys(image.Nodes)), func(n metadata.NodeID) bool {
+		return image.Nodes[n].AcceptsReplicas()
+	})
 }
 
 func countNodes(nodes []metadata.NodeID, matches func(metadata.NodeID) bool) (n int) {

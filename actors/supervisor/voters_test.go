@@ -26,7 +26,9 @@ func (h *testCluster) convergeMetadataVoters() {
 }
 
 func (h *testCluster) isMetadataVoter(n metadata.NodeID) bool {
-	return slices.ContainsFunc(h.image().Meta.Replicas, func(r metadata.Replica) bool { return r.Node == n && r.Role == metadata.Voter })
+	return slices.ContainsFunc(h.image().Meta.Replicas, func(r metadata.Replica) bool {
+		return r.Node == n && r.Role == metadata.Voter
+	})
 }
 
 // The planner never reverts an accepted AddVoter or RemoveVoter, for random clusters and node

@@ -34,7 +34,13 @@ func BenchmarkLink(b *testing.B) {
 	for _, size := range benchEntrySizes {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
-				Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
+				Type:    raftpb.MsgApp.Enum(),
+				From:    new(uint64(1)),
+				To:      new(uint64(2)),
+				Term:    new(uint64(3)),
+				LogTerm: new(uint64(3)),
+				Index:   new(uint64(9)),
+				Commit:  new(uint64(9)),
 				Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, size)}},
 			}}
 			runPipelined(b, size, arrived, func() { tr.Send(2, m) })
@@ -47,7 +53,13 @@ func BenchmarkAlone(b *testing.B) {
 	arrived := make(chan int, 1)
 	tr := twoNodes(b, countingReceiver{arrived: arrived})
 	m := RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
+		Type:    raftpb.MsgApp.Enum(),
+		From:    new(uint64(1)),
+		To:      new(uint64(2)),
+		Term:    new(uint64(3)),
+		LogTerm: new(uint64(3)),
+		Index:   new(uint64(9)),
+		Commit:  new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<10)}},
 	}}
 	b.ReportAllocs()
@@ -135,7 +147,13 @@ func twoNodes(b *testing.B, second Receiver) Transport {
 	addresses := []Address{{freeAddress(b), freeAddress(b)}, {freeAddress(b), freeAddress(b)}}
 	var nodes []*GRPCTransport
 	for i, a := range addresses {
-		r, err := New(Options{Self: metadata.NodeID(i + 1), Incarnation: 1, Listen: a, Advertised: a, Logger: slog.New(slog.DiscardHandler)})
+		r, err := New(Options{
+			Self:        metadata.NodeID(i + 1),
+			Incarnation: 1,
+			Listen:      a,
+			Advertised:  a,
+			Logger:      slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -173,20 +191,30 @@ func plainStream(b *testing.B, arrived chan<- int) grpc.ClientStream {
 	if err != nil {
 		b.Fatal(err)
 	}
-	streaming := grpc.StreamDesc{StreamName: "Carry", ClientStreams: true, ServerStreams: true, Handler: func(_ any, s grpc.ServerStream) error {
-		for {
-			m := &wrapperspb.BytesValue{}
-			if err := s.RecvMsg(m); err != nil {
-				return nil
+	streaming := grpc.StreamDesc{
+		StreamName:    "Carry",
+		ClientStreams: true,
+		ServerStreams: true,
+		Handler: func(_ any, s grpc.ServerStream) error {
+			for {
+				m := &wrapperspb.BytesValue{}
+				if err := s.RecvMsg(m); err != nil {
+					return nil
+				}
+				arrived <- 1
 			}
-			arrived <- 1
-		}
-	}}
+		},
+	}
 	server := grpc.NewServer(serverBufferOptions(benchWindowBytes)...)
-	server.RegisterService(&grpc.ServiceDesc{ServiceName: "bench.Plain", HandlerType: (*any)(nil), Streams: []grpc.StreamDesc{streaming}}, nil)
+	server.RegisterService(&grpc.ServiceDesc{
+		ServiceName: "bench.Plain",
+		HandlerType: (*any)(nil),
+		Streams:     []grpc.StreamDesc{streaming},
+	}, nil)
 	go server.Serve(l)
 	b.Cleanup(server.Stop)
-	cc, err := grpc.NewClient(l.Addr().String(), append(clientBufferOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	cc, err := grpc.NewClient(l.Addr().String(),
+		append(clientBufferOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -9,7 +9,14 @@ import (
 func TestBufferPoolSizeClasses(t *testing.T) {
 	var recycled int
 	p := &bufferPool{onPut: func(b []byte) { recycled = len(b) }}
-	for size, want := range map[int]int{0: 2 << 10, 1: 2 << 10, 2 << 10: 2 << 10, 2<<10 + 1: 4 << 10, 100_000: 128 << 10, 2 << 20: 2 << 20} {
+	for size, want := range map[int]int{
+		0:         2 << 10,
+		1:         2 << 10,
+		2 << 10:   2 << 10,
+		2<<10 + 1: 4 << 10,
+		100_000:   128 << 10,
+		2 << 20:   2 << 20,
+	} {
 		b := p.Get(size)
 		if len(*b) != size || cap(*b) != want {
 			t.Errorf("Get(%d): unexpected length %d or capacity %d", size, len(*b), cap(*b))

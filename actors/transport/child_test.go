@@ -75,7 +75,10 @@ func runChild(spec string, in io.Reader, out io.Writer) error {
 	tr, err := New(Options{
 		Self: self, Incarnation: 1, Listen: listen, Advertised: listen, Window: window,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelInfo})),
-		Fatal:  func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(3) },
+		Fatal: func(err error) {
+			fmt.Fprintln(os.Stderr, "fatal:", err)
+			os.Exit(3)
+		},
 	})
 	if err != nil {
 		return err
@@ -123,14 +126,16 @@ func (c *child) runCommand(line []string) string {
 		return c.trafficStats(metadata.NodeID(a), line[2])
 	case "ask": // to kind size milliseconds
 		fmt.Sscan(line[1]+" "+line[3]+" "+line[4], &a, &b, &d)
-		return c.runEchoCall(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
-			return c.transport.Call(ctx, metadata.NodeID(a), line[2], body)
-		})
+		return c.runEchoCall(b, time.Duration(d)*time.Millisecond,
+			func(ctx context.Context, body []byte) ([]byte, error) {
+				return c.transport.Call(ctx, metadata.NodeID(a), line[2], body)
+			})
 	case "askat": // address kind size milliseconds
 		fmt.Sscan(line[3]+" "+line[4], &b, &d)
-		return c.runEchoCall(b, time.Duration(d)*time.Millisecond, func(ctx context.Context, body []byte) ([]byte, error) {
-			return c.transport.CallAddress(ctx, line[1], line[2], body)
-		})
+		return c.runEchoCall(b, time.Duration(d)*time.Millisecond,
+			func(ctx context.Context, body []byte) ([]byte, error) {
+				return c.transport.CallAddress(ctx, line[1], line[2], body)
+			})
 	case "asked":
 		return fmt.Sprint(c.requests.Load())
 	case "pings": // address count replyAddress
@@ -153,10 +158,18 @@ func (c *child) send(to metadata.NodeID, class string, count, size int) {
 			c.sendOneWay(to, class, size)
 			continue
 		}
-		m := &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), Commit: new(c.sent)}
+		m := &raftpb.Message{
+			Type:   raftpb.MsgHeartbeat.Enum(),
+			From:   new(uint64(1)),
+			To:     new(uint64(2)),
+			Term:   new(uint64(3)),
+			Commit: new(c.sent),
+		}
 		if class == "bulk" {
 			m.Type = raftpb.MsgApp.Enum()
-			m.Entries = []*raftpb.Entry{{Index: new(c.sent), Term: new(uint64(3)), Data: bytes.Repeat([]byte{byte(c.sent)}, size)}}
+			m.Entries = []*raftpb.Entry{
+				{Index: new(c.sent), Term: new(uint64(3)), Data: bytes.Repeat([]byte{byte(c.sent)}, size)},
+			}
 		}
 		c.transport.Send(to, RaftMessage{RaftGroup: 7, Message: m})
 	}
@@ -212,7 +225,9 @@ func (c *child) trafficStats(with metadata.NodeID, class string) string {
 	return "0 0 0 0"
 }
 
-func (c *child) runEchoCall(size int, timeout time.Duration, call func(context.Context, []byte) ([]byte, error)) string {
+func (c *child) runEchoCall(
+	size int, timeout time.Duration, call func(context.Context, []byte) ([]byte, error),
+) string {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	body := bytes.Repeat([]byte{'q'}, size)

@@ -46,7 +46,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 // isPlainBatch reports whether b uses only the fields that encodeBatch supports.
 func isPlainBatch(b *remote.MessageBatch) bool {
 	for _, e := range b.Envelopes {
-		if e.Sender != 0 || e.SerializerId != 0 || e.MessageHeader != nil || e.TargetRequestId != 0 || e.SenderRequestId != 0 || e.TypeId < 0 || e.Target < 0 {
+		if e.Sender != 0 || e.SerializerId != 0 || e.MessageHeader != nil || e.TargetRequestId != 0 ||
+			e.SenderRequestId != 0 || e.TypeId < 0 || e.Target < 0 {
 			return false
 		}
 	}
@@ -99,7 +100,8 @@ func encodeBatch(batch *remote.MessageBatch) mem.BufferSlice {
 
 // envelopeSize returns the encoded size of an envelope in a plain batch.
 func envelopeSize(e *remote.MessageEnvelope) int {
-	return 3 + protowire.SizeVarint(uint64(e.TypeId)) + protowire.SizeVarint(uint64(e.Target)) + protowire.SizeBytes(len(e.MessageData))
+	return 3 + protowire.SizeVarint(uint64(e.TypeId)) + protowire.SizeVarint(uint64(e.Target)) +
+		protowire.SizeBytes(len(e.MessageData))
 }
 
 // Unmarshal implements encoding.CodecV2.

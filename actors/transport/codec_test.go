@@ -20,8 +20,12 @@ func drawMessage(t *rapid.T) *remote.RemoteMessage {
 	names := rapid.SliceOfN(rapid.String(), 0, 3)
 	b := &remote.MessageBatch{TypeNames: names.Draw(t, "types"), Targets: names.Draw(t, "targets")}
 	for range rapid.IntRange(0, 5).Draw(t, "envelopes") {
-		e := &remote.MessageEnvelope{TypeId: rapid.Int32().Draw(t, "type"), Target: rapid.Int32Range(0, 1000).Draw(t, "target")}
-		e.MessageData = bytes.Repeat([]byte{7}, rapid.SampledFrom([]int{0, 1, maxCopyBytes, maxCopyBytes + 1, 70_000}).Draw(t, "data"))
+		e := &remote.MessageEnvelope{
+			TypeId: rapid.Int32().Draw(t, "type"),
+			Target: rapid.Int32Range(0, 1000).Draw(t, "target"),
+		}
+		e.MessageData = bytes.Repeat([]byte{7},
+			rapid.SampledFrom([]int{0, 1, maxCopyBytes, maxCopyBytes + 1, 70_000}).Draw(t, "data"))
 		if rapid.IntRange(0, 9).Draw(t, "header") == 0 {
 			e.MessageHeader = &remote.MessageHeader{HeaderData: map[string]string{"a": "b"}}
 		}
@@ -29,7 +33,9 @@ func drawMessage(t *rapid.T) *remote.RemoteMessage {
 	}
 	switch rapid.IntRange(0, 9).Draw(t, "other") {
 	case 0:
-		return &remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{}}}
+		return &remote.RemoteMessage{
+			MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{}},
+		}
 	case 1:
 		b.Senders = append(b.Senders, actor.NewPID("host", "id"))
 	}
@@ -96,7 +102,9 @@ func TestCodecMalformedInput(t *testing.T) {
 }
 
 func FuzzTheCodec(f *testing.F) {
-	for _, m := range []*remote.RemoteMessage{wrapBatch(batchOf("type", "target", []byte("data"))), wrapBatch(&remote.MessageBatch{})} {
+	for _, m := range []*remote.RemoteMessage{
+		wrapBatch(batchOf("type", "target", []byte("data"))), wrapBatch(&remote.MessageBatch{}),
+	} {
 		b, _ := proto.Marshal(m)
 		f.Add(b)
 	}

@@ -35,7 +35,8 @@ func newConnTracker() *connTracker {
 }
 
 // interceptStream is a grpc.StreamClientInterceptor that tracks cc before the stream is created.
-func (d *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer,
+func (d *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
+	streamer grpc.Streamer,
 	opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	if !d.trackConn(cc) {

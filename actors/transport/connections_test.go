@@ -89,12 +89,17 @@ func TestDisconnectPreservesRedialedConnection(t *testing.T) {
 		"disconnect":         func(r *GRPCTransport, address string) { r.disconnect(control, address) },
 		"disconnectIfUnused": func(r *GRPCTransport, address string) { r.disconnectIfUnused(control, address) },
 	} {
-		r, err := New(Options{Self: 1, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
+		r, err := New(Options{
+			Self:   1,
+			Listen: Address{"127.0.0.1:0", "127.0.0.1:0"},
+			Logger: slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		dial := func() *grpc.ClientConn {
-			cc, err := grpc.NewClient("passthrough:///nowhere", grpc.WithTransportCredentials(insecure.NewCredentials()))
+			cc, err := grpc.NewClient("passthrough:///nowhere",
+				grpc.WithTransportCredentials(insecure.NewCredentials()))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -111,7 +116,8 @@ func TestDisconnectPreservesRedialedConnection(t *testing.T) {
 		end(r, first.Target())
 		r.conns[control].closing.Wait()
 		if first.GetState() != connectivity.Shutdown || second.GetState() == connectivity.Shutdown {
-			t.Errorf("%s: connection states are %v and %v, want only the first closed", name, first.GetState(), second.GetState())
+			t.Errorf("%s: connection states are %v and %v, want only the first closed",
+				name, first.GetState(), second.GetState())
 		}
 		r.Stop()
 	}

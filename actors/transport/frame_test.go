@@ -14,9 +14,17 @@ import (
 )
 
 func appendMessage(index uint64, sizes ...int) RaftMessage {
-	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(4)), To: new(uint64(5)), Term: new(uint64(6)), Index: new(index - 1)}
+	m := &raftpb.Message{
+		Type:  raftpb.MsgApp.Enum(),
+		From:  new(uint64(4)),
+		To:    new(uint64(5)),
+		Term:  new(uint64(6)),
+		Index: new(index - 1),
+	}
 	for i, size := range sizes {
-		m.Entries = append(m.Entries, &raftpb.Entry{Index: new(index + uint64(i)), Data: bytes.Repeat([]byte{byte(i)}, size)})
+		m.Entries = append(m.Entries, &raftpb.Entry{
+			Index: new(index + uint64(i)), Data: bytes.Repeat([]byte{byte(i)}, size),
+		})
 	}
 	return RaftMessage{RaftGroup: storage.RaftGroupID(index), Message: m}
 }
@@ -68,10 +76,22 @@ func TestSmallEntriesDoNotPinFrame(t *testing.T) {
 
 // FuzzParseMessage compares parseMessage with proto.Unmarshal.
 func FuzzParseMessage(f *testing.F) {
-	for _, r := range []RaftMessage{appendMessage(1, 10, 20_000), appendMessage(3), heartbeat(9), {Message: &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), Snapshot: &raftpb.Snapshot{Data: []byte("snapshot"), Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(3))}}, Context: []byte("context"),
-		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: new(uint64(1)), Index: new(uint64(2)), Data: []byte{}}, {}},
-	}}} {
+	for _, r := range []RaftMessage{appendMessage(1, 10, 20_000), appendMessage(3), heartbeat(9),
+		{Message: &raftpb.Message{
+			Type: raftpb.MsgSnap.Enum(),
+			Snapshot: &raftpb.Snapshot{
+				Data: []byte("snapshot"), Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(3))},
+			},
+			Context: []byte("context"),
+			Entries: []*raftpb.Entry{
+				{
+					Type:  raftpb.EntryConfChangeV2.Enum(),
+					Term:  new(uint64(1)),
+					Index: new(uint64(2)),
+					Data:  []byte{},
+				}, {},
+			},
+		}}} {
 		b, _ := proto.Marshal(r.Message)
 		f.Add(b)
 	}
@@ -93,7 +113,8 @@ func checkParserMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte)
 
 func TestParseMessageMalformedInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, err := proto.Marshal(appendMessage(rapid.Uint64().Draw(t, "index"), rapid.SliceOfN(rapid.IntRange(0, 40), 0, 3).Draw(t, "sizes")...).Message)
+		b, err := proto.Marshal(appendMessage(rapid.Uint64().Draw(t, "index"),
+			rapid.SliceOfN(rapid.IntRange(0, 40), 0, 3).Draw(t, "sizes")...).Message)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +157,8 @@ func TestMessageEncodingAliasesFrame(t *testing.T) {
 		t.Fatalf("%+v, %v", parsed, err)
 	}
 	f.body = parsed.body
-	if parsed.kind != f.kind || parsed.class != f.class || parsed.from != 1 || parsed.to != 2 || parsed.incarnation != 3 || parsed.session != 4 {
+	if parsed.kind != f.kind || parsed.class != f.class || parsed.from != 1 || parsed.to != 2 ||
+		parsed.incarnation != 3 || parsed.session != 4 {
 		t.Fatalf("sent %+v, got %+v", f, parsed)
 	}
 }
@@ -165,7 +187,9 @@ func FuzzParse(f *testing.F) {
 }
 
 func BenchmarkPack(b *testing.B) {
-	for name, m := range map[string]RaftMessage{"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": appendMessage(1<<30, 16<<10)} {
+	for name, m := range map[string]RaftMessage{
+		"heartbeat": heartbeat(1 << 30), "entry of 16 KiB": appendMessage(1<<30, 16<<10),
+	} {
 		b.Run(name, func(b *testing.B) {
 			buffer := make([]byte, 0, 1<<20)
 			b.ReportAllocs()

@@ -88,13 +88,17 @@ func New(o Options) (*GRPCTransport, error) {
 		}
 		r.conns[l] = newConnTracker()
 		r.in[l] = &inbound{transport: r, class: l, from: make(map[metadata.NodeID]*receiveState)}
-		c, err := newRemoteConfig(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.conns[l], r.newCredentials(l))
+		c, err := newRemoteConfig(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.conns[l],
+			r.newCredentials(l))
 		if err != nil {
 			return nil, err
 		}
-		r.systems[l] = actors.NewSystem(actors.Options{Logger: newDebugLogger(o.Logger), Fatal: func(name string, cause any, stack []byte) {
-			o.Fatal(fmt.Errorf("transport actor %s panicked: %v\n%s", name, cause, stack))
-		}})
+		r.systems[l] = actors.NewSystem(actors.Options{
+			Logger: newDebugLogger(o.Logger),
+			Fatal: func(name string, cause any, stack []byte) {
+				o.Fatal(fmt.Errorf("transport actor %s panicked: %v\n%s", name, cause, stack))
+			},
+		})
 		r.remotes[l] = remote.NewRemote(r.systems[l].Protoactor(), c)
 	}
 	return r, nil
@@ -128,7 +132,8 @@ func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 	r.receiver = receiver
 	defer func() { // protoactor panics when it cannot listen
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%v (control.listen is %s, bulk.listen %s)", cause, r.options.Listen.Control, r.options.Listen.Bulk)
+			err = fmt.Errorf("%v (control.listen is %s, bulk.listen %s)",
+				cause, r.options.Listen.Control, r.options.Listen.Bulk)
 		}
 	}()
 	for l := range numClasses {
@@ -252,7 +257,13 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 	p.windows[control].init(r.options.Window / 4)
 	p.windows[bulk].init(r.options.Window)
 	for l := range numClasses {
-		o := &outbound{transport: r, peer: p, class: l, pid: actor.NewPID(p.addressFor(l), frameActorName), batch: newSingleFrameBatch()}
+		o := &outbound{
+			transport: r,
+			peer:      p,
+			class:     l,
+			pid:       actor.NewPID(p.addressFor(l), frameActorName),
+			batch:     newSingleFrameBatch(),
+		}
 		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(l), r.spawned.Add(1)), o)
 		if err != nil {
 			r.options.Fatal(fmt.Errorf("transport: start outbound actor for node %d: %w", n, err))

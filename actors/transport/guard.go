@@ -26,7 +26,9 @@ type guard struct {
 	in  *inbound
 }
 
-func (g guard) interceptStream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+func (g guard) interceptStream(
+	srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler,
+) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			g.log.Error("closing peer stream after panic in message handling",
@@ -88,7 +90,8 @@ func (s *filteredStream) RecvMsg(m any) error {
 			s.guard.in.receiveFrame(e.MessageData)
 			continue
 		}
-		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok && (!authenticated || identity.Matches(identity.Cluster, sender)) {
+		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok &&
+			(!authenticated || identity.Matches(identity.Cluster, sender)) {
 			allowed = append(allowed, e)
 			continue
 		}

@@ -21,7 +21,8 @@ func isEncodedHeartbeat(b []byte) bool {
 	return len(b) >= 2 && b[0] == 1<<3 && (b[1] == byte(raftpb.MsgHeartbeat) || b[1] == byte(raftpb.MsgHeartbeatResp))
 }
 
-var errInvalidHeartbeat = errors.New("transport: invalid heartbeat: wrong type, unexpected entries or local-only address")
+var errInvalidHeartbeat = errors.New(
+	"transport: invalid heartbeat: wrong type, unexpected entries or local-only address")
 
 // Decode populates m.Message from m.Wire if necessary. It fails unless m.Wire is a valid heartbeat
 // or heartbeat response.
@@ -34,7 +35,8 @@ func (m *RaftMessage) Decode() error {
 		return fmt.Errorf("%w: %v", errFrame, err)
 	}
 	t := heartbeat.GetType()
-	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 || raft.IsLocalMsgTarget(heartbeat.GetFrom()) || raft.IsLocalMsgTarget(heartbeat.GetTo()) {
+	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 ||
+		raft.IsLocalMsgTarget(heartbeat.GetFrom()) || raft.IsLocalMsgTarget(heartbeat.GetTo()) {
 		return errInvalidHeartbeat
 	}
 	m.Message, m.Wire = heartbeat, nil

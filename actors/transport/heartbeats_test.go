@@ -11,12 +11,19 @@ import (
 
 // Heartbeats stay encoded until Decode is called. Other messages are decoded immediately.
 func TestHeartbeatsDecodedLazily(t *testing.T) {
-	response := &raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(3)), Context: []byte("round")}
+	response := &raftpb.Message{
+		Type:    raftpb.MsgHeartbeatResp.Enum(),
+		From:    new(uint64(2)),
+		To:      new(uint64(1)),
+		Term:    new(uint64(3)),
+		Context: []byte("round"),
+	}
 	wire, err := proto.Marshal(response)
 	if err != nil {
 		t.Fatal(err)
 	}
-	request, encoded, other := heartbeat(5), RaftMessage{RaftGroup: 8, Message: response, Wire: wire}, appendMessage(9, 10)
+	request, encoded, other :=
+		heartbeat(5), RaftMessage{RaftGroup: 8, Message: response, Wire: wire}, appendMessage(9, 10)
 	var b []byte
 	for _, m := range []RaftMessage{request, encoded, other} {
 		if b, err = appendRaft(b, m); err != nil {
@@ -29,9 +36,11 @@ func TestHeartbeatsDecodedLazily(t *testing.T) {
 	}
 	for i, want := range []RaftMessage{request, encoded, other} {
 		if estimateMessageBytes(out[i].Message) != estimateMessageBytes(want.Message) {
-			t.Errorf("message %d: receiver size = %d, sender size = %d", i, estimateMessageBytes(out[i].Message), estimateMessageBytes(want.Message))
+			t.Errorf("message %d: receiver size = %d, sender size = %d",
+				i, estimateMessageBytes(out[i].Message), estimateMessageBytes(want.Message))
 		}
-		if err := out[i].Decode(); err != nil || out[i].RaftGroup != want.RaftGroup || !proto.Equal(out[i].Message, want.Message) {
+		if err := out[i].Decode(); err != nil || out[i].RaftGroup != want.RaftGroup ||
+			!proto.Equal(out[i].Message, want.Message) {
 			t.Errorf("sent %v, got %v, %v", want, out[i], err)
 		}
 	}
@@ -51,7 +60,8 @@ func TestDecodeRejectsInvalidHeartbeats(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := RaftMessage{Wire: append(prefix[:2:2], rest...)}
-		if err := got.Decode(); !isEncodedHeartbeat(got.Wire) || !errors.Is(err, errInvalidHeartbeat) || got.Message != nil {
+		if err := got.Decode(); !isEncodedHeartbeat(got.Wire) || !errors.Is(err, errInvalidHeartbeat) ||
+			got.Message != nil {
 			t.Errorf("%s: %v, %v", name, got.Message, err)
 		}
 	}

@@ -53,7 +53,8 @@ func sendMaliciousMessages(t *testing.T, c remote.RemotingClient) {
 		batchOf("no.such.Type", frameActorName, nil),
 		batchOf(messageName, frameActorName, nil),
 		batchOf(messageName, frameActorName, []byte("garbage that is longer than the header of a frame")),
-		batchOf(messageName, frameActorName, forgeRaftFrame(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
+		batchOf(messageName, frameActorName,
+			forgeRaftFrame(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 1})),
 		batchOf(messageName, frameActorName, forgeRaftFrame(1, 2, []byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 1, 0xff})),
 		batchOf(messageName, frameActorName, forgeRaftFrame(99, 2, nil)),
 		batchOf(messageName, frameActorName, forgeRaftFrame(1, 99, nil)),
@@ -66,9 +67,13 @@ func sendMaliciousMessages(t *testing.T, c remote.RemotingClient) {
 		}
 	}
 	// The stream must still complete a handshake.
-	err = s.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
-		ConnectionType: &remote.ConnectRequest_ServerConnection{ServerConnection: &remote.ServerConnection{MemberId: "stranger"}},
-	}}})
+	err = s.Send(&remote.RemoteMessage{
+		MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
+			ConnectionType: &remote.ConnectRequest_ServerConnection{
+				ServerConnection: &remote.ServerConnection{MemberId: "stranger"},
+			},
+		}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -162,7 +162,9 @@ func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 	if err != nil {
 		return err
 	}
-	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() { err = i.deliverNotification(p, f.from, kind, body) })
+	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() {
+		err = i.deliverNotification(p, f.from, kind, body)
+	})
 	return err
 }
 

@@ -30,7 +30,12 @@ type route struct{ from, to metadata.NodeID }
 
 // NewNetwork returns an empty network.
 func NewNetwork() *Network {
-	return &Network{nodes: make(map[metadata.NodeID]*memoryTransport), byAddress: make(map[string]metadata.NodeID), cuts: make(map[route]bool), delays: make(map[route]*delayQueue)}
+	return &Network{
+		nodes:     make(map[metadata.NodeID]*memoryTransport),
+		byAddress: make(map[string]metadata.NodeID),
+		cuts:      make(map[route]bool),
+		delays:    make(map[route]*delayQueue),
+	}
 }
 
 // NewTransport returns a transport for node self. Any previous transport for that node must be

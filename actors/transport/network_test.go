@@ -22,7 +22,9 @@ type channelReceiver struct {
 }
 
 func newChannelReceiver() *channelReceiver {
-	return &channelReceiver{make(chan RaftMessage, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100)}
+	return &channelReceiver{
+		make(chan RaftMessage, 100), make(chan bool, 100), make(chan storage.ReplicaID, 100), make(chan string, 100),
+	}
 }
 
 func (p *channelReceiver) HandleRaft(_ metadata.NodeID, messages []RaftMessage) {
@@ -67,7 +69,15 @@ func expectValue[T comparable](t *testing.T, from chan T, want T) {
 }
 
 func heartbeat(commit uint64) RaftMessage {
-	return RaftMessage{RaftGroup: 7, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(1)), To: new(uint64(2)), Commit: new(commit)}}
+	return RaftMessage{
+		RaftGroup: 7,
+		Message: &raftpb.Message{
+			Type:   raftpb.MsgHeartbeat.Enum(),
+			From:   new(uint64(1)),
+			To:     new(uint64(2)),
+			Commit: new(commit),
+		},
+	}
 }
 
 func TestNetwork(t *testing.T) {

@@ -57,7 +57,9 @@ const (
 // newRemoteConfig returns the protoactor configuration for one traffic class. It overrides all
 // relevant defaults, which silently drop data, limit queues only by count, and reconnect slowly
 // with leaks.
-func newRemoteConfig(listen, advertised string, window int, in guard, conns *connTracker, creds credentials.TransportCredentials) (*remote.Config, error) {
+func newRemoteConfig(
+	listen, advertised string, window int, in guard, conns *connTracker, creds credentials.TransportCredentials,
+) (*remote.Config, error) {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
@@ -82,10 +84,13 @@ func newRemoteConfig(listen, advertised string, window int, in guard, conns *con
 	}
 	dial = append(dial, clientBufferOptions()...)
 	serve := []grpc.ServerOption{
-		grpc.Creds(creds), grpc.ForceServerCodecV2(frameCodec), grpc.ChainStreamInterceptor(in.interceptStream), grpc.ChainUnaryInterceptor(in.rejectUnary),
+		grpc.Creds(creds), grpc.ForceServerCodecV2(frameCodec), grpc.ChainStreamInterceptor(in.interceptStream),
+		grpc.ChainUnaryInterceptor(in.rejectUnary),
 		grpc.WaitForHandlers(true), // Stop waits for stream handlers
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime: 5 * time.Second, PermitWithoutStream: true,
+		}),
 	}
 	serve = append(serve, serverBufferOptions(window)...)
 	return remote.Configure(host, number,
@@ -105,7 +110,8 @@ func newRemoteConfig(listen, advertised string, window int, in guard, conns *con
 func clientBufferOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithInitialWindowSize(8 << 20), grpc.WithInitialConnWindowSize(16 << 20),
-		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10), experimental.WithBufferPool(frameBuffers),
+		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10),
+		experimental.WithBufferPool(frameBuffers),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxMessage), grpc.MaxCallRecvMsgSize(maxMessage)),
 	}
 }

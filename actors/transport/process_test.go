@@ -176,7 +176,9 @@ func startPair(t *testing.T, window int) (*nodeProcess, *nodeProcess) {
 
 func awaitConnected(t *testing.T, a, b *nodeProcess) time.Duration {
 	t.Helper()
-	return waitFor(t, 5*time.Second, "both nodes are connected", func() bool { return a.isConnectedTo(b) && b.isConnectedTo(a) })
+	return waitFor(t, 5*time.Second, "both nodes are connected", func() bool {
+		return a.isConnectedTo(b) && b.isConnectedTo(a)
+	})
 }
 
 // ports records the results of freePort, because the OS may reuse a released port immediately.

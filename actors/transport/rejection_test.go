@@ -88,9 +88,11 @@ func TestUnauthenticatedClientsRejected(t *testing.T) {
 	}{
 		"without TLS":           {nil, "does not look like a TLS handshake"},
 		"without a certificate": {clientTLSConfig(), "didn't provide a certificate"},
-		"with a long chain":     {clientTLSConfig(withIntermediates(issueCertificate(t, ca, "here", 3), ca, maxIntermediates+1)), "intermediate certificates"},
-		"of another cluster":    {clientTLSConfig(*issueCertificate(t, ca, "there", 3)), "peer belongs to cluster"},
-		"of another authority":  {clientTLSConfig(*issueCertificate(t, newAuthority(t), "here", 3)), "unknown authority"},
+		"with a long chain": {clientTLSConfig(withIntermediates(issueCertificate(t, ca, "here", 3), ca,
+			maxIntermediates+1)), "intermediate certificates"},
+		"of another cluster": {clientTLSConfig(*issueCertificate(t, ca, "there", 3)), "peer belongs to cluster"},
+		"of another authority": {clientTLSConfig(*issueCertificate(t, newAuthority(t), "here", 3)),
+			"unknown authority"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := startSecure(t, 1, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
@@ -102,7 +104,9 @@ func TestUnauthenticatedClientsRejected(t *testing.T) {
 					t.Fatal("invalid client was accepted")
 				}
 			}
-			waitFor(t, 30*time.Second, "all rejections are counted and the reason is logged", func() bool { return a.RejectedConnections() == 3 && a.log.contains(client.reason) })
+			waitFor(t, 30*time.Second, "all rejections are counted and the reason is logged", func() bool {
+				return a.RejectedConnections() == 3 && a.log.contains(client.reason)
+			})
 		})
 	}
 }

@@ -13,7 +13,9 @@ var _ resolver.Builder = passthroughResolver{}
 func (passthroughResolver) Scheme() string { return "dns" }
 
 // Build implements resolver.Builder.
-func (passthroughResolver) Build(t resolver.Target, c resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+func (passthroughResolver) Build(
+	t resolver.Target, c resolver.ClientConn, _ resolver.BuildOptions,
+) (resolver.Resolver, error) {
 	return passthroughResolver{}, c.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: t.Endpoint()}}})
 }
 

@@ -15,7 +15,8 @@ import (
 // Every dial must resolve the host name. gRPC's resolver would cache a restarted node's old address
 // for 30 seconds.
 func TestDialResolvesNameEachAttempt(t *testing.T) {
-	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.DiscardHandler)}, newConnTracker(), insecure.NewCredentials())
+	c, err := newRemoteConfig("127.0.0.1:0", "h:1", 0, guard{log: slog.New(slog.DiscardHandler)}, newConnTracker(),
+		insecure.NewCredentials())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +48,14 @@ func TestDialResolvesNameEachAttempt(t *testing.T) {
 
 // IPv6 listen addresses retain their brackets.
 func TestIPv6ListenAddress(t *testing.T) {
-	for listen, want := range map[string]string{"[::1]:7": "[::1]:7", "[fe80::1%lo]:7": "[fe80::1%lo]:7", "127.0.0.1:7": "127.0.0.1:7", ":7": ":7"} {
-		c, err := newRemoteConfig(listen, "h:1", 0, guard{log: slog.Default()}, newConnTracker(), insecure.NewCredentials())
+	for listen, want := range map[string]string{
+		"[::1]:7":        "[::1]:7",
+		"[fe80::1%lo]:7": "[fe80::1%lo]:7",
+		"127.0.0.1:7":    "127.0.0.1:7",
+		":7":             ":7",
+	} {
+		c, err := newRemoteConfig(listen, "h:1", 0, guard{log: slog.Default()}, newConnTracker(),
+			insecure.NewCredentials())
 		if err != nil || c.Address() != want {
 			t.Errorf("listen address %s: got config %v, error %v", listen, c, err)
 		}

@@ -84,7 +84,11 @@ func (a *callTable) failCallsTo(to metadata.NodeID) {
 	for id, w := range a.pending {
 		if w.to == to {
 			delete(a.pending, id)
-			w.result <- callResult{err: fmt.Errorf("transport: connection to node %d lost before it responded; the request may have been executed", to)}
+			w.result <- callResult{
+				err: fmt.Errorf(
+					"transport: connection to node %d lost before it responded; the request may have been executed",
+					to),
+			}
 		}
 	}
 }

@@ -137,11 +137,12 @@ func (s snapshotActor) receive(m snapshotpb.Message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	// Invalid messages are credited too; otherwise each would shrink the sender's window.
-	s.in.deliverAndCredit(p, a, frame{class: s.in.class, from: from, session: h.GetSession()}, snapshotWeight(m), func() {
-		if err := s.deliver(p, from, m); err != nil {
-			r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
-		}
-	})
+	s.in.deliverAndCredit(p, a, frame{class: s.in.class, from: from, session: h.GetSession()},
+		snapshotWeight(m), func() {
+			if err := s.deliver(p, from, m); err != nil {
+				r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
+			}
+		})
 }
 
 func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Message) error {

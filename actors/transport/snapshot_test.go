@@ -201,9 +201,10 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 func TestSnapshotSenderCannotBeForged(t *testing.T) {
 	ca := newAuthority(t)
 	n := startSnapshotNode(t, 1, nil, Security{Identity: newTestIdentity(t, ca, ca, "here", 1)})
-	conn, err := grpc.NewClient(n.transport.advertised.Bulk, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
-		InsecureSkipVerify: true, Certificates: []tls.Certificate{*issueCertificate(t, ca, "here", 3)},
-	})))
+	conn, err := grpc.NewClient(n.transport.advertised.Bulk,
+		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{
+			InsecureSkipVerify: true, Certificates: []tls.Certificate{*issueCertificate(t, ca, "here", 3)},
+		})))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -139,8 +139,13 @@ func (p *peer) collectStats() PeerStats {
 	for l := range numClasses {
 		m := &p.metrics.classes[l]
 		out.Classes[l] = ClassStats{
-			Name: classNames[l], FramesSent: m.framesOut.Load(), BytesSent: m.bytesOut.Load(), FramesReceived: m.framesIn.Load(),
-			BytesReceived: m.bytesIn.Load(), Dropped: m.dropped.Load(), InFlightBytes: p.windows[l].inFlightBytes(),
+			Name:           classNames[l],
+			FramesSent:     m.framesOut.Load(),
+			BytesSent:      m.bytesOut.Load(),
+			FramesReceived: m.framesIn.Load(),
+			BytesReceived:  m.bytesIn.Load(),
+			Dropped:        m.dropped.Load(),
+			InFlightBytes:  p.windows[l].inFlightBytes(),
 		}
 	}
 	for t, typeName := range snapshotTypeNames {

@@ -41,7 +41,11 @@ func TestStopEndsConnections(t *testing.T) {
 	gone.Close()
 	var both [2]*GRPCTransport
 	for i := range both {
-		r, err := New(Options{Self: metadata.NodeID(i), Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)})
+		r, err := New(Options{
+			Self:   metadata.NodeID(i),
+			Listen: Address{"127.0.0.1:0", "127.0.0.1:0"},
+			Logger: slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +84,11 @@ func TestFailedStartReleasesResources(t *testing.T) {
 	}
 	defer taken.Close()
 	running := goleak.IgnoreCurrent()
-	r, err := New(Options{Self: 1, Listen: Address{"127.0.0.1:0", taken.Addr().String()}, Logger: slog.New(slog.DiscardHandler)})
+	r, err := New(Options{
+		Self:   1,
+		Listen: Address{"127.0.0.1:0", taken.Addr().String()},
+		Logger: slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

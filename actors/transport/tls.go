@@ -98,8 +98,13 @@ type peerAuthInfo struct {
 
 func newPeerCredentials(o Options, nodesAt func(string) []metadata.NodeID) *peerCredentials {
 	return &peerCredentials{
-		self: o.Self, security: o.Security, log: o.Logger, nodesAt: nodesAt, open: make(map[*authenticatedConn]struct{}),
-		unauthenticated: preauth.NewLimiter[net.Conn](maxUnauthenticatedConns), handshakes: preauth.NewFairSemaphore(preauth.HalfCPUs()),
+		self:            o.Self,
+		security:        o.Security,
+		log:             o.Logger,
+		nodesAt:         nodesAt,
+		open:            make(map[*authenticatedConn]struct{}),
+		unauthenticated: preauth.NewLimiter[net.Conn](maxUnauthenticatedConns),
+		handshakes:      preauth.NewFairSemaphore(preauth.HalfCPUs()),
 	}
 }
 
@@ -143,7 +148,8 @@ func ValidateReplacement(current, next *certs.Identity, self metadata.NodeID) er
 	oldMember, err := certs.MemberOf(current.Leaf())
 	// ValidateIdentity already checked the ignored error.
 	if newMember, _ := certs.MemberOf(next.Leaf()); err == nil && newMember.Cluster != oldMember.Cluster {
-		return fmt.Errorf("peer TLS certificate belongs to cluster %q, but this node is in cluster %q", newMember.Cluster, oldMember.Cluster)
+		return fmt.Errorf("peer TLS certificate belongs to cluster %q, but this node is in cluster %q",
+			newMember.Cluster, oldMember.Cluster)
 	}
 	return nil
 }
@@ -187,7 +193,9 @@ func (s *peerCredentials) tlsConfig() *tls.Config {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (s *peerCredentials) ClientHandshake(ctx context.Context, address string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (s *peerCredentials) ClientHandshake(
+	ctx context.Context, address string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	if s.security.Stage == TLSAccepted {
 		return insecure.NewCredentials().ClientHandshake(ctx, address, raw)
 	}
@@ -202,7 +210,8 @@ func (s *peerCredentials) ClientHandshake(ctx context.Context, address string, r
 	}
 	is := func(n metadata.NodeID) bool { return m.Matches(m.Cluster, n) }
 	if expected := s.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
-		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d", expected[0], m.Node)
+		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d",
+			expected[0], m.Node)
 		s.recordRejection("outgoing peer TLS handshake failed", address, err)
 		_ = p.Close() // return the original error
 		return nil, nil, err
@@ -259,7 +268,12 @@ func (s *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAut
 	s.mu.Lock()
 	s.open[p] = struct{}{}
 	s.mu.Unlock()
-	return p, peerAuthInfo{credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, m}, nil
+	return p, peerAuthInfo{
+		credentials.TLSInfo{
+			State:          state,
+			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+		}, m,
+	}, nil
 }
 
 // closeUntrustedConns revalidates open connections after an identity change. It closes untrusted

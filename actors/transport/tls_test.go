@@ -117,7 +117,13 @@ type tlsNode struct {
 func startSecure(t *testing.T, n metadata.NodeID, s Security) *tlsNode {
 	t.Helper()
 	listen, log := Address{"127.0.0.1:0", "127.0.0.1:0"}, &logBuffer{}
-	r, err := New(Options{Self: n, Incarnation: 1, Listen: listen, Logger: slog.New(slog.NewTextHandler(log, nil)), Security: s})
+	r, err := New(Options{
+		Self:        n,
+		Incarnation: 1,
+		Listen:      listen,
+		Logger:      slog.New(slog.NewTextHandler(log, nil)),
+		Security:    s,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +178,9 @@ func TestFrameSenderCannotBeForged(t *testing.T) {
 	for _, from := range []metadata.NodeID{2, 3} {
 		f := frame{kind: frameNotification, class: control, from: from, to: 1, incarnation: 1, session: 1}
 		b := batchOf(messageName, frameActorName, append(f.newBuffer(0), 1, 'x'))
-		if err := s.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b}}); err != nil {
+		if err := s.Send(&remote.RemoteMessage{
+			MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: b},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -210,7 +218,9 @@ func TestCARotation(t *testing.T) {
 		all[n].rotate(nil, second)
 	}
 	waitFor(t, 30*time.Second, "the node with the old certificate is disconnected", func() bool { return !a.Up(3) })
-	waitFor(t, 30*time.Second, "the rotated nodes connect", func() bool { return up() && echoSucceeds(a, b) && echoSucceeds(b, a) })
+	waitFor(t, 30*time.Second, "the rotated nodes connect", func() bool {
+		return up() && echoSucceeds(a, b) && echoSucceeds(b, a)
+	})
 }
 
 // Nodes at adjacent TLS migration stages interoperate.
@@ -227,7 +237,9 @@ func TestTLSMigrationStages(t *testing.T) {
 	} {
 		a, b := startSecure(t, 1, pair[0]), startSecure(t, 2, pair[1])
 		connectPeers(a, b)
-		waitFor(t, 30*time.Second, description+" connect", func() bool { return a.Up(2) && b.Up(1) && echoSucceeds(a, b) && echoSucceeds(b, a) })
+		waitFor(t, 30*time.Second, description+" connect", func() bool {
+			return a.Up(2) && b.Up(1) && echoSucceeds(a, b) && echoSucceeds(b, a)
+		})
 		a.Stop()
 		b.Stop()
 	}
@@ -242,7 +254,12 @@ func TestNewRejectsInvalidIdentity(t *testing.T) {
 		"for node 2, but this is node 1": newTestIdentity(t, ca, ca, "here", 2),
 		"unknown authority":              newTestIdentity(t, ca, newAuthority(t), "here", 1),
 	} {
-		_, err := New(Options{Self: 1, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler), Security: Security{Identity: p}})
+		_, err := New(Options{
+			Self:     1,
+			Listen:   Address{"127.0.0.1:0", "127.0.0.1:0"},
+			Logger:   slog.New(slog.DiscardHandler),
+			Security: Security{Identity: p},
+		})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -262,7 +279,10 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 		}
 		defer c.Close()
 		c.SetReadDeadline(time.Now().Add(time.Minute))
-		go func() { _, err := c.Read(make([]byte, 1)); ended <- err }()
+		go func() {
+			_, err := c.Read(make([]byte, 1))
+			ended <- err
+		}()
 	}
 	connectPeers(a, b)
 	waitFor(t, 30*time.Second, "nodes connect", func() bool { return a.Up(2) && b.Up(1) })
@@ -284,7 +304,8 @@ func TestHandshakeLimitSparesEstablishedPeers(t *testing.T) {
 	for range preauth.HalfCPUs() {
 		scheduler.Acquire(netip.Addr{}, nil)
 	}
-	late, handshakeErr := tls.Client(dialTCP(t, a.address.Control), clientTLSConfig(*issueCertificate(t, ca, "here", 3))), make(chan error, 1)
+	late, handshakeErr := tls.Client(dialTCP(t, a.address.Control),
+		clientTLSConfig(*issueCertificate(t, ca, "here", 3))), make(chan error, 1)
 	go func() { handshakeErr <- late.Handshake() }()
 	if !echoSucceeds(b, a) {
 		t.Error("RPC on an established connection failed")
@@ -308,13 +329,19 @@ func (c slowCloseConn) Close() error {
 // Revalidation runs on the peer monitor, which must not block on an unresponsive peer.
 func TestCloseUntrustedConnsDoesNotBlock(t *testing.T) {
 	ca := newAuthority(t)
-	s := newPeerCredentials(Options{Security: Security{Identity: newTestIdentity(t, ca, ca, "here", 1)}, Logger: slog.New(slog.DiscardHandler)}, nil)
+	s := newPeerCredentials(Options{
+		Security: Security{Identity: newTestIdentity(t, ca, ca, "here", 1)},
+		Logger:   slog.New(slog.DiscardHandler),
+	}, nil)
 	here, there := net.Pipe()
 	read := make(chan struct{})
 	s.open[&authenticatedConn{Conn: slowCloseConn{here, read}, owner: s}] = struct{}{}
 	reviewed := make(chan struct{})
 	var closing sync.WaitGroup
-	go func() { s.closeUntrustedConns(closing.Go); close(reviewed) }()
+	go func() {
+		s.closeUntrustedConns(closing.Go)
+		close(reviewed)
+	}()
 	select {
 	case <-reviewed:
 	case <-time.After(10 * time.Second):

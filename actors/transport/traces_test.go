@@ -41,7 +41,8 @@ func TestTraceFrameArbitraryInput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := &receiveState{}
 		body := rapid.SliceOfN(rapid.Byte(), 0, 3*encodedTraceBytes).Draw(t, "body")
-		if err := a.handleTraceFrame(frame{from: metadata.NodeID(1), body: body}); (err == nil) != (len(body)%encodedTraceBytes == 0) {
+		if err := a.handleTraceFrame(frame{from: metadata.NodeID(1),
+			body: body}); (err == nil) != (len(body)%encodedTraceBytes == 0) {
 			t.Fatalf("%d bytes: %v", len(body), err)
 		}
 	})

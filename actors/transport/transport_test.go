@@ -30,7 +30,10 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	for _, c := range []struct {
 		class       string
 		count, size int
-	}{{"control", 10_000, 0}, {"bulk", 10_000, 100}, {"bulk", 1, 5 * mebi}, {"bulk", 2, 8 * mebi}, {"bulk", 200, 64 << 10}, {"bulk", 500, 1500}, {"bulk", 100, 130_000}, {"bulk", 300, 20_000}} {
+	}{
+		{"control", 10_000, 0}, {"bulk", 10_000, 100}, {"bulk", 1, 5 * mebi}, {"bulk", 2, 8 * mebi},
+		{"bulk", 200, 64 << 10}, {"bulk", 500, 1500}, {"bulk", 100, 130_000}, {"bulk", 300, 20_000},
+	} {
 		before, _ := b.received(a, c.class)
 		if dropped := a.send(b, c.class, c.count, c.size); dropped > 0 {
 			t.Fatalf("%+v: %d were dropped", c, dropped)
@@ -47,7 +50,8 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 	a, b := startPreconfiguredPair(t)
 	sendUntilDelivered(t, a, b, 20, 1000)
 	for range 50 {
-		if got := a.runCommand("ask 2 echo 1000 2000") + a.runCommand("askat %s echo 1000 2000", b.address.Control); got != "okok" {
+		if got := a.runCommand("ask 2 echo 1000 2000") + a.runCommand("askat %s echo 1000 2000",
+			b.address.Control); got != "okok" {
 			t.Fatal(got)
 		}
 	}
@@ -59,13 +63,16 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 		for _, direction := range [][2]*nodeProcess{{a, b}, {b, a}} {
 			from, to := direction[0], direction[1]
 			sentBefore, _ := counted(from, to, class)
-			waitFor(t, 10*time.Second, fmt.Sprintf("node %d counts the traffic from node %d in class %s", to.id, from.id, class), func() bool {
-				_, received := counted(to, from, class)
-				if sentAfter, _ := counted(from, to, class); received[0] > sentAfter[0] || received[1] > sentAfter[1] {
-					t.Fatalf("class %s: node %d received %v frames and bytes, but node %d sent %v", class, to.id, received, from.id, sentAfter)
-				}
-				return received[0] >= sentBefore[0] && received[1] >= sentBefore[1]
-			})
+			waitFor(t, 10*time.Second,
+				fmt.Sprintf("node %d counts the traffic from node %d in class %s", to.id, from.id, class), func() bool {
+					_, received := counted(to, from, class)
+					if sentAfter, _ := counted(from, to, class); received[0] > sentAfter[0] ||
+						received[1] > sentAfter[1] {
+						t.Fatalf("class %s: node %d received %v frames and bytes, but node %d sent %v",
+							class, to.id, received, from.id, sentAfter)
+					}
+					return received[0] >= sentBefore[0] && received[1] >= sentBefore[1]
+				})
 		}
 	}
 }
@@ -124,7 +131,8 @@ func sendClassUntilDelivered(t *testing.T, class string, a, b *nodeProcess, coun
 	before, _ := b.received(a, class)
 	for arrived := before; arrived < before+count; {
 		// Use a per-message timeout to tolerate slow machines.
-		waitFor(t, 20*time.Second, fmt.Sprintf("next of %d messages of %d bytes arrives (%d received)", count, size, arrived-before), func() bool {
+		waitFor(t, 20*time.Second, fmt.Sprintf("next of %d messages of %d bytes arrives (%d received)",
+			count, size, arrived-before), func() bool {
 			a.send(b, class, 1, size)
 			n, _ := b.received(a, class)
 			more := n > arrived

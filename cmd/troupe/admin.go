@@ -34,16 +34,19 @@ type adminClient struct {
 // addFlags adds the address and credential flags to c and its subcommands.
 func (a *adminClient) addFlags(c *cobra.Command) {
 	// Environment values may be secret, so they must not become flag defaults, which --help prints.
-	c.PersistentFlags().StringVar(&a.address, "address", "", "HTTP address (metrics.listen) of a node; use https://USER:PASSWORD@host:port to "+
-		"authenticate (env TROUPE_ADMIN_ADDRESS; default 127.0.0.1:9094)")
-	c.PersistentFlags().StringVar(&a.token, "token", "", "admin API bearer token (env TROUPE_ADMIN_TOKEN); on the node's machine, defaults to "+
-		"the token in its data directory")
+	c.PersistentFlags().StringVar(&a.address,
+		"address", "", "HTTP address (metrics.listen) of a node; use https://USER:PASSWORD@host:port to "+
+			"authenticate (env TROUPE_ADMIN_ADDRESS; default 127.0.0.1:9094)")
+	c.PersistentFlags().StringVar(&a.token,
+		"token", "", "admin API bearer token (env TROUPE_ADMIN_TOKEN); on the node's machine, defaults to "+
+			"the token in its data directory")
 	a.addCAFlag(c.PersistentFlags())
 }
 
 // addCAFlag adds the --ca flag.
 func (a *adminClient) addCAFlag(f *pflag.FlagSet) {
-	f.StringVar(&a.caFile, "ca", os.Getenv("TROUPE_ADMIN_CA"), "PEM file with the CA certificates used to verify the node over HTTPS (env TROUPE_ADMIN_CA)")
+	f.StringVar(&a.caFile, "ca", os.Getenv("TROUPE_ADMIN_CA"),
+		"PEM file with the CA certificates used to verify the node over HTTPS (env TROUPE_ADMIN_CA)")
 }
 
 // requestJSON sends a request and decodes the JSON response into resp.
@@ -94,7 +97,10 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 		}
 	}
 	if err != nil {
-		return nil, runtimeError{fmt.Errorf("%w at %s (set --address to a node's metrics.listen address): %w", errNoResponse, a.redactedURL(), errors.Unwrap(err))}
+		return nil, runtimeError{
+			fmt.Errorf("%w at %s (set --address to a node's metrics.listen address): %w",
+				errNoResponse, a.redactedURL(), errors.Unwrap(err)),
+		}
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
@@ -107,7 +113,8 @@ func (a *adminClient) requestStream(ctx context.Context, method, path string, q 
 // needsCredentials reports whether resp is a 401 response to a request that had no credentials and
 // was not redirected.
 func needsCredentials(resp *http.Response) bool {
-	return resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" && resp.Request.Response == nil
+	return resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" &&
+		resp.Request.Response == nil
 }
 
 // pinnedClient returns a copy of base that connects only to peer. It bypasses DNS and proxies and
@@ -119,7 +126,9 @@ func pinnedClient(peer netip.AddrPort, base *http.Client) *http.Client {
 	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dial(ctx, network, peer.String())
 	}
-	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}}
 }
 
 // errNoResponse indicates that the node returned no HTTP response.
@@ -173,7 +182,9 @@ func (a *adminClient) newHTTPClient() (*http.Client, error) {
 	return &http.Client{Transport: transport}, nil
 }
 
-func (a *adminClient) sendRequest(ctx context.Context, client *http.Client, method, path, token string) (*http.Response, error) {
+func (a *adminClient) sendRequest(
+	ctx context.Context, client *http.Client, method, path, token string,
+) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, a.baseURL()+path, nil)
 	if err != nil {
 		return nil, err

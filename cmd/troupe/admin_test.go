@@ -34,7 +34,9 @@ type fakeCluster struct {
 
 func (s *fakeCluster) Health(context.Context) health.Cluster {
 	return health.Cluster{ClusterID: "theid", MetaLeader: -1, Nodes: []health.Node{{ID: 7, State: "active"}},
-		Problems: []health.Problem{{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"}}}
+		Problems: []health.Problem{
+			{Kind: health.NodeDown, Node: 7, Partition: "t-0", MS: 61_000, Reason: "test failure"},
+		}}
 }
 
 func (s *fakeCluster) StopBlockers(_ context.Context, n metadata.NodeID) []string {
@@ -55,7 +57,18 @@ func (s *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bo
 func (s *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
 	p := recovery.Plan{ID: "theplan", Lost: lost, Unrecoverable: []string{"t-9"}, Intact: 4}
 	if len(lost) != 1 {
-		p.Steps = []recovery.Step{{Name: "t-0", Node: 1, Replica: 77, Lost: []storage.ReplicaID{78, 79}, Survivors: 1, Voters: 3, HighWatermark: 123, Uncommitted: 2}}
+		p.Steps = []recovery.Step{
+			{
+				Name:          "t-0",
+				Node:          1,
+				Replica:       77,
+				Lost:          []storage.ReplicaID{78, 79},
+				Survivors:     1,
+				Voters:        3,
+				HighWatermark: 123,
+				Uncommitted:   2,
+			},
+		}
 	}
 	return p, nil
 }
@@ -86,8 +99,20 @@ func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 		return node.ClusterStatus{Status: supervisor.Status{Nodes: []supervisor.NodeStatus{now}}}, nil
 	}
 	return node.ClusterStatus{Status: supervisor.Status{
-		Nodes:  []supervisor.NodeStatus{{ID: 7, State: "draining", Drain: &supervisor.DrainStatus{Partitions: 3, Bytes: 30 << 20, Seconds: 10}}},
-		Moving: []supervisor.MoveStatus{{Topic: "t", Partition: 4, To: []metadata.NodeID{8}, From: []metadata.NodeID{7}, Done: 0.5, BytesLeft: 1 << 20}}, BytesPerSec: 3 << 20,
+		Nodes: []supervisor.NodeStatus{
+			{ID: 7, State: "draining", Drain: &supervisor.DrainStatus{Partitions: 3, Bytes: 30 << 20, Seconds: 10}},
+		},
+		Moving: []supervisor.MoveStatus{
+			{
+				Topic:     "t",
+				Partition: 4,
+				To:        []metadata.NodeID{8},
+				From:      []metadata.NodeID{7},
+				Done:      0.5,
+				BytesLeft: 1 << 20,
+			},
+		},
+		BytesPerSec: 3 << 20,
 	}}, nil
 }
 
@@ -122,16 +147,19 @@ func TestReplaceRequiresConfirmation(t *testing.T) {
 	if err == nil || !strings.Contains(out, "t-0: no other replica") || len(s.requests) > 0 {
 		t.Fatalf("%q, %v, got requests %v", out, err, s.requests)
 	}
-	if _, err := runAdminWithInput(t, s, "", "cluster", "replace", "7"); err == nil || !strings.Contains(err.Error(), "--accept-data-loss") || len(s.requests) > 0 {
+	if _, err := runAdminWithInput(t, s, "", "cluster", "replace", "7"); err == nil ||
+		!strings.Contains(err.Error(), "--accept-data-loss") || len(s.requests) > 0 {
 		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if _, err := runAdminWithInput(t, s, confirmationPhrase+"\n", "cluster", "replace", "7"); err != nil || len(s.requests) != 1 {
+	if _, err := runAdminWithInput(t, s, confirmationPhrase+"\n", "cluster", "replace", "7"); err != nil ||
+		len(s.requests) != 1 {
 		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
 	if _, err := runAdmin(t, s, "cluster", "replace", "7", "--accept-data-loss"); err != nil || len(s.requests) != 2 {
 		t.Fatalf("%v, got requests %v", err, s.requests)
 	}
-	if out, err := runAdmin(t, s, "cluster", "replace", "6"); err != nil || !strings.Contains(out, "still being decommissioned") {
+	if out, err := runAdmin(t, s, "cluster", "replace", "6"); err != nil ||
+		!strings.Contains(out, "still being decommissioned") {
 		t.Fatalf("%q, %v", out, err)
 	}
 }
@@ -150,7 +178,9 @@ func TestConfirmTimesOutOnIdlePipe(t *testing.T) {
 
 func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 	s := &fakeCluster{}
-	for _, args := range [][]string{{"decommission", "7"}, {"decommission", "7", "--cancel"}, {"replace", "8"}, {"replace", "5"}} {
+	for _, args := range [][]string{
+		{"decommission", "7"}, {"decommission", "7", "--cancel"}, {"replace", "8"}, {"replace", "5"},
+	} {
 		if out, err := runAdmin(t, s, append([]string{"cluster"}, args...)...); err != nil || out == "" {
 			t.Fatalf("%v: %q, %v", args, out, err)
 		}
@@ -159,27 +189,34 @@ func TestNodesAreDecommissionedAndReplaced(t *testing.T) {
 	if got := fmt.Sprint(s.requests); got != want {
 		t.Fatalf("got requests %s, want %s", got, want)
 	}
-	if _, err := runAdmin(t, s, "cluster", "decommission", "9"); err == nil || !strings.Contains(err.Error(), "the last one") {
+	if _, err := runAdmin(t, s, "cluster", "decommission", "9"); err == nil ||
+		!strings.Contains(err.Error(), "the last one") {
 		t.Fatalf("got %v, want the server's rejection", err)
 	}
-	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil || !strings.Contains(err.Error(), "invalid node ID") {
+	if _, err := runAdmin(t, s, "cluster", "decommission", "nine"); err == nil ||
+		!strings.Contains(err.Error(), "invalid node ID") {
 		t.Fatalf("got %v, want an invalid node ID error", err)
 	}
 }
 
 // The --wait flag tolerates a plan that predates the request, and compares node IDs numerically.
 func TestDecommissionWait(t *testing.T) {
-	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{ID: 7, Drain: &supervisor.DrainStatus{Partitions: 3}}, supervisor.NodeStatus{ID: 8}
+	before, during, gone := supervisor.NodeStatus{ID: 7}, supervisor.NodeStatus{
+		ID: 7, Drain: &supervisor.DrainStatus{Partitions: 3},
+	}, supervisor.NodeStatus{ID: 8}
 	for _, test := range []struct {
 		looks      []supervisor.NodeStatus
 		wantOutput string
 		err        string
 	}{
-		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions and - remaining, -/s node 7 was removed", ""},
-		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions", "node 7 is no longer being decommissioned"},
+		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions and - remaining, -/s node 7 was removed",
+			""},
+		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions",
+			"node 7 is no longer being decommissioned"},
 	} {
 		out, err := runAdmin(t, &fakeCluster{statuses: test.looks}, "cluster", "decommission", "07", "--wait")
-		if !strings.HasPrefix(out, test.wantOutput) || (err != nil) != (test.err != "") || err != nil && !strings.Contains(err.Error(), test.err) {
+		if !strings.HasPrefix(out, test.wantOutput) || (err != nil) != (test.err != "") ||
+			err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%q, %v", out, err)
 		}
 	}
@@ -190,7 +227,9 @@ func TestMovesAreShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"node 7: 3 partitions and 30 MiB remaining, 3 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0"} {
+	for _, want := range []string{
+		"node 7: 3 partitions and 30 MiB remaining, 3 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("output does not contain %q:\n%s", want, out)
 		}
@@ -206,7 +245,11 @@ func runAdmin(t *testing.T, s httpapi.Node, args ...string) (string, error) {
 // runAdminWithInput is like runAdmin but provides standard input.
 func runAdminWithInput(t *testing.T, s httpapi.Node, typed string, args ...string) (string, error) {
 	t.Helper()
-	server := httptest.NewServer(httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")})}))
+	server := httptest.NewServer(httpapi.Handler(httpapi.Options{
+		Node:    s,
+		Metrics: http.NotFoundHandler(),
+		Gate:    httpauth.New(httpauth.Options{Token: os.Getenv("TROUPE_ADMIN_TOKEN")}),
+	}))
 	defer server.Close()
 	c := rootCommand()
 	var out strings.Builder
@@ -224,7 +267,8 @@ func TestAdminCommands(t *testing.T) {
 		wantOutput string
 		err        string // expected error substring; empty for success
 	}{
-		{"cluster status", "cluster theid: NOT healthy; metadata leader: unknown NODE UP", "the cluster is not healthy"},
+		{"cluster status", "cluster theid: NOT healthy; metadata leader: unknown NODE UP",
+			"the cluster is not healthy"},
 		{"cluster status", "node-down 7 t-0 - 1m1s test failure", "not healthy"},
 		{"cluster status --json", `"reason": "test failure"`, "not healthy"},
 		{"cluster status -o json", `"reason": "test failure"`, "not healthy"},
@@ -289,7 +333,8 @@ func TestRecoverRequiresConfirmation(t *testing.T) {
 			t.Errorf("troupe %s, typed %q: got requests %q", test.args, test.typed, got)
 		}
 		if !strings.Contains(out, test.wantOutput) {
-			t.Errorf("troupe %s with input %q: got output\n%s\nwant substring %q", test.args, test.typed, out, test.wantOutput)
+			t.Errorf("troupe %s with input %q: got output\n%s\nwant substring %q",
+				test.args, test.typed, out, test.wantOutput)
 		}
 	}
 }
@@ -301,7 +346,8 @@ func TestAdminCommandsSendToken(t *testing.T) {
 	if _, err := runAdmin(t, s, "cluster", "maintenance", "on", "3"); err != nil || len(s.requests) != 1 {
 		t.Errorf("with the token: %v, got requests %v", err, s.requests)
 	}
-	if _, err := runAdmin(t, s, "cluster", "maintenance", "on", "3", "--token", "guessed"); err == nil || !strings.Contains(err.Error(), "admin.token") || len(s.requests) != 1 {
+	if _, err := runAdmin(t, s, "cluster", "maintenance", "on", "3", "--token", "guessed"); err == nil ||
+		!strings.Contains(err.Error(), "admin.token") || len(s.requests) != 1 {
 		t.Errorf("with an invalid token: %v, got requests %v", err, s.requests)
 	}
 }

@@ -24,11 +24,16 @@ func TestAdminClientUsesLocalToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &fakeCluster{}
-	server.Config.Handler = httpapi.Handler(httpapi.Options{Node: s, Metrics: http.NotFoundHandler(), Gate: httpauth.New(httpauth.Options{Token: "for operators", LocalToken: localToken})})
+	server.Config.Handler = httpapi.Handler(httpapi.Options{
+		Node:    s,
+		Metrics: http.NotFoundHandler(),
+		Gate:    httpauth.New(httpauth.Options{Token: "for operators", LocalToken: localToken}),
+	})
 	server.StartTLS()
 	defer server.Close()
 	caFile := filepath.Join(dir, "ca.crt")
-	if err := os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+	if err := os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("TROUPE_ADMIN_ADDRESS", server.URL)
@@ -106,10 +111,12 @@ func TestLocalTokenSentOnlyToIssuingNode(t *testing.T) {
 		at, path string
 		wantOK   bool
 	}{
-		{node.URL, "/", true}, {strings.Replace(node.URL, "127.0.0.1", "localhost", 1), "/", true}, {node.URL, "/away", false},
+		{node.URL, "/", true}, {strings.Replace(node.URL, "127.0.0.1", "localhost", 1), "/", true},
+		{node.URL, "/away", false},
 		{other.URL, "/file", false}, {other.URL, "/link", false}, {other.URL, "/to-the-node", false},
 	} {
-		if _, err := (&adminClient{address: c.at}).requestBytes(t.Context(), http.MethodGet, c.path, nil); (err == nil) != c.wantOK {
+		if _, err := (&adminClient{address: c.at}).requestBytes(t.Context(), http.MethodGet, c.path,
+			nil); (err == nil) != c.wantOK {
 			t.Errorf("%s%s: %v", c.at, c.path, err)
 		}
 	}

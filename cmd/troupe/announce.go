@@ -29,7 +29,8 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 		}
 		status = fmt.Sprintf("; status: %s://%s/statusz", scheme, addrs.HTTP)
 	}
-	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n", strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)
+	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n",
+		strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)
 }
 
 // quickStartHelp returns example commands that produce and consume a message at address.

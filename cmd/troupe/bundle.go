@@ -18,9 +18,11 @@ import (
 
 // bundleEndpoints lists the bundle's files and the endpoints that provide them.
 var bundleEndpoints = []struct{ file, path string }{
-	{"status.json", "/admin/status"}, {"moves.json", "/admin/moves"}, {"ready.txt", "/readyz"}, {"metrics.txt", "/metrics"},
+	{"status.json", "/admin/status"}, {"moves.json", "/admin/moves"}, {"ready.txt", "/readyz"},
+	{"metrics.txt", "/metrics"},
 	// These endpoints accept only local clients.
-	{"stages.json", "/debug/stages"}, {"goroutines.txt", "/debug/pprof/goroutine?debug=1"}, {"memory.txt", "/debug/pprof/heap?debug=1"},
+	{"stages.json", "/debug/stages"}, {"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
+	{"memory.txt", "/debug/pprof/heap?debug=1"},
 }
 
 // Timeouts for each response header and for all requests to one node. Bundles are often collected
@@ -63,8 +65,10 @@ Profiles are available only from nodes on this machine. Review the bundle before
 		},
 	}
 	a.addFlags(c)
-	c.Flags().StringSliceVar(&nodes, "node", nil, "HTTP addresses (metrics.listen) of the nodes to collect from; overrides --address")
-	c.Flags().StringVarP(&output, "output", "o", "", "output file, or - for standard output (default: troupe-bundle-TIME.tar.gz)")
+	c.Flags().StringSliceVar(&nodes, "node", nil,
+		"HTTP addresses (metrics.listen) of the nodes to collect from; overrides --address")
+	c.Flags().StringVarP(&output,
+		"output", "o", "", "output file, or - for standard output (default: troupe-bundle-TIME.tar.gz)")
 	c.Flags().StringVar(&file, "config", "", "troupe.yaml to include, with passwords redacted")
 	c.Flags().BoolVar(&keepNames, "keep-names", false, "do not redact host, topic, group, user and client names")
 	return c
@@ -73,7 +77,8 @@ Profiles are available only from nodes on this machine. Review the bundle before
 // collectDiagnostics fetches bundleEndpoints from each node. It reports individual failures and
 // returns an error only if nothing was collected.
 func (a *adminClient) collectDiagnostics(c *cobra.Command, nodes []string) (files []bundle.File, err error) {
-	about := fmt.Sprintf("troupe %s\ncollected on a machine with %d CPUs and %d MiB of memory at %s\n", versionLine(), runtime.NumCPU(), config.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
+	about := fmt.Sprintf("troupe %s\ncollected on a machine with %d CPUs and %d MiB of memory at %s\n", versionLine(),
+		runtime.NumCPU(), config.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
 	collected := 0
 	for i, node := range nodes {
 		client := *a

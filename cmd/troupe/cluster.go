@@ -67,13 +67,17 @@ replicas continue to replicate and vote. The mode persists across restarts. Chec
 				return fmt.Errorf("expected on or off, got %q", args[0])
 			}
 			on := args[0] == "on"
-			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/maintenance", url.Values{"node": {args[1]}, "on": {fmt.Sprint(on)}}, &struct{}{}); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodPost,
+				"/admin/maintenance", url.Values{"node": {args[1]}, "on": {fmt.Sprint(on)}}, &struct{}{}); err != nil {
 				return err
 			}
 			if on {
-				fmt.Fprintf(c.OutOrStdout(), "node %s is in maintenance: transferring leadership to other nodes\n", args[1])
+				fmt.Fprintf(c.OutOrStdout(), "node %s is in maintenance: transferring leadership to other nodes\n",
+					args[1])
 			} else {
-				fmt.Fprintf(c.OutOrStdout(), "node %s is active: it will regain preferred leadership shortly after it is up and in sync\n", args[1])
+				fmt.Fprintf(c.OutOrStdout(),
+					"node %s is active: it will regain preferred leadership shortly after it is up and in sync\n",
+					args[1])
 			}
 			return nil
 		},
@@ -87,7 +91,8 @@ func canRestartCommand(a *adminClient) *cobra.Command {
 Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit with code 1.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var resp httpapi.CanRestartResponse
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/can-restart", url.Values{"node": {args[0]}}, &resp); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/can-restart", url.Values{"node": {args[0]}},
+				&resp); err != nil {
 				return err
 			}
 			if resp.Safe {

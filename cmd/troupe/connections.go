@@ -16,13 +16,17 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 	var filter string
 	var count int
 	c := &cobra.Command{
-		Use: "connections", Short: "List a node's client connections with their address, user and software", Args: cobra.NoArgs,
+		Use:   "connections",
+		Short: "List a node's client connections with their address, user and software",
+		Args:  cobra.NoArgs,
 		Long: "List client connections to the node at --address, oldest first. WAITING counts " +
 			"in-flight requests, which are usually long polls.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all []server.Client
 			// Request one extra connection to detect truncation.
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", url.Values{"find": {filter}, "count": {strconv.Itoa(count + 1)}}, &all); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", url.Values{
+				"find": {filter}, "count": {strconv.Itoa(count + 1)},
+			}, &all); err != nil {
 				return err
 			}
 			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
@@ -33,7 +37,8 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 			return p.PrintRows(all)
 		},
 	}
-	c.Flags().StringVar(&filter, "filter", "", "show only connections whose address, user, client ID or software contains this text")
+	c.Flags().StringVar(&filter,
+		"filter", "", "show only connections whose address, user, client ID or software contains this text")
 	c.Flags().IntVar(&count, "count", 999, "maximum number of connections to list, up to 9999")
 	addFormatFlags(c, &asJSON)
 	return c

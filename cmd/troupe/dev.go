@@ -28,7 +28,9 @@ type devFlags struct {
 }
 
 func devCommand() *cobra.Command {
-	l := &devFlags{Options: dev.Options{Args: func(n dev.Node) []string { return n.ServerArgs() }, FirstMessage: quickStartHelp}}
+	l := &devFlags{
+		Options: dev.Options{Args: func(n dev.Node) []string { return n.ServerArgs() }, FirstMessage: quickStartHelp},
+	}
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local development cluster",
@@ -54,18 +56,25 @@ The cluster stops when the test closes standard input or exits.`,
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&l.BasePort, "base-port", 9092, "Kafka port of the first node; increases by 10 for each additional node")
-	f.StringVar(&l.ports, "ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
-	f.StringVar(&l.print, "print", "text", "output format: text, or json to print one line of addresses when ready and send logs "+
-		"to standard error")
-	f.BoolVar(&l.untilStdin, "until-stdin-closes", false, "stop when standard input closes, for example because the parent process exited")
+	f.StringVar(&l.ports,
+		"ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
+	f.StringVar(&l.print,
+		"print", "text", "output format: text, or json to print one line of addresses when ready and send logs "+
+			"to standard error")
+	f.BoolVar(&l.untilStdin, "until-stdin-closes", false,
+		"stop when standard input closes, for example because the parent process exited")
 	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
 	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
 	f.BoolVar(&l.fresh, "fresh", false, "delete node data from previous runs")
-	f.BoolVar(&l.security.TLS, "tls", false, "add a TLS listener on each node's port +4 and write client configuration files to the data directory")
-	f.BoolVar(&l.security.SASL, "sasl", false, "add a SASL listener on each node's port +4; combine with --tls for SASL_SSL")
+	f.BoolVar(&l.security.TLS, "tls", false,
+		"add a TLS listener on each node's port +4 and write client configuration files to the data directory")
+	f.BoolVar(&l.security.SASL, "sasl", false,
+		"add a SASL listener on each node's port +4; combine with --tls for SASL_SSL")
 	f.BoolVar(&l.secure, "secure", false, "enable TLS, SASL and ACLs")
-	f.StringVar(&l.Release, "as-version", "", "advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
-	f.StringVar(&l.memory, "memory", "", "memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
+	f.StringVar(&l.Release, "as-version", "",
+		"advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
+	f.StringVar(&l.memory, "memory", "",
+		"memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
 	f.StringArrayVar(&l.Set, "set", nil, "broker setting for every node, as name=value")
 	c.AddCommand(devNodeCommand())
 	return c

@@ -47,7 +47,8 @@ func TestHelpIsComplete(t *testing.T) {
 			t.Errorf("%s has no example", c.CommandPath())
 		}
 		for line := range strings.Lines(c.Example) {
-			if typed, _, _ := strings.Cut(strings.TrimSpace(line), "#"); typed != "" && !strings.Contains(typed, "troupe ") {
+			if typed, _, _ := strings.Cut(strings.TrimSpace(line), "#"); typed != "" &&
+				!strings.Contains(typed, "troupe ") {
 				t.Errorf("%s: example does not invoke troupe: %q", c.CommandPath(), line)
 			}
 		}
@@ -102,10 +103,12 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 // first client command.
 func writeCommandSection(b *strings.Builder, c *cobra.Command) {
 	if c.Flags().Lookup("check-config") != nil { // This command has a flag for every node setting.
-		fmt.Fprintf(b, "\n### `%s`\n%s. Its flags are the settings in [configuration.md](configuration.md).\n", c.CommandPath(), c.Short)
+		fmt.Fprintf(b, "\n### `%s`\n%s. Its flags are the settings in [configuration.md](configuration.md).\n",
+			c.CommandPath(), c.Short)
 		return
 	}
-	fmt.Fprintf(b, "\n%s `%s`\n%s.\n", strings.Repeat("#", strings.Count(c.CommandPath(), " ")+2), c.CommandPath(), c.Short)
+	fmt.Fprintf(b, "\n%s `%s`\n%s.\n",
+		strings.Repeat("#", strings.Count(c.CommandPath(), " ")+2), c.CommandPath(), c.Short)
 	text := ""
 	if c.Long != "" {
 		text += c.Long + "\n\n"

@@ -40,13 +40,22 @@ func startSecureBroker(t *testing.T, auditFile string) (url, ca string) {
 	authority, _ := a.PEM()
 	b, err := broker.Start(t.Context(), broker.Config{
 		Node: node.Config{
-			ID: 1, Dir: dir, Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-			Control: node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"}, Settings: map[string]string{
-				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:root",
-				"ssl.keystore.location": write("broker.pem", slices.Concat(chain, key)), "sasl.plain.users.file": write("users", []byte("root:secret\nguest:secret")),
+			ID:        1,
+			Dir:       dir,
+			Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+			Control:   node.Endpoint{Listen: "127.0.0.1:0"},
+			Bulk:      node.Endpoint{Listen: "127.0.0.1:0"},
+			Settings: map[string]string{
+				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+				"super.users":           "User:root",
+				"ssl.keystore.location": write("broker.pem", slices.Concat(chain, key)),
+				"sasl.plain.users.file": write("users", []byte("root:secret\nguest:secret")),
 			},
 		},
-		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1), HTTP: "127.0.0.1:0", HTTPS: true, Audit: audit.Options{File: auditFile},
+		Environment: broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1),
+		HTTP:        "127.0.0.1:0",
+		HTTPS:       true,
+		Audit:       audit.Options{File: auditFile},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +87,8 @@ func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 		troupe.SetOut(io.Discard)
 		troupe.SetErr(io.Discard)
 		troupe.SetArgs(append(strings.Fields(c.args), "--address", c.address, "--ca", ca))
-		if err := troupe.Execute(); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if err := troupe.Execute(); (err == nil) != (c.want == "") ||
+			err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s at %s: %v, want %q", c.args, c.address, err, c.want)
 		}
 	}

@@ -57,11 +57,13 @@ func checkSubcommand(parent *cobra.Command, args []string) error {
 	}
 	name := flags.Arg(0)
 	text := fmt.Sprintf("unknown command %q for %s", name, parent.CommandPath())
-	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:], flags.Args()...)); equivalent != "" {
+	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:],
+		flags.Args()...)); equivalent != "" {
 		return fmt.Errorf("%s: use `troupe %s`", text, equivalent)
 	}
 	if strings.HasPrefix(name, "kafka-") && !parent.HasParent() {
-		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Inapplicable[strings.TrimSuffix(name, ".sh")], "use the script from the Kafka distribution, which also works with Troupe"))
+		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Inapplicable[strings.TrimSuffix(name, ".sh")],
+			"use the script from the Kafka distribution, which also works with Troupe"))
 	}
 	if !parent.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
 		return nil // Cobra handles help, its built-in root commands and their suggestions.

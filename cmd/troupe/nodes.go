@@ -22,7 +22,8 @@ import (
 func joinCommand() *cobra.Command {
 	c := serverCommand()
 	run := c.RunE
-	c.Use, c.Short, c.Args = "join HOST:PORT[,HOST:PORT...]", "Start a node and add it to an existing cluster", cobra.ExactArgs(1)
+	c.Use, c.Short, c.Args =
+		"join HOST:PORT[,HOST:PORT...]", "Start a node and add it to an existing cluster", cobra.ExactArgs(1)
 	c.Long = `Start a node that joins an existing cluster. HOST:PORT is the control address of any member; multiple addresses are
 tried in order. This is equivalent to "troupe server --join HOST:PORT" and accepts the same settings. node.id must be unique.
 Replicas are rebalanced onto the new node automatically. Check progress with "troupe cluster moves".`
@@ -38,7 +39,9 @@ Replicas are rebalanced onto the new node automatically. Check progress with "tr
 func decommissionCommand(a *adminClient) *cobra.Command {
 	var cancel, wait bool
 	c := &cobra.Command{
-		Use: "decommission NODE", Short: "Drain a node and permanently remove it from the cluster", Args: cobra.ExactArgs(1),
+		Use:   "decommission NODE",
+		Short: "Drain a node and permanently remove it from the cluster",
+		Args:  cobra.ExactArgs(1),
 		Long: `Drain a running or failed node. Leadership is transferred immediately, and replicas move gradually to other nodes.
 The empty node is then removed and its process exits. It cannot rejoin with its old data directory.`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -135,7 +138,8 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 }
 
 func formatDrainProgress(n supervisor.NodeStatus, rate float64) string {
-	line := fmt.Sprintf("node %d: %d partitions and %s remaining, %s/s", n.ID, n.Drain.Partitions, formatMiB(n.Drain.Bytes), formatMiB(int64(rate)))
+	line := fmt.Sprintf("node %d: %d partitions and %s remaining, %s/s",
+		n.ID, n.Drain.Partitions, formatMiB(n.Drain.Bytes), formatMiB(int64(rate)))
 	if n.Drain.Seconds > 0 {
 		line += fmt.Sprintf(", about %s", (time.Duration(n.Drain.Seconds) * time.Second).Round(time.Second))
 	}
@@ -147,7 +151,8 @@ func printMoves(out io.Writer, s supervisor.Status) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tREPLICAS\tPREFERRED\tSIZE\tMETADATA")
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas, n.Leaders, formatMiB(n.Bytes), n.Meta)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas, n.Leaders,
+			formatMiB(n.Bytes), n.Meta)
 	}
 	w.Flush()
 	for _, n := range s.Nodes {
@@ -164,13 +169,15 @@ func printMoves(out io.Writer, s supervisor.Status) {
 		if m.Done >= 0 {
 			done = fmt.Sprintf("%d %%", int(100*m.Done))
 		}
-		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, formatMiB(m.BytesLeft), moveWaitReason(m))
+		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.To, m.From, done, formatMiB(m.BytesLeft),
+			moveWaitReason(m))
 	}
 	w.Flush()
 	for _, r := range s.Rejected {
 		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.Subject, r.Reason)
 	}
-	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n", len(s.Moving), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
+	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n",
+		len(s.Moving), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.

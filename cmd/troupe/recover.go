@@ -18,7 +18,9 @@ func recoverCommand(a *adminClient) *cobra.Command {
 	var lost string
 	var accepted bool
 	c := &cobra.Command{
-		Use: "recover --lost NODE,NODE", Short: "Force recovery after permanent quorum loss (may lose acknowledged records)", Args: cobra.NoArgs,
+		Use:   "recover --lost NODE,NODE",
+		Short: "Force recovery after permanent quorum loss (may lose acknowledged records)",
+		Args:  cobra.NoArgs,
 		Long: `Recover Raft groups that have permanently lost a majority of their replicas. Each group continues from the surviving
 replica with the most recent log. Records stored only on the lost replicas are lost, even if they were acknowledged.
 
@@ -51,7 +53,8 @@ to recover the partitions.`,
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/recover", q, &p); err != nil {
 				return err
 			}
-			fmt.Fprintln(c.OutOrStdout(), "recovery complete; run troupe cluster status to see cluster health and the recovery record")
+			fmt.Fprintln(c.OutOrStdout(),
+				"recovery complete; run troupe cluster status to see cluster health and the recovery record")
 			return nil
 		},
 	}
@@ -76,11 +79,13 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan) {
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "PARTITION\tRECOVERY-NODE\tREPLICA\tSURVIVORS\tHIGH-WATERMARK\tUNCOMMITTED")
 		for _, s := range p.Steps {
-			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n", s.Name, s.Node, s.Replica, s.Survivors, s.Voters, s.HighWatermark, s.Uncommitted)
+			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n",
+				s.Name, s.Node, s.Replica, s.Survivors, s.Voters, s.HighWatermark, s.Uncommitted)
 		}
 		w.Flush()
 	}
 	if len(p.Unrecoverable) > 0 {
-		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n", strings.Join(p.Unrecoverable, ", "))
+		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n",
+			strings.Join(p.Unrecoverable, ", "))
 	}
 }

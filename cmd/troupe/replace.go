@@ -14,7 +14,9 @@ import (
 func replaceCommand(a *adminClient) *cobra.Command {
 	accepted := false
 	c := &cobra.Command{
-		Use: "replace NODE", Short: "Mark a node's disk as lost so that the node can rejoin with an empty disk", Args: cobra.ExactArgs(1),
+		Use:   "replace NODE",
+		Short: "Mark a node's disk as lost so that the node can rejoin with an empty disk",
+		Args:  cobra.ExactArgs(1),
 		Long: `Mark a node's data directory as permanently lost. Any process that still uses it exits. Then restart the node with the
 same ID, an empty directory, and the same peers or a join address. The cluster rebuilds its replicas. If the node will not
 return, decommission it instead. This command does not cancel decommissioning.
@@ -40,7 +42,8 @@ Partitions whose only replica is on this node lose all data. Partitions with two
 					"decommissioned, do not start it again\n", args[0])
 				return nil
 			}
-			fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost: start the node with an empty directory\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(),
+				"marked the data directory of node %s as lost: start the node with an empty directory\n", args[0])
 			return nil
 		},
 	}

@@ -32,8 +32,13 @@ func rootCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{ID: "operate", Title: "Manage a Troupe cluster:"}, &cobra.Group{ID: "use", Title: "Use any Kafka-compatible cluster:"},
-		&cobra.Group{ID: "scripts", Title: "Kafka script equivalents (also available through symlinks such as kafka-topics.sh):"})
+	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{
+		ID: "operate", Title: "Manage a Troupe cluster:",
+	}, &cobra.Group{ID: "use", Title: "Use any Kafka-compatible cluster:"},
+		&cobra.Group{
+			ID:    "scripts",
+			Title: "Kafka script equivalents (also available through symlinks such as kafka-topics.sh):",
+		})
 	addToGroup(c, "run", devCommand(), serverCommand())
 	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
 	for _, sub := range commands.All(version()) {
@@ -103,8 +108,10 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	var check bool
 	var set []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
-	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"), "path to troupe.yaml or a Kafka server.properties file")
-	c.Flags().BoolVar(&check, "check-config", false, "validate and print the effective configuration, then exit (code 2 if invalid)")
+	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"),
+		"path to troupe.yaml or a Kafka server.properties file")
+	c.Flags().BoolVar(&check, "check-config", false,
+		"validate and print the effective configuration, then exit (code 2 if invalid)")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
@@ -125,7 +132,9 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 				flags[old] = f.Value.String()
 			}
 		}
-		cfg, err := config.Load(config.Sources{File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog})
+		cfg, err := config.Load(config.Sources{
+			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
+		})
 		if err == nil {
 			err = checkSecurity(cfg)
 		}

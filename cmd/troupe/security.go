@@ -42,7 +42,11 @@ func auditOptions(c *config.Config) (audit.Options, error) {
 }
 
 // peerTLSStages maps the values of peer.tls.stage to transport stages.
-var peerTLSStages = map[string]transport.Stage{"required": transport.TLSRequired, "offered": transport.TLSOffered, "accepted": transport.TLSAccepted}
+var peerTLSStages = map[string]transport.Stage{
+	"required": transport.TLSRequired,
+	"offered":  transport.TLSOffered,
+	"accepted": transport.TLSAccepted,
+}
 
 // loadPeerIdentity loads the node's peer certificate, or returns nil if peer TLS is disabled. The
 // source reloads changed files only if peers would accept the new identity.
@@ -69,7 +73,8 @@ func checkInsecureListeners(c *config.Config, s *authn.Security) error {
 			insecure = append(insecure, l.Name+"://"+l.Listen)
 		}
 	}
-	return errors.Join(rejectInsecure(c, insecure, insecureClientListenerHelp), rejectInsecure(c, c.InsecurePeerListeners(), insecurePeerListenerHelp))
+	return errors.Join(rejectInsecure(c, insecure, insecureClientListenerHelp),
+		rejectInsecure(c, c.InsecurePeerListeners(), insecurePeerListenerHelp))
 }
 
 // rejectInsecure returns an error if a new node has insecure listeners. An existing node only gets
@@ -81,8 +86,9 @@ func rejectInsecure(c *config.Config, insecure []string, errFormat string) error
 	}
 	problem := fmt.Sprintf("no authentication on externally reachable %s", strings.Join(insecure, " and "))
 	if !isNewDataDir(c.DataDir) {
-		c.Warnings = append(c.Warnings, problem+": create certificates with 'troupe tls init' and 'troupe tls node', or set "+
-			"security.insecure to true if this is intended")
+		c.Warnings = append(c.Warnings,
+			problem+": create certificates with 'troupe tls init' and 'troupe tls node', or set "+
+				"security.insecure to true if this is intended")
 		return nil
 	}
 	return fmt.Errorf(errFormat, problem, c.NodeID)

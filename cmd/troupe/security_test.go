@@ -42,18 +42,35 @@ func TestInsecureClientListenerRejectedOnNewNode(t *testing.T) {
 		{dir: none, args: []string{"--security.insecure=true"}},
 		{dir: existing, args: []string{"--security.insecure=true"}},
 		{dir: none, args: []string{"--listeners=PLAINTEXT://localhost:9092"}},
-		{dir: none, args: []string{"--listeners=PLAINTEXT://127.0.0.1:9092,IN://[::1]:9192", "--set=listener.security.protocol.map=PLAINTEXT:PLAINTEXT,IN:PLAINTEXT"}},
-		{dir: none, args: []string{"--listeners=PLAINTEXT://127.0.0.1:9092,IN://10.0.0.1:9192", "--set=listener.security.protocol.map=PLAINTEXT:PLAINTEXT,IN:PLAINTEXT"}, rejected: true},
+		{
+			dir: none,
+			args: []string{
+				"--listeners=PLAINTEXT://127.0.0.1:9092,IN://[::1]:9192",
+				"--set=listener.security.protocol.map=PLAINTEXT:PLAINTEXT,IN:PLAINTEXT",
+			},
+		},
+		{
+			dir: none,
+			args: []string{
+				"--listeners=PLAINTEXT://127.0.0.1:9092,IN://10.0.0.1:9192",
+				"--set=listener.security.protocol.map=PLAINTEXT:PLAINTEXT,IN:PLAINTEXT",
+			},
+			rejected: true,
+		},
 		{dir: none, args: []string{"--listeners=SASL_PLAINTEXT://:9092"}},
 	} {
 		output, err := runCheckConfig(t, append(c.args, "--data.dir="+c.dir)...)
-		if (err != nil) != c.rejected || strings.Contains(output, "warning: no authentication on externally reachable PLAINTEXT://:9092") != c.warning {
+		if (err != nil) != c.rejected ||
+			strings.Contains(output,
+				"warning: no authentication on externally reachable PLAINTEXT://:9092") != c.warning {
 			t.Errorf("%+v: %v\n%s", c, err, output)
 		}
 		if err == nil {
 			continue
 		}
-		for _, remedy := range []string{"troupe tls init", "troupe tls node 1", "--listeners PLAINTEXT://localhost:9092", "security.insecure: true"} {
+		for _, remedy := range []string{
+			"troupe tls init", "troupe tls node 1", "--listeners PLAINTEXT://localhost:9092", "security.insecure: true",
+		} {
 			if !strings.Contains(err.Error(), remedy) {
 				t.Errorf("error does not mention %q: %v", remedy, err)
 			}
@@ -70,7 +87,8 @@ func TestInsecurePeerListenerRejectedOnNewNode(t *testing.T) {
 	mustTLS(t, existing, "init")
 	mustTLS(t, existing, "node", "1")
 	const peers = "--peers=1@a.example:9093,2@b.example:9093,3@c.example:9093"
-	certFlag, caFlag := "--peer.tls.certificate="+filepath.Join(existing, "node-1.crt")+","+filepath.Join(existing, "node-1.key"), "--peer.tls.ca="+filepath.Join(existing, "ca.crt")
+	certFlag, caFlag := "--peer.tls.certificate="+filepath.Join(existing, "node-1.crt")+","+
+		filepath.Join(existing, "node-1.key"), "--peer.tls.ca="+filepath.Join(existing, "ca.crt")
 	for _, c := range []struct {
 		args []string
 		open string
@@ -86,11 +104,13 @@ func TestInsecurePeerListenerRejectedOnNewNode(t *testing.T) {
 	} {
 		args := append(c.args, "--listeners=SASL_PLAINTEXT://:9092")
 		_, err := runCheckConfig(t, append(args, "--data.dir="+t.TempDir())...)
-		if (err != nil) != (c.open != "") || err != nil && !strings.Contains(err.Error(), "no authentication on externally reachable "+c.open) {
+		if (err != nil) != (c.open != "") ||
+			err != nil && !strings.Contains(err.Error(), "no authentication on externally reachable "+c.open) {
 			t.Errorf("a new node, %+v: %v", c, err)
 		}
 		output, err := runCheckConfig(t, append(args, "--data.dir="+existing)...)
-		if err != nil || strings.Contains(output, "warning: no authentication on externally reachable "+c.open) != (c.open != "") {
+		if err != nil ||
+			strings.Contains(output, "warning: no authentication on externally reachable "+c.open) != (c.open != "") {
 			t.Errorf("a node with a store, %+v: %v\n%s", c, err, output)
 		}
 	}
@@ -106,7 +126,8 @@ func TestServerAcceptsDeprecatedFlag(t *testing.T) {
 // The shipped configurations validate without warnings.
 func TestExampleConfigsAreValid(t *testing.T) {
 	for _, file := range []string{"troupe.yaml", "packages/troupe.yaml"} {
-		output, err := runCheckConfig(t, "--config=../../deploy/"+file, "--data.dir="+filepath.Join(t.TempDir(), "data"))
+		output, err := runCheckConfig(t, "--config=../../deploy/"+file,
+			"--data.dir="+filepath.Join(t.TempDir(), "data"))
 		if err != nil || strings.Contains(output, "warning") {
 			t.Errorf("%s: %v\n%s", file, err, output)
 		}
@@ -123,7 +144,8 @@ func TestTLSNodePrintsSecureConfig(t *testing.T) {
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if output, err := runCheckConfig(t, "--config="+file, "--data.dir="+filepath.Join(dir, "data")); err != nil || strings.Contains(output, "warning") {
+	if output, err := runCheckConfig(t, "--config="+file, "--data.dir="+filepath.Join(dir, "data")); err != nil ||
+		strings.Contains(output, "warning") {
 		t.Errorf("%v\n%s", err, output)
 	}
 	open := strings.ReplaceAll(settings, "required", "none")

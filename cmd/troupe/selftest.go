@@ -67,7 +67,9 @@ skew between this machine and each node. Exit with code 1 if a test fails. Slow 
 func checkNetwork(ctx context.Context, brokers string, set []string) ([]selftest.Result, error) {
 	k, err := cli.Connect(ctx, version(), brokers, set)
 	if errors.As(err, new(cli.Failure)) {
-		return []selftest.Result{{Test: "network", Subject: brokers, Result: "failed", Measured: "cannot connect to any broker"}}, nil
+		return []selftest.Result{
+			{Test: "network", Subject: brokers, Result: "failed", Measured: "cannot connect to any broker"},
+		}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -83,7 +85,12 @@ func (a adminClient) checkClock(ctx context.Context, client *http.Client, node s
 	sent := time.Now()
 	resp, err := a.sendRequest(ctx, client, http.MethodGet, "/healthz", "")
 	if err != nil {
-		return selftest.Result{Test: "clock", Subject: a.redactedURL(), Result: "failed", Measured: errors.Unwrap(err).Error()}
+		return selftest.Result{
+			Test:     "clock",
+			Subject:  a.redactedURL(),
+			Result:   "failed",
+			Measured: errors.Unwrap(err).Error(),
+		}
 	}
 	_ = resp.Body.Close() // Only the Date header is needed.
 	return selftest.CheckClock(a.redactedURL(), sent, time.Now(), resp.Header)

@@ -38,7 +38,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("failed to export telemetry", "error", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+		log.Warn("failed to export telemetry", "error", err)
+	}))
 	settings := brokerConfig(c, log, level)
 	if f != nil {
 		w := f.WrapEnv(node.DefaultEnv())
@@ -77,7 +79,11 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		log.Info("stopping: node was removed from the cluster")
 	}
 	notifySystemd(log, daemon.SdNotifyStopping)
-	go func() { <-signals; log.Warn("received second signal; exiting immediately"); os.Exit(1) }()
+	go func() {
+		<-signals
+		log.Warn("received second signal; exiting immediately")
+		os.Exit(1)
+	}()
 	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancel()
 	if err := b.Stop(stopCtx); err != nil {
@@ -110,10 +116,17 @@ func brokerConfig(c *config.Config, log *slog.Logger, level *slog.LevelVar) brok
 	n.Level = level
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	return broker.Config{
-		Audit: auditOpts,
-		Node:  n, HTTP: c.MetricsListen, HTTPS: c.HTTPS, AdminToken: c.AdminToken, Console: c.Console, SchemaRegistry: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
-		Telemetry: telemetryOptions(c), PublicMetrics: c.Telemetry.AllowAnonymous, StopTimeout: c.ShutdownTimeout,
-		OnFatal: func(error) { os.Exit(1) },
+		Audit:          auditOpts,
+		Node:           n,
+		HTTP:           c.MetricsListen,
+		HTTPS:          c.HTTPS,
+		AdminToken:     c.AdminToken,
+		Console:        c.Console,
+		SchemaRegistry: schema.Options{URL: c.Registry.URL, Login: c.Registry.UserInfo},
+		Telemetry:      telemetryOptions(c),
+		PublicMetrics:  c.Telemetry.AllowAnonymous,
+		StopTimeout:    c.ShutdownTimeout,
+		OnFatal:        func(error) { os.Exit(1) },
 	}
 }
 
@@ -127,16 +140,24 @@ func nodeConfig(c *config.Config, log *slog.Logger) node.Config {
 		listeners[i] = node.Listener(l)
 	}
 	return node.Config{
-		ID: metadata.NodeID(c.NodeID), Dir: c.DataDir, Rack: c.Rack, Listeners: listeners,
-		Control: node.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
-		Bulk:    node.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
+		ID:        metadata.NodeID(c.NodeID),
+		Dir:       c.DataDir,
+		Rack:      c.Rack,
+		Listeners: listeners,
+		Control:   node.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
+		Bulk:      node.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
 		Disk: node.Disk{
 			Watermarks:   diskspace.Watermarks{FreeBytes: c.DiskFreeBytes, FreePercent: c.DiskFreePercent},
 			BallastBytes: c.DiskBallastBytes, SlowSync: c.DiskSlowSync,
 		},
-		Scrub: node.Scrub{Interval: c.ScrubInterval, BytesPerSecond: c.ScrubBytes}, RebuildBytesPerSecond: c.RebuildBytes,
-		Memory: c.Memory,
-		Peers:  peers, Join: c.Join, Settings: c.Kafka, Version: version(), Logger: log,
+		Scrub:                 node.Scrub{Interval: c.ScrubInterval, BytesPerSecond: c.ScrubBytes},
+		RebuildBytesPerSecond: c.RebuildBytes,
+		Memory:                c.Memory,
+		Peers:                 peers,
+		Join:                  c.Join,
+		Settings:              c.Kafka,
+		Version:               version(),
+		Logger:                log,
 	}
 }
 

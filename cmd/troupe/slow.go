@@ -61,11 +61,19 @@ var produceStages = []struct {
 	stage, cause string
 	remedies     []string
 }{
-	{"sync", "disk sync latency is high", []string{"troupe self-test --dir DATA.DIR   # on this machine", "use a faster or dedicated disk"}},
-	{"wait", "writes are queued because the disk is busy", []string{"troupe self-test --dir DATA.DIR   # on this machine", "move partitions to other nodes: troupe cluster status"}},
-	{"replicate", "replication to other nodes is slower than the local write", []string{"troupe explain slow --address OTHER   # on each other node", "troupe self-test --brokers OTHERS   # measure network latency"}},
+	{"sync", "disk sync latency is high", []string{
+		"troupe self-test --dir DATA.DIR   # on this machine", "use a faster or dedicated disk",
+	}},
+	{"wait", "writes are queued because the disk is busy", []string{
+		"troupe self-test --dir DATA.DIR   # on this machine", "move partitions to other nodes: troupe cluster status",
+	}},
+	{"replicate", "replication to other nodes is slower than the local write", []string{
+		"troupe explain slow --address OTHER   # on each other node",
+		"troupe self-test --brokers OTHERS   # measure network latency",
+	}},
 	{"queue", "writes are waiting for CPU", []string{"add CPUs, or move partitions to other nodes"}},
-	{"answer", "responses are delayed by slow clients or a slow network", []string{"troupe cluster connections   # list connected clients"}},
+	{"answer", "responses are delayed by slow clients or a slow network",
+		[]string{"troupe cluster connections   # list connected clients"}},
 }
 
 // slowProduceThreshold is the p99 latency below which no bottleneck is reported.
@@ -80,7 +88,8 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 		return e
 	}
 	p50, p99 := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
-	e.Summary = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s", all.Count, watch, formatLatency(p50), formatLatency(p99))
+	e.Summary = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s",
+		all.Count, watch, formatLatency(p50), formatLatency(p99))
 	if p99 < slowProduceThreshold {
 		e.Summary += ". Broker latency is low; check the client settings (linger.ms, " +
 			"max.in.flight.requests.per.connection)"
@@ -95,7 +104,8 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 	var evidence []string
 	for _, s := range produceStages {
 		c := r[s.stage]
-		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage, formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
+		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage,
+			formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
 	}
 	e.AddCause(produceStages[slowest].cause, evidence, produceStages[slowest].remedies)
 	return e

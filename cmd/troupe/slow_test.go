@@ -15,17 +15,25 @@ func TestExplainLatency(t *testing.T) {
 		summary   string
 		cause     string
 	}{
-		"idle":    {nil, "handled no produce requests", ""},
-		"quick":   {map[string]time.Duration{"request": time.Millisecond, "sync": time.Millisecond}, "latency is low", ""},
-		"disk":    {map[string]time.Duration{"request": time.Second, "sync": time.Second, "replicate": time.Millisecond}, "handled 1 produce requests", "disk"},
-		"network": {map[string]time.Duration{"request": time.Second, "sync": time.Millisecond, "replicate": time.Second}, "handled 1 produce requests", "other nodes"},
+		"idle": {nil, "handled no produce requests", ""},
+		"quick": {map[string]time.Duration{"request": time.Millisecond, "sync": time.Millisecond},
+			"latency is low", ""},
+		"disk": {map[string]time.Duration{
+			"request": time.Second, "sync": time.Second, "replicate": time.Millisecond,
+		}, "handled 1 produce requests", "disk"},
+		"network": {map[string]time.Duration{
+			"request": time.Second, "sync": time.Millisecond, "replicate": time.Second,
+		}, "handled 1 produce requests", "other nodes"},
 	} {
 		r := timing.Snapshot{}
 		for stage, d := range c.latencies {
-			r[stage] = timing.Counts{Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}}}
+			r[stage] = timing.Counts{
+				Count: 1, Sum: uint64(d), Buckets: []timing.Bucket{{UpperBound: int64(d), Count: 1}},
+			}
 		}
 		e := explainLatency("a", r, time.Second)
-		if !strings.Contains(e.Summary, c.summary) || (len(e.Causes) == 1) != (c.cause != "") || c.cause != "" && !strings.Contains(e.Causes[0].Cause, c.cause) {
+		if !strings.Contains(e.Summary, c.summary) || (len(e.Causes) == 1) != (c.cause != "") ||
+			c.cause != "" && !strings.Contains(e.Causes[0].Cause, c.cause) {
 			t.Errorf("%s: %+v", name, e)
 		}
 	}

@@ -30,12 +30,15 @@ func printStatus(out io.Writer, c health.Cluster) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tVERSION\tRACK\tKAFKA\tMETADATA\tLEADERS\tPREFERRED\tREPLICAS\tDISK\tFREE")
 	for _, n := range c.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Version, ifElse(n.Rack == "", "-", n.Rack),
-			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.PreferredLeaders, n.Replicas, formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State,
+			n.Version, ifElse(n.Rack == "", "-", n.Rack),
+			n.Kafka, ifElse(n.MetadataVoter, "voter", "learner"), n.Leaders, n.PreferredLeaders, n.Replicas,
+			formatMiB(n.DiskUsed), formatMiB(n.DiskFree))
 	}
 	w.Flush()
 	p := c.Partitions
-	fmt.Fprintf(out, "\npartitions: %d; leaderless %d, under-replicated %d, moving %d; replicas quarantined %d, lagging %d, read-only %d\n",
+	fmt.Fprintf(out,
+		"\npartitions: %d; leaderless %d, under-replicated %d, moving %d; replicas quarantined %d, lagging %d, read-only %d\n",
 		p.Total, p.Leaderless, p.UnderReplicated, p.Moving, p.Quarantined, p.Lagging, p.Readers)
 	for _, r := range c.Recoveries {
 		fmt.Fprintf(out, "forced recovery on %s without nodes %v: %d Raft groups recovered without quorum, %d "+
@@ -48,8 +51,10 @@ func printStatus(out io.Writer, c health.Cluster) {
 	fmt.Fprintln(out)
 	fmt.Fprintln(w, "PROBLEM\tNODE\tPARTITION\tREPLICA\tDURATION\tREASON")
 	for _, x := range c.Causes() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, ifElse(x.Node < 0, "-", fmt.Sprint(x.Node)), ifElse(x.Partition == "", "-", x.Partition),
-			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)), ifElse(x.MS == 0, "-", (time.Duration(x.MS)*time.Millisecond).Round(time.Second).String()), x.Reason, summarizeEffects(x))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, ifElse(x.Node < 0, "-", fmt.Sprint(x.Node)),
+			ifElse(x.Partition == "", "-", x.Partition),
+			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)), ifElse(x.MS == 0,
+				"-", (time.Duration(x.MS)*time.Millisecond).Round(time.Second).String()), x.Reason, summarizeEffects(x))
 	}
 	w.Flush()
 }

@@ -34,7 +34,8 @@ func tlsCommand() *cobra.Command {
 	}
 	dir := c.PersistentFlags().String("dir", "tls", "directory for the CA and issued certificates")
 	getDir := func() caDir { return caDir(*dir) }
-	c.AddCommand(tlsInitCommand(getDir), tlsNodeCommand(getDir), tlsUserCommand(getDir), rotateCACommand(getDir), removeOldCACommand(getDir))
+	c.AddCommand(tlsInitCommand(getDir), tlsNodeCommand(getDir), tlsUserCommand(getDir), rotateCACommand(getDir),
+		removeOldCACommand(getDir))
 	return c
 }
 
@@ -50,44 +51,60 @@ To rotate the CA without a restart:
 
 func tlsInitCommand(getDir func() caDir) *cobra.Command {
 	var cluster string
-	c := &cobra.Command{Use: "init", Short: "Create a certificate authority", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		d := getDir()
-		if _, err := os.Stat(d.path(caKeyFile)); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("a CA already exists in %s: use 'troupe tls rotate-ca' to replace it without downtime", d)
-		}
-		a, err := certs.NewAuthority(cluster)
-		if err != nil {
-			return err
-		}
-		if err := d.saveCA(a, nil); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.OutOrStdout(), "Created the CA for cluster %q in %s. Next, for each node: troupe tls node N --host NAME\n", cluster, d)
-		return nil
-	}}
-	c.Flags().StringVar(&cluster, "cluster", "troupe", "cluster name for node certificates; peers with a different name are rejected regardless of issuer")
+	c := &cobra.Command{
+		Use:   "init",
+		Short: "Create a certificate authority",
+		Args:  cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			d := getDir()
+			if _, err := os.Stat(d.path(caKeyFile)); !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf(
+					"a CA already exists in %s: use 'troupe tls rotate-ca' to replace it without downtime", d)
+			}
+			a, err := certs.NewAuthority(cluster)
+			if err != nil {
+				return err
+			}
+			if err := d.saveCA(a, nil); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(),
+				"Created the CA for cluster %q in %s. Next, for each node: troupe tls node N --host NAME\n", cluster, d)
+			return nil
+		},
+	}
+	c.Flags().StringVar(&cluster, "cluster", "troupe",
+		"cluster name for node certificates; peers with a different name are rejected regardless of issuer")
 	return c
 }
 
 func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 	var hosts []string
 	var days int
-	c := &cobra.Command{Use: "node N", Short: "Issue a node certificate", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		id, err := strconv.ParseInt(args[0], 10, 32)
-		if err != nil || id < 0 {
-			return fmt.Errorf("invalid node ID %q: must be a non-negative integer", args[0])
-		}
-		d := getDir()
-		a, err := d.loadCA()
-		if err != nil {
-			return err
-		}
-		m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
-		name := "node-" + args[0]
-		return d.issueCertificate(c, a, name, certs.Request{Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days)},
-			fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile)))
-	}}
-	c.Flags().StringSliceVar(&hosts, "host", []string{"localhost", "127.0.0.1"}, "host name or IP address that clients use to reach the node; may be repeated")
+	c := &cobra.Command{
+		Use:   "node N",
+		Short: "Issue a node certificate",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			id, err := strconv.ParseInt(args[0], 10, 32)
+			if err != nil || id < 0 {
+				return fmt.Errorf("invalid node ID %q: must be a non-negative integer", args[0])
+			}
+			d := getDir()
+			a, err := d.loadCA()
+			if err != nil {
+				return err
+			}
+			m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
+			name := "node-" + args[0]
+			return d.issueCertificate(c, a, name, certs.Request{
+				Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days),
+			},
+				fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile)))
+		},
+	}
+	c.Flags().StringSliceVar(&hosts, "host", []string{"localhost", "127.0.0.1"},
+		"host name or IP address that clients use to reach the node; may be repeated")
 	c.Flags().IntVar(&days, "days", 365, "certificate validity in days")
 	return c
 }
@@ -107,55 +124,74 @@ To issue a client certificate, run: troupe tls user NAME
 
 func tlsUserCommand(getDir func() caDir) *cobra.Command {
 	var days int
-	c := &cobra.Command{Use: "user NAME", Short: "Issue a client certificate", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		d := getDir()
-		a, err := d.loadCA()
-		if err != nil {
-			return err
-		}
-		if filepath.Base(args[0]) != args[0] || args[0] == "." || args[0] == ".." {
-			return fmt.Errorf("user name %q is not a valid file name", args[0])
-		}
-		return d.issueCertificate(c, a, "user-"+args[0], certs.Request{Name: args[0], Validity: daysToDuration(days)}, "The certificate's principal is User:CN="+args[0]+"\n")
-	}}
+	c := &cobra.Command{
+		Use:   "user NAME",
+		Short: "Issue a client certificate",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			d := getDir()
+			a, err := d.loadCA()
+			if err != nil {
+				return err
+			}
+			if filepath.Base(args[0]) != args[0] || args[0] == "." || args[0] == ".." {
+				return fmt.Errorf("user name %q is not a valid file name", args[0])
+			}
+			return d.issueCertificate(c, a, "user-"+args[0], certs.Request{
+				Name: args[0], Validity: daysToDuration(days),
+			}, "The certificate's principal is User:CN="+args[0]+"\n")
+		},
+	}
 	c.Flags().IntVar(&days, "days", 365, "certificate validity in days")
 	return c
 }
 
 func rotateCACommand(getDir func() caDir) *cobra.Command {
-	return &cobra.Command{Use: "rotate-ca", Aliases: []string{"renew-authority"}, Short: "Create a new CA while continuing to trust the previous CA", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		d := getDir()
-		old, err := d.loadCA()
-		if err != nil {
-			return err
-		}
-		trusted, err := os.ReadFile(d.path(caCertFile))
-		if err != nil {
-			return err
-		}
-		next, err := certs.NewAuthority(old.Certificate.Subject.CommonName)
-		if err != nil {
-			return err
-		}
-		if err := d.saveCA(next, trusted); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.OutOrStdout(), "Complete each step on all nodes before starting the next:\n"+
-			" 1. Install %s\n"+
-			" 2. Run 'troupe tls node N' and install the node's new files\n"+
-			" 3. Run 'troupe tls remove-old-ca' and install %[1]s again\n", d.path(caCertFile))
-		return nil
-	}}
+	return &cobra.Command{
+		Use:     "rotate-ca",
+		Aliases: []string{"renew-authority"},
+		Short:   "Create a new CA while continuing to trust the previous CA",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			d := getDir()
+			old, err := d.loadCA()
+			if err != nil {
+				return err
+			}
+			trusted, err := os.ReadFile(d.path(caCertFile))
+			if err != nil {
+				return err
+			}
+			next, err := certs.NewAuthority(old.Certificate.Subject.CommonName)
+			if err != nil {
+				return err
+			}
+			if err := d.saveCA(next, trusted); err != nil {
+				return err
+			}
+			fmt.Fprintf(c.OutOrStdout(), "Complete each step on all nodes before starting the next:\n"+
+				" 1. Install %s\n"+
+				" 2. Run 'troupe tls node N' and install the node's new files\n"+
+				" 3. Run 'troupe tls remove-old-ca' and install %[1]s again\n", d.path(caCertFile))
+			return nil
+		},
+	}
 }
 
 func removeOldCACommand(getDir func() caDir) *cobra.Command {
-	return &cobra.Command{Use: "remove-old-ca", Aliases: []string{"forget-old-authority"}, Short: "Remove all but the newest CA from ca.crt", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
-		a, err := getDir().loadCA()
-		if err != nil {
-			return err
-		}
-		return getDir().saveCA(a, nil)
-	}}
+	return &cobra.Command{
+		Use:     "remove-old-ca",
+		Aliases: []string{"forget-old-authority"},
+		Short:   "Remove all but the newest CA from ca.crt",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			a, err := getDir().loadCA()
+			if err != nil {
+				return err
+			}
+			return getDir().saveCA(a, nil)
+		},
+	}
 }
 
 func daysToDuration(days int) time.Duration { return time.Duration(days) * 24 * time.Hour }
@@ -179,7 +215,8 @@ func (d caDir) saveCA(a *certs.Authority, alsoTrusted []byte) error {
 		return err
 	}
 	certificate, key := a.PEM()
-	if err := writeFileAtomic(d.path(caCertFile), bytes.Join([][]byte{certificate, alsoTrusted}, nil), 0o644); err != nil {
+	if err := writeFileAtomic(d.path(caCertFile), bytes.Join([][]byte{certificate, alsoTrusted}, nil),
+		0o644); err != nil {
 		return err
 	}
 	return writeFileAtomic(d.path(caKeyFile), append(certificate, key...), 0o600)
@@ -187,12 +224,15 @@ func (d caDir) saveCA(a *certs.Authority, alsoTrusted []byte) error {
 
 // issueCertificate writes a new certificate and key to name.crt and name.key, then prints
 // instructions.
-func (d caDir) issueCertificate(c *cobra.Command, a *certs.Authority, name string, r certs.Request, instructions string) error {
+func (d caDir) issueCertificate(
+	c *cobra.Command, a *certs.Authority, name string, r certs.Request, instructions string,
+) error {
 	certificate, key, err := a.Issue(r)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(writeFileAtomic(d.path(name+".key"), key, 0o600), writeFileAtomic(d.path(name+".crt"), certificate, 0o644)); err != nil {
+	if err := errors.Join(writeFileAtomic(d.path(name+".key"), key, 0o600),
+		writeFileAtomic(d.path(name+".crt"), certificate, 0o644)); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Created %s and %s.\n%s", d.path(name+".crt"), d.path(name+".key"), instructions)

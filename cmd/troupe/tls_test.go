@@ -36,7 +36,9 @@ func mustTLS(t *testing.T, dir string, args ...string) string {
 func loadTestIdentity(t *testing.T, dir, node string) (*certs.Identity, certs.Member) {
 	t.Helper()
 	at := func(name string) string { return filepath.Join(dir, name) }
-	s, err := loadPeerIdentity(config.PeerTLS{Certificate: at(node+".crt") + "," + at(node+".key"), CAFile: at(caCertFile)}, 3)
+	s, err := loadPeerIdentity(config.PeerTLS{
+		Certificate: at(node+".crt") + "," + at(node+".key"), CAFile: at(caCertFile),
+	}, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,8 @@ func TestCARotation(t *testing.T) {
 	if _, err := runTLS(t, dir, "init"); err == nil {
 		t.Error("an existing CA was overwritten")
 	}
-	if out := mustTLS(t, dir, "node", "3", "--host", "a.example.com"); !strings.Contains(out, "peer.tls.certificate: ") {
+	if out := mustTLS(t, dir, "node", "3", "--host", "a.example.com"); !strings.Contains(out,
+		"peer.tls.certificate: ") {
 		t.Errorf("output does not list the settings: %s", out)
 	}
 	if i, err := os.Stat(filepath.Join(dir, "node-3.key")); err != nil || i.Mode().Perm() != 0o600 {

@@ -29,7 +29,8 @@ through a node's admin API (--address) with alter --read-replicas, promote and d
 	for _, c := range topic.Commands() {
 		switch c.Name() {
 		case "describe":
-			c.Flags().Bool("replicas", false, "show the role and lag of every replica, including read-only replicas (uses --address)")
+			c.Flags().Bool("replicas", false,
+				"show the role and lag of every replica, including read-only replicas (uses --address)")
 			delegateToAdminAPI(c, describeTopicCommand(a), "replicas", "json", "address")
 		case "alter":
 			delegateToAdminAPI(c, alterTopicCommand(a), "read-replicas", "address")
@@ -86,7 +87,8 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 		Use: "describe TOPIC", Short: "Show the role and lag of every replica of a topic", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var raw json.RawMessage
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/topic", url.Values{"topic": {args[0]}}, &raw); err != nil {
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/topic", url.Values{"topic": {args[0]}},
+				&raw); err != nil {
 				return err
 			}
 			if f := c.Flag("format"); asJSON || f != nil && f.Value.String() == "json" {
@@ -100,8 +102,10 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN-SYNC\tLAG\tLAG-TIME")
 			for _, r := range all {
-				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ""), ifElse(r.Up, "yes", "NO"),
-					ifElse(r.InSync, "yes", "NO"), ifElse(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)), r.BehindMS)
+				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n",
+					r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ""), ifElse(r.Up, "yes", "NO"),
+					ifElse(r.InSync, "yes", "NO"), ifElse(r.Lag < 0, "unknown", strconv.FormatInt(r.Lag, 10)),
+					r.BehindMS)
 			}
 			return w.Flush()
 		},
@@ -113,7 +117,9 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 func alterTopicCommand(a *adminClient) *cobra.Command {
 	readers := -1
 	c := &cobra.Command{
-		Use: "alter TOPIC --read-replicas N", Short: "Set the number of read-only replicas per partition", Args: cobra.ExactArgs(1),
+		Use:     "alter TOPIC --read-replicas N",
+		Short:   "Set the number of read-only replicas per partition",
+		Args:    cobra.ExactArgs(1),
 		Example: "  troupe topic alter orders --read-replicas 2",
 		RunE: func(c *cobra.Command, args []string) error {
 			if readers < 0 {
@@ -123,8 +129,9 @@ func alterTopicCommand(a *adminClient) *cobra.Command {
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/read-replicas", q, &struct{}{}); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "every partition of %s will have %d read-only replicas; check progress with troupe "+
-				"topic describe %s --replicas\n", args[0], readers, args[0])
+			fmt.Fprintf(c.OutOrStdout(),
+				"every partition of %s will have %d read-only replicas; check progress with troupe "+
+					"topic describe %s --replicas\n", args[0], readers, args[0])
 			return nil
 		},
 	}
@@ -134,13 +141,16 @@ func alterTopicCommand(a *adminClient) *cobra.Command {
 
 func promoteCommand(a *adminClient) *cobra.Command {
 	return &cobra.Command{
-		Use: "promote TOPIC PARTITION NODE", Short: "Promote a read-only replica to an additional voter", Args: cobra.ExactArgs(3),
+		Use:   "promote TOPIC PARTITION NODE",
+		Short: "Promote a read-only replica to an additional voter",
+		Args:  cobra.ExactArgs(3),
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"topic": {args[0]}, "partition": {args[1]}, "node": {args[2]}}
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/promote", q, &struct{}{}); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "the replica of %s-%s on node %s will become a voter after it catches up\n", args[0], args[1], args[2])
+			fmt.Fprintf(c.OutOrStdout(), "the replica of %s-%s on node %s will become a voter after it catches up\n",
+				args[0], args[1], args[2])
 			return nil
 		},
 	}

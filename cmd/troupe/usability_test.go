@@ -45,11 +45,17 @@ func TestSelfTestUnreachableBrokers(t *testing.T) {
 func TestStatusGroupsProblemsByCause(t *testing.T) {
 	c := health.Cluster{Problems: []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "no heartbeat"}}}
 	for _, partition := range []string{"a-0", "a-1"} {
-		c.Problems = append(c.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: partition, CausedBy: []metadata.NodeID{3}})
+		c.Problems = append(c.Problems, health.Problem{
+			Kind:      health.UnderReplicated,
+			Node:      -1,
+			Partition: partition,
+			CausedBy:  []metadata.NodeID{3},
+		})
 	}
 	var out strings.Builder
 	printStatus(&out, c)
-	if text := out.String(); strings.Contains(text, "a-1") || !strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2 (") {
+	if text := out.String(); strings.Contains(text, "a-1") ||
+		!strings.Contains(text, "no heartbeat; resulting problems: under-replicated 2 (") {
 		t.Error(text)
 	}
 }
@@ -89,7 +95,8 @@ func TestUnknownSubcommands(t *testing.T) {
 func TestSuggestedEquivalentsExist(t *testing.T) {
 	c := rootCommand()
 	for foreign, equivalent := range suggest.Equivalents {
-		if found, rest, err := c.Find(strings.Fields(equivalent)); err != nil || !found.HasParent() || !found.Runnable() && len(rest) > 0 {
+		if found, rest, err := c.Find(strings.Fields(equivalent)); err != nil || !found.HasParent() ||
+			!found.Runnable() && len(rest) > 0 {
 			t.Errorf("%s: suggested command troupe %s does not exist", foreign, equivalent)
 		}
 		if found, rest, err := c.Find(strings.Fields(foreign)); err == nil && len(rest) == 0 {

@@ -35,7 +35,8 @@ const (
 func startClusterWithACLs(t *testing.T) (*troupetest.Cluster, *kadm.Client) {
 	t.Helper()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Topic("secret", 3),
-		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 	admin := kadm.NewClient(c.Client(dialFrom(adminIP)))
 	createACLs(t, admin, kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").Clusters().
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Allow("User:ANONYMOUS").AllowHosts(adminIP))
@@ -94,7 +95,8 @@ func TestACLsRestrictClient(t *testing.T) {
 	createACLs(t, admin, readWriteACLs("orders", "g"))
 	// A consumer starts immediately and would report an early denial later.
 	awaitListed(t, c.Client(dialFrom(clientIP)), 1)
-	client := c.Client(dialFrom(clientIP), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client := c.Client(dialFrom(clientIP), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	clientAdmin := kadm.NewClient(client)
 	if all, err := clientAdmin.ListTopics(t.Context()); err != nil || len(all) != 1 || !all.Has("orders") {
 		t.Errorf("got topics %v (%v), want only orders", all.Names(), err)
@@ -121,16 +123,19 @@ func TestACLsRestrictClient(t *testing.T) {
 	if err := client.LeaveGroupContext(ctx); err != nil {
 		t.Error(err)
 	}
-	if got, err := clientAdmin.DeleteGroups(ctx, "g"); !errors.Is(errors.Join(err, got["g"].Err), kerr.GroupAuthorizationFailed) {
+	if got, err := clientAdmin.DeleteGroups(ctx, "g"); !errors.Is(errors.Join(err, got["g"].Err),
+		kerr.GroupAuthorizationFailed) {
 		t.Errorf("delete group: got %+v, %v, want GROUP_AUTHORIZATION_FAILED", got, err)
 	}
-	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations().Allow().Deny().AllowHosts().DenyHosts()
+	filter := kadm.NewACLs().AnyResource().ResourcePatternType(
+		kadm.ACLPatternAny).Operations().Allow().Deny().AllowHosts().DenyHosts()
 	for _, got := range must(clientAdmin.DescribeACLs(ctx, filter))(t) {
 		if !errors.Is(got.Err, kerr.ClusterAuthorizationFailed) || len(got.Described) > 0 {
 			t.Errorf("ACLs: %+v", got)
 		}
 	}
-	if got, err := clientAdmin.DeleteTopics(ctx, "secret"); err != nil || !errors.Is(got["secret"].Err, kerr.TopicAuthorizationFailed) {
+	if got, err := clientAdmin.DeleteTopics(ctx, "secret"); err != nil ||
+		!errors.Is(got["secret"].Err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("delete topic: got %+v, %v, want TOPIC_AUTHORIZATION_FAILED", got, err)
 	}
 }
@@ -170,9 +175,12 @@ func TestACLsChangeUnderLoad(t *testing.T) {
 	c, admin := startClusterWithACLs(t)
 	stop := startBackgroundWrites(t, c)
 	defer func() { t.Logf("wrote %d records in the background", stop()) }()
-	client := c.Client(dialFrom(clientIP), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond))
+	client := c.Client(dialFrom(clientIP), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(20*time.Millisecond))
 	write := func(partition int32) error { // Each partition has a different leader.
-		return client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: partition, Value: []byte("v")}).FirstErr()
+		return client.ProduceSync(t.Context(), &kgo.Record{
+			Topic: "orders", Partition: partition, Value: []byte("v"),
+		}).FirstErr()
 	}
 	// waitResult returns the time from began until every partition returns want.
 	waitResult := func(began time.Time, want error) time.Duration {
@@ -191,7 +199,8 @@ func TestACLsChangeUnderLoad(t *testing.T) {
 		createACLs(t, admin, readWriteACLs("orders", "g"))
 		grants = append(grants, waitResult(began, nil))
 		began = time.Now()
-		if deleted, err := admin.DeleteACLs(t.Context(), readWriteACLs("orders", "g")); err != nil || len(deleted) == 0 {
+		if deleted, err := admin.DeleteACLs(t.Context(), readWriteACLs("orders", "g")); err != nil ||
+			len(deleted) == 0 {
 			t.Fatal(deleted, err)
 		}
 		revocations = append(revocations, waitResult(began, kerr.TopicAuthorizationFailed))

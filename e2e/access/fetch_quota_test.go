@@ -27,11 +27,15 @@ const (
 )
 
 // startOrdersCluster starts a node with the topic orders and returns it with a client factory.
-func startOrdersCluster(t *testing.T) (*troupetest.Cluster, func(t *testing.T, id string, options ...kgo.Opt) quotaClient) {
+func startOrdersCluster(
+	t *testing.T,
+) (*troupetest.Cluster, func(t *testing.T, id string, options ...kgo.Opt) quotaClient) {
 	c := troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))
 	topic := must(kadm.NewClient(c.Client()).ListTopics(t.Context(), "orders"))(t)["orders"]
 	return c, func(t *testing.T, id string, options ...kgo.Opt) quotaClient {
-		return quotaClient{t, c.Client(append(options, kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()))...), topic}
+		return quotaClient{
+			t, c.Client(append(options, kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()))...), topic,
+		}
 	}
 }
 
@@ -53,7 +57,8 @@ func TestFetchQuotaNotBypassedByReconnecting(t *testing.T) {
 				var h throttleRecorder
 				served := w.use(connect(t, w.name, kgo.WithHooks(&h)))
 				if throttle := time.Duration(h.maxThrottle.Load()); served != want || throttle < 10*time.Second {
-					t.Errorf("connection %d: got served=%v, want %v; throttle time %v, want at least 10s", i, served, want, throttle)
+					t.Errorf("connection %d: got served=%v, want %v; throttle time %v, want at least 10s",
+						i, served, want, throttle)
 				}
 			}
 			setClientQuota(t, c, w.name, "consumer_byte_rate", highRate)
@@ -78,7 +83,9 @@ func TestFetchSizeLimitedToTenSecondsOfQuota(t *testing.T) {
 
 // write writes a batch of one record.
 func (u quotaClient) write() {
-	if err := u.client.ProduceSync(u.Context(), &kgo.Record{Topic: u.topic.Topic, Value: make([]byte, recordBytes)}).FirstErr(); err != nil {
+	if err := u.client.ProduceSync(u.Context(), &kgo.Record{
+		Topic: u.topic.Topic, Value: make([]byte, recordBytes),
+	}).FirstErr(); err != nil {
 		u.Fatal(err)
 	}
 }
@@ -89,7 +96,9 @@ func (u quotaClient) fetchReturnsRecords() bool { return u.fetch(1) > 0 }
 func (u quotaClient) fetch(maxBytes int32) int {
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	r.MaxBytes, r.MinBytes, r.MaxWaitMillis, r.SessionEpoch, p.PartitionMaxBytes = maxBytes, 1, 500, -1, maxBytes
-	r.Topics = []kmsg.FetchRequestTopic{{Topic: u.topic.Topic, TopicID: u.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	r.Topics = []kmsg.FetchRequestTopic{
+		{Topic: u.topic.Topic, TopicID: u.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+	}
 	got := must(r.RequestWith(u.Context(), u.client.Broker(1)))(u.T).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 || got.HighWatermark == 0 {
 		u.Fatalf("%+v", got)
@@ -101,7 +110,9 @@ func (u quotaClient) shareFetchReturnsRecords() bool {
 	r := kmsg.NewPtrShareFetchRequest()
 	r.GroupID, r.MemberID = kmsg.StringPtr(group), kmsg.StringPtr(rand.Text())
 	r.MaxBytes, r.MinBytes, r.MaxRecords, r.BatchSize, r.MaxWaitMillis = 1, 1, 1, 1, 30_000
-	r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: u.topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}}
+	r.Topics = []kmsg.ShareFetchRequestTopic{
+		{TopicID: u.topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)},
+	}
 	got := must(r.RequestWith(u.Context(), u.client.Broker(1)))(u.T)
 	if got.ErrorCode != 0 || got.Topics[0].Partitions[0].ErrorCode != 0 {
 		u.Fatalf("%+v", got)
@@ -114,7 +125,9 @@ func prepareShareBacklog(t *testing.T, c *troupetest.Cluster, writer quotaClient
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")},
+		},
 	}}
 	if got := must(r.RequestWith(t.Context(), c.Client()))(t); got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%+v", got)

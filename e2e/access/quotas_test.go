@@ -31,11 +31,14 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 	admin := kadm.NewClient(c.Client())
 	id, rate := "greedy", 100_000.0
 	entity := kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}
-	altered := must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}}}}))(t)
+	altered := must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{
+		{Entity: entity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}}},
+	}))(t)
 	if len(altered) != 1 || altered[0].Err != nil {
 		t.Fatalf("%+v", altered)
 	}
-	described := must(admin.DescribeClientQuotas(t.Context(), true, []kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchName: &id}}))(t)
+	described := must(admin.DescribeClientQuotas(t.Context(), true,
+		[]kadm.DescribeClientQuotaComponent{{Type: "client-id", MatchName: &id}}))(t)
 	if len(described) != 1 || len(described[0].Values) != 1 || described[0].Values[0].Value != rate {
 		t.Errorf("%+v", described)
 	}
@@ -44,7 +47,8 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 		client := c.Client(kgo.ClientID(id), kgo.WithHooks(&h), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		began := time.Now()
 		for range 4 { // Exceed the ten-second burst allowance by several seconds of quota.
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 400_000)}).FirstErr(); err != nil {
+			if err := client.ProduceSync(t.Context(),
+				&kgo.Record{Topic: "orders", Value: make([]byte, 400_000)}).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -62,7 +66,8 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 func TestThrottledProduceWritesAllPartitions(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("orders", 3))
 	id := limitedProducerID(t, c)
-	client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(100*time.Millisecond))
+	client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(100*time.Millisecond))
 	var records []*kgo.Record
 	for partition := range int32(3) {
 		records = append(records, &kgo.Record{Topic: "orders", Partition: partition, Value: make([]byte, 350_000)})
@@ -107,14 +112,16 @@ func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 	modest, took := c.Client(kgo.ClientID("modest")), make([]time.Duration, 50)
 	for i := range took {
 		began := time.Now()
-		if err := modest.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("hello")}).FirstErr(); err != nil {
+		if err := modest.ProduceSync(t.Context(),
+			&kgo.Record{Topic: "orders", Value: []byte("hello")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		took[i] = time.Since(began)
 	}
 	slices.Sort(took)
 	if median := took[len(took)/2]; median > time.Second {
-		t.Errorf("with another tenant throttled for %v, median latency is %v, want at most 1s", time.Duration(h.maxThrottle.Load()), median)
+		t.Errorf("with another tenant throttled for %v, median latency is %v, want at most 1s",
+			time.Duration(h.maxThrottle.Load()), median)
 	}
 }
 
@@ -125,7 +132,8 @@ func TestConnectionsAreThrottled(t *testing.T) {
 	ip := clientIP
 	admin := kadm.NewClient(c.Client())
 	altered := must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: &ip}}, Ops: []kadm.AlterClientQuotaOp{{Key: "connection_creation_rate", Value: 1}},
+		Entity: kadm.ClientQuotaEntity{{Type: "ip", Name: &ip}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "connection_creation_rate", Value: 1}},
 	}}))(t)
 	if altered[0].Err != nil {
 		t.Fatal(altered[0].Err, altered[0].ErrMessage)
@@ -158,7 +166,8 @@ func limitedProducerID(t *testing.T, c *troupetest.Cluster) string {
 func setClientQuota(t *testing.T, c *troupetest.Cluster, id, quota string, rate float64) {
 	t.Helper()
 	altered := must(kadm.NewClient(c.Client()).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: quota, Value: rate}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: quota, Value: rate}},
 	}}))(t)
 	if altered[0].Err != nil {
 		t.Fatal(altered[0].Err)

@@ -30,7 +30,9 @@ func TestExtremeRequests(t *testing.T) {
 	t.Logf("E2E_SEED=%d", seed)
 	// Allow for a loaded machine. The standalone fuzzer limits latency to one second.
 	limits := Limits{MaxLatency: 20 * time.Second, Memory: MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
-	report, err := Run(t.Context(), StartNode(t), limits, Plan{Seed: seed, Cases: 3000, Duration: time.Minute, Clients: 4, Logf: t.Logf})
+	report, err := Run(t.Context(), StartNode(t), limits, Plan{
+		Seed: seed, Cases: 3000, Duration: time.Minute, Clients: 4, Logf: t.Logf,
+	})
 	t.Logf("%+v", report)
 	if err != nil {
 		t.Errorf("E2E_SEED=%d: %v", seed, err)
@@ -78,7 +80,8 @@ func checkSizeEstimate(t *testing.T, h *validreq.Client, s requestShape, r kmsg.
 			v := f.resolve(h, r)
 			original := reflect.ValueOf(v.Interface())
 			e.apply(v, h)
-			if estimated, actual := estimateSize(reflect.ValueOf(r).Elem()), len(r.AppendTo(nil)); actual > 2*estimated+100 {
+			if estimated, actual :=
+				estimateSize(reflect.ValueOf(r).Elem()), len(r.AppendTo(nil)); actual > 2*estimated+100 {
 				t.Errorf("%s, %s = %s: encoded size is %d bytes, estimated %d", s, f.path, e.name, actual, estimated)
 			}
 			v.Set(original)
@@ -106,7 +109,8 @@ func TestCasesCoverEveryField(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
-		if p := RandomPairCase(random, singles); len(p.mutations) != 2 || p.mutations[0].field.path == p.mutations[1].field.path {
+		if p := RandomPairCase(random, singles); len(p.mutations) != 2 ||
+			p.mutations[0].field.path == p.mutations[1].field.path {
 			t.Errorf("got pair %s, want mutations of two different fields", p)
 		}
 	}

@@ -66,14 +66,17 @@ func SingleFieldCases(prefix string) (all []Case) {
 // copies the string per element expands a small request to hundreds of megabytes. Random sampling
 // would rarely select these pairs.
 func AmplificationCases(singles []Case) (all []Case) {
-	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool { return c.mutations[0].value.name != manyDistinct })
+	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool {
+		return c.mutations[0].value.name != manyDistinct
+	})
 	for _, long := range singles {
 		text := long.mutations[0]
 		if text.value.name != longName && text.value.name != maxLengthString {
 			continue
 		}
 		for _, c := range many {
-			if array := c.mutations[0]; c.hasSameShape(long) && !strings.HasPrefix(text.field.path, array.field.path+"[") {
+			if array := c.mutations[0]; c.hasSameShape(long) &&
+				!strings.HasPrefix(text.field.path, array.field.path+"[") {
 				all = append(all, Case{c.shape, []mutation{array, text}})
 			}
 		}
@@ -105,5 +108,6 @@ func RandomPairCase(random *rand.Rand, singles []Case) Case {
 
 // hasSameShape reports whether c and d share an API key, version and variant.
 func (c Case) hasSameShape(d Case) bool {
-	return c.shape.key == d.shape.key && c.shape.version == d.shape.version && c.shape.variant.Name == d.shape.variant.Name
+	return c.shape.key == d.shape.key && c.shape.version == d.shape.version &&
+		c.shape.variant.Name == d.shape.variant.Name
 }

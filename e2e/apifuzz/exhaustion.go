@@ -46,7 +46,8 @@ func (r *fuzzRun) exhaustConnections(ctx context.Context, idleClient *validreq.C
 	write.Topics[0].Partitions[0].Records = batch.Build([]batch.Record{{Value: make([]byte, 1_000_000), Timestamp: 1}})
 	for n := 0; n < exhaustionBatches && ctx.Err() == nil; n++ {
 		if _, err := idleClient.Do(write); err != nil {
-			return fmt.Errorf("previously idle client failed (%w) after %d MB; cases in flight: %s", err, n, r.inFlightCases())
+			return fmt.Errorf("previously idle client failed (%w) after %d MB; cases in flight: %s",
+				err, n, r.inFlightCases())
 		}
 	}
 	return nil

@@ -29,7 +29,8 @@ const (
 func StartNode(t testing.TB) Target {
 	t.Helper()
 	c := cluster.New(t, 1, cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
-		cluster.Set("super.users", "User:ANONYMOUS;User:"+validreq.User), cluster.Set("sasl.enabled.mechanisms", "PLAIN"),
+		cluster.Set("super.users", "User:ANONYMOUS;User:"+validreq.User),
+		cluster.Set("sasl.enabled.mechanisms", "PLAIN"),
 		cluster.Set(configdef.TokenSecret, "secret"))
 	n := c.Nodes[0]
 	users := filepath.Join(filepath.Dir(n.Dir), "users")
@@ -73,7 +74,8 @@ func mustCountGoroutines(t testing.TB, n *cluster.Node) int {
 }
 
 func countGoroutines(ctx context.Context, n *cluster.Node) (int, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.MetricsAddr()+"/debug/pprof/goroutine?debug=1", nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		"http://"+n.MetricsAddr()+"/debug/pprof/goroutine?debug=1", nil)
 	if err != nil {
 		return 0, err
 	}

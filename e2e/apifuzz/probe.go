@@ -32,7 +32,8 @@ func (w *latencyProbe) watch(ctx context.Context, limit time.Duration, inFlight 
 	for i := 0; ctx.Err() == nil; i++ {
 		began := time.Now()
 		if err := w.sendProbe(i); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("probe request did not succeed within %s (%w); cases in flight: %s", limit, err, inFlight())
+			return fmt.Errorf("probe request did not succeed within %s (%w); cases in flight: %s",
+				limit, err, inFlight())
 		}
 		if took := int64(time.Since(began)); took > w.maxLatency.Load() {
 			w.maxLatency.Store(took)

@@ -89,7 +89,11 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	idleClient.Close()
 	stop(errRunComplete)
 	watching.Wait()
-	report := Report{Sent: int(r.sent.Load()), Memory: r.memory.Load(), MaxLatency: time.Duration(r.probe.maxLatency.Load())}
+	report := Report{
+		Sent:       int(r.sent.Load()),
+		Memory:     r.memory.Load(),
+		MaxLatency: time.Duration(r.probe.maxLatency.Load()),
+	}
 	report.MaxLatencyCases, _ = r.probe.maxLatencyCases.Load().(string)
 	report.ValidRequestSummary = r.validStats.String()
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, errRunComplete) {
@@ -194,7 +198,8 @@ func (r *fuzzRun) watchMemory(ctx context.Context) error {
 		r.checkFuzzerMemory()
 		if n, err := r.target.Memory(); err == nil {
 			if r.memory.Store(max(r.memory.Load(), n)); n > r.limits.Memory {
-				return fmt.Errorf("node uses %d MiB of memory, limit is %d MiB; cases in flight: %s", n>>20, r.limits.Memory>>20, r.inFlightCases())
+				return fmt.Errorf("node uses %d MiB of memory, limit is %d MiB; cases in flight: %s",
+					n>>20, r.limits.Memory>>20, r.inFlightCases())
 			}
 		}
 		select {
@@ -213,7 +218,8 @@ const maxFuzzerMemory = 8 << 30
 func (r *fuzzRun) checkFuzzerMemory() {
 	if n, err := cluster.AnonymousMemory(os.Getpid()); err == nil && n > maxFuzzerMemory {
 		debug.SetTraceback("all")
-		panic(fmt.Sprintf("fuzzer uses %d MiB with seed %d; cases in flight: %s", n>>20, r.plan.Seed, r.inFlightCases()))
+		panic(fmt.Sprintf("fuzzer uses %d MiB with seed %d; cases in flight: %s",
+			n>>20, r.plan.Seed, r.inFlightCases()))
 	}
 }
 

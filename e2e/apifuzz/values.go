@@ -126,7 +126,8 @@ var stringExtremes = func() (all []extreme) {
 	for name, s := range map[string]string{
 		"": "", ".": ".", longName: strings.Repeat("x", 250), maxLengthString: strings.Repeat("x", 32767),
 		"no UTF-8": "\xff\xfe\xfd", "zeros": "\x00\x00", "__consumer_offsets": "__consumer_offsets", "__meta": "__meta",
-		"a path": "../../etc/passwd", "1 MB": strings.Repeat("x", 1<<20), "100 KB": strings.Repeat("x", 100_000), "a pattern": "(a+)+$", "a script": "<script>alert(1)</script>\r\n\x1b[31m",
+		"a path": "../../etc/passwd", "1 MB": strings.Repeat("x", 1<<20), "100 KB": strings.Repeat("x", 100_000),
+		"a pattern": "(a+)+$", "a script": "<script>alert(1)</script>\r\n\x1b[31m",
 		"a number": "-9223372036854775808",
 	} {
 		all = append(all, extreme{name: name, set: func(v reflect.Value) { v.SetString(s) }})
@@ -140,7 +141,8 @@ var bytesExtremes = func() []extreme {
 	}
 	all := []extreme{
 		blob("null", nil), blob("empty", []byte{}), blob("a byte", []byte{7}), blob("zeros", make([]byte, 61)),
-		blob("1 MB of zeros", make([]byte, 1<<20)), blob("100 KB of zeros", make([]byte, 100_000)), blob("1 MB of ones", bytes.Repeat([]byte{255}, 1<<20)),
+		blob("1 MB of zeros", make([]byte, 1<<20)), blob("100 KB of zeros", make([]byte, 100_000)),
+		blob("1 MB of ones", bytes.Repeat([]byte{255}, 1<<20)),
 		{name: "ten times", set: func(v reflect.Value) { v.SetBytes(bytes.Repeat(v.Bytes(), 10)) }},
 		{name: "half of it", set: func(v reflect.Value) { v.SetBytes(v.Bytes()[:v.Len()/2]) }},
 	}
@@ -177,10 +179,16 @@ var arrayExtremes = []extreme{
 	{name: "empty", set: func(v reflect.Value) { v.Set(reflect.MakeSlice(v.Type(), 0, 0)) }},
 	{name: "twice", set: func(v reflect.Value) { repeatFirstElement(v, 2) }},
 	{name: "1000 times", set: func(v reflect.Value) { repeatFirstElement(v, 1000) }},
-	{name: "1000 distinct elements", set: func(v reflect.Value) { repeatFirstElement(v, 1000); makeDistinct(v) }},
+	{name: "1000 distinct elements", set: func(v reflect.Value) {
+		repeatFirstElement(v, 1000)
+		makeDistinct(v)
+	}},
 	{name: "10000 times", set: func(v reflect.Value) { repeatFirstElement(v, 10_000) }},
 	{name: "a million times", set: func(v reflect.Value) { repeatFirstElement(v, 1_000_000) }},
-	{name: manyDistinct, set: func(v reflect.Value) { repeatFirstElement(v, 10_000); makeDistinct(v) }},
+	{name: manyDistinct, set: func(v reflect.Value) {
+		repeatFirstElement(v, 10_000)
+		makeDistinct(v)
+	}},
 }
 
 // repeatFirstElement replaces v with up to n copies of its first element, limited by maxArrayBytes.

@@ -16,7 +16,8 @@ import (
 
 func main() {
 	c := measure.Command()
-	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(), cases.InterfereCommand(), cases.RebalanceCommand(), cases.ProbeCommand(), cases.NetworkDelayCommand(),
+	c.AddCommand(compare.Command(), cases.ScaleCommand(), cases.RestartCommand(), cases.SecurityCommand(),
+		cases.InterfereCommand(), cases.RebalanceCommand(), cases.ProbeCommand(), cases.NetworkDelayCommand(),
 		cases.EnduranceCommand(), cases.FootprintCommand())
 	if err := c.Execute(); err != nil {
 		os.Exit(1)

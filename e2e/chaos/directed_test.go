@@ -51,21 +51,22 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 // waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
 func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, recoveryTimeout, fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
-		for _, n := range r.Cluster.Nodes {
-			if int(n.ID) == old {
-				continue
+	cluster.Eventually(r.t, recoveryTimeout,
+		fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
+			for _, n := range r.Cluster.Nodes {
+				if int(n.ID) == old {
+					continue
+				}
+				got, err := n.Topic(ctx, topic)
+				if err != nil {
+					return err
+				}
+				if got.Partitions[0].Leader == n.ID {
+					return nil
+				}
 			}
-			got, err := n.Topic(ctx, topic)
-			if err != nil {
-				return err
-			}
-			if got.Partitions[0].Leader == n.ID {
-				return nil
-			}
-		}
-		return errors.New("no other node reports itself as leader")
-	})
+			return errors.New("no other node reports itself as leader")
+		})
 }
 
 // quarantineLogPattern matches the log message for an unreadable store.
@@ -98,7 +99,8 @@ func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 		if len(r.Cluster.Running()) < len(r.Cluster.Nodes) || slices.ContainsFunc(r.Cluster.Nodes, quarantined) {
 			return nil
 		}
-		if _, err := r.Cluster.Node(1).Topic(ctx, topic); errors.Is(err, kerr.UnknownTopicOrPartition) && r.Cluster.Node(1).Ready(ctx) == nil {
+		if _, err := r.Cluster.Node(1).Topic(ctx, topic); errors.Is(err, kerr.UnknownTopicOrPartition) &&
+			r.Cluster.Node(1).Ready(ctx) == nil {
 			return nil // the metadata was also lost
 		}
 		topics, err := r.Cluster.Admin().ListEndOffsets(ctx, topic)
@@ -112,7 +114,8 @@ func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 		case end.Offset < records:
 			t.Logf("%d of %d records are left", end.Offset, records)
 		case end.Offset >= records:
-			t.Fatalf("expected loss among %d records acknowledged without fsync, but %d survived the power cut", records, end.Offset)
+			t.Fatalf("expected loss among %d records acknowledged without fsync, but %d survived the power cut",
+				records, end.Offset)
 		}
 		return nil
 	})

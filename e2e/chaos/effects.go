@@ -96,7 +96,8 @@ func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
 		}
 		r.thaw(n) // filling a frozen disk would block
 		if disk := r.lab.Host(n).Disk; w == phaseBegin {
-			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
+			r.must(fmt.Sprintf("fill the disk of node %d", n),
+				disk.Fill(reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
 		} else if r.diskFullCount[n] == 0 {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}

@@ -65,17 +65,38 @@ func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 
 func (r *Run) startWorkload(name string) *workload {
 	r.t.Helper()
-	l := &workload{topics: []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name}, copies: "copies." + name}
+	l := &workload{
+		topics: []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name},
+		copies: "copies." + name,
+	}
 	for i, topic := range append(l.topics, l.copies) {
-		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i], replicas)
+		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i],
+			replicas)
 	}
 	c, rec := r.Cluster, r.rec
-	l.idempotent = load.Start(r.t, c, rec, load.Config{Topic: l.topics[0], Partitions: loadPartitions, Producers: 2, Interval: 10 * time.Millisecond})
-	l.plain = load.Start(r.t, c, rec, load.Config{Topic: l.topics[1], Partitions: loadPartitions, Interval: 20 * time.Millisecond, NonIdempotent: true})
+	l.idempotent = load.Start(r.t, c, rec, load.Config{
+		Topic:      l.topics[0],
+		Partitions: loadPartitions,
+		Producers:  2,
+		Interval:   10 * time.Millisecond,
+	})
+	l.plain = load.Start(r.t, c, rec, load.Config{
+		Topic:         l.topics[1],
+		Partitions:    loadPartitions,
+		Interval:      20 * time.Millisecond,
+		NonIdempotent: true,
+	})
 	l.source = load.Start(r.t, c, rec, load.Config{Topic: l.topics[3], Partitions: 1, Interval: 20 * time.Millisecond})
-	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{From: l.topics[3], To: l.copies, Partitions: loadPartitions, Copiers: copierCount, Options: copierOptions})
+	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{
+		From:       l.topics[3],
+		To:         l.copies,
+		Partitions: loadPartitions,
+		Copiers:    copierCount,
+		Options:    copierOptions,
+	})
 	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: "group." + name, Topic: l.topics[0], Members: 2})
-	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]), load.Probe(r.t, c, rec, l.topics[2], probePartitions))
+	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]),
+		load.Probe(r.t, c, rec, l.topics[2], probePartitions))
 	return l
 }
 
@@ -113,7 +134,8 @@ func (r *Run) stopAndVerify(l *workload) {
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)
 	h := r.rec.History()
 	for i := range int32(probePartitions) {
-		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i}, checkTimeout); err != nil {
+		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i},
+			checkTimeout); err != nil {
 			r.t.Error(err)
 		}
 	}

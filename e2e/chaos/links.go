@@ -80,7 +80,8 @@ func nodesWithoutQuorum(nodes, majority int, running func(node int) bool, links 
 	for n := 1; n <= nodes; n++ {
 		reached := 0
 		for m := 1; m <= nodes; m++ {
-			if running(m) && running(n) && (n == m || !links[hosts.Path{From: n, To: m}].Cut && !links[hosts.Path{From: m, To: n}].Cut) {
+			if running(m) && running(n) &&
+				(n == m || !links[hosts.Path{From: n, To: m}].Cut && !links[hosts.Path{From: m, To: n}].Cut) {
 				reached++
 			}
 		}

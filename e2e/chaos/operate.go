@@ -142,10 +142,11 @@ func (r *Run) decommission(number int) {
 
 func (r *Run) waitUntilSafeToStop(number int) {
 	r.t.Helper()
-	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number), func(ctx context.Context) error {
-		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
-		return err
-	})
+	cluster.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number),
+		func(ctx context.Context) error {
+			_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
+			return err
+		})
 }
 
 // runningNodeExcept returns a running node whose ID is not exclude.
@@ -190,7 +191,8 @@ func (r *Run) waitUntilStable(after string) {
 	r.Cluster.WaitReady()
 	r.waitForHealth("wait for stable cluster after "+after, func(h health.Cluster) error {
 		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
-			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
+			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
+				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
 		return nil
 	})

@@ -22,7 +22,8 @@ type Fault struct {
 
 // String describes the fault's type, targets and timing.
 func (f Fault) String() string {
-	return fmt.Sprintf("%s %s at %s for %s", f.Kind, strings.Trim(fmt.Sprint(f.Nodes), "[]"), f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond))
+	return fmt.Sprintf("%s %s at %s for %s", f.Kind, strings.Trim(fmt.Sprint(f.Nodes), "[]"),
+		f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond))
 }
 
 // Round is a set of overlapping faults. The cluster must recover after the last fault ends.
@@ -84,9 +85,17 @@ func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {
 	if err != nil {
 		panic(err) // callers validate names
 	}
-	f := Fault{Kind: name, Nodes: k.selectNodes(r, p.Nodes), At: at, Duration: randomDuration(r, k.minDuration, k.maxDuration), Strength: r.Float64()}
+	f := Fault{
+		Kind:     name,
+		Nodes:    k.selectNodes(r, p.Nodes),
+		At:       at,
+		Duration: randomDuration(r, k.minDuration, k.maxDuration),
+		Strength: r.Float64(),
+	}
 	if k.maxToggleInterval > 0 {
-		for next := randomDuration(r, k.maxToggleInterval/4, k.maxToggleInterval); next < f.Duration; next += randomDuration(r, k.maxToggleInterval/4, k.maxToggleInterval) {
+		for next := randomDuration(r, k.maxToggleInterval/4,
+			k.maxToggleInterval); next < f.Duration; next += randomDuration(r, k.maxToggleInterval/4,
+			k.maxToggleInterval) {
 			f.toggleTimes = append(f.toggleTimes, next)
 		}
 	}

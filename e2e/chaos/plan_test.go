@@ -53,7 +53,8 @@ func TestTimelines(t *testing.T) {
 				last = e
 			}
 			for i, f := range r {
-				if open[i] || len(f.Nodes) == 0 || slices.ContainsFunc(f.Nodes, func(n int) bool { return n < 1 || n > 5 }) {
+				if open[i] || len(f.Nodes) == 0 ||
+					slices.ContainsFunc(f.Nodes, func(n int) bool { return n < 1 || n > 5 }) {
 					t.Fatalf("%s: fault %d never ends or has invalid targets", r, i)
 				}
 			}

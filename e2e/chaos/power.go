@@ -21,7 +21,8 @@ type powerLossStats struct {
 func (c powerLossStats) check(t testing.TB) {
 	t.Helper()
 	if c.losses > 0 {
-		t.Logf("%d disk power cuts: all synced control files survived, %d unsynced control files were lost", c.losses, c.lost)
+		t.Logf("%d disk power cuts: all synced control files survived, %d unsynced control files were lost",
+			c.losses, c.lost)
 	}
 	if c.losses > 0 && c.lost == 0 {
 		t.Errorf("test is inconclusive: %d disk power cuts discarded no unsynced file", c.losses)
@@ -100,7 +101,8 @@ func writeControlFiles(dir string) error {
 func checkControlFiles(dir string) (lost bool, err error) {
 	synced, err := os.ReadFile(filepath.Join(dir, "synced"))
 	if err != nil || !bytes.Equal(synced, controlContent) {
-		return false, fmt.Errorf("synced file did not survive the power cut (got %d bytes, want %d): %w", len(synced), len(controlContent), err)
+		return false, fmt.Errorf("synced file did not survive the power cut (got %d bytes, want %d): %w",
+			len(synced), len(controlContent), err)
 	}
 	unsynced, _ := os.ReadFile(filepath.Join(dir, "unsynced"))
 	return !bytes.Equal(unsynced, controlContent), nil

@@ -43,7 +43,13 @@ func Start(t testing.TB, cfg Config) *Run {
 	if cfg.Disk == 0 {
 		cfg.Disk = DefaultDisk
 	}
-	r := &Run{t: t, links: map[*Fault]map[hosts.Path]hosts.Link{}, downCount: map[int]int{}, powerOffCount: map[int]int{}, diskFullCount: map[int]int{}}
+	r := &Run{
+		t:             t,
+		links:         map[*Fault]map[hosts.Path]hosts.Link{},
+		downCount:     map[int]int{},
+		powerOffCount: map[int]int{},
+		diskFullCount: map[int]int{},
+	}
 	var options []cluster.Option
 	for name, value := range cfg.Settings {
 		options = append(options, cluster.Set(name, value))

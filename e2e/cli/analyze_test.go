@@ -16,7 +16,9 @@ func testTopicAnalyze(s shell) {
 	write := func(partition int32, second int64, sizes ...int) {
 		var first kgo.FirstErrPromise
 		for _, n := range sizes {
-			writer.Produce(s.t.Context(), &kgo.Record{Partition: partition, Timestamp: time.Unix(second, 0), Value: randomBytes(n)}, first.Promise())
+			writer.Produce(s.t.Context(), &kgo.Record{
+				Partition: partition, Timestamp: time.Unix(second, 0), Value: randomBytes(n),
+			}, first.Promise())
 		}
 		if err := writer.Flush(s.t.Context()); err != nil || first.Err() != nil {
 			s.t.Fatal(err, first.Err())
@@ -34,7 +36,10 @@ func testTopicAnalyze(s shell) {
 	s.checkCommands(
 		expect{line: "topic analyze sized -t 1000000:1010000 --section partitions",
 			out: "TOPIC PARTITION BATCHES RECORDS BATCHES-PER-SECOND BYTES-PER-SECOND SIZE-MEAN P25 P50 P75 P99 READ-PERCENT sized 0 4 7 0.4 51.7 129 100 100 139 178 100 sized 1 0 0 0 0"},
-		expect{line: "topic analyze sized idle -t 1002000:1004000 --format awk", out: "summary - - 2 5 1 158.5 159 139 139 178 178 100 topics idle - 0 0"},
+		expect{
+			line: "topic analyze sized idle -t 1002000:1004000 --format awk",
+			out:  "summary - - 2 5 1 158.5 159 139 139 178 178 100 topics idle - 0 0",
+		},
 		expect{line: "topic analyze --regex siz.* -t 0:end --section topics", out: "sized - 9 12"},
 		expect{line: "topic analyze sized -p 1 --section summary", out: "- - 0 0 0 0"},
 		expect{line: "topic analyze nowhere", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION", code: 1},
@@ -54,7 +59,8 @@ func testAnalyzeSampling(s shell) {
 	if err := json.Unmarshal([]byte(got.out), &report); err != nil || got.code != 0 {
 		s.t.Fatalf("%v: %+v", err, got)
 	}
-	if all := report.Summary; all["read_percent"] != 50 || all["batches"] != 4 || math.Abs(all["bytes_per_second"]-2_400_000) > 1000 {
+	if all := report.Summary; all["read_percent"] != 50 || all["batches"] != 4 ||
+		math.Abs(all["bytes_per_second"]-2_400_000) > 1000 {
 		s.t.Errorf("got summary %v, want 4 batches of 600,000 bytes in one second, half of them sampled", all)
 	}
 }

@@ -18,9 +18,11 @@ import (
 // testTopicBatches lists a log with a non-transactional batch, a committed transaction and an
 // aborted transaction.
 func testTopicBatches(s shell) {
-	s.checkCommands(expect{line: "topic create heads -p 1", out: "heads created"}, expect{line: "produce heads a --acks 1 -z none"})
+	s.checkCommands(expect{line: "topic create heads -p 1", out: "heads created"},
+		expect{line: "produce heads a --acks 1 -z none"})
 	ctx := s.t.Context()
-	writer := s.client(kgo.TransactionalID("heads"), kgo.DefaultProduceTopic("heads"), kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.ManualFlushing(),
+	writer := s.client(kgo.TransactionalID("heads"), kgo.DefaultProduceTopic("heads"),
+		kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.ManualFlushing(),
 		kgo.TransactionTimeout(10*time.Minute))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		if err := writer.BeginTransaction(); err != nil {
@@ -49,14 +51,19 @@ func testTopicBatches(s shell) {
 	}
 	var summaries []string
 	for _, r := range rows {
-		summaries = append(summaries, fmt.Sprint(r.Offset, r.Records, " ", r.Kind, " ", r.Codec, " ", r.Producer != nil && *r.Producer == id, r.Intact))
+		summaries = append(summaries, fmt.Sprint(r.Offset, r.Records, " ", r.Kind, " ", r.Codec, " ",
+			r.Producer != nil && *r.Producer == id, r.Intact))
 	}
 	const want = "0 1 records none false true; 1 2 transactional gzip true true; 3 1 commit none true true; 4 2 transactional gzip true true; 6 1 abort none true true"
 	if strings.Join(summaries, "; ") != want || rows[0].Bytes != 69 {
 		s.t.Errorf("%s\nwant %s", got.out, want)
 	}
 	s.checkCommands(
-		expect{line: "topic batches heads --offset 2 --num 1", out: "CODEC BYTES CRC INTACT 0 1 2 2 transactional", err: "output truncated at offset 3 of partition 0"},
+		expect{
+			line: "topic batches heads --offset 2 --num 1",
+			out:  "CODEC BYTES CRC INTACT 0 1 2 2 transactional",
+			err:  "output truncated at offset 3 of partition 0",
+		},
 		expect{line: "topic batches heads --offset 3:3 --format json", out: "[]"},
 		expect{line: "topic batches heads --num 0", err: "--num must be 1 to", code: 2},
 		expect{line: "topic batches heads -p 1", err: "has no partition 1", code: 2},
@@ -71,8 +78,15 @@ func TestTopicBatchesReportsCorruption(t *testing.T) {
 	corrupt[len(corrupt)-2]++
 	s.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		resp := r.ResponseKind().(*kmsg.FetchResponse)
-		resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: corrupt}}}}
+		resp.Topics = []kmsg.FetchResponseTopic{
+			{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: corrupt}}},
+		}
 		return resp, nil, true
 	})
-	s.checkCommands(expect{line: "topic batches heads", out: fmt.Sprint(corrupt.CRC(), " no"), err: "heads-0: checksum mismatch in the batch at offset 0", code: 1})
+	s.checkCommands(expect{
+		line: "topic batches heads",
+		out:  fmt.Sprint(corrupt.CRC(), " no"),
+		err:  "heads-0: checksum mismatch in the batch at offset 0",
+		code: 1,
+	})
 }

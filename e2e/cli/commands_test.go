@@ -124,7 +124,8 @@ func (s shell) checkCommands(all ...expect) {
 		}
 		got := s.run(x.in, splitArgs(x.line)...)
 		if !x.matches(got) {
-			s.t.Errorf("troupe %s\ngot exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
+			s.t.Errorf("troupe %s\ngot exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s",
+				x.line, got.code, got.out, got.err, x.code, x.out, x.err)
 		}
 		s.checkJSONOutput(x, got)
 	}
@@ -142,7 +143,8 @@ func (s shell) checkJSONOutput(x expect, got commandResult) {
 // retried because they may reach a broker with stale metadata.
 func (x expect) isReadOnly() bool {
 	words := splitArgs(x.line)
-	return x.code == 0 && len(words) > 1 && slices.Contains([]string{"list", "ls", "describe", "--list", "--describe"}, words[1])
+	return x.code == 0 && len(words) > 1 &&
+		slices.Contains([]string{"list", "ls", "describe", "--list", "--describe"}, words[1])
 }
 
 func (x expect) matches(got commandResult) bool {
@@ -158,7 +160,8 @@ func (s shell) awaitOutput(x expect) (got commandResult) {
 			return got
 		}
 	}
-	s.t.Errorf("troupe %s\ntimed out; last got exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s", x.line, got.code, got.out, got.err, x.code, x.out, x.err)
+	s.t.Errorf("troupe %s\ntimed out; last got exit code %d and output\n%s\n%s\nwant %d,\n%s\n%s",
+		x.line, got.code, got.out, got.err, x.code, x.out, x.err)
 	return got
 }
 
@@ -195,7 +198,14 @@ func TestCommands(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		test func(shell)
-	}{{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests}, {"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}} {
+	}{
+		{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs},
+		{"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests},
+		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs},
+		{"explain", testExplain}, {"transactions", testTransactions}, {"scripts", testKafkaScripts},
+		{"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts},
+		{"verifiable", testVerifiableScripts},
+	} {
 		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, cluster: s.cluster}) })
 	}
 }

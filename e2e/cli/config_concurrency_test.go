@@ -22,7 +22,10 @@ func (s shell) appendConcurrently(admins, round int) <-chan appendResult {
 	for admin := range admins {
 		go func() {
 			item := fmt.Sprintf("m%d.%d.", round, admin)
-			results <- appendResult{item, s.runAgainst(brokers, strings.NewReader(""), "config", "alter", "client-metrics", "shop", "--set", "metrics+="+item)}
+			results <- appendResult{
+				item, s.runAgainst(brokers, strings.NewReader(""),
+					"config", "alter", "client-metrics", "shop", "--set", "metrics+="+item),
+			}
 		}()
 	}
 	return results

@@ -23,21 +23,33 @@ import (
 func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
 	s.checkCommands(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
-	offsets := coordination.PartitionOf("g", len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
-	both := []txnmarker.Topic{{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}}}
+	offsets := coordination.PartitionOf("g",
+		len(s.cluster.Broker(1).Node().Image().Topics[metadata.ConsumerOffsets].Partitions))
+	both := []txnmarker.Topic{
+		{Name: "paid", Partitions: []int32{0}}, {Name: metadata.ConsumerOffsets, Partitions: []int32{offsets}},
+	}
 	fenceCoordinator(s, "till", both)
 	awaitHanging := func(producer int64) {
 		t.Helper()
 		s.awaitOutput(expect{line: "txn hanging paid", out: fmt.Sprint("paid 0 ", producer)})
-		s.awaitOutput(expect{line: "txn hanging __consumer_offsets", out: fmt.Sprint("__consumer_offsets ", offsets, " ", producer)})
+		s.awaitOutput(expect{
+			line: "txn hanging __consumer_offsets",
+			out:  fmt.Sprint("__consumer_offsets ", offsets, " ", producer),
+		})
 	}
 
 	producer, epoch := commitPayment(s, "till", "first", 1)
 	awaitHanging(producer)
-	s.checkCommands(expect{line: "txn producers paid", out: fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32)})
+	s.checkCommands(expect{
+		line: "txn producers paid",
+		out:  fmt.Sprint("paid 0 ", producer, " ", epoch, " ", math.MaxInt32),
+	})
 	for _, in := range both {
 		const commit = `broker request WriteTxnMarkers '{"Markers": [{"ProducerID": %d, "ProducerEpoch": %d, "Committed": true, "Topics": [{"Topic": %q, "Partitions": %v}]}]}' --to 1 --yes`
-		s.checkCommands(expect{line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions), out: `"ErrorCode": 0`})
+		s.checkCommands(expect{
+			line: fmt.Sprintf(commit, producer, epoch, in.Name, in.Partitions),
+			out:  `"ErrorCode": 0`,
+		})
 	}
 	awaitCommittedPayments(s, "first", 1)
 
@@ -45,7 +57,10 @@ func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
 	awaitHanging(producer)
 	s.checkCommands(
 		expect{line: "txn hanging paid --abort --yes", out: "paid-0 aborted"},
-		expect{line: "txn hanging __consumer_offsets --abort --yes", out: fmt.Sprint("__consumer_offsets-", offsets, " aborted")},
+		expect{
+			line: "txn hanging __consumer_offsets --abort --yes",
+			out:  fmt.Sprint("__consumer_offsets-", offsets, " aborted"),
+		},
 	)
 	awaitCommittedPayments(s, "first", 1)
 
@@ -63,7 +78,8 @@ func fenceCoordinator(s shell, id string, topics []txnmarker.Topic) {
 	}
 	m := batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: math.MaxInt32}
 	results := make(chan []txnmarker.Failure, 1)
-	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: topics}}, func(failed []txnmarker.Failure) { results <- failed })
+	s.cluster.Broker(1).Node().EndTransactions([]txnmarker.Request{{Marker: m, Topics: topics}},
+		func(failed []txnmarker.Failure) { results <- failed })
 	if failed := <-results; len(failed) > 0 {
 		s.t.Fatal(failed)
 	}

@@ -35,7 +35,11 @@ func TestCommandsWaitForCoordinator(t *testing.T) {
 func TestRedriveWaitsForCoordinators(t *testing.T) {
 	for _, group := range []string{deadletter.RedriveGroupID("workers"), "workers"} {
 		t.Run(group, func(t *testing.T) {
-			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1), troupetest.Topic("dlq.tasks", 1))}
+			s := shell{
+				t: t,
+				cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1),
+					troupetest.Topic("dlq.tasks", 1)),
+			}
 			initShareOffsets(s, "workers", "tasks")
 			writeDeadLetter(s, s.client(), "workers", "tasks", 0, []byte("again"))
 			var rejected atomic.Bool
@@ -47,7 +51,10 @@ func TestRedriveWaitsForCoordinators(t *testing.T) {
 				return respondCoordinatorUnavailable(r)
 			})
 			s.checkCommands(
-				expect{line: "group redrive workers --dead-letter-topic dlq.tasks --yes", out: "UNRECOVERABLE tasks tasks 1 0"},
+				expect{
+					line: "group redrive workers --dead-letter-topic dlq.tasks --yes",
+					out:  "UNRECOVERABLE tasks tasks 1 0",
+				},
 				expect{line: "consume tasks --exit", out: "again"},
 			)
 			if !rejected.Load() {
@@ -60,7 +67,9 @@ func TestRedriveWaitsForCoordinators(t *testing.T) {
 func respondCoordinatorUnavailable(r kmsg.Request) (kmsg.Response, error, bool) {
 	out := r.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	for _, key := range r.(*kmsg.FindCoordinatorRequest).CoordinatorKeys {
-		out.Coordinators = append(out.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code})
+		out.Coordinators = append(out.Coordinators, kmsg.FindCoordinatorResponseCoordinator{
+			Key: key, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code,
+		})
 	}
 	return out, nil, true
 }

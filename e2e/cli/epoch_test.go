@@ -10,7 +10,10 @@ func testTopicEpochs(s shell) {
 	s.checkCommands(expect{line: "topic create reigns -p 1 -r 1", out: "reigns created"})
 	moveLeader := func(broker string) {
 		s.checkCommands(expect{line: "topic move reigns --to " + broker})
-		s.awaitOutput(expect{line: "topic describe reigns --section partitions", out: " " + broker + " " + broker + " - 0"})
+		s.awaitOutput(expect{
+			line: "topic describe reigns --section partitions",
+			out:  " " + broker + " " + broker + " - 0",
+		})
 	}
 	moveLeader("1")
 	s.checkCommands(expect{line: "produce reigns a b", err: "2 records"})
@@ -21,9 +24,17 @@ func testTopicEpochs(s shell) {
 		s.t.Errorf("leader epoch is still %s after a leader change", first)
 	}
 	s.checkCommands(
-		expect{line: "topic epoch reigns --epoch " + first, out: "TOPIC PARTITION LEADER EPOCH END reigns 0 2 " + first + " 2"},
+		expect{
+			line: "topic epoch reigns --epoch " + first,
+			out:  "TOPIC PARTITION LEADER EPOCH END reigns 0 2 " + first + " 2",
+		},
 		expect{line: "topic offset-for-leader-epoch reigns -e 1000 --format json", out: `"epoch": null, "end": null`},
-		expect{line: "topic epoch reigns nowhere", out: "reigns 0 2", err: "nowhere: UNKNOWN_TOPIC_OR_PARTITION", code: 1},
+		expect{
+			line: "topic epoch reigns nowhere",
+			out:  "reigns 0 2",
+			err:  "nowhere: UNKNOWN_TOPIC_OR_PARTITION",
+			code: 1,
+		},
 		expect{line: "topic epoch reigns -p 7", err: "reigns-7: partition not found", code: 1},
 		expect{line: "topic epoch reigns -e -1", err: "--epoch must be non-negative", code: 2},
 		expect{line: "topic rm reigns -y", out: "reigns deleted"},

@@ -9,7 +9,10 @@ func testExplain(s shell) {
 		expect{line: "topic create slow -p 1", out: "slow created"},
 		expect{line: "produce slow a b c", err: "3 records"},
 		expect{line: "consume slow -g sleepers -n 1", out: "a"},
-		expect{line: "explain lag sleepers", out: "sleepers has a lag of 2 offsets in 1 of 1 partitions (maximum time lag"},
+		expect{
+			line: "explain lag sleepers",
+			out:  "sleepers has a lag of 2 offsets in 1 of 1 partitions (maximum time lag",
+		},
 		expect{line: "explain lag sleepers", out: "cause the group has no running consumers"},
 		expect{line: "group describe sleepers --section lag --format awk", out: "slow\t0\t"},
 		expect{line: "explain lag nobody", err: "nobody: group not found", code: 1},
@@ -21,10 +24,15 @@ func testExplain(s shell) {
 		expect{line: "explain node 9", err: "node 9 not found", code: 1},
 	)
 	// This member is assigned the partition but never commits.
-	member := s.client(kgo.ConsumeTopics("slow"), kgo.ConsumerGroup("sleepers"), kgo.ClientID("dozer"), kgo.DisableAutoCommit())
+	member := s.client(kgo.ConsumeTopics("slow"), kgo.ConsumerGroup("sleepers"), kgo.ClientID("dozer"),
+		kgo.DisableAutoCommit())
 	for member.PollFetches(s.t.Context()).NumRecords() == 0 {
 	}
-	s.checkCommands(expect{line: "explain lag sleepers --watch 100ms", out: "cause the group is not committing offsets", err: ""})
+	s.checkCommands(expect{
+		line: "explain lag sleepers --watch 100ms",
+		out:  "cause the group is not committing offsets",
+		err:  "",
+	})
 	member.Close()
 	s.checkCommands(
 		expect{line: "consume slow -g sleepers -n 2", out: "b c"},

@@ -10,27 +10,75 @@ func testGroups(s shell) {
 		expect{line: "produce bills a b c d", err: "4 records"},
 		expect{line: "consume bills -g billing -n 3", out: "a b c"},
 		expect{line: "group list", out: "GROUP STATE TYPE PROTOCOL-TYPE COORDINATOR billing Empty classic consumer"},
-		expect{line: "group describe billing", out: "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS MEMBER bills 0 3 4 1"},
+		expect{
+			line: "group describe billing",
+			out:  "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS MEMBER bills 0 3 4 1",
+		},
 		expect{line: "group describe billing --format json --no-time-lag", out: `"lag": 1, "lag_seconds": null`},
 		expect{line: "group describe nobody billing --section summary", out: "billing Empty", err: "nobody: ", code: 1},
-		expect{line: "group reset billing --to start", out: "TOPIC PARTITION COMMITTED NEW bills 0 3 0", err: "rerun with --yes", code: 1},
+		expect{
+			line: "group reset billing --to start",
+			out:  "TOPIC PARTITION COMMITTED NEW bills 0 3 0",
+			err:  "rerun with --yes",
+			code: 1,
+		},
 		expect{line: "group reset billing --to @0s --dry-run", out: "bills 0 3 4"},
 		expect{line: "group reset billing --shift 0 --dry-run", out: "bills 0 3 3"},
 		expect{line: "group reset billing --shift 0 --to end", err: "specify exactly one target", code: 2},
 		expect{line: "group reset billing --shift 9223372036854775807 --dry-run", out: "bills 0 3 4"},
 		expect{line: "group reset billing --shift -9223372036854775808 --dry-run", out: "bills 0 3 0"},
-		expect{line: "kafka-consumer-groups --reset-offsets --group billing --all-topics --shift-by 0", out: "billing bills 0 3"},
-		expect{line: "kafka-consumer-groups --reset-offsets --group billing --all-topics --shift-by 9223372036854775807", out: "billing bills 0 4"},
+		expect{
+			line: "kafka-consumer-groups --reset-offsets --group billing --all-topics --shift-by 0",
+			out:  "billing bills 0 3",
+		},
+		expect{
+			line: "kafka-consumer-groups --reset-offsets --group billing --all-topics --shift-by 9223372036854775807",
+			out:  "billing bills 0 4",
+		},
 		expect{line: "group reset billing --shift -2 --yes", out: "bills 0 3 1"},
 		expect{line: "group seek billing --to-file - --dry-run", in: "bills 0\t2\n\n", out: "bills 0 1 2"},
 		expect{line: "group reset billing --offsets - --dry-run", in: "bills,0,99\n", out: "bills 0 1 4"},
-		expect{line: "group seek billing --to-file - --yes", in: "bills 0 2\nbills 1\n", err: "line 2 must have a topic, a partition and an offset", code: 2},
-		expect{line: "group seek billing --to-file - --dry-run", in: ` [{"topic": "bills", "partition": 0, "offset": 3}]`, out: "bills 0 1 3"},
-		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "at": 3}]`, err: "entry 1 must have", code: 2},
-		expect{line: "group reset billing --offsets - --yes", in: `{"bills": {"0": 3}}`, err: "expected JSON such as", code: 2},
-		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 7, "offset": 3}]`, err: "partition bills-7 not found", code: 1},
-		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "offset": -1}]`, err: "a non-negative offset", code: 2},
-		expect{line: "group reset billing --offsets - --yes", in: `[{"topic": "bills", "partition": 0, "offset": 1}, {"topic": "bills", "partition": 0, "offset": 2}]`, err: "entry 2", code: 2},
+		expect{
+			line: "group seek billing --to-file - --yes",
+			in:   "bills 0 2\nbills 1\n",
+			err:  "line 2 must have a topic, a partition and an offset",
+			code: 2,
+		},
+		expect{
+			line: "group seek billing --to-file - --dry-run",
+			in:   ` [{"topic": "bills", "partition": 0, "offset": 3}]`,
+			out:  "bills 0 1 3",
+		},
+		expect{
+			line: "group reset billing --offsets - --yes",
+			in:   `[{"topic": "bills", "partition": 0, "at": 3}]`,
+			err:  "entry 1 must have",
+			code: 2,
+		},
+		expect{
+			line: "group reset billing --offsets - --yes",
+			in:   `{"bills": {"0": 3}}`,
+			err:  "expected JSON such as",
+			code: 2,
+		},
+		expect{
+			line: "group reset billing --offsets - --yes",
+			in:   `[{"topic": "bills", "partition": 7, "offset": 3}]`,
+			err:  "partition bills-7 not found",
+			code: 1,
+		},
+		expect{
+			line: "group reset billing --offsets - --yes",
+			in:   `[{"topic": "bills", "partition": 0, "offset": -1}]`,
+			err:  "a non-negative offset",
+			code: 2,
+		},
+		expect{
+			line: "group reset billing --offsets - --yes",
+			in:   `[{"topic": "bills", "partition": 0, "offset": 1}, {"topic": "bills", "partition": 0, "offset": 2}]`,
+			err:  "entry 2",
+			code: 2,
+		},
 		expect{line: "group reset billing --offsets - --yes", in: "[]", err: "no offsets found", code: 1},
 		expect{line: "group seek other --to-group billing --topics bills --dry-run", out: "bills 0 - 1"},
 		expect{line: "group reset billing", err: "specify exactly one target", code: 2},
@@ -54,9 +102,22 @@ func testGroups(s shell) {
 	)
 	s.checkCommands(
 		expect{line: "group reset new3 --to 2 -t bills --yes", out: "bills 0 - 2"},
-		expect{line: "group offset-delete new3 -t bills", out: "bills-0 would be deleted", err: "rerun with --yes", code: 1},
-		expect{line: "group offset-delete new3 -t bills,nothing --yes", out: "bills-0 deleted", err: "nothing: the group has no committed offsets", code: 1},
-		expect{line: "top --iterations 1 --interval 200ms", out: "TOPICS TOPIC PRODUCED-PER-SECOND PARTITIONS LEADERLESS"},
+		expect{
+			line: "group offset-delete new3 -t bills",
+			out:  "bills-0 would be deleted",
+			err:  "rerun with --yes",
+			code: 1,
+		},
+		expect{
+			line: "group offset-delete new3 -t bills,nothing --yes",
+			out:  "bills-0 deleted",
+			err:  "nothing: the group has no committed offsets",
+			code: 1,
+		},
+		expect{
+			line: "top --iterations 1 --interval 200ms",
+			out:  "TOPICS TOPIC PRODUCED-PER-SECOND PARTITIONS LEADERLESS",
+		},
 		expect{line: "top --iterations 2 --interval 200ms --format json", out: `"topics": [`},
 		expect{line: "top --interval 1ms", err: "at least", code: 2},
 	)
@@ -104,10 +165,17 @@ func testShareGroups(s shell) {
 	s.checkCommands(
 		expect{line: "group reset crew --to 2 --topic bills --yes", out: "bills 0 - 2"},
 		expect{line: "consume bills --share-group crew --num 1", out: "c"},
-		expect{line: "consume bills --share-group crew --exit", err: "--share-group cannot be combined with --exit", code: 2},
+		expect{
+			line: "consume bills --share-group crew --exit",
+			err:  "--share-group cannot be combined with --exit",
+			code: 2,
+		},
 	)
 	startOffset := troupeOrKafka(s, "3", "2") // Kafka records the acknowledgement but advances the start offset later.
-	s.awaitOutput(expect{line: "group describe crew --section lag --no-time-lag", out: "bills 0 " + startOffset + " 4 1"})
+	s.awaitOutput(expect{
+		line: "group describe crew --section lag --no-time-lag",
+		out:  "bills 0 " + startOffset + " 4 1",
+	})
 	s.awaitOutput(expect{line: "group reset crew --to 1 --yes", out: "bills 0 " + startOffset + " 1"})
 	s.checkCommands(
 		expect{line: "group reset crew2 --like crew --yes", out: "bills 0 - 1"},

@@ -17,8 +17,9 @@ import (
 // scriptClasses maps each Kafka script to its Java main class.
 var scriptClasses = map[string]string{
 	"kafka-streams-application-reset": "StreamsResetter", "kafka-e2e-latency": "EndToEndLatency",
-	"kafka-producer-perf-test": "ProducerPerformance", "kafka-consumer-perf-test": "ConsumerPerformance", "kafka-share-consumer-perf-test": "ShareConsumerPerformance",
-	"kafka-verifiable-producer": "VerifiableProducer", "kafka-verifiable-consumer": "VerifiableConsumer",
+	"kafka-producer-perf-test": "ProducerPerformance", "kafka-consumer-perf-test": "ConsumerPerformance",
+	"kafka-share-consumer-perf-test": "ShareConsumerPerformance",
+	"kafka-verifiable-producer":      "VerifiableProducer", "kafka-verifiable-consumer": "VerifiableConsumer",
 }
 
 var (
@@ -55,7 +56,8 @@ func TestScriptOutputMatchesKafka(t *testing.T) {
 	jars := filepath.Join(javatools.Jars(t), "*")
 	start := func() shell {
 		s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}
-		s.checkCommands(expect{line: "topic create load numbers sales shop-totals-changelog -p 1"}, expect{line: "produce sales a b c"},
+		s.checkCommands(expect{line: "topic create load numbers sales shop-totals-changelog -p 1"},
+			expect{line: "produce sales a b c"},
 			expect{line: "group reset shop --topic sales --to end --yes"},
 			expect{line: "config alter group perf-share-consumer --set share.auto.offset.reset=earliest"})
 		return s
@@ -66,24 +68,30 @@ func TestScriptOutputMatchesKafka(t *testing.T) {
 		normalize func(string) string
 	}{
 		{reset + "shop --input-topics sales,nowhere --to-offset 9 --dry-run", verbatim},
-		{reset + "shop --input-topics sales --to-datetime 2999-01-01T00:00:00.000 --dry-run --internal-topics shop-totals-changelog", verbatim},
+		{reset + "shop --input-topics sales --to-datetime 2999-01-01T00:00:00.000 --dry-run --internal-topics shop-totals-changelog",
+			verbatim},
 		{reset + "shop --input-topics sales --shift-by -1", verbatim},
 		{reset + "nobody", verbatim},
-		{"kafka-producer-perf-test --topic load --num-records 500 --record-size 100 --throughput -1 --warmup-records 100 --reporting-interval 60000 --command-property acks=all linger.ms=1", maskNumbers},
+		{"kafka-producer-perf-test --topic load --num-records 500 --record-size 100 --throughput -1 --warmup-records 100 --reporting-interval 60000 --command-property acks=all linger.ms=1",
+			maskNumbers},
 		{"kafka-consumer-perf-test --topic load --num-records 500 --timeout 120000", maskNumbers},
-		{"kafka-share-consumer-perf-test --topic load --num-records 500 --show-consumer-stats --timeout 120000", maskNumbers},
+		{"kafka-share-consumer-perf-test --topic load --num-records 500 --show-consumer-stats --timeout 120000",
+			maskNumbers},
 		{"kafka-e2e-latency --topic probe --num-records 10 --producer-acks all --record-size 10", maskNumbers},
-		{"kafka-verifiable-producer --topic numbers --max-messages 3 --repeating-keys 2 --value-prefix 7", normalizeEvents},
+		{"kafka-verifiable-producer --topic numbers --max-messages 3 --repeating-keys 2 --value-prefix 7",
+			normalizeEvents},
 		{"kafka-verifiable-consumer --topic numbers --group-id checker --max-messages 3 --verbose", normalizeEvents},
 	} {
 		words := splitArgs(c.line)
-		java := exec.CommandContext(t.Context(), "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Duser.language=en", "-cp", jars,
+		java := exec.CommandContext(t.Context(),
+			"java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Duser.language=en", "-cp", jars,
 			"org.apache.kafka.tools."+scriptClasses[words[0]], "--bootstrap-server", theirs.cluster.Addresses()[0])
 		java.Args = append(java.Args, words[1:]...)
 		want, err := java.Output()
 		got := ours.run("", words...)
 		if c.normalize(got.out) != c.normalize(string(want)) || got.code != java.ProcessState.ExitCode() {
-			t.Errorf("%s\ngot exit code %d and output\n%s%s\nwant Kafka's output (%v):\n%s", c.line, got.code, got.out, got.err, err, want)
+			t.Errorf("%s\ngot exit code %d and output\n%s%s\nwant Kafka's output (%v):\n%s",
+				c.line, got.code, got.out, got.err, err, want)
 		}
 	}
 }

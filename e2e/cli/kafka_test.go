@@ -19,15 +19,21 @@ func TestCommandsOnKafka(t *testing.T) {
 	kafka := cluster.Start(t, 3, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(),
 		cluster.Set("auto.create.topics.enable", "true"),
 		cluster.Set("broker.session.timeout.ms", "18000"), cluster.Set("replica.lag.time.max.ms", "30000"),
-		cluster.Set("transaction.state.log.num.partitions", "3"), cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
-		cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS"))
+		cluster.Set("transaction.state.log.num.partitions", "3"),
+		cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
+		cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+		cluster.Set("super.users", "User:ANONYMOUS"))
 	for _, tc := range []struct {
 		name string
 		test func(shell)
 	}{
-		{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs}, {"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests},
-		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs}, {"explain", testExplain}, {"transactions", testTransactions},
-		{"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset}, {"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}, {"rights", testACLsAndQuotas}, {"users", testUsers},
+		{"readme", testReadme}, {"topic", testTopics}, {"reassignment", testReassignment}, {"epochs", testTopicEpochs},
+		{"analyze", testTopicAnalyze}, {"brokers", testBrokers}, {"requests", testRawRequests},
+		{"records", testProduceAndConsume}, {"schemas", testSchemas}, {"group", testGroups}, {"config", testConfigs},
+		{"explain", testExplain}, {"transactions", testTransactions},
+		{"scripts", testKafkaScripts}, {"batches", testTopicBatches}, {"reset", testApplicationReset},
+		{"measure", testPerfScripts}, {"verifiable", testVerifiableScripts}, {"rights", testACLsAndQuotas},
+		{"users", testUsers},
 	} {
 		t.Run(tc.name, func(t *testing.T) { tc.test(shell{t: t, kafka: kafka}) })
 	}

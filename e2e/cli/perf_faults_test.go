@@ -53,7 +53,8 @@ func TestProducerScriptsExitWhenClusterIsDown(t *testing.T) {
 	longtest.Require(t)
 	const perf = "kafka-producer-perf-test --num-records 100000 --record-size 1 --throughput 100"
 	for name, line := range map[string]string{
-		"plain": perf, "transactions": perf + " --transaction-duration-ms 100", "verifiable": "kafka-verifiable-producer --max-messages 30 --throughput 100",
+		"plain": perf, "transactions": perf + " --transaction-duration-ms 100",
+		"verifiable": "kafka-verifiable-producer --max-messages 30 --throughput 100",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("load", 1))}
@@ -89,7 +90,8 @@ func (s shell) startStalledProducer(line string) <-chan commandResult {
 func TestProducerPerfSurvivesFailover(t *testing.T) {
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("load", 1))}
 	leader := s.dropProduceAfter(3) // Each record is sent in a separate batch and request.
-	end := s.startCommand("kafka-producer-perf-test --topic load --num-records 20 --record-size 1000 --throughput -1 --command-property batch.size=0")
+	end := s.startCommand(
+		"kafka-producer-perf-test --topic load --num-records 20 --record-size 1000 --throughput -1 --command-property batch.size=0")
 	select {
 	case id := <-leader:
 		s.cluster.Kill(id)
@@ -106,7 +108,10 @@ func TestProducerPerfSurvivesFailover(t *testing.T) {
 
 // Waiting for automatic topic creation does not count as a retry.
 func TestProducerScriptsWaitForTopicCreation(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Setting("auto.create.topics.enable", "true"))}
+	s := shell{
+		t:       t,
+		cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Setting("auto.create.topics.enable", "true")),
+	}
 	host, port, _ := net.SplitHostPort(s.cluster.Address(1))
 	number, _ := strconv.Atoi(port)
 	requestCounts := map[string]int{}
@@ -118,12 +123,17 @@ func TestProducerScriptsWaitForTopicCreation(t *testing.T) {
 		}
 		resp := r.ResponseKind().(*kmsg.MetadataResponse)
 		resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: host, Port: int32(number)}}
-		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: topics[0].Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code}}
+		resp.Topics = []kmsg.MetadataResponseTopic{
+			{Topic: topics[0].Topic, ErrorCode: kerr.UnknownTopicOrPartition.Code},
+		}
 		requestCounts[*topics[0].Topic]++
 		return resp, nil, requestCounts[*topics[0].Topic] <= 3
 	})
 	s.checkCommands(
 		expect{line: "kafka-verifiable-producer --topic numbers --max-messages 3", out: `"acked":3`},
-		expect{line: "kafka-producer-perf-test --topic load --num-records 3 --record-size 1 --throughput -1 --command-property retries=0", out: "3 records sent"},
+		expect{
+			line: "kafka-producer-perf-test --topic load --num-records 3 --record-size 1 --throughput -1 --command-property retries=0",
+			out:  "3 records sent",
+		},
 	)
 }

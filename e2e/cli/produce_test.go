@@ -27,7 +27,8 @@ func TestProduceWaitsForTopicCreation(t *testing.T) {
 	go func() { done <- s.runAgainst(addrs, nil, "produce", "late", "x") }()
 	select {
 	case got := <-done:
-		t.Fatalf("produce exited early after %d Metadata requests with code %d: %s", requestCount.Load(), got.code, got.err)
+		t.Fatalf("produce exited early after %d Metadata requests with code %d: %s",
+			requestCount.Load(), got.code, got.err)
 	case <-late:
 	}
 	s.checkCommands(expect{line: "topic create late", out: "late created"})

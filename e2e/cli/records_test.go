@@ -24,16 +24,31 @@ func testProduceAndConsume(s shell) {
 		expect{line: "consume greeting --regex --exit", err: "no topic matches greeting", code: 1},
 		expect{line: "consume gr.*gs --regex -g all -n 2", out: "hello one"},
 		expect{line: "group rm all --yes", out: "all deleted"},
-		expect{line: "topic trim greetings --to 40 --yes", err: "greetings-0: offset exceeds the log end offset 4: select partitions with --partition", code: 1},
-		expect{line: "topic trim greetings --to 1 --dry-run", out: "TOPIC PARTITION START NEW-START OFFSETS greetings 0 0 1 1"},
+		expect{
+			line: "topic trim greetings --to 40 --yes",
+			err:  "greetings-0: offset exceeds the log end offset 4: select partitions with --partition",
+			code: 1,
+		},
+		expect{
+			line: "topic trim greetings --to 1 --dry-run",
+			out:  "TOPIC PARTITION START NEW-START OFFSETS greetings 0 0 1 1",
+		},
 		expect{line: "consume greetings -f %q", err: "invalid format", code: 2},
 		expect{line: "produce keyed -k k -H from=test -o '%k %v %o' x", out: "k x 0"},
 		expect{line: "produce keyed -k k --tombstone", err: "offset 1"},
 		expect{line: "produce keyed -f '%k\t%v\n'", in: "a\t1\nb\t2\n", err: "2 records"},
-		expect{line: "produce keyed -f '%k\t%v\n'", in: "a 1", err: "record 1 of the input does not match --format", code: 1},
+		expect{
+			line: "produce keyed -f '%k\t%v\n'",
+			in:   "a 1",
+			err:  "record 1 of the input does not match --format",
+			code: 1,
+		},
 		expect{line: "produce keyed --acks some x", err: "--acks must be all, 1 or 0", code: 2},
 		expect{line: "produce keyed -p 9 x", err: "keyed: after 0 records", code: 1},
-		expect{line: "consume keyed -e --format json", out: `"key":"k","value":"x","headers":[{"key":"from","value":"test"}]}`},
+		expect{
+			line: "consume keyed -e --format json",
+			out:  `"key":"k","value":"x","headers":[{"key":"from","value":"test"}]}`,
+		},
 		expect{line: "consume keyed -e --format json", out: `"key":"k","value":null}`},
 		expect{line: "produce bad/name x", err: "bad/name: after 0 records", code: 1},
 	)
@@ -50,7 +65,8 @@ func testJSONRoundTrip(s shell) {
 		s.t.Fatalf("%+v", first)
 	}
 	again := s.run("", "consume", "odd", "-e", "-f", "%v{hex};")
-	if !strings.HasPrefix(again.out, "00ff") || strings.Count(again.out, ";") != 2 || again.out[:len(again.out)/2] != again.out[len(again.out)/2:] {
+	if !strings.HasPrefix(again.out, "00ff") || strings.Count(again.out, ";") != 2 ||
+		again.out[:len(again.out)/2] != again.out[len(again.out)/2:] {
 		s.t.Errorf("round trip of %s\ngot %s, want two identical values", first.out, again.out)
 	}
 }

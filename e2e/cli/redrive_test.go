@@ -27,17 +27,29 @@ func testRedrive(s shell) {
 	deadLetter("workers", 1, nil)
 	deadLetter("workers", 99, nil)
 	s.checkCommands(
-		expect{line: "group redrive workers", out: "TOPIC TO RECORDS UNRECOVERABLE tasks tasks 3 1", err: "rerun with --yes", code: 1},
+		expect{
+			line: "group redrive workers",
+			out:  "TOPIC TO RECORDS UNRECOVERABLE tasks tasks 3 1",
+			err:  "rerun with --yes",
+			code: 1,
+		},
 		expect{line: "group redrive workers --offset 2:3 --dry-run", out: "tasks tasks 1 0"},
 		expect{line: "consume tasks --exit", out: "a b c"},
 		expect{line: "group redrive workers --yes", out: "tasks tasks 3 1"},
 		expect{line: "group redrive workers --dry-run --format json", out: "[]"},
-		expect{line: "consume tasks --exit -o 3 -f %v:%h{%k=%v}\\n", out: "copied:troupe.redriven.letter=dlq.tasks-0-0 b:troupe.redriven.letter=dlq.tasks-0-2"},
+		expect{
+			line: "consume tasks --exit -o 3 -f %v:%h{%k=%v}\\n",
+			out:  "copied:troupe.redriven.letter=dlq.tasks-0-0 b:troupe.redriven.letter=dlq.tasks-0-2",
+		},
 		expect{line: "group redrive workers --grep copied --yes", out: "tasks tasks 1 0"},
 		expect{line: "consume tasks --exit -o 5", out: "copied"},
 		expect{line: "group redrive workers --rate 0", err: "--rate", code: 2},
 		// A record that could not be written is retried by the next run.
-		expect{line: "group redrive others --dead-letter-topic dlq.tasks --to nowhere --yes", err: "topic nowhere not found", code: 1},
+		expect{
+			line: "group redrive others --dead-letter-topic dlq.tasks --to nowhere --yes",
+			err:  "topic nowhere not found",
+			code: 1,
+		},
 		expect{line: "group redrive others --dead-letter-topic dlq.tasks --topic tasks --yes", out: "tasks tasks 1 0"},
 	)
 	testRedriveRejectedRecords(s)
@@ -84,7 +96,9 @@ func testRedriveForgedRecords(s shell) {
 func writeDeadLetter(s shell, client *kgo.Client, group, topic string, offset int, value []byte) {
 	s.t.Helper()
 	r := &kgo.Record{Topic: "dlq.tasks", Value: value}
-	for _, h := range [][2]string{{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", fmt.Sprint(offset)}} {
+	for _, h := range [][2]string{
+		{"group", group}, {"topic", topic}, {"partition", "0"}, {"offset", fmt.Sprint(offset)},
+	} {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
 	}
 	if err := client.ProduceSync(s.t.Context(), r).FirstErr(); err != nil {
@@ -96,11 +110,17 @@ func writeDeadLetter(s shell, client *kgo.Client, group, topic string, offset in
 // duplicating earlier records.
 func testRedriveRejectedRecords(s shell) {
 	client := s.client()
-	s.checkCommands(expect{line: "topic create wide --partitions 1"}, expect{line: "topic create narrow --partitions 1 --set max.message.bytes=1000"})
+	s.checkCommands(expect{line: "topic create wide --partitions 1"}, expect{
+		line: "topic create narrow --partitions 1 --set max.message.bytes=1000",
+	})
 	initShareOffsets(s, "hasty", "wide", "narrow")
 	writeDeadLetter(s, client, "hasty", "wide", 0, []byte("fits"))
 	writeDeadLetter(s, client, "hasty", "narrow", 0, randomBytes(2000))
-	rejected := expect{line: "group redrive hasty --dead-letter-topic dlq.tasks --yes", err: "dlq.tasks-0 at offset 5 could not be written to narrow: MESSAGE_TOO_LARGE", code: 1}
+	rejected := expect{
+		line: "group redrive hasty --dead-letter-topic dlq.tasks --yes",
+		err:  "dlq.tasks-0 at offset 5 could not be written to narrow: MESSAGE_TOO_LARGE",
+		code: 1,
+	}
 	s.checkCommands(
 		rejected, rejected,
 		expect{line: "consume wide --exit -o -1 -f %o=%v", out: "0=fits"}, // once
@@ -119,7 +139,10 @@ func testRedriveLargeRecords(s shell) {
 		writeDeadLetter(s, client, "heavy", "large-ones", i, randomBytes(700_000))
 	}
 	s.checkCommands(
-		expect{line: "group redrive heavy --dead-letter-topic dlq.tasks --rate 10000 --yes", out: "large-ones large-ones 3 0"},
+		expect{
+			line: "group redrive heavy --dead-letter-topic dlq.tasks --rate 10000 --yes",
+			out:  "large-ones large-ones 3 0",
+		},
 		expect{line: "consume large-ones --exit -f %o;", out: "0;1;2;"},
 	)
 }

@@ -22,7 +22,12 @@ func TestConsumeReportsRejectedAcknowledgement(t *testing.T) {
 		resp := rejectAcknowledgement(r, kerr.InvalidRecordState.Code)
 		return resp, nil, resp != nil
 	})
-	s.checkCommands(expect{line: "consume jobs --share-group crew --num 1", out: "a", err: "failed to acknowledge records in jobs-0", code: 1})
+	s.checkCommands(expect{
+		line: "consume jobs --share-group crew --num 1",
+		out:  "a",
+		err:  "failed to acknowledge records in jobs-0",
+		code: 1,
+	})
 }
 
 // rejectAcknowledgement returns an error response if r acknowledges records in its first partition,
@@ -34,15 +39,20 @@ func rejectAcknowledgement(r kmsg.Request, code int16) kmsg.Response {
 			p := kmsg.NewShareAcknowledgeResponseTopicPartition()
 			p.ErrorCode = code
 			resp := r.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
-			resp.Topics = []kmsg.ShareAcknowledgeResponseTopic{{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeResponseTopicPartition{p}}}
+			resp.Topics = []kmsg.ShareAcknowledgeResponseTopic{
+				{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareAcknowledgeResponseTopicPartition{p}},
+			}
 			return resp
 		}
 	case *kmsg.ShareFetchRequest:
-		if len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 && len(r.Topics[0].Partitions[0].AcknowledgementBatches) > 0 {
+		if len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 &&
+			len(r.Topics[0].Partitions[0].AcknowledgementBatches) > 0 {
 			p := kmsg.NewShareFetchResponseTopicPartition()
 			p.AcknowledgeErrorCode = code
 			resp := r.ResponseKind().(*kmsg.ShareFetchResponse)
-			resp.Topics = []kmsg.ShareFetchResponseTopic{{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareFetchResponseTopicPartition{p}}}
+			resp.Topics = []kmsg.ShareFetchResponseTopic{
+				{TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ShareFetchResponseTopicPartition{p}},
+			}
 			return resp
 		}
 	}

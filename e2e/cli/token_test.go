@@ -17,10 +17,17 @@ func TestTokens(t *testing.T) {
 	if err := os.WriteFile(users, []byte("alice:secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
-		troupetest.Setting("sasl.plain.users.file", users), troupetest.Setting(configdef.TokenSecret, "secret"))}
+	s := shell{
+		t: t,
+		cluster: troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
+			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
+			troupetest.Setting("sasl.plain.users.file", users), troupetest.Setting(configdef.TokenSecret, "secret")),
+	}
 	s.checkCommands(expect{line: "token create", err: "authenticate with SASL", code: 1})
-	s.login = []string{"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=alice", "-X", "sasl.password=secret"}
+	s.login = []string{
+		"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN", "-X", "sasl.username=alice", "-X",
+		"sasl.password=secret",
+	}
 	s.checkCommands(
 		expect{line: "token create --renewer scheduler --max-lifetime 1h", out: "ID SECRET OWNER EXPIRES MAX-EXPIRY"},
 		expect{line: "token list", out: "User:alice User:alice User:scheduler"},
@@ -29,7 +36,8 @@ func TestTokens(t *testing.T) {
 		expect{line: "token renew nothing", err: "token not found", code: 1},
 	)
 	var all []struct{ ID string }
-	if err := json.Unmarshal([]byte(s.run("", "token", "list", "--format", "json").out), &all); err != nil || len(all) != 1 {
+	if err := json.Unmarshal([]byte(s.run("", "token", "list", "--format", "json").out), &all); err != nil ||
+		len(all) != 1 {
 		t.Fatal(all, err)
 	}
 	s.checkCommands(
@@ -70,17 +78,29 @@ func testTokensOfOtherUsers(s shell) {
 func testTokenAuthentication(s shell) {
 	s.t.Helper()
 	var created []struct{ ID, Secret string }
-	if err := json.Unmarshal([]byte(s.run("", "token", "create", "--format", "json").out), &created); err != nil || len(created) != 1 {
+	if err := json.Unmarshal([]byte(s.run("", "token", "create", "--format", "json").out), &created); err != nil ||
+		len(created) != 1 {
 		s.t.Fatal(created, err)
 	}
-	tokenShell := shell{t: s.t, cluster: s.cluster, login: []string{"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.username=" + created[0].ID, "-X", "sasl.password=" + created[0].Secret}}
+	tokenShell := shell{
+		t:       s.t,
+		cluster: s.cluster,
+		login: []string{
+			"-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.username=" + created[0].ID, "-X",
+			"sasl.password=" + created[0].Secret,
+		},
+	}
 	tokenShell.checkCommands(expect{line: "topic create by-nobody", err: "SASL_AUTHENTICATION_FAILED", code: 1})
 	tokenShell.login = append(tokenShell.login, "-X", "sasl.tokenauth=true")
 	tokenShell.checkCommands(
 		expect{line: "topic create by-token", out: "by-token"},
 		expect{line: "token create", err: "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", code: 1},
 	)
-	java := `sasl.jaas.config=ScramLoginModule required username="` + created[0].ID + `" password="` + created[0].Secret + `" tokenauth="true";`
-	tokenShell.login = []string{"--command-property", "security.protocol=SASL_PLAINTEXT", "--command-property", "sasl.mechanism=SCRAM-SHA-512", "--command-property", java}
+	java := `sasl.jaas.config=ScramLoginModule required username="` + created[0].ID + `" password="` +
+		created[0].Secret + `" tokenauth="true";`
+	tokenShell.login = []string{
+		"--command-property", "security.protocol=SASL_PLAINTEXT", "--command-property", "sasl.mechanism=SCRAM-SHA-512",
+		"--command-property", java,
+	}
 	tokenShell.checkCommands(expect{line: "kafka-topics --list", out: "by-token"})
 }

@@ -24,11 +24,17 @@ func testTransactions(s shell) {
 		expect{line: "txn describe till-1", out: "paid-0"},
 		expect{line: "txn describe nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},
 		expect{line: "txn producers paid", out: "OPEN-SINCE-OFFSET paid 0"},
-		expect{line: "explain stuck paid/0", out: "cause an open transaction in paid-0 is blocking read_committed consumers"},
+		expect{
+			line: "explain stuck paid/0",
+			out:  "cause an open transaction in paid-0 is blocking read_committed consumers",
+		},
 		expect{line: "explain stuck paid/0", out: "troupe txn abort till-1"},
 		expect{line: "explain txn till-1", out: "transaction till-1 has been open for", err: ""},
-		expect{line: "explain txn till-1", out: "in 1 partitions; read_committed consumers are waiting for 1 offsets in paid-0 cause " +
-			"its producer has neither committed nor aborted it"},
+		expect{
+			line: "explain txn till-1",
+			out: "in 1 partitions; read_committed consumers are waiting for 1 offsets in paid-0 cause " +
+				"its producer has neither committed nor aborted it",
+		},
 		expect{line: "explain txn nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},
 		expect{line: "consume paid -e --read-committed"},
 		expect{line: "consume paid -e", out: "x"},
@@ -44,7 +50,11 @@ func testTransactions(s shell) {
 		if err := healthy.EndTransaction(s.t.Context(), kgo.TryCommit); err != nil {
 			s.t.Fatal(err)
 		}
-		s.checkCommands(expect{line: "txn abort till-2 --yes", err: "till-2: no open transaction to abort: the state is", code: 1})
+		s.checkCommands(expect{
+			line: "txn abort till-2 --yes",
+			err:  "till-2: no open transaction to abort: the state is",
+			code: 1,
+		})
 	}
 	if s.kafka != nil {
 		return // The remaining checks require fault injection.

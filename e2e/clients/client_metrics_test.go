@@ -24,16 +24,21 @@ func TestClientMetrics(t *testing.T) {
 	c.Nodes[0].Start()
 	c.WaitReady()
 	j := newJVM(t, c)
-	j.expectOutput(t, j.toolCommand(kafkaAPIVersions), "GetTelemetrySubscriptions(71): 0 [usable: 0]", "PushTelemetry(72): 0 [usable: 0]")
-	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--alter", "--name", "shop", "--metrics", "*", "--interval", "100", "--match", "client_software_name=apache-kafka-java"), "Altered client metrics config for shop.")
+	j.expectOutput(t, j.toolCommand(kafkaAPIVersions), "GetTelemetrySubscriptions(71): 0 [usable: 0]",
+		"PushTelemetry(72): 0 [usable: 0]")
+	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--alter", "--name", "shop", "--metrics", "*", "--interval",
+		"100", "--match", "client_software_name=apache-kafka-java"), "Altered client metrics config for shop.")
 	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--list"), "shop")
-	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--describe", "--name", "shop"), "interval.ms=100", "match=client_software_name=apache-kafka-java", "metrics=*")
+	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--describe", "--name", "shop"),
+		"interval.ms=100", "match=client_software_name=apache-kafka-java", "metrics=*")
 	configs := func(args ...string) []string {
 		return append([]string{"--entity-type", "client-metrics", "--entity-name", "shop"}, args...)
 	}
 	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe")...), "interval.ms=100")
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=200")...), "Completed updating config for client-metric shop.")
-	if out, err := runCommand(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=1")...), ""); err == nil || !strings.Contains(out, "interval must be between") {
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=200")...),
+		"Completed updating config for client-metric shop.")
+	if out, err := runCommand(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "interval.ms=1")...),
+		""); err == nil || !strings.Contains(out, "interval must be between") {
 		t.Errorf("interval.ms=1: got %v, want a range error\n%s", err, out)
 	}
 
@@ -41,13 +46,16 @@ func TestClientMetrics(t *testing.T) {
 	j.produceRecords(t, "sold", 10)
 	cluster.Eventually(t, 30*time.Second, "the producer's metrics arrive", func(context.Context) error {
 		for _, metric := range receiver.ClientMetrics() {
-			if strings.HasPrefix(metric.Name, "org.apache.kafka.producer.") && metric.Resource["client_id"] == "console-producer" && metric.Resource["client_software_name"] == "apache-kafka-java" {
+			if strings.HasPrefix(metric.Name, "org.apache.kafka.producer.") &&
+				metric.Resource["client_id"] == "console-producer" &&
+				metric.Resource["client_software_name"] == "apache-kafka-java" {
 				return nil
 			}
 		}
 		return fmt.Errorf("%v", receiver.ClientMetrics())
 	})
-	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--delete", "--name", "shop"), "Deleted client metrics config for shop.")
+	j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--delete", "--name", "shop"),
+		"Deleted client metrics config for shop.")
 	if out := j.expectOutput(t, j.toolCommand(kafkaClientMetrics, "--list")); strings.Contains(out, "shop") {
 		t.Errorf("deleted subscription is still listed: %s", out)
 	}

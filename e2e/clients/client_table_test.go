@@ -36,10 +36,11 @@ var standaloneTests = map[string]coverage{
 	"TestKgoSCRAM":                    covers("upstream SCRAM tests", byFranz),
 	"TestLibrdkafkaSuite":             covers("upstream ACL, authentication and admin tests", byLibrdkafka),
 	"TestMessageCopierTransactionsV1": covers("`TransactionalMessageCopier` without KIP-890", byTools),
-	"TestMirrorMaker":                 covers("mirrors topics, configuration, group offsets and ACLs from Kafka "+mirroredKafka+" while producers write", byMirrorMaker),
-	"TestOperatorTools":               covers("cluster administration", byTools),
-	"TestReadReplicaWithKafkaTools":   covers("read replicas", byTools),
-	"TestReplicationWithKafkaPython":  covers("replication of produced records", byKafkaPython),
+	"TestMirrorMaker": covers("mirrors topics, configuration, group offsets and ACLs from Kafka "+
+		mirroredKafka+" while producers write", byMirrorMaker),
+	"TestOperatorTools":              covers("cluster administration", byTools),
+	"TestReadReplicaWithKafkaTools":  covers("read replicas", byTools),
+	"TestReplicationWithKafkaPython": covers("replication of produced records", byKafkaPython),
 }
 
 // otherTests are table-driven or omitted from the client table. The examples are documented in

@@ -48,7 +48,8 @@ var clientTests = []struct {
 	{"confluent-kafka-consumer-protocol", testConfluentConsumerProtocol, covers(coversConsumerProtocol, byConfluent)},
 	{"kafkajs", testKafkaJS, covers(coversContract, byKafkaJS)},
 	{"platformatic", testPlatformatic, covers(coversContract, byPlatformatic)},
-	{"platformatic-consumer-protocol", testPlatformaticConsumerProtocol, covers(coversConsumerProtocol, byPlatformatic)},
+	{"platformatic-consumer-protocol", testPlatformaticConsumerProtocol,
+		covers(coversConsumerProtocol, byPlatformatic)},
 	{"sarama", testSarama, covers(coversContract, bySarama)},
 	{"kafka-go", testKafkaGo, covers(coversContract, byKafkaGo)},
 	{"kafka-python-2.0.2", testKafkaPython202, covers(coversContract, byKafkaPythonOld)},
@@ -64,11 +65,14 @@ var clientTests = []struct {
 	{"kafka-streams", testStreams, covers("exactly-once word count with instance and node crashes", byStreams)},
 	{"kafka-streams-protocol", testStreamsProtocol, covers("word count with KIP-1071", byStreams)},
 	{"kafka-streams-scale", testStreamsScaleOut, covers("scaling with warm-up tasks", byStreams)},
-	{"flink-incrementing", testFlinkIncrementing, covers("exactly-once sink with job failures and a node crash", byFlink)},
+	{"flink-incrementing", testFlinkIncrementing,
+		covers("exactly-once sink with job failures and a node crash", byFlink)},
 	{"flink-pooling", testFlinkPooling, covers("exactly-once sink with pooled transactional IDs", byFlink)},
 	{"spring-kafka", testSpring, covers("transactional listener with aborts and a node crash", bySpring)},
 }
 
 // unusedTopics maps topics that every client must list to their partition counts. The names cover
 // all character classes that Kafka allows.
-var unusedTopics = map[string]int32{"plain": 1, "with.dots": 3, "with_underscores": 2, "with-dashes-123": 12, "UPPER": 1}
+var unusedTopics = map[string]int32{
+	"plain": 1, "with.dots": 3, "with_underscores": 2, "with-dashes-123": 12, "UPPER": 1,
+}

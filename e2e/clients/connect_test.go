@@ -68,8 +68,11 @@ func testConnect(t *testing.T, c *cluster.Cluster) {
 
 // startCounterConnector creates or updates the Counter source through the worker's REST API.
 func startCounterConnector(ctx context.Context, address, topic string, records int) error {
-	body := fmt.Sprintf(`{"connector.class":"Counter","tasks.max":"1","exactly.once.support":"required","topic":%q,"end":"%d"}`, topic, records)
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, address+"/connectors/counter/config", strings.NewReader(body))
+	body := fmt.Sprintf(
+		`{"connector.class":"Counter","tasks.max":"1","exactly.once.support":"required","topic":%q,"end":"%d"}`, topic,
+		records)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, address+"/connectors/counter/config",
+		strings.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -31,14 +31,16 @@ func testConsoleClients(t *testing.T, c *cluster.Cluster) {
 		codecs: allCodecs,
 		topics: func() *exec.Cmd { return j.toolCommand(kafkaTopics, "--list") },
 		create: func(topic string) *exec.Cmd {
-			return j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "3")
+			return j.toolCommand(kafkaTopics, "--create", "--topic", topic,
+				"--partitions", "3", "--replication-factor", "3")
 		},
 		produce: func(topic, codec string) *exec.Cmd {
 			return j.toolCommand(kafkaConsoleProducer, "--topic", topic, "--compression-codec", codec,
 				"--command-property", "acks=all", "--reader-property", "parse.key=true")
 		},
 		consume: func(topic, group string) *exec.Cmd {
-			return j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--group", group, "--from-beginning", "--formatter-property", "print.partition=true",
+			return j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--group", group,
+				"--from-beginning", "--formatter-property", "print.partition=true",
 				"--formatter-property", "print.offset=true", "--formatter-property", "print.key=true")
 		},
 	})

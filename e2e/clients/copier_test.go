@@ -25,9 +25,12 @@ func testMessageCopier(t *testing.T, c *cluster.Cluster) {
 	var copiers []*clientProcess
 	for p := range partitions {
 		n := strconv.Itoa(p)
-		copiers = append(copiers, startClient(t, j.javaCommand("", kafkaCopier, "--broker-list", j.brokers, "--input-topic", "judged.in", "--input-partition", n,
-			"--output-topic", "judged.out", "--transactional-id", "copier-"+n, "--consumer-group", "judge", "--transaction-size", "20",
-			"--transaction-timeout", "20000", "--enable-random-aborts")))
+		copiers = append(copiers,
+			startClient(t, j.javaCommand("", kafkaCopier, "--broker-list", j.brokers,
+				"--input-topic", "judged.in", "--input-partition", n,
+				"--output-topic", "judged.out", "--transactional-id", "copier-"+n,
+				"--consumer-group", "judge", "--transaction-size", "20",
+				"--transaction-timeout", "20000", "--enable-random-aborts")))
 	}
 	for id := range int32(3) {
 		readCommitted(t, c, "judged.out", records/5*int(id+1))
@@ -63,7 +66,8 @@ func TestMessageCopierTransactionsV1(t *testing.T) {
 	c := cluster.Start(t, 3, cluster.WithFlavor(kafkaVersionFlavor{release: "3.9"}))
 	testMessageCopier(t, c)
 	for _, n := range c.Nodes {
-		if all, err := n.Get(t.Context(), "/metrics"); err == nil && bytes.Contains(all, []byte(`{api="AddPartitionsToTxn",error="NONE"}`)) {
+		if all, err := n.Get(t.Context(), "/metrics"); err == nil &&
+			bytes.Contains(all, []byte(`{api="AddPartitionsToTxn",error="NONE"}`)) {
 			return
 		}
 	}

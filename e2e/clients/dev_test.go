@@ -32,7 +32,8 @@ func startSecureDev(t *testing.T, dir string) (log string) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	cmd := commandInDir(dir, bin, "dev", "--secure", "--data", "data", "--topic", "greetings:1", "--ports", "auto", "--until-stdin-closes")
+	cmd := commandInDir(dir, bin, "dev", "--secure", "--data", "data", "--topic", "greetings:1", "--ports", "auto",
+		"--until-stdin-closes")
 	cmd.Stdout, cmd.Stderr = out, out
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
@@ -98,7 +99,8 @@ func TestDevSecure(t *testing.T) {
 	javaConfig, librdkafkaConfig := producer[2], waitForLine(t, log, `librdkafka: use the settings in (.*)`)[0]
 	for name, cmd := range map[string]*exec.Cmd{
 		"kcat": exec.Command(kcat, "-F", librdkafkaConfig, "-t", "greetings", "-C", "-q", "-c", "2"),
-		"Java": j.toolCommand(kafkaConsoleConsumer, "--command-config", javaConfig, "--topic", "greetings", "--from-beginning", "--max-messages", "2"),
+		"Java": j.toolCommand(kafkaConsoleConsumer, "--command-config", javaConfig,
+			"--topic", "greetings", "--from-beginning", "--max-messages", "2"),
 	} {
 		if got := strings.Fields(mustRun(t, cmd, "")); !slices.Equal(got, []string{"hello", "hallo"}) {
 			t.Errorf("%s consumed %q, want hello and hallo", name, got)

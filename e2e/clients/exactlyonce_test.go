@@ -65,9 +65,12 @@ func testStreams(t *testing.T, c *cluster.Cluster) {
 	start := compileExactlyOnce(t, c)
 	c.CreateTopic("words.in", partitions, 3)
 	c.CreateTopic("words.out", partitions, 3)
-	produceNumbered(t, c, "words.in", lines, func(i int) string { return fmt.Sprintf("w%d w%d", i%words, (i/words)%words) })
+	produceNumbered(t, c, "words.in", lines, func(i int) string {
+		return fmt.Sprintf("w%d w%d", i%words, (i/words)%words)
+	})
 	count := func(name string) *clientProcess {
-		return startClient(t, start("words", "word-count", "words.in", "words.out", filepath.Join(t.TempDir(), name), "classic"))
+		return startClient(t,
+			start("words", "word-count", "words.in", "words.out", filepath.Join(t.TempDir(), name), "classic"))
 	}
 	first := count("one")
 	count("two")
@@ -83,7 +86,8 @@ func checkWordCounts(t *testing.T, c *cluster.Cluster, out string, lines, words 
 	for _, r := range readCommitted(t, c, out, 2*lines) {
 		n, err := strconv.Atoi(string(r.Value))
 		if err != nil || n != last[string(r.Key)]+1 {
-			t.Errorf("partition %d offset %d: non-consecutive count for %s: got %q after %d", r.Partition, r.Offset, r.Key, r.Value, last[string(r.Key)])
+			t.Errorf("partition %d offset %d: non-consecutive count for %s: got %q after %d",
+				r.Partition, r.Offset, r.Key, r.Value, last[string(r.Key)])
 		}
 		last[string(r.Key)] = n
 	}
@@ -115,7 +119,10 @@ func produceNumbered(t *testing.T, c *cluster.Cluster, topic string, n int, valu
 
 // killClientAndNode kills and replaces a client once topic out has step committed records. It kills
 // node 2 at 2*step records and restarts it at 4*step.
-func killClientAndNode(t *testing.T, c *cluster.Cluster, out string, step int, first *clientProcess, startReplacement func() *clientProcess) {
+func killClientAndNode(
+	t *testing.T, c *cluster.Cluster, out string, step int, first *clientProcess,
+	startReplacement func() *clientProcess,
+) {
 	t.Helper()
 	readCommitted(t, c, out, step)
 	_ = first.cmd.Process.Kill()
@@ -132,7 +139,8 @@ func killClientAndNode(t *testing.T, c *cluster.Cluster, out string, step int, f
 // detect extra records.
 func readCommitted(t *testing.T, c *cluster.Cluster, topic string, n int) (got []*kgo.Record) {
 	t.Helper()
-	reader := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer reader.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 3*waitTimeout)
 	defer cancel()

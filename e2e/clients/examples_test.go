@@ -35,7 +35,8 @@ func TestExamples(t *testing.T) {
 		},
 		"rust": func(t *testing.T, dir string) *exec.Cmd {
 			cargo := requireTool(t, "cargo", "apt-get install cargo")
-			return exec.Command(cargo, "test", "--quiet", "--manifest-path", filepath.Join(dir, "Cargo.toml"), "--target-dir", exampleBuildDir(t, "rust"))
+			return exec.Command(cargo, "test", "--quiet", "--manifest-path", filepath.Join(dir, "Cargo.toml"),
+				"--target-dir", exampleBuildDir(t, "rust"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

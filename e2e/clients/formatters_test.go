@@ -29,25 +29,34 @@ func testFormatters(t *testing.T, c *cluster.Cluster) {
 	}
 	read := func(tool, group string, more ...string) {
 		t.Helper()
-		mustRun(t, j.toolCommand(tool, append([]string{"--topic", topic, "--group", group, "--max-messages", "2", "--timeout-ms", "60000"}, more...)...), "")
+		mustRun(t, j.toolCommand(tool, append([]string{
+			"--topic", topic, "--group", group, "--max-messages", "2", "--timeout-ms", "60000",
+		}, more...)...), "")
 	}
 	read(kafkaConsoleConsumer, "formatted-classic", "--from-beginning")
-	read(kafkaConsoleConsumer, "formatted-consumer", "--from-beginning", "--command-property", "group.protocol=consumer")
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", "formatted-share", "--add-config", "share.auto.offset.reset=earliest"))
+	read(kafkaConsoleConsumer,
+		"formatted-consumer", "--from-beginning", "--command-property", "group.protocol=consumer")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name",
+		"formatted-share", "--add-config", "share.auto.offset.reset=earliest"))
 	read(kafkaConsoleShare, "formatted-share")
 
 	j.checkFormatter(t, "__consumer_offsets", "OffsetsMessageFormatter",
-		`"group":"formatted-classic","topic":"formatted","partition":0`, `"group":"formatted-consumer","topic":"formatted","partition":0`, `"offset":3`)
-	j.checkFormatter(t, "__consumer_offsets", "GroupMetadataMessageFormatter", `"group":"formatted-classic"`, `"protocolType":"consumer"`)
-	j.checkFormatter(t, "__transaction_state", "TransactionLogMessageFormatter", `"transactionalId":"formatted-txn"`, `"topic":"formatted","partitionIds":[0]`)
-	j.checkFormatter(t, "__share_group_state", "group.share.ShareGroupStateMessageFormatter", `"groupId":"formatted-share"`, `"startOffset":`)
+		`"group":"formatted-classic","topic":"formatted","partition":0`,
+		`"group":"formatted-consumer","topic":"formatted","partition":0`, `"offset":3`)
+	j.checkFormatter(t, "__consumer_offsets", "GroupMetadataMessageFormatter", `"group":"formatted-classic"`,
+		`"protocolType":"consumer"`)
+	j.checkFormatter(t, "__transaction_state", "TransactionLogMessageFormatter", `"transactionalId":"formatted-txn"`,
+		`"topic":"formatted","partitionIds":[0]`)
+	j.checkFormatter(t, "__share_group_state", "group.share.ShareGroupStateMessageFormatter",
+		`"groupId":"formatted-share"`, `"startOffset":`)
 }
 
 // checkFormatter checks that formatter recognizes every record in topic and prints all words.
 func (j jvm) checkFormatter(t *testing.T, topic, formatter string, words ...string) {
 	t.Helper()
-	out := j.expectOutput(t, j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--from-beginning", "--timeout-ms", "10000",
-		"--formatter", "org.apache.kafka.tools.consumer."+formatter), words...)
+	out := j.expectOutput(t,
+		j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--from-beginning", "--timeout-ms", "10000",
+			"--formatter", "org.apache.kafka.tools.consumer."+formatter), words...)
 	if at := strings.Index(out, "unknown"); at >= 0 {
 		t.Errorf("%s cannot decode a record in %s: %s", formatter, topic, out[max(0, at-300):min(len(out), at+50)])
 	}

@@ -21,7 +21,8 @@ func testFlink(t *testing.T, c *cluster.Cluster, naming string) {
 	c.CreateTopic(in, partitions, 3)
 	c.CreateTopic(out, partitions, 3)
 	produceNumbered(t, c, in, records, strconv.Itoa)
-	job := startClient(t, j.javaCommand(j.compileProgram("flink/Flink.java"), "Flink", j.brokers, in, out, naming, strconv.Itoa(records/4)))
+	job := startClient(t, j.javaCommand(j.compileProgram("flink/Flink.java"), "Flink", j.brokers, in, out, naming,
+		strconv.Itoa(records/4)))
 	crashNodeAfterRecords(t, c, out, records/2)
 	readCommitted(t, c, out, records)
 	if <-job.done.Done(); job.cmd.ProcessState.ExitCode() != 0 {
@@ -37,7 +38,8 @@ func testSpring(t *testing.T, c *cluster.Cluster) {
 	j := newJVMFromPOM(t, "spring", c.Seeds())
 	c.CreateTopic("spring.in", partitions, 3)
 	c.CreateTopic("spring.out", partitions, 3)
-	startClient(t, j.javaCommand(j.compileProgram("spring/Spring.java"), "Spring", j.brokers, "spring.in", "spring.out", strconv.Itoa(records)))
+	startClient(t, j.javaCommand(j.compileProgram("spring/Spring.java"), "Spring", j.brokers,
+		"spring.in", "spring.out", strconv.Itoa(records)))
 	crashNodeAfterRecords(t, c, "spring.out", records/4)
 	checkCopiedOnce(t, c, "spring.out", records)
 }

@@ -43,7 +43,8 @@ func newJVMFromPOM(t *testing.T, name string, brokers []string) jvm {
 	}
 	dir := ensureInstalled(t, name, string(pom), func(dir string) {
 		mvn := requireTool(t, "mvn", "apt-get install maven")
-		mustRun(t, exec.Command(mvn, "-q", "-B", "-f", recipe, "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir), "")
+		mustRun(t, exec.Command(mvn, "-q", "-B", "-f", recipe,
+			"dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir), "")
 	})
 	return jvm{t, java, filepath.Join(dir, "*"), strings.Join(brokers, ",")}
 }
@@ -59,7 +60,10 @@ func (j jvm) compileProgram(program string) (classes string) {
 
 // javaCommand returns a command that runs class. classPath, if set, precedes the JARs.
 func (j jvm) javaCommand(classPath, class string, args ...string) *exec.Cmd {
-	options := []string{"-XX:TieredStopAtLevel=1", "-Xmx256m", "-Dlog4j2.configurationFile=" + testdataPath(j.t, "java/log4j2.xml"), "-cp", j.jars}
+	options := []string{
+		"-XX:TieredStopAtLevel=1", "-Xmx256m", "-Dlog4j2.configurationFile=" + testdataPath(j.t, "java/log4j2.xml"),
+		"-cp", j.jars,
+	}
 	if classPath != "" {
 		options[len(options)-1] = classPath + string(filepath.ListSeparator) + j.jars
 	}
@@ -74,8 +78,10 @@ func testJava(t *testing.T, c *cluster.Cluster) { runContractTest(t, c, javaClie
 func testJavaConsumerProtocol(t *testing.T, c *cluster.Cluster) {
 	runContractTest(t, c, javaClient(t, c).withConsumerProtocol())
 	j := newJVM(t, c)
-	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--list", "--type", "consumer", "--state"), "group-of-java-consumer-protocol Consumer Empty")
-	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", "group-of-java-consumer-protocol", "--state"), "uniform Empty 0")
+	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups, "--list", "--type", "consumer", "--state"),
+		"group-of-java-consumer-protocol Consumer Empty")
+	j.expectOutput(t, j.toolCommand(kafkaConsumerGroups,
+		"--describe", "--group", "group-of-java-consumer-protocol", "--state"), "uniform Empty 0")
 }
 
 func javaClient(t *testing.T, c seedProvider) client {

@@ -20,10 +20,12 @@ func testKcat(t *testing.T, c *cluster.Cluster) {
 			return exec.Command("sh", "-c", `"$0" -b "$1" -L | sed -n 's/^ *topic "\(.*\)" with.*/\1/p'`, bin, brokers)
 		},
 		produce: func(topic, codec string) *exec.Cmd {
-			return exec.Command(bin, "-b", brokers, "-P", "-t", topic, "-K", "\t", "-z", codec, "-X", "acks=all", "-X", "enable.idempotence=true")
+			return exec.Command(bin, "-b", brokers, "-P", "-t", topic, "-K", "\t", "-z", codec,
+				"-X", "acks=all", "-X", "enable.idempotence=true")
 		},
 		consume: func(topic, group string) *exec.Cmd {
-			return exec.Command(bin, "-b", brokers, "-G", group, "-q", "-u", "-X", "auto.offset.reset=earliest", "-f", `%p\t%o\t%k\t%s\n`, topic)
+			return exec.Command(bin, "-b", brokers, "-G", group,
+				"-q", "-u", "-X", "auto.offset.reset=earliest", "-f", `%p\t%o\t%k\t%s\n`, topic)
 		},
 	})
 }

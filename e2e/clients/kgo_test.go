@@ -24,7 +24,8 @@ var kgoRequiredTests = []string{
 	"TestGroupETL/range", "TestGroupETL/cooperative-sticky", "TestGroupETL/cooperative-sticky/static",
 	"TestGroupETL/range/848", "TestGroupETL/sticky/848", "TestGroupETL/sticky/848/static", "Test848RegexBrokerResolves",
 	"TestShareGroup", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin", "TestConsumeRegexShareSkipsInternal",
-	"TestGroupSimple", "TestConsumeRegex", "TestPing", "TestUnknownGroupOffsetFetchPinned", "TestClient_ProduceLargeMessages",
+	"TestGroupSimple", "TestConsumeRegex", "TestPing", "TestUnknownGroupOffsetFetchPinned",
+	"TestClient_ProduceLargeMessages",
 }
 
 // TestKgo runs franz-go's test suite with its default of 500,000 records. TestGroupETL and
@@ -40,7 +41,8 @@ func TestKgo(t *testing.T) {
 // runKgoTests runs the franz-go tests selected by flags and checks that the required tests passed.
 func runKgoTests(t *testing.T, c *cluster.Cluster, source string, required []string, flags ...string) {
 	t.Helper()
-	test := exec.Command("go", slices.Concat([]string{"test", "-count=1", "-v", "-timeout", "15m"}, flags, []string{"./pkg/kgo"})...)
+	test := exec.Command("go",
+		slices.Concat([]string{"test", "-count=1", "-v", "-timeout", "15m"}, flags, []string{"./pkg/kgo"})...)
 	test.Dir = source
 	test.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(c.Seeds(), ","), "KGO_LOG_LEVEL=none", "GOFLAGS=-mod=mod")
 	out, err := test.CombinedOutput() // bounded by -timeout
@@ -64,7 +66,8 @@ func copyFranzSource(t *testing.T) string {
 	const module = "github.com/twmb/franz-go"
 	version := strings.TrimSpace(mustRun(t, exec.Command("go", "list", "-m", "-f", "{{.Version}}", module), ""))
 	var cached struct{ Dir string }
-	if err := json.Unmarshal([]byte(mustRun(t, exec.Command("go", "mod", "download", "-json", module+"@"+version), "")), &cached); err != nil {
+	if err := json.Unmarshal([]byte(mustRun(t, exec.Command("go", "mod", "download", "-json", module+"@"+version), "")),
+		&cached); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "franz-go")

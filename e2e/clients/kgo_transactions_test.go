@@ -22,7 +22,8 @@ func TestFranzGoTransactionSuite(t *testing.T) {
 	c := cluster.Start(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), txnSuiteTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-v", "-timeout", txnSuiteTimeout.String(), "-run", "^TestTxnEtl$", "github.com/twmb/franz-go/pkg/kgo")
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-v", "-timeout", txnSuiteTimeout.String(),
+		"-run", "^TestTxnEtl$", "github.com/twmb/franz-go/pkg/kgo")
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(c.Seeds(), ","), "KGO_TEST_RF=3")
 	out, err := cmd.CombinedOutput()
 	output := string(out[max(0, len(out)-8000):])

@@ -28,15 +28,22 @@ func TestLibrdkafkaSuite(t *testing.T) {
 	dir := buildLibrdkafkaTests(t)
 	// These tests call kafka-acls.sh, a symlink to troupe, without authenticating.
 	open := func(t *testing.T, nodes int) []string {
-		c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
+		c := troupetest.Start(t, troupetest.Nodes(nodes),
+			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+			troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 		return []string{"bootstrap.servers=" + c.Address(1)}
 	}
-	t.Run("acls", func(t *testing.T) { runLibrdkafkaTests(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth") })
+	t.Run("acls", func(t *testing.T) {
+		runLibrdkafkaTests(t, dir, open(t, 1), "0115_producer_auth", "0119_consumer_auth")
+	})
 	t.Run("administration", func(t *testing.T) { runLibrdkafkaTests(t, dir, open(t, 3), "0081_admin") })
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-512"} {
 		t.Run(mechanism, func(t *testing.T) {
 			h := startSecureCluster(t, troupetest.Setting("connections.max.reauth.ms", "5000"))
-			client := []string{"bootstrap.servers=" + h.addresses[0], "security.protocol=SASL_SSL", "ssl.ca.location=" + h.caFile, "sasl.mechanism=" + mechanism, "sasl.username=alice", "sasl.password=" + password}
+			client := []string{
+				"bootstrap.servers=" + h.addresses[0], "security.protocol=SASL_SSL", "ssl.ca.location=" + h.caFile,
+				"sasl.mechanism=" + mechanism, "sasl.username=alice", "sasl.password=" + password,
+			}
 			runLibrdkafkaTests(t, dir, client, "0135_sasl_credentials", "0142_reauthentication")
 		})
 	}
@@ -51,7 +58,8 @@ func buildLibrdkafkaTests(t *testing.T) string {
 		if err := os.WriteFile(filepath.Join(dir, "sources.list"), []byte(debianSources), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		build := exec.CommandContext(t.Context(), "sh", "-euc", librdkafkaBuild, "sh", librdkafkaSource, fmt.Sprint(runtime.NumCPU()))
+		build := exec.CommandContext(t.Context(), "sh", "-euc", librdkafkaBuild, "sh", librdkafkaSource,
+			fmt.Sprint(runtime.NumCPU()))
 		build.Dir = dir
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out[max(0, len(out)-4000):])
@@ -98,7 +106,8 @@ func runLibrdkafkaTests(t *testing.T, dir string, client []string, tests ...stri
 	run := exec.CommandContext(t.Context(), "./test-runner")
 	run.Dir = dir
 	// CI=1 relaxes librdkafka's timing checks.
-	run.Env = append(os.Environ(), "CI=1", "TESTS="+strings.Join(tests, ","), "TEST_KAFKA_VERSION=4.0.0", "RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+kafka,
+	run.Env = append(os.Environ(), "CI=1", "TESTS="+strings.Join(tests, ","),
+		"TEST_KAFKA_VERSION=4.0.0", "RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+kafka,
 		"LD_LIBRARY_PATH="+filepath.Join(dir, "..", "src")+":"+filepath.Join(dir, "..", "src-cpp"))
 	out, err := run.CombinedOutput()
 	output := string(out[max(0, len(out)-8000):])

@@ -72,7 +72,8 @@ func startSecureCluster(t *testing.T, more ...troupetest.Option) *secureCluster 
 		troupetest.Setting("ssl.keystore.location", write("broker.pem", key, certificate)),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
 		troupetest.Setting("sasl.plain.users.file", write("users", []byte("alice:"+password+"\n"))),
-		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+		troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 	}
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
@@ -96,12 +97,16 @@ func (h *secureCluster) createCredentials(admin *kadm.Client, tokens *oauthserve
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		h.logins = append(h.logins, h.newLogin(mechanism, "alice", password))
 	}
-	bearer := h.newLogin("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"), "SASL_TOKEN_URL="+tokens.TokenURL())
+	bearer := h.newLogin("OAUTHBEARER", "alice", oauthserver.Secret, "SASL_TOKEN="+tokens.Token("alice"),
+		"SASL_TOKEN_URL="+tokens.TokenURL())
 	h.logins = append(h.logins, bearer, h.newDelegationTokenLogin())
 }
 
 func (h *secureCluster) newLogin(mechanism, user, password string, more ...string) login {
-	return login{mechanism, append(more, "SASL_MECHANISM="+mechanism, "SASL_USER="+user, "SASL_PASSWORD="+password, "SSL_CA="+h.caFile)}
+	return login{
+		mechanism, append(more, "SASL_MECHANISM="+mechanism, "SASL_USER="+user, "SASL_PASSWORD="+password,
+			"SSL_CA="+h.caFile),
+	}
 }
 
 // newDelegationTokenLogin creates a delegation token for alice and returns a login that uses it.
@@ -113,12 +118,15 @@ func (h *secureCluster) newDelegationTokenLogin() login {
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(text)
-	alice, err := kgo.NewClient(kgo.SeedBrokers(h.addresses...), kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}))
+	alice, err := kgo.NewClient(kgo.SeedBrokers(h.addresses...),
+		kgo.SASL(plain.Auth{User: "alice", Pass: password}.AsMechanism()),
+		kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}))
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	defer alice.Close()
-	token, err := kadm.NewClient(alice).CreateDelegationToken(h.t.Context(), kadm.CreateDelegationToken{MaxLifetime: time.Hour})
+	token, err := kadm.NewClient(alice).CreateDelegationToken(h.t.Context(),
+		kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
 		h.t.Fatal(err)
 	}

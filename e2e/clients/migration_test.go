@@ -152,7 +152,11 @@ func produceContinuously(t *testing.T, c *cluster.Cluster, topics []string) (end
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for ; ctx.Err() == nil; <-tick.C {
-			r := &kgo.Record{Topic: topics[written%len(topics)], Key: fmt.Append(nil, written), Value: fmt.Append(nil, written)}
+			r := &kgo.Record{
+				Topic: topics[written%len(topics)],
+				Key:   fmt.Append(nil, written),
+				Value: fmt.Append(nil, written),
+			}
 			if err := client.ProduceSync(context.Background(), r).FirstErr(); err != nil {
 				t.Error(err)
 				return
@@ -160,7 +164,11 @@ func produceContinuously(t *testing.T, c *cluster.Cluster, topics []string) (end
 			written++
 		}
 	}()
-	end = func() int { stop(); <-done; return written }
+	end = func() int {
+		stop()
+		<-done
+		return written
+	}
 	t.Cleanup(func() { end() })
 	return end
 }

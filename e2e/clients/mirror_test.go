@@ -33,12 +33,16 @@ func TestMirrorMaker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	aclOptions := []cluster.Option{cluster.Set("authorizer.class.name", configdef.StandardAuthorizer), cluster.Set("super.users", "User:ANONYMOUS")}
+	aclOptions := []cluster.Option{
+		cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+		cluster.Set("super.users", "User:ANONYMOUS"),
+	}
 	old := cluster.Start(t, 1, append(aclOptions, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify())...)
 	c := cluster.Start(t, 3, aclOptions...)
 
 	retention := "7200000"
-	created, err := old.Admin().CreateTopic(t.Context(), partitions, 1, map[string]*string{"retention.ms": &retention}, topic)
+	created, err := old.Admin().CreateTopic(t.Context(), partitions, 1,
+		map[string]*string{"retention.ms": &retention}, topic)
 	if err := errors.Join(err, created.Err); err != nil {
 		t.Fatal(err)
 	}
@@ -50,20 +54,25 @@ func TestMirrorMaker(t *testing.T) {
 	cluster.Eventually(t, waitTimeout, "the group's offsets", func(ctx context.Context) error {
 		return old.Admin().CommitAllOffsets(ctx, group, offsets) // fails until Kafka has a coordinator
 	})
-	auditor := kadm.NewACLs().Topics(topic).Allow("User:auditor").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	auditor := kadm.NewACLs().Topics(topic).Allow("User:auditor").Operations(kadm.OpRead).ResourcePatternType(
+		kadm.ACLPatternLiteral)
 	if _, err := old.Admin().CreateACLs(t.Context(), auditor); err != nil {
 		t.Fatal(err)
 	}
 
-	mirror := startClient(t, newJVMFromPOM(t, "mirror", c.Seeds()).javaCommand("", mirrorMaker, writeMirrorConfig(t, old, c)))
+	mirror := startClient(t,
+		newJVMFromPOM(t, "mirror", c.Seeds()).javaCommand("", mirrorMaker, writeMirrorConfig(t, old, c)))
 	readCommitted(t, c, topic, first)
 	produceOrders(t, old, topic, first, all)
-	if got, want := formatByPartition(readCommitted(t, c, topic, all)), formatByPartition(readCommitted(t, old, topic, all)); !reflect.DeepEqual(got, want) {
+	if got, want := formatByPartition(readCommitted(t, c, topic, all)),
+		formatByPartition(readCommitted(t, old, topic, all)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got mirrored records\n%.2000v\nwant\n%.2000v", got, want)
 	}
-	cluster.Eventually(t, waitTimeout, "mirrored offsets, topic configuration and ACL", func(ctx context.Context) error {
-		return errors.Join(checkMirroredOffsets(ctx, c, group, offsets), checkMirroredRetention(ctx, c, topic, retention), checkMirroredACL(ctx, c, auditor))
-	})
+	cluster.Eventually(t, waitTimeout, "mirrored offsets, topic configuration and ACL",
+		func(ctx context.Context) error {
+			return errors.Join(checkMirroredOffsets(ctx, c, group, offsets),
+				checkMirroredRetention(ctx, c, topic, retention), checkMirroredACL(ctx, c, auditor))
+		})
 	mirror.stop()
 }
 
@@ -83,7 +92,8 @@ func writeMirrorConfig(t *testing.T, old, c *cluster.Cluster) (file string) {
 	if found == nil {
 		t.Fatal("migration guide has no properties block")
 	}
-	lines := strings.NewReplacer("old.example:9092", old.Seeds()[0], "new.example:9092", strings.Join(c.Seeds(), ",")).Replace(string(found[1]))
+	lines := strings.NewReplacer("old.example:9092", old.Seeds()[0],
+		"new.example:9092", strings.Join(c.Seeds(), ",")).Replace(string(found[1]))
 	for _, prefix := range []string{"emit.checkpoints", "sync.group.offsets", "sync.topic.configs", "sync.topic.acls"} {
 		lines += prefix + ".interval.seconds = 1\n"
 	}
@@ -100,7 +110,13 @@ func produceOrders(t *testing.T, c *cluster.Cluster, topic string, from, to int)
 	var records []*kgo.Record
 	for i := from; i < to; i++ {
 		headers := []kgo.RecordHeader{{Key: "till", Value: fmt.Append(nil, i%7)}}
-		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % partitions), Key: fmt.Append(nil, i), Value: fmt.Append(nil, "order ", i), Headers: headers})
+		records = append(records, &kgo.Record{
+			Topic:     topic,
+			Partition: int32(i % partitions),
+			Key:       fmt.Append(nil, i),
+			Value:     fmt.Append(nil, "order ", i),
+			Headers:   headers,
+		})
 	}
 	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(waitTimeout))
 	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
@@ -112,7 +128,8 @@ func produceOrders(t *testing.T, c *cluster.Cluster, topic string, from, to int)
 func formatByPartition(records []*kgo.Record) map[int32][]string {
 	all := map[int32][]string{}
 	for _, r := range records {
-		all[r.Partition] = append(all[r.Partition], fmt.Sprintf("%d %s %s %s %d", r.Offset, r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
+		all[r.Partition] = append(all[r.Partition],
+			fmt.Sprintf("%d %s %s %s %d", r.Offset, r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
 	}
 	return all
 }
@@ -126,7 +143,8 @@ func checkMirroredOffsets(ctx context.Context, c *cluster.Cluster, group string,
 	}
 	for _, want := range offsets.Sorted() {
 		if got, _ := committed.Lookup(want.Topic, want.Partition); got.At < want.At/2 || got.At > want.At {
-			return fmt.Errorf("partition %d: source offset is %d, mirrored offset is %d", want.Partition, want.At, got.At)
+			return fmt.Errorf("partition %d: source offset is %d, mirrored offset is %d",
+				want.Partition, want.At, got.At)
 		}
 	}
 	return nil

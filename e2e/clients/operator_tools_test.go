@@ -40,8 +40,10 @@ func TestOperatorTools(t *testing.T) {
 }
 
 func testFeatures(t *testing.T, j jvm) {
-	j.expectOutput(t, j.toolCommand(kafkaFeatures, "describe"), "Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 5 FinalizedVersionLevel: 5")
-	j.expectOutput(t, j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=5"), "troupe.version was upgraded to 5.")
+	j.expectOutput(t, j.toolCommand(kafkaFeatures, "describe"),
+		"Feature: troupe.version SupportedMinVersion: 1 SupportedMaxVersion: 5 FinalizedVersionLevel: 5")
+	j.expectOutput(t, j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=5"),
+		"troupe.version was upgraded to 5.")
 	out, err := runCommand(j.toolCommand(kafkaFeatures, "upgrade", "--feature", "troupe.version=9"), "")
 	if err == nil || !strings.Contains(out, "supports troupe.version from 1 to 5, not 9") {
 		t.Errorf("upgrade to level 9: got %v, want an unsupported level error\n%s", err, out)
@@ -53,8 +55,10 @@ func testElections(t *testing.T, j jvm) {
 	if strings.Contains(out, "Error") {
 		t.Errorf("preferred leader election failed: %s", out)
 	}
-	j.expectOutput(t, j.toolCommand(kafkaElection, "--election-type", "preferred", "--topic", "moved", "--partition", "0"), "moved-0")
-	j.expectOutput(t, j.toolCommand(kafkaElection, "--election-type", "unclean", "--topic", "moved", "--partition", "1"), "Valid replica already elected for partitions moved-1")
+	j.expectOutput(t,
+		j.toolCommand(kafkaElection, "--election-type", "preferred", "--topic", "moved", "--partition", "0"), "moved-0")
+	j.expectOutput(t, j.toolCommand(kafkaElection, "--election-type", "unclean", "--topic", "moved", "--partition",
+		"1"), "Valid replica already elected for partitions moved-1")
 }
 
 // writeReassignmentPlan writes a reassignment JSON file and returns its path.
@@ -85,13 +89,16 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	if err := os.WriteFile(topics, []byte(`{"topics":[{"topic":"moved"}],"version":1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	j.expectOutput(t, j.toolCommand(kafkaReassign, "--generate", "--topics-to-move-json-file", topics, "--broker-list", "2,3,4"), "Current partition replica assignment", "Proposed partition reassignment configuration")
+	j.expectOutput(t, j.toolCommand(kafkaReassign, "--generate", "--topics-to-move-json-file", topics,
+		"--broker-list", "2,3,4"), "Current partition replica assignment",
+		"Proposed partition reassignment configuration")
 	// The target is balanced so that the automatic balancer does not change it.
 	file := writeReassignmentPlan(t, "moved", []int32{4, 2, 3}, []int32{2, 1, 4})
 	// The initial assignment is unbalanced, and the tool fails during an automatic reassignment, so
 	// retry.
 	cluster.Eventually(t, 120*time.Second, "the reassignment is started", func(context.Context) error {
-		out, err := runCommand(j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file, "--throttle", "50000000"), "")
+		out, err := runCommand(j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file,
+			"--throttle", "50000000"), "")
 		if err != nil || !strings.Contains(out, "Successfully started partition reassignments for moved-0,moved-1") {
 			return fmt.Errorf("%v: %s", err, out)
 		}
@@ -99,27 +106,31 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	})
 	cluster.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
-		if err != nil || !strings.Contains(out, "Reassignment of partition moved-0 is completed.") || !strings.Contains(out, "Reassignment of partition moved-1 is completed.") {
+		if err != nil || !strings.Contains(out, "Reassignment of partition moved-0 is completed.") ||
+			!strings.Contains(out, "Reassignment of partition moved-1 is completed.") {
 			return fmt.Errorf("%v: %s", err, out)
 		}
 		return nil
 	})
 	j.expectOutput(t, j.toolCommand(kafkaReassign, "--list"), "No partition reassignments found.")
 	c.WaitTopic("moved", "moved replicas", func(topic kmsg.MetadataResponseTopic) error {
-		if got := fmt.Sprint(topic.Partitions[0].Replicas, topic.Partitions[1].Replicas, topic.Partitions[0].Leader); got != "[4 2 3] [2 1 4] 4" {
+		if got := fmt.Sprint(topic.Partitions[0].Replicas, topic.Partitions[1].Replicas,
+			topic.Partitions[0].Leader); got != "[4 2 3] [2 1 4] 4" {
 			return fmt.Errorf("replicas and the first leader are %s", got)
 		}
 		return nil
 	})
 	// A completed reassignment cannot be canceled.
-	if out, err := runCommand(j.toolCommand(kafkaReassign, "--cancel", "--reassignment-json-file", file), ""); err == nil && strings.Contains(out, "Successfully cancelled") {
+	if out, err := runCommand(j.toolCommand(kafkaReassign, "--cancel", "--reassignment-json-file", file),
+		""); err == nil && strings.Contains(out, "Successfully cancelled") {
 		t.Errorf("completed reassignment was canceled: %s", out)
 	}
 }
 
 func testLogDirs(t *testing.T, j jvm) {
 	j.produceRecords(t, "moved", 100)
-	out := j.expectOutput(t, j.toolCommand(kafkaLogDirs, "--describe", "--broker-list", "2,3", "--topic-list", "moved"), `"partition":"moved-0"`, `"partition":"moved-1"`, `"isFuture":false`)
+	out := j.expectOutput(t, j.toolCommand(kafkaLogDirs, "--describe", "--broker-list", "2,3", "--topic-list", "moved"),
+		`"partition":"moved-0"`, `"partition":"moved-1"`, `"isFuture":false`)
 	if !regexp.MustCompile(`"size":[1-9]`).MatchString(out) {
 		t.Errorf("no partition has a nonzero size: %s", out)
 	}
@@ -143,7 +154,8 @@ func writeControllerConfig(t *testing.T, id, directory string) string {
 	file := filepath.Join(dir, "controller.properties")
 	for name, text := range map[string]string{
 		"meta.properties": "version=1\ncluster.id=\nnode.id=" + id + "\ndirectory.id=" + directory + "\n",
-		"controller.properties": "process.roles=controller\nnode.id=" + id + "\nlisteners=CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n" +
+		"controller.properties": "process.roles=controller\nnode.id=" + id +
+			"\nlisteners=CONTROLLER://127.0.0.1:1\ncontroller.listener.names=CONTROLLER\n" +
 			"controller.quorum.bootstrap.servers=127.0.0.1:1\nlog.dirs=" + dir + "\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -154,9 +166,11 @@ func writeControllerConfig(t *testing.T, id, directory string) string {
 }
 
 func testQuorum(t *testing.T, j jvm) {
-	j.expectOutput(t, j.toolCommand(kafkaQuorum, "describe", "--status"), "ClusterId:", "LeaderId:", "CurrentVoters:", "CurrentObservers:")
+	j.expectOutput(t, j.toolCommand(kafkaQuorum, "describe", "--status"),
+		"ClusterId:", "LeaderId:", "CurrentVoters:", "CurrentObservers:")
 	out := mustRun(t, j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
-	if strings.Count(out, "Follower") != 2 || !regexp.MustCompile(`(?m)\tLeader\s*$`).MatchString(out) || strings.Count(out, "Observer") != 1 {
+	if strings.Count(out, "Follower") != 2 || !regexp.MustCompile(`(?m)\tLeader\s*$`).MatchString(out) ||
+		strings.Count(out, "Observer") != 1 {
 		t.Errorf("want one leader, two followers and one observer, got:\n%s", out)
 	}
 	var voter, directory, observer, observerDirectory string
@@ -169,12 +183,14 @@ func testQuorum(t *testing.T, j jvm) {
 		}
 	}
 	// Adding a fourth voter fails with an error that explains the remedy.
-	out, err := runCommand(j.toolCommand(kafkaQuorum, "--command-config", writeControllerConfig(t, observer, observerDirectory), "add-controller"), "")
+	out, err := runCommand(j.toolCommand(kafkaQuorum,
+		"--command-config", writeControllerConfig(t, observer, observerDirectory), "add-controller"), "")
 	if err == nil || !strings.Contains(out, "remove a voter") {
 		t.Errorf("adding a fourth voter: got %v, want advice to remove a voter\n%s", err, out)
 	}
 	// Removing a follower from the voters promotes the observer.
-	mustRun(t, j.toolCommand(kafkaQuorum, "remove-controller", "--controller-id", voter, "--controller-directory-id", directory), "")
+	mustRun(t, j.toolCommand(kafkaQuorum, "remove-controller", "--controller-id", voter,
+		"--controller-directory-id", directory), "")
 	cluster.Eventually(t, 60*time.Second, "the observer is promoted to voter", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
 		if err != nil {

@@ -17,7 +17,8 @@ type pinnedClient struct {
 
 // pinnedClients lists the clients in compatibility table order.
 var pinnedClients = []*pinnedClient{
-	byJava, byFranz, byConfluent, byLibrdkafka, byKcat, byKafkaPython, byKafkaPythonOld, byAiokafka, byKafkaJS, byPlatformatic, bySarama, byKafkaGo,
+	byJava, byFranz, byConfluent, byLibrdkafka, byKcat, byKafkaPython, byKafkaPythonOld, byAiokafka, byKafkaJS,
+	byPlatformatic, bySarama, byKafkaGo,
 	byTools, byStreams, byConnect, byMirrorMaker, byFlink, bySpring,
 }
 
@@ -31,16 +32,19 @@ var (
 	byKafkaPythonOld = &pinnedClient{"kafka-python", versionFromSpec(kafkaPythonOld)}
 	byAiokafka       = &pinnedClient{"aiokafka", versionFromSpec(aiokafkaPackage)}
 	byKafkaJS        = &pinnedClient{"KafkaJS", versionFromPackageJSON("kafkajs", "kafkajs")}
-	byPlatformatic   = &pinnedClient{"@platformatic/kafka", versionFromPackageJSON("platformatic", "@platformatic/kafka")}
-	bySarama         = &pinnedClient{"Sarama", versionFromGoMod("go/go.mod", "github.com/IBM/sarama")}
-	byKafkaGo        = &pinnedClient{"kafka-go", versionFromGoMod("go/go.mod", "github.com/segmentio/kafka-go")}
-	byTools          = &pinnedClient{"Kafka's tools", versionFromPOM("java", "kafka-tools")}
-	byStreams        = &pinnedClient{"Kafka Streams", versionFromPOM("java", "kafka-streams")}
-	byConnect        = &pinnedClient{"Kafka Connect", versionFromPOM("java", "kafka-tools")} // depends on Connect
-	byMirrorMaker    = &pinnedClient{"MirrorMaker 2", versionFromPOM("mirror", "connect-mirror")}
-	bySpring         = &pinnedClient{"Spring Kafka", versionFromPOM("spring", "spring-kafka")}
-	byFlink          = &pinnedClient{"Flink", func(t *testing.T) string {
-		return versionFromPOM("flink", "flink-streaming-java")(t) + ", connector " + versionFromPOM("flink", "flink-connector-kafka")(t)
+	byPlatformatic   = &pinnedClient{
+		"@platformatic/kafka", versionFromPackageJSON("platformatic", "@platformatic/kafka"),
+	}
+	bySarama      = &pinnedClient{"Sarama", versionFromGoMod("go/go.mod", "github.com/IBM/sarama")}
+	byKafkaGo     = &pinnedClient{"kafka-go", versionFromGoMod("go/go.mod", "github.com/segmentio/kafka-go")}
+	byTools       = &pinnedClient{"Kafka's tools", versionFromPOM("java", "kafka-tools")}
+	byStreams     = &pinnedClient{"Kafka Streams", versionFromPOM("java", "kafka-streams")}
+	byConnect     = &pinnedClient{"Kafka Connect", versionFromPOM("java", "kafka-tools")} // depends on Connect
+	byMirrorMaker = &pinnedClient{"MirrorMaker 2", versionFromPOM("mirror", "connect-mirror")}
+	bySpring      = &pinnedClient{"Spring Kafka", versionFromPOM("spring", "spring-kafka")}
+	byFlink       = &pinnedClient{"Flink", func(t *testing.T) string {
+		return versionFromPOM("flink", "flink-streaming-java")(t) + ", connector " +
+			versionFromPOM("flink", "flink-connector-kafka")(t)
 	}}
 )
 
@@ -51,7 +55,8 @@ func versionFromSpec(spec string) func(*testing.T) string {
 }
 
 func versionFromPOM(dir, artifact string) func(*testing.T) string {
-	return versionFromFile("testdata/"+dir+"/pom.xml", "<artifactId>"+regexp.QuoteMeta(artifact)+`</artifactId>\s*<version>([^<]+)<`)
+	return versionFromFile("testdata/"+dir+"/pom.xml",
+		"<artifactId>"+regexp.QuoteMeta(artifact)+`</artifactId>\s*<version>([^<]+)<`)
 }
 
 func versionFromPackageJSON(dir, name string) func(*testing.T) string {

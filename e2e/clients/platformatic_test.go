@@ -16,7 +16,8 @@ import (
 func testPlatformatic(t *testing.T, c *cluster.Cluster) {
 	cl := platformaticClient(t, c)
 	runContractTest(t, c, cl)
-	output := mustRun(t, cl.command("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
+	output := mustRun(t,
+		cl.command("operate", strings.Join(c.Seeds(), ","), "topic.of.platformatic", "group-of-platformatic"), "")
 	if output != "7200000 empty\ndeleted true\n" {
 		t.Errorf("unexpected admin client output %q", output)
 	}

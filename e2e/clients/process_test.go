@@ -162,7 +162,8 @@ func (m *clientProcess) String() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	errs := m.stderr.String()
-	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(m.cmd.Args, " "), len(m.got), m.err, strings.Join(m.otherLines, "\n"), errs[max(0, len(errs)-4000):])
+	return fmt.Sprintf("%s: %d records, %v\n%s\n%s", strings.Join(m.cmd.Args, " "), len(m.got), m.err,
+		strings.Join(m.otherLines, "\n"), errs[max(0, len(errs)-4000):])
 }
 
 // commandInDir returns a command with working directory dir.

@@ -34,7 +34,8 @@ func installVirtualenv(t *testing.T, name, interpreter string, packages ...strin
 	t.Helper()
 	dir := ensureInstalled(t, name, interpreter+" "+strings.Join(packages, " "), func(dir string) {
 		mustRun(t, exec.Command(interpreter, "-m", "venv", dir), "")
-		mustRun(t, exec.Command(filepath.Join(dir, "bin", "pip"), append([]string{"install", "--quiet"}, packages...)...), "")
+		mustRun(t, exec.Command(filepath.Join(dir, "bin", "pip"),
+			append([]string{"install", "--quiet"}, packages...)...), "")
 	})
 	return filepath.Join(dir, "bin", "python")
 }
@@ -75,5 +76,6 @@ func testConfluentConsumerProtocol(t *testing.T, c *cluster.Cluster) {
 
 func confluentClient(t *testing.T, c seedProvider) client {
 	t.Helper()
-	return newPythonClient(t, c, "confluent-kafka-python", "confluent_kafka_python.py", requirePython(t), confluentPackage)
+	return newPythonClient(t, c, "confluent-kafka-python", "confluent_kafka_python.py", requirePython(t),
+		confluentPackage)
 }

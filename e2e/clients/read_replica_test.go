@@ -31,11 +31,15 @@ func TestReadReplicaWithKafkaTools(t *testing.T) {
 	runAdminCommand(t, c, "topic", "alter", "read", "--read-replicas", "1")
 	waitForReadReplica(t, c, "read", 4)
 
-	out := j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", "read"), "PartitionCount: 1 ReplicationFactor: 4", "Partition: 0 Leader: 1")
-	if replicas := regexp.MustCompile(`Replicas: (\S+) Isr: (\S+)`).FindStringSubmatch(out); replicas == nil || replicas[1] != "1,2,3,4" || len(strings.Split(replicas[2], ",")) != 4 {
+	out := j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", "read"),
+		"PartitionCount: 1 ReplicationFactor: 4", "Partition: 0 Leader: 1")
+	if replicas := regexp.MustCompile(`Replicas: (\S+) Isr: (\S+)`).FindStringSubmatch(out); replicas == nil ||
+		replicas[1] != "1,2,3,4" || len(strings.Split(replicas[2], ",")) != 4 {
 		t.Errorf("want the read replica listed last and in sync, got: %s", out)
 	}
-	for _, filter := range []string{"--under-replicated-partitions", "--under-min-isr-partitions", "--unavailable-partitions"} {
+	for _, filter := range []string{
+		"--under-replicated-partitions", "--under-min-isr-partitions", "--unavailable-partitions",
+	} {
 		if out := mustRun(t, j.toolCommand(kafkaTopics, "--describe", filter), ""); out != "" {
 			t.Errorf("%s: %s", filter, out)
 		}
@@ -43,7 +47,8 @@ func TestReadReplicaWithKafkaTools(t *testing.T) {
 
 	// Swapping the first two replicas must preserve the read replica's role.
 	file := writeReassignmentPlan(t, "read", []int32{2, 1, 3, 4})
-	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file), "Successfully started partition reassignment")
+	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file),
+		"Successfully started partition reassignment")
 	cluster.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition read-0 is completed.") {
@@ -54,7 +59,8 @@ func TestReadReplicaWithKafkaTools(t *testing.T) {
 	waitForReadReplica(t, c, "read", 4)
 
 	before := readCountsByNode(t, c)
-	out = mustRun(t, j.toolCommand(kafkaConsoleConsumer, "--topic", "read", "--partition", "0", "--offset", "earliest", "--max-messages", "100", "--timeout-ms", "60000",
+	out = mustRun(t, j.toolCommand(kafkaConsoleConsumer,
+		"--topic", "read", "--partition", "0", "--offset", "earliest", "--max-messages", "100", "--timeout-ms", "60000",
 		"--command-property", "client.rack=d"), "")
 	if got := strings.Count(out, "value "); got != 100 {
 		t.Errorf("%d of 100 records were read", got)
@@ -85,7 +91,8 @@ func waitForReadReplica(t *testing.T, c *cluster.Cluster, topic string, nodeID i
 	t.Helper()
 	cluster.Eventually(t, 60*time.Second, fmt.Sprintf("read replica on node %d", nodeID), func(context.Context) error {
 		var all []node.ReplicaStatus
-		if err := json.Unmarshal([]byte(runAdminCommand(t, c, "topic", "describe", topic, "--json")), &all); err != nil {
+		if err := json.Unmarshal([]byte(runAdminCommand(t, c, "topic", "describe", topic, "--json")),
+			&all); err != nil {
 			return err
 		}
 		readers := slices.DeleteFunc(slices.Clone(all), func(r node.ReplicaStatus) bool { return r.Role != "reader" })

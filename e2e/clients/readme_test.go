@@ -27,7 +27,8 @@ func testReadmeExamples(t *testing.T, c *cluster.Cluster) {
 		command        func(t *testing.T, file string) *exec.Cmd
 	}{
 		{"python", "greetings.py", func(t *testing.T, file string) *exec.Cmd {
-			return exec.Command(installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage), file)
+			return exec.Command(installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage),
+				file)
 		}},
 		{"node.js", "greetings.js", func(t *testing.T, file string) *exec.Cmd {
 			node, modules := installKafkaJS(t)

@@ -59,7 +59,9 @@ func checkTopicContents(t *testing.T, c *cluster.Cluster, topic string, sent []r
 			t.Fatalf("%s holds %d records, %d read: %v", topic, all, len(got), err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			got = append(got, record{r.Partition, r.Offset, string(r.Key), string(r.Value), allCodecs[r.Attrs.CompressionType()]})
+			got = append(got, record{
+				r.Partition, r.Offset, string(r.Key), string(r.Value), allCodecs[r.Attrs.CompressionType()],
+			})
 		})
 	}
 	checkRecords(t, "the log of "+topic, got, sent)

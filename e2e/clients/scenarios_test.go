@@ -158,7 +158,8 @@ func testTxnCoordinatorCrash(t *testing.T, c *troupetest.Cluster, command func(a
 	t.Helper()
 	const count = 20
 	brokers := strings.Join(c.Addresses(), ",")
-	runWithFault(t, c, kmsg.EndTxn, command("transact", brokers, scenarioTopic, "g", strconv.Itoa(count)), "", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart)
+	runWithFault(t, c, kmsg.EndTxn, command("transact", brokers, scenarioTopic, "g", strconv.Itoa(count)),
+		"", (*troupetest.Cluster).Kill, (*troupetest.Cluster).Restart)
 	var want []string
 	for i := range count {
 		if i%3 != 2 {
@@ -175,7 +176,10 @@ func testTxnCoordinatorCrash(t *testing.T, c *troupetest.Cluster, command func(a
 
 // runWithFault runs cmd and blocks its first request of type key while begin injects a fault into
 // the receiving broker. It calls end after cmd exits.
-func runWithFault(t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd, input string, begin, end func(*troupetest.Cluster, int)) {
+func runWithFault(
+	t *testing.T, c *troupetest.Cluster, key kmsg.Key, cmd *exec.Cmd, input string,
+	begin, end func(*troupetest.Cluster, int),
+) {
 	t.Helper()
 	received, injected := make(chan int, 1), make(chan struct{})
 	first := true

@@ -24,12 +24,15 @@ func testStreamsProtocol(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic("protocol.in", partitions, 3)
 	c.CreateTopic("protocol.out", partitions, 3)
 	produceHalf := func(from int) {
-		produceNumbered(t, c, "protocol.in", lines/2, func(i int) string { return fmt.Sprintf("w%d w%d", (from+i)%words, ((from+i)/words)%words) })
+		produceNumbered(t, c, "protocol.in", lines/2, func(i int) string {
+			return fmt.Sprintf("w%d w%d", (from+i)%words, ((from+i)/words)%words)
+		})
 	}
 	produceHalf(0)
 	var all []*clientProcess
 	count := func(name string) *clientProcess {
-		m := startClient(t, start("words", app, "protocol.in", "protocol.out", filepath.Join(t.TempDir(), name), "streams"))
+		m := startClient(t,
+			start("words", app, "protocol.in", "protocol.out", filepath.Join(t.TempDir(), name), "streams"))
 		all = append(all, m)
 		return m
 	}
@@ -64,10 +67,12 @@ func testStreamsProtocol(t *testing.T, c *cluster.Cluster) {
 // A control run without warm-up tasks confirms that the test detects restoration.
 func testStreamsScaleOut(t *testing.T, c *cluster.Cluster) {
 	if moved, restored := scaleOutStreams(t, c, "warm", "2"); moved == 0 || restored > maxRestoredRecords {
-		t.Errorf("with warm-up: %d tasks moved and restored %d records, want moves with little restoration", moved, restored)
+		t.Errorf("with warm-up: %d tasks moved and restored %d records, want moves with little restoration",
+			moved, restored)
 	}
 	if moved, restored := scaleOutStreams(t, c, "cold", "0"); moved == 0 || restored < scaleWords/2 {
-		t.Errorf("without warm-up: %d tasks moved and restored %d records, want moves with full restoration", moved, restored)
+		t.Errorf("without warm-up: %d tasks moved and restored %d records, want moves with full restoration",
+			moved, restored)
 	}
 }
 
@@ -83,8 +88,9 @@ func scaleOutStreams(t *testing.T, c *cluster.Cluster, name, warmups string) (mo
 	in, out, app := name+".in", name+".out", "word-count-"+name
 	c.CreateTopic(in, partitions, 3)
 	c.CreateTopic(out, partitions, 3)
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", app, "--add-config",
-		"streams.num.warmup.replicas="+warmups+",streams.acceptable.recovery.lag=50"))
+	j.expectOutput(t,
+		j.toolCommand(kafkaConfigs, "--alter", "--entity-type", "groups", "--entity-name", app, "--add-config",
+			"streams.num.warmup.replicas="+warmups+",streams.acceptable.recovery.lag=50"))
 	count := func(as string) *clientProcess {
 		return startClient(t, start("words", app, in, out, filepath.Join(t.TempDir(), as), "streams"))
 	}
@@ -130,7 +136,8 @@ func waitStreamsBalanced(t *testing.T, c *cluster.Cluster, app string, instances
 		for _, m := range group.Members {
 			active := taskSet(m.Assignment.ActiveTasks)
 			if !maps.Equal(active, taskSet(m.TargetAssignment.ActiveTasks)) || len(active) != 2*partitions/instances {
-				return fmt.Errorf("member %s has assignment %+v, target %+v", m.MemberID, m.Assignment, m.TargetAssignment)
+				return fmt.Errorf("member %s has assignment %+v, target %+v",
+					m.MemberID, m.Assignment, m.TargetAssignment)
 			}
 			for _, s := range m.TaskOffsets {
 				if active[fmt.Sprint(s.SubtopologyID, "_", s.Partition)] {

@@ -26,7 +26,8 @@ func testAdminTools(t *testing.T, c *cluster.Cluster) {
 
 func checkAPIVersions(t *testing.T, j jvm) {
 	t.Helper()
-	out := j.expectOutput(t, j.toolCommand(kafkaAPIVersions), "(id: 1 rack: null", "(id: 2 rack: null", "(id: 3 rack: null", "Produce(0): 0 to 13 [usable: 13]", "Fetch(1): 4 to 18 [usable: 18]")
+	out := j.expectOutput(t, j.toolCommand(kafkaAPIVersions), "(id: 1 rack: null", "(id: 2 rack: null",
+		"(id: 3 rack: null", "Produce(0): 0 to 13 [usable: 13]", "Fetch(1): 4 to 18 [usable: 18]")
 	if strings.Contains(out, "UNKNOWN(") {
 		t.Errorf("node advertises an API unknown to Kafka: %s", out)
 	}
@@ -35,32 +36,45 @@ func checkAPIVersions(t *testing.T, j jvm) {
 
 func checkTopicChanges(t *testing.T, c *cluster.Cluster, j jvm, topic string) {
 	t.Helper()
-	j.expectOutput(t, j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3", "--replication-factor", "3", "--config", "retention.ms=3600000"), "Created topic operated.")
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--create", "--topic", topic,
+		"--partitions", "3", "--replication-factor", "3", "--config", "retention.ms=3600000"),
+		"Created topic operated.")
 	c.WaitInSync(topic)
-	if _, err := runCommand(j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3"), ""); err == nil {
+	if _, err := runCommand(j.toolCommand(kafkaTopics, "--create", "--topic", topic, "--partitions", "3"),
+		""); err == nil {
 		t.Error("creating a duplicate topic succeeded")
 	}
-	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 3 ReplicationFactor: 3 Configs: retention.ms=3600000", "Partition: 2 Leader:")
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic),
+		"PartitionCount: 3 ReplicationFactor: 3 Configs: retention.ms=3600000", "Partition: 2 Leader:")
 	j.expectOutput(t, j.toolCommand(kafkaTopics, "--alter", "--topic", topic, "--partitions", "5"))
 	c.WaitInSync(topic)
-	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 5 ", "Partition: 4 Leader:")
+	j.expectOutput(t, j.toolCommand(kafkaTopics, "--describe", "--topic", topic), "PartitionCount: 5 ",
+		"Partition: 4 Leader:")
 	if out := mustRun(t, j.toolCommand(kafkaTopics, "--describe", "--under-replicated-partitions"), ""); out != "" {
 		t.Errorf("partitions are under-replicated: %s", out)
 	}
 	configs := func(args ...string) []string {
 		return append([]string{"--entity-type", "topics", "--entity-name", topic}, args...)
 	}
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=7200000,max.message.bytes=2000000")...), "Completed updating config for topic operated.")
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe")...), "retention.ms=7200000", "max.message.bytes=2000000")
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--delete-config", "retention.ms")...), "Completed updating config for topic operated.")
-	out := j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe", "--all")...), "max.message.bytes=2000000", "retention.ms=604800000", "cleanup.policy=delete")
+	j.expectOutput(t,
+		j.toolCommand(kafkaConfigs,
+			configs("--alter", "--add-config", "retention.ms=7200000,max.message.bytes=2000000")...),
+		"Completed updating config for topic operated.")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe")...),
+		"retention.ms=7200000", "max.message.bytes=2000000")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--alter", "--delete-config", "retention.ms")...),
+		"Completed updating config for topic operated.")
+	out := j.expectOutput(t, j.toolCommand(kafkaConfigs, configs("--describe", "--all")...),
+		"max.message.bytes=2000000", "retention.ms=604800000", "cleanup.policy=delete")
 	if strings.Contains(out, "7200000") {
 		t.Errorf("deleted setting is still listed: %s", out)
 	}
-	if _, err := runCommand(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=soon")...), ""); err == nil {
+	if _, err := runCommand(j.toolCommand(kafkaConfigs, configs("--alter", "--add-config", "retention.ms=soon")...),
+		""); err == nil {
 		t.Error("invalid retention.ms=soon was accepted")
 	}
-	j.expectOutput(t, j.toolCommand(kafkaConfigs, "--describe", "--all", "--entity-type", "brokers", "--entity-name", "1"), "auto.create.topics.enable=false")
+	j.expectOutput(t, j.toolCommand(kafkaConfigs,
+		"--describe", "--all", "--entity-type", "brokers", "--entity-name", "1"), "auto.create.topics.enable=false")
 }
 
 // fillPartitions produces n records to each of five partitions and checks the kafka-get-offsets
@@ -72,7 +86,8 @@ func (j jvm) fillPartitions(t *testing.T, topic string, n int) {
 		fmt.Fprintf(&input, "value %d\n", i)
 	}
 	// Round-robin partitioning distributes the records evenly.
-	mustRun(t, j.toolCommand(kafkaConsoleProducer, "--topic", topic, "--command-property", "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"), input.String())
+	mustRun(t, j.toolCommand(kafkaConsoleProducer, "--topic", topic, "--command-property",
+		"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"), input.String())
 	total := 0
 	for line := range strings.Lines(mustRun(t, j.toolCommand(kafkaGetOffsets, "--topic", topic), "")) {
 		var p, end int
@@ -84,7 +99,8 @@ func (j jvm) fillPartitions(t *testing.T, topic string, n int) {
 	if total != 5*n {
 		t.Errorf("sum of end offsets is %d, want %d", total, 5*n)
 	}
-	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic-partitions", topic+":0,"+topic+":4", "--time", "earliest"), topic+":0:0", topic+":4:0")
+	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic-partitions", topic+":0,"+topic+":4",
+		"--time", "earliest"), topic+":0:0", topic+":4:0")
 }
 
 func checkOffsetResets(t *testing.T, j jvm, topic, group string) {
@@ -101,7 +117,8 @@ func checkOffsetResets(t *testing.T, j jvm, topic, group string) {
 			}
 		}
 	}
-	consume := j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--group", group, "--from-beginning", "--max-messages", "250")
+	consume := j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--group", group,
+		"--from-beginning", "--max-messages", "250")
 	if out := mustRun(t, consume, ""); strings.Count(out, "value ") != 250 {
 		t.Errorf("the console consumer printed %d records, want 250", strings.Count(out, "value "))
 	}
@@ -147,7 +164,8 @@ func checkOffsetResets(t *testing.T, j jvm, topic, group string) {
 func sumOfLags(t *testing.T, j jvm, topic, group string) string {
 	t.Helper()
 	sum := 0
-	for line := range strings.Lines(mustRun(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", group), "")) {
+	for line := range strings.Lines(mustRun(t, j.toolCommand(kafkaConsumerGroups, "--describe", "--group", group),
+		"")) {
 		if f := strings.Fields(line); len(f) > 5 && f[0] == group && f[1] == topic {
 			var n int
 			if _, err := fmt.Sscan(f[5], &n); err != nil {
@@ -162,13 +180,19 @@ func sumOfLags(t *testing.T, j jvm, topic, group string) string {
 func checkDeleteRecords(t *testing.T, j jvm, topic string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	text := fmt.Sprintf(`{"version":1,"partitions":[{"topic":%q,"partition":0,"offset":7},{"topic":%q,"partition":1,"offset":-1}]}`, topic, topic)
+	text := fmt.Sprintf(
+		`{"version":1,"partitions":[{"topic":%q,"partition":0,"offset":7},{"topic":%q,"partition":1,"offset":-1}]}`,
+		topic, topic)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	j.expectOutput(t, j.toolCommand(kafkaDeleteRecords, "--offset-json-file", file), "partition: operated-0 low_watermark: 7", "partition: operated-1 low_watermark: 50")
-	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic", topic, "--time", "earliest"), "operated:0:7", "operated:1:50", "operated:2:0")
-	out := mustRun(t, j.toolCommand(kafkaConsoleConsumer, "--topic", topic, "--partition", "0", "--offset", "earliest", "--max-messages", "43", "--formatter-property", "print.offset=true"), "")
+	j.expectOutput(t, j.toolCommand(kafkaDeleteRecords, "--offset-json-file", file),
+		"partition: operated-0 low_watermark: 7", "partition: operated-1 low_watermark: 50")
+	j.expectOutput(t, j.toolCommand(kafkaGetOffsets, "--topic", topic, "--time", "earliest"),
+		"operated:0:7", "operated:1:50", "operated:2:0")
+	out := mustRun(t, j.toolCommand(kafkaConsoleConsumer, "--topic", topic,
+		"--partition", "0", "--offset", "earliest", "--max-messages", "43", "--formatter-property",
+		"print.offset=true"), "")
 	if !strings.HasPrefix(out, "Offset:7\t") || strings.Count(out, "\n") != 43 {
 		t.Errorf("partition 0 does not begin at 7 with 43 records: %.200s", out)
 	}

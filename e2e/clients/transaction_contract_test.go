@@ -61,7 +61,8 @@ func testConfluentTransactions(t *testing.T, c *cluster.Cluster) {
 
 func confluentTransactionDriver(t *testing.T) func(args ...string) *exec.Cmd {
 	t.Helper()
-	return scriptCommand(t, installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage), "confluent_transactions.py")
+	return scriptCommand(t, installVirtualenv(t, "confluent-kafka-python", requirePython(t), confluentPackage),
+		"confluent_transactions.py")
 }
 
 const aiokafkaPackage = "aiokafka==0.14.0"

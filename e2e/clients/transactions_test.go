@@ -34,7 +34,8 @@ func TestKafkaTransactions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kadm.NewClient(c.Client()).CommitOffsets(ctx, "auditors", kadm.OffsetsFromRecords(kgo.Record{Topic: "paid", Partition: 0, Offset: -1})); err != nil {
+	if _, err := kadm.NewClient(c.Client()).CommitOffsets(ctx,
+		"auditors", kadm.OffsetsFromRecords(kgo.Record{Topic: "paid", Partition: 0, Offset: -1})); err != nil {
 		t.Fatal(err)
 	}
 	const hanging = 987654
@@ -48,20 +49,25 @@ func TestKafkaTransactions(t *testing.T) {
 	if out := expect([]string{"till-2"}, "list", "--duration-filter", "1"); strings.Contains(out, "till-1") {
 		t.Errorf("duration filter matched a completed transaction: %s", out)
 	}
-	if out := expect([]string{"till-1"}, "list", "--transactional-id-pattern", ".*-1"); strings.Contains(out, "till-2") {
+	if out := expect([]string{"till-1"}, "list", "--transactional-id-pattern", ".*-1"); strings.Contains(out,
+		"till-2") {
 		t.Errorf("pattern .*-1 matched till-2: %s", out)
 	}
-	expect([]string{fmt.Sprintf("till-2 %d %d Ongoing 600000", producer, epoch), "paid-0"}, "describe", "--transactional-id", "till-2")
+	expect([]string{fmt.Sprintf("till-2 %d %d Ongoing 600000", producer, epoch), "paid-0"},
+		"describe", "--transactional-id", "till-2")
 	expect([]string{"CompleteCommit 600000"}, "describe", "--transactional-id", "till-1")
 	for node := range 3 { // both the leader and followers respond
 		brokerID := fmt.Sprint(node + 1)
-		expect([]string{fmt.Sprintf("%d %d", producer, epoch), " 0"}, "describe-producers", "--topic", "paid", "--partition", "0", "--broker-id", brokerID)
+		expect([]string{fmt.Sprintf("%d %d", producer, epoch), " 0"},
+			"describe-producers", "--topic", "paid", "--partition", "0", "--broker-id", brokerID)
 	}
 	follower := fmt.Sprint(c.LeaderOf("paid", 2)%3 + 1)
-	if out := expect([]string{fmt.Sprintf("paid 2 %d 0 -1 0 ", hanging)}, "find-hanging", "--broker-id", follower); strings.Contains(out, fmt.Sprint(producer)) {
+	if out := expect([]string{fmt.Sprintf("paid 2 %d 0 -1 0 ", hanging)},
+		"find-hanging", "--broker-id", follower); strings.Contains(out, fmt.Sprint(producer)) {
 		t.Errorf("till-2 incorrectly reported as hanging: %s", out)
 	}
-	waitForHealthProblems(ctx, t, c, `"till-2"`, "in paid-0 is open", "blocked groups: auditors", "producer 987654, epoch 0, has a hanging transaction at offset 0 that no coordinator knows")
+	waitForHealthProblems(ctx, t, c, `"till-2"`, "in paid-0 is open", "blocked groups: auditors",
+		"producer 987654, epoch 0, has a hanging transaction at offset 0 that no coordinator knows")
 	expect(nil, "abort", "--topic", "paid", "--partition", "2", "--start-offset", "0")
 	expect([]string{fmt.Sprint(hanging), " None"}, "describe-producers", "--topic", "paid", "--partition", "2")
 	if out := expect(nil, "find-hanging", "--topic", "paid"); strings.Contains(out, "paid") {
@@ -95,9 +101,12 @@ func waitForHealthProblems(ctx context.Context, t *testing.T, c *troupetest.Clus
 }
 
 // beginTransaction returns a producer with an open transaction containing one record.
-func beginTransaction(ctx context.Context, t *testing.T, c *troupetest.Cluster, id string, partition int32) *kgo.Client {
+func beginTransaction(
+	ctx context.Context, t *testing.T, c *troupetest.Cluster, id string, partition int32,
+) *kgo.Client {
 	t.Helper()
-	p := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	p := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	err := p.BeginTransaction()
 	if err == nil {
 		err = p.ProduceSync(ctx, &kgo.Record{Topic: "paid", Partition: partition, Value: []byte("x")}).FirstErr()

@@ -23,9 +23,12 @@ func testVerifiableConsumers(t *testing.T, c *cluster.Cluster) {
 	c.CreateTopic(topic, partitions, 3)
 	c.WaitInSync(topic)
 	readers := map[string]*clientProcess{
-		"classic":  startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
-		"consumer": startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic, "--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
-		"share":    startClient(t, j.toolCommand(kafkaShareVerifier, "--topic", topic, "--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
+		"classic": startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic,
+			"--group-id", "verifies-classic", "--group-protocol", "classic", "--reset-policy", "earliest")),
+		"consumer": startClient(t, j.toolCommand(kafkaVerifier, "--topic", topic,
+			"--group-id", "verifies-consumer", "--group-protocol", "consumer", "--reset-policy", "earliest")),
+		"share": startClient(t, j.toolCommand(kafkaShareVerifier, "--topic", topic,
+			"--group-id", "verifies-share", "--acknowledgement-mode", "sync", "--offset-reset-strategy", "earliest")),
 	}
 	for id := range int32(4) {
 		if id > 0 {

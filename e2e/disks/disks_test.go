@@ -40,12 +40,20 @@ func TestWriter(t *testing.T) {
 		t.Skip("runs only as a subprocess of other tests")
 	}
 	size, _ := strconv.Atoi(os.Getenv(writerSizeEnv))
-	s, err := wal.Open(storeOptions(dir, func(err error) { fmt.Fprintln(os.Stderr, "fatal:", err); os.Exit(1) }))
+	s, err := wal.Open(storeOptions(dir, func(err error) {
+		fmt.Fprintln(os.Stderr, "fatal:", err)
+		os.Exit(1)
+	}))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "open:", err)
 		os.Exit(1)
 	}
-	state := storage.State{RaftGroup: 7, Replica: 1, Start: storage.Position{Index: 10, Term: 5}, Last: storage.Position{Index: 10, Term: 5}}
+	state := storage.State{
+		RaftGroup: 7,
+		Replica:   1,
+		Start:     storage.Position{Index: 10, Term: 5},
+		Last:      storage.Position{Index: 10, Term: 5},
+	}
 	if states, _ := s.Replicas(); len(states) == 1 {
 		state = states[0]
 	}
@@ -67,7 +75,11 @@ func nextAppend(state *storage.State, size int) storage.Append {
 	a := storage.Append{}
 	for range 4 {
 		state.Last.Index++
-		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(state.Last.Index), Term: new(uint64(5)), Data: entryData(state.Last.Index, size)})
+		a.Entries = append(a.Entries, &raftpb.Entry{
+			Index: new(state.Last.Index),
+			Term:  new(uint64(5)),
+			Data:  entryData(state.Last.Index, size),
+		})
 	}
 	a.State = *state
 	return a
@@ -204,7 +216,8 @@ func testFailedSync(t *testing.T, fs string, size, writes int) {
 		if !restarted.awaitAcks(1) {
 			t.Fatalf("writer exited: %s", &restarted.stderr)
 		}
-		t.Logf("acknowledged index %d, recovered index %d: %s", w.acked, restarted.acked, strings.TrimSpace(w.stderr.String()))
+		t.Logf("acknowledged index %d, recovered index %d: %s",
+			w.acked, restarted.acked, strings.TrimSpace(w.stderr.String()))
 		if restarted.acked < w.acked {
 			t.Fatal("acknowledged entries are missing")
 		}

@@ -35,7 +35,8 @@ type syscallFault struct {
 }
 
 func (r syscallFault) String() string {
-	return strings.NewReplacer(" ", "_", "/", "").Replace(fmt.Sprintf("%s %d %s", r.kind, r.number, unix.ErrnoName(r.errno)))
+	return strings.NewReplacer(" ", "_", "/", "").Replace(fmt.Sprintf("%s %d %s",
+		r.kind, r.number, unix.ErrnoName(r.errno)))
 }
 
 var numbers = regexp.MustCompile(`[0-9]+`)
@@ -125,7 +126,8 @@ func waitReady(n *cluster.Node) bool {
 func produceRecords(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int) (acked []string) {
 	t.Helper()
 	// Without cancellation, the producer would wait indefinitely for a crashed node.
-	cl := c.Client(kgo.DefaultProduceTopic("refused"), kgo.RecordDeliveryTimeout(5*time.Second), kgo.AllowIdempotentProduceCancellation())
+	cl := c.Client(kgo.DefaultProduceTopic("refused"), kgo.RecordDeliveryTimeout(5*time.Second),
+		kgo.AllowIdempotentProduceCancellation())
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

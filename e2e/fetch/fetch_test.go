@@ -60,8 +60,10 @@ func newFixture(t *testing.T) *fixture {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	s := &fixture{verifier: newVerifier(partitions), t: t, random: rand.New(rand.NewPCG(seed, 0))}
-	s.cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"), tlsKeystoreOption(t))
-	s.client = s.cluster.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	s.cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"),
+		tlsKeystoreOption(t))
+	s.client = s.cluster.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(900<<10))
 	s.admin = kadm.NewClient(s.client)
 	if _, err := s.admin.CreateTopic(t.Context(), partitions, 2, nil, topic); err != nil {
@@ -89,7 +91,9 @@ func (s *fixture) produceLoop(ctx context.Context, random *rand.Rand) {
 		var records []*kgo.Record
 		for range 1 + random.IntN(1+(1<<20)/(size+10_000)) {
 			p := random.Int32N(partitions)
-			records = append(records, &kgo.Record{Topic: topic, Partition: p, Value: recordValue(s.written.Add(1), p, size)})
+			records = append(records, &kgo.Record{
+				Topic: topic, Partition: p, Value: recordValue(s.written.Add(1), p, size),
+			})
 		}
 		_ = s.client.ProduceSync(ctx, records...) // The leader may be down.
 	}
@@ -107,8 +111,12 @@ func (s *fixture) startClients(ctx context.Context) {
 	}
 	for range readers {
 		r := &reader{
-			verifier: s.verifier, topic: topic, id: described[topic].ID, plaintextAddrs: s.cluster.Addresses(), tlsAddrs: s.cluster.ListenerAddresses("SSL"),
-			random: rand.New(rand.NewPCG(s.random.Uint64(), 0)),
+			verifier:       s.verifier,
+			topic:          topic,
+			id:             described[topic].ID,
+			plaintextAddrs: s.cluster.Addresses(),
+			tlsAddrs:       s.cluster.ListenerAddresses("SSL"),
+			random:         rand.New(rand.NewPCG(s.random.Uint64(), 0)),
 		}
 		s.workers.Go(func() { r.run(ctx) })
 	}
@@ -169,7 +177,10 @@ func TestFetchReturnsProducedBytes(t *testing.T) {
 	defer cancel()
 	s.startClients(ctx)
 	for range rounds {
-		for _, disrupt := range []func(){s.trimRandomPartition, s.reassignRandomPartition, s.restartRandomNode, s.trimRandomPartition, s.reassignRandomPartition} {
+		for _, disrupt := range []func(){
+			s.trimRandomPartition, s.reassignRandomPartition, s.restartRandomNode, s.trimRandomPartition,
+			s.reassignRandomPartition,
+		} {
 			s.awaitResponses(responses)
 			disrupt()
 		}

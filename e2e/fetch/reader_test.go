@@ -200,7 +200,9 @@ func (r *reader) verifyResponse(req *kmsg.FetchRequest, got *kmsg.FetchResponse)
 			}
 			r.updateBounds(p.Partition, p.LogStartOffset, p.HighWatermark)
 			requested := req.Topics[0].Partitions
-			at := slices.IndexFunc(requested, func(a kmsg.FetchRequestTopicPartition) bool { return a.Partition == p.Partition })
+			at := slices.IndexFunc(requested, func(a kmsg.FetchRequestTopicPartition) bool {
+				return a.Partition == p.Partition
+			})
 			if err := r.verifyRecords(p.Partition, requested[at].FetchOffset, p.RecordBatches); err != nil {
 				r.recordResult(fmt.Errorf("version %d, partition %d: %w", req.Version, p.Partition, err))
 				return errDisconnected

@@ -22,7 +22,8 @@ const topic, group, partitions = "work", "workers", 6
 // startCluster starts three nodes with short heartbeat and assignment intervals.
 func startCluster(t *testing.T) *troupetest.Cluster {
 	return troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, partitions),
-		troupetest.Setting("group.consumer.heartbeat.interval.ms", "100"), troupetest.Setting("group.consumer.assignment.interval.ms", "0"))
+		troupetest.Setting("group.consumer.heartbeat.interval.ms", "100"),
+		troupetest.Setting("group.consumer.assignment.interval.ms", "0"))
 }
 
 // member consumes and commits records until it leaves the group.
@@ -57,8 +58,10 @@ func startConsumerMember(t *testing.T, c *troupetest.Cluster, read *readCounts) 
 
 func startMember(t *testing.T, c *troupetest.Cluster, read *readCounts, more ...kgo.Opt) *member {
 	options := append([]kgo.Opt{
-		kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.HeartbeatInterval(100 * time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitMarks(), kgo.AutoCommitInterval(100 * time.Millisecond),
+		kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.Balancers(kgo.CooperativeStickyBalancer()),
+		kgo.HeartbeatInterval(100 * time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitMarks(),
+		kgo.AutoCommitInterval(100 * time.Millisecond),
 		kgo.BlockRebalanceOnPoll(),
 	}, more...)
 	m := &member{c.Client(options...), make(chan struct{}), read}
@@ -92,11 +95,12 @@ func produce(t *testing.T, client *kgo.Client, from, to int) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for i := from; i < to; i++ {
-		client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(i % partitions), Value: fmt.Append(nil, i)}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				t.Error(err)
-			}
-		})
+		client.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(i % partitions), Value: fmt.Append(nil, i)},
+			func(_ *kgo.Record, err error) {
+				if err != nil {
+					t.Error(err)
+				}
+			})
 	}
 	if err := client.Flush(ctx); err != nil {
 		t.Fatal(err)
@@ -214,7 +218,8 @@ func TestGroupProtocolUpgradeAndDowngrade(t *testing.T) {
 	await(t, "the group is classic again, with one member that owns all partitions", func() bool {
 		all, err := admin.DescribeGroups(context.Background(), group)
 		g := all[group]
-		return err == nil && g.Err == nil && g.State == "Stable" && len(g.Members) == 1 && len(g.AssignedPartitions()[topic]) == partitions
+		return err == nil && g.Err == nil && g.State == "Stable" && len(g.Members) == 1 &&
+			len(g.AssignedPartitions()[topic]) == partitions
 	})
 	more()
 	classicMember.leave()
@@ -247,7 +252,8 @@ func sendHeartbeat(t *testing.T, client *kgo.Client, id string, epoch int32) *km
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = group, id, epoch
 	if epoch == 0 {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics = 1000, []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
+			1000, []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	got, err := r.RequestWith(context.Background(), client)
 	if err != nil {
@@ -312,8 +318,10 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 	await(t, "the coordinator is available", func() bool { return sendHeartbeat(t, client, "m", 0).ErrorCode == 0 })
 	alter := func(value string) error {
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		one, config := kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		one.ResourceType, one.ResourceName, config.Name, config.Value = kmsg.ConfigResourceTypeGroupConfig, group, "consumer.heartbeat.interval.ms", &value
+		one, config :=
+			kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		one.ResourceType, one.ResourceName, config.Name, config.Value =
+			kmsg.ConfigResourceTypeGroupConfig, group, "consumer.heartbeat.interval.ms", &value
 		one.Configs = append(one.Configs, config)
 		r.Resources = append(r.Resources, one)
 		got, err := r.RequestWith(context.Background(), client)
@@ -328,14 +336,19 @@ func TestGroupConfigOverridesHeartbeatInterval(t *testing.T) {
 	if err := alter("7000"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the member receives the new interval", func() bool { return sendHeartbeat(t, client, "m", 0).HeartbeatIntervalMillis == 7000 })
+	await(t, "the member receives the new interval", func() bool {
+		return sendHeartbeat(t, client, "m", 0).HeartbeatIntervalMillis == 7000
+	})
 	r := kmsg.NewPtrDescribeConfigsRequest()
-	r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
+	r.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group},
+	}
 	got, err := r.RequestWith(context.Background(), client)
 	if err != nil || len(got.Resources[0].Configs) != len(configdef.GroupSettings) {
 		t.Fatal(err, got)
 	}
-	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" || interval.Source != kmsg.ConfigSourceGroupConfig {
+	if interval := got.Resources[0].Configs[0]; *interval.Value != "7000" ||
+		interval.Source != kmsg.ConfigSourceGroupConfig {
 		t.Errorf("%+v", interval)
 	}
 }

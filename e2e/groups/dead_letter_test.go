@@ -77,12 +77,15 @@ func header(r *kgo.Record, name string) string {
 
 // A record that is rejected or exceeds the delivery limit is copied to the dead-letter topic once.
 func TestDeadLettersAreWritten(t *testing.T) {
-	c := startShareCluster(t, "share.delivery.count.limit", "2", "errors.deadletterqueue.topic.name", deadLetterTopic, "errors.deadletterqueue.copy.record.enable", "true")
+	c := startShareCluster(t, "share.delivery.count.limit", "2", "errors.deadletterqueue.topic.name", deadLetterTopic,
+		"errors.deadletterqueue.copy.record.enable", "true")
 	producer := c.Client(kgo.DefaultProduceTopic(topic))
 	const records = 40
 	for i := range records {
 		r := kgo.StringRecord(fmt.Sprint([]string{"reject", "give back"}[i%2], i))
-		r.Key, r.Headers = []byte(fmt.Sprint(i)), []kgo.RecordHeader{{Key: "mine", Value: r.Value}, {Key: "__dlq.errors.topic", Value: []byte("elsewhere")}}
+		r.Key, r.Headers = []byte(fmt.Sprint(i)), []kgo.RecordHeader{
+			{Key: "mine", Value: r.Value}, {Key: "__dlq.errors.topic", Value: []byte("elsewhere")},
+		}
 		if err := producer.ProduceSync(context.Background(), r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -95,8 +98,10 @@ func TestDeadLettersAreWritten(t *testing.T) {
 		if r.Value[0] == 'r' {
 			reason = "Offset rejected by client."
 		}
-		if header(r, "__dlq.errors.group") != group || header(r, "__dlq.errors.topic") != topic || header(r, "__dlq.errors.message") != reason || header(r, "mine") != string(r.Value) || len(r.Key) == 0 {
-			t.Errorf("unexpected dead-letter record for %s: key %q, value %q, headers %v", source, r.Key, r.Value, r.Headers)
+		if header(r, "__dlq.errors.group") != group || header(r, "__dlq.errors.topic") != topic ||
+			header(r, "__dlq.errors.message") != reason || header(r, "mine") != string(r.Value) || len(r.Key) == 0 {
+			t.Errorf("unexpected dead-letter record for %s: key %q, value %q, headers %v",
+				source, r.Key, r.Value, r.Headers)
 		}
 	}
 }
@@ -110,7 +115,8 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 	for i := range all {
 		all[i] = kgo.StringRecord([]string{"reject", "accept"}[i%2])
 	}
-	if err := c.Client(kgo.DefaultProduceTopic(topic)).ProduceSync(context.Background(), all...).FirstErr(); err != nil {
+	if err := c.Client(kgo.DefaultProduceTopic(topic)).ProduceSync(context.Background(),
+		all...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	rejected := make(map[string]bool)

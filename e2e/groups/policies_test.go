@@ -24,7 +24,8 @@ func TestMigrationPoliciesMatchKafka(t *testing.T) {
 	for _, policy := range []string{"bidirectional", "upgrade", "downgrade", "disabled"} {
 		t.Run(policy, func(t *testing.T) {
 			const setting = "group.consumer.migration.policy"
-			kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
+			kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}),
+				cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "1"),
 				cluster.Set("group.initial.rebalance.delay.ms", "0"), cluster.Set(setting, policy))
 			troupeCluster := troupetest.Start(t, troupetest.Setting(setting, policy))
 			want, got := runMigrationScenario(t, kafkaCluster.Client()), runMigrationScenario(t, troupeCluster.Client())
@@ -77,7 +78,8 @@ func joinClassic(t *testing.T, client *kgo.Client, group, member string) (id str
 	metadata := kmsg.NewConsumerMemberMetadata()
 	metadata.Version, metadata.Topics = 1, []string{topic}
 	r, p := kmsg.NewPtrJoinGroupRequest(), kmsg.NewJoinGroupRequestProtocol()
-	r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = group, member, "consumer", 30_000, 30_000
+	r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis =
+		group, member, "consumer", 30_000, 30_000
 	p.Name, p.Metadata = "range", metadata.AppendTo(nil)
 	r.Protocols = append(r.Protocols, p)
 	var got *kmsg.JoinGroupResponse
@@ -86,7 +88,8 @@ func joinClassic(t *testing.T, client *kgo.Client, group, member string) (id str
 		if got, err = r.RequestWith(t.Context(), client); err != nil {
 			t.Fatal(err)
 		}
-		if r.MemberID = got.MemberID; got.ErrorCode != kerr.MemberIDRequired.Code && !kerr.IsRetriable(kerr.ErrorForCode(got.ErrorCode)) {
+		if r.MemberID = got.MemberID; got.ErrorCode != kerr.MemberIDRequired.Code &&
+			!kerr.IsRetriable(kerr.ErrorForCode(got.ErrorCode)) {
 			break
 		}
 	}
@@ -130,7 +133,8 @@ func consumerHeartbeat(t *testing.T, client *kgo.Client, group string, epoch int
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = group, "by-consumer-protocol", epoch
 	if epoch == 0 {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics = 30_000, []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
+			30_000, []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	for began := time.Now(); time.Since(began) < 20*time.Second; {
 		got, err := r.RequestWith(t.Context(), client)

@@ -21,7 +21,8 @@ import (
 // alternating group setting names and values.
 func startShareCluster(t *testing.T, configs ...string) *troupetest.Cluster {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, 2),
-		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"), troupetest.Setting("group.share.heartbeat.interval.ms", "100"),
+		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"),
+		troupetest.Setting("group.share.heartbeat.interval.ms", "100"),
 		troupetest.Setting("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
@@ -51,13 +52,14 @@ type deliveryTracker struct {
 // afterwards.
 func (j *deliveryTracker) startMember(c *troupetest.Cluster) (stop func()) {
 	var failed atomic.Bool
-	client := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group), kgo.ShareAckCallback(func(_ *kgo.Client, all kgo.ShareAckResults) {
-		for _, r := range all {
-			if r.Err != nil {
-				failed.Store(true)
+	client := c.Client(kgo.ConsumeTopics(topic), kgo.ShareGroup(group),
+		kgo.ShareAckCallback(func(_ *kgo.Client, all kgo.ShareAckResults) {
+			for _, r := range all {
+				if r.Err != nil {
+					failed.Store(true)
+				}
 			}
-		}
-	}))
+		}))
 	ended := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -112,7 +114,11 @@ func (j *deliveryTracker) len() int {
 // acceptance.
 func TestShareGroupRedeliversUntilAccepted(t *testing.T) {
 	c := startShareCluster(t)
-	j := &deliveryTracker{deliveries: make(map[string]int32), accepted: make(map[string]bool), confirmed: make(map[string]bool)}
+	j := &deliveryTracker{
+		deliveries: make(map[string]int32),
+		accepted:   make(map[string]bool),
+		confirmed:  make(map[string]bool),
+	}
 	const records = 300
 	produce := func(from, to int) {
 		client := c.Client(kgo.DefaultProduceTopic(topic))
@@ -184,7 +190,8 @@ func TestShareGroupDelayedDelivery(t *testing.T) {
 	due := time.Now().Add(time.Second)
 	later, now := kgo.StringRecord("later"), kgo.StringRecord("now")
 	later.Headers = []kgo.RecordHeader{{Key: "troupe.delivery.time.ms", Value: fmt.Append(nil, due.UnixMilli())}}
-	if err := c.Client(kgo.DefaultProduceTopic(topic)).ProduceSync(context.Background(), later, now).FirstErr(); err != nil {
+	if err := c.Client(kgo.DefaultProduceTopic(topic)).ProduceSync(context.Background(), later,
+		now).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	consumeBoth := func(description string, client *kgo.Client) {
@@ -193,7 +200,8 @@ func TestShareGroupDelayedDelivery(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-				if delete(remaining, string(r.Value)); r.DeliveryCount() > 0 && string(r.Value) == "later" && time.Now().Before(due) {
+				if delete(remaining, string(r.Value)); r.DeliveryCount() > 0 && string(r.Value) == "later" &&
+					time.Now().Before(due) {
 					t.Error("record was delivered before its delivery time")
 				}
 			})
@@ -244,11 +252,15 @@ func TestShareFetchRejectsUnknownGroup(t *testing.T) {
 
 // fetchShared sends ShareFetch to the partition leader in a new session. It returns nil if there is
 // no result for the partition.
-func fetchShared(t *testing.T, client *kgo.Client, group string, topic kadm.TopicID, p kadm.PartitionDetail) *kmsg.ShareFetchResponseTopicPartition {
+func fetchShared(
+	t *testing.T, client *kgo.Client, group string, topic kadm.TopicID, p kadm.PartitionDetail,
+) *kmsg.ShareFetchResponseTopicPartition {
 	r := kmsg.NewPtrShareFetchRequest()
 	r.GroupID, r.MemberID = &group, kmsg.StringPtr("a")
 	r.MaxWaitMillis, r.MaxBytes, r.MaxRecords, r.BatchSize = 1000, 1<<20, 100, 100
-	r.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: p.Partition}}}}
+	r.Topics = []kmsg.ShareFetchRequestTopic{
+		{TopicID: topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: p.Partition}}},
+	}
 	resp, err := client.Broker(int(p.Leader)).Request(t.Context(), r)
 	if err != nil {
 		return nil

@@ -26,16 +26,21 @@ func (w *streamsMember) heartbeat(t *testing.T, client *kgo.Client) bool {
 	t.Helper()
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = w.group, w.id, w.epoch
-	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = append([]kmsg.TaskIDs{}, w.activeTasks...), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks =
+		append([]kmsg.TaskIDs{}, w.activeTasks...), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	if w.epoch == 0 {
 		words, changelog := w.group+"-words-repartition", w.group+"-count-changelog"
 		r.ActiveTasks = []kmsg.TaskIDs{}
 		r.RebalanceTimeoutMillis, r.ProcessID = 10_000, &w.id
-		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-			{SubtopologyID: "0", SourceTopics: []string{topic}, RepartitionSinkTopics: []string{words}},
-			{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: words}},
-				StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelog, Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}}},
-		}}
+		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{topic}, RepartitionSinkTopics: []string{words}},
+				{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: words}},
+					StateChangelogTopics: []kmsg.TopicInfo{
+						{Topic: changelog, Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}},
+					}},
+			},
+		}
 	}
 	coordinator := kadm.NewClient(client).FindGroupCoordinators(context.Background(), r.Group)[r.Group]
 	if coordinator.Err != nil {
@@ -82,25 +87,36 @@ func (w *streamsMember) taskCount() (n int) {
 // A streams group distributes its tasks, creates its internal topics and retains its state across
 // coordinator failover.
 func TestStreamsProtocol(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, partitions), troupetest.Setting("group.streams.assignment.interval.ms", "0"))
+	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(topic, partitions),
+		troupetest.Setting("group.streams.assignment.interval.ms", "0"))
 	client := c.Client()
 	one, two := &streamsMember{group: "counting", id: "one"}, &streamsMember{group: "counting", id: "two"}
-	await(t, "the first member has all tasks", func() bool { return one.heartbeat(t, client) && one.taskCount() == 2*partitions })
+	await(t, "the first member has all tasks", func() bool {
+		return one.heartbeat(t, client) && one.taskCount() == 2*partitions
+	})
 	shared := func() bool {
-		return one.heartbeat(t, client) && two.heartbeat(t, client) && one.taskCount() == partitions && two.taskCount() == partitions
+		return one.heartbeat(t, client) && two.heartbeat(t, client) && one.taskCount() == partitions &&
+			two.taskCount() == partitions
 	}
 	await(t, "two members share the tasks", shared)
-	all, err := kadm.NewClient(client).ListTopics(context.Background(), "counting-words-repartition", "counting-count-changelog")
-	if err != nil || len(all["counting-words-repartition"].Partitions) != partitions || len(all["counting-count-changelog"].Partitions) != partitions {
+	all, err := kadm.NewClient(client).ListTopics(context.Background(),
+		"counting-words-repartition", "counting-count-changelog")
+	if err != nil || len(all["counting-words-repartition"].Partitions) != partitions ||
+		len(all["counting-count-changelog"].Partitions) != partitions {
 		t.Fatalf("the application's topics are %+v, %v", all, err)
 	}
 	update := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
 	update.Group, update.MemberID = one.group, one.id
 	update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{
-		{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{{Name: "lines", NodeType: 1, SourceTopics: []string{topic}}}},
+		{
+			SubtopologyID: "0",
+			Nodes:         []kmsg.TopologyDescriptionNode{{Name: "lines", NodeType: 1, SourceTopics: []string{topic}}},
+		},
 	}
-	if r := one.sendToCoordinator(t, client, update).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse); !one.descriptionRequested || r.ErrorCode != 0 {
-		t.Errorf("topology description: requested=%t, response %+v, want a request and no error", one.descriptionRequested, r)
+	if r := one.sendToCoordinator(t, client,
+		update).(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse); !one.descriptionRequested || r.ErrorCode != 0 {
+		t.Errorf("topology description: requested=%t, response %+v, want a request and no error",
+			one.descriptionRequested, r)
 	}
 	killed := int(kadm.NewClient(client).FindGroupCoordinators(context.Background(), "counting")["counting"].NodeID)
 	c.Kill(killed)
@@ -112,7 +128,8 @@ func TestStreamsProtocol(t *testing.T) {
 	describe := kmsg.NewPtrStreamsGroupDescribeRequest()
 	describe.Groups, describe.IncludeTopologyDescription = []string{one.group}, true
 	g := one.sendToCoordinator(t, client, describe).(*kmsg.StreamsGroupDescribeResponse).Groups[0]
-	if d := g.TopologyDescription; g.TopologyDescriptionStatus != 3 || d == nil || d.Subtopologies[0].Nodes[0].Name != "lines" {
+	if d := g.TopologyDescription; g.TopologyDescriptionStatus != 3 || d == nil ||
+		d.Subtopologies[0].Nodes[0].Name != "lines" {
 		t.Errorf("got group %+v after failover, want the stored topology description", g)
 	}
 	c.Restart(killed)

@@ -89,9 +89,11 @@ func (s *toolFixture) startConsumer(t *testing.T, group, from string, more ...kg
 // startShareConsumer starts a share group member that accepts every record in a topic.
 func (s *toolFixture) startShareConsumer(t *testing.T, group, from string) *kgo.Client {
 	t.Helper()
-	r, resource, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	r, resource, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(),
+		kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	earliest := "earliest"
-	resource.ResourceType, resource.ResourceName, set.Name, set.Value = kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", &earliest
+	resource.ResourceType, resource.ResourceName, set.Name, set.Value =
+		kmsg.ConfigResourceTypeGroupConfig, group, "share.auto.offset.reset", &earliest
 	resource.Configs = append(resource.Configs, set)
 	r.Resources = append(r.Resources, resource)
 	if got, err := r.RequestWith(t.Context(), s.client()); err != nil || got.Resources[0].ErrorCode != 0 {
@@ -128,7 +130,9 @@ func pollToEnd(t *testing.T, c *kgo.Client, group, from string) {
 func (s *toolFixture) startStreamsApp(t *testing.T, group string) (stop func()) {
 	t.Helper()
 	w, client := &streamsMember{group: group, id: "one"}, s.client(kgo.ClientID("streams"))
-	await(t, "the application to have its tasks", func() bool { return w.heartbeat(t, client) && w.taskCount() == 2*partitions })
+	await(t, "the application to have its tasks", func() bool {
+		return w.heartbeat(t, client) && w.taskCount() == 2*partitions
+	})
 	w.heartbeat(t, client) // Acknowledge the assignment.
 	ctx, cancel := context.WithCancel(context.Background())
 	var heartbeats sync.WaitGroup
@@ -159,12 +163,14 @@ func (s *toolFixture) createGroups(t *testing.T) (leave func()) {
 	s.commitSimpleOffsets(t, "simple")
 	all := []*kgo.Client{
 		s.startConsumer(t, "classic", topic), s.startConsumer(t, "classic", secondTopic, static),
-		s.startConsumer(t, "consumer", topic, consumerProtocol), s.startConsumer(t, "consumer", secondTopic, consumerProtocol, static),
+		s.startConsumer(t, "consumer", topic, consumerProtocol),
+		s.startConsumer(t, "consumer", secondTopic, consumerProtocol, static),
 		s.startConsumer(t, "mixed", topic), s.startConsumer(t, "mixed", secondTopic, consumerProtocol),
 		s.startShareConsumer(t, "share", topic), s.startShareConsumer(t, "share", secondTopic),
 	}
 	for _, departing := range []*kgo.Client{
-		s.startConsumer(t, "classic-left", topic), s.startConsumer(t, "consumer-left", topic, consumerProtocol), s.startShareConsumer(t, "share-left", topic),
+		s.startConsumer(t, "classic-left", topic), s.startConsumer(t, "consumer-left", topic, consumerProtocol),
+		s.startShareConsumer(t, "share-left", topic),
 	} {
 		departing.Close()
 	}

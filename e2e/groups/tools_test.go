@@ -19,7 +19,8 @@ import (
 
 // groupNames lists the fixture's groups and one nonexistent group.
 var groupNames = []string{
-	"simple", "classic", "classic-left", "consumer", "consumer-left", "mixed", "share", "share-left", "streams", "streams-left", "missing",
+	"simple", "classic", "classic-left", "consumer", "consumer-left", "mixed", "share", "share-left", "streams",
+	"streams-left", "missing",
 }
 
 // listCommands covers the options for listing groups.
@@ -72,21 +73,27 @@ streams-groups
 // types.
 func describeCommands() (lines []string) {
 	for _, tool := range []string{"consumer-groups", "share-groups", "streams-groups"} {
-		for _, flags := range []string{"", " --offsets --verbose", " --members", " --members --verbose", " --state", " --state --verbose"} {
+		for _, flags := range []string{
+			"", " --offsets --verbose", " --members", " --members --verbose", " --state", " --state --verbose",
+		} {
 			for _, group := range append(slices.Clone(groupNames), "simple --group missing", "simple --group classic") {
 				lines = append(lines, tool+" --describe --group "+group+flags)
 			}
 			lines = append(lines, tool+" --describe --all-groups"+flags)
 		}
-		lines = append(lines, tool+" --describe", tool+" --describe --group simple --members --state", tool+" --describe --group simple --state empty")
+		lines = append(lines, tool+" --describe", tool+" --describe --group simple --members --state",
+			tool+" --describe --group simple --state empty")
 	}
-	return append(lines, "streams-groups --describe --group streams --topology", "streams-groups --describe --group simple --topology")
+	return append(lines, "streams-groups --describe --group streams --topology",
+		"streams-groups --describe --group simple --topology")
 }
 
 // resetTargets lists valid and invalid offset reset targets.
 var resetTargets = []string{
-	"--to-earliest", "--to-latest", "--to-offset 5", "--to-offset 500", "--to-current", "--to-datetime 2026-01-01T05:00:00.000Z", "--to-datetime soon",
-	"--shift-by -2", "--shift-by 100", "--by-duration P3650D", "--by-duration PT0S", "--by-duration long", "--from-file FILE", "",
+	"--to-earliest", "--to-latest", "--to-offset 5", "--to-offset 500", "--to-current",
+	"--to-datetime 2026-01-01T05:00:00.000Z", "--to-datetime soon",
+	"--shift-by -2", "--shift-by 100", "--by-duration P3650D", "--by-duration PT0S", "--by-duration long",
+	"--from-file FILE", "",
 }
 
 // resetCommands returns a dry run and an execution for each reset target.
@@ -104,19 +111,25 @@ func resetCommands() (lines []string) {
 				if strings.Contains(target, "FILE") {
 					to = target
 				}
-				lines = append(lines, reset+to+" --dry-run", reset+to+" --dry-run --export", reset+to+" --execute", tool+" --describe --offsets --group "+group)
+				lines = append(lines, reset+to+" --dry-run", reset+to+" --dry-run --export", reset+to+" --execute",
+					tool+" --describe --offsets --group "+group)
 			}
-			lines = append(lines, reset+form.topics+" "+topic+":1,2 --to-earliest --execute", reset+form.topics+" "+topic+":99 --to-earliest --execute",
-				reset+form.topics+" nothing --to-earliest --execute", reset+form.every+" --to-earliest --dry-run", reset+"--to-earliest --dry-run",
-				reset+form.topics+" "+topic+" --to-earliest", reset+form.every+" --to-latest --to-earliest --dry-run", tool+" --describe --offsets --group "+group)
+			lines = append(lines, reset+form.topics+" "+topic+":1,2 --to-earliest --execute",
+				reset+form.topics+" "+topic+":99 --to-earliest --execute",
+				reset+form.topics+" nothing --to-earliest --execute", reset+form.every+" --to-earliest --dry-run",
+				reset+"--to-earliest --dry-run",
+				reset+form.topics+" "+topic+" --to-earliest", reset+form.every+" --to-latest --to-earliest --dry-run",
+				tool+" --describe --offsets --group "+group)
 		}
 		for _, group := range groupNames {
-			lines = append(lines, tool+" --reset-offsets --group "+group+" "+form.topics+" "+secondTopic+" --to-earliest --execute")
+			lines = append(lines,
+				tool+" --reset-offsets --group "+group+" "+form.topics+" "+secondTopic+" --to-earliest --execute")
 		}
 		lines = append(lines, tool+" --reset-offsets --all-groups "+form.every+" --to-latest --dry-run")
 	}
 	again := "streams-groups --reset-offsets --group streams-left --all-input-topics --to-earliest --execute"
-	return append(lines, again+" --delete-internal-topic nothing", again+" --delete-internal-topic streams-left-words-repartition",
+	return append(lines, again+" --delete-internal-topic nothing",
+		again+" --delete-internal-topic streams-left-words-repartition",
 		again+" --delete-all-internal-topics", "streams-groups --describe --group streams-left")
 }
 
@@ -130,9 +143,11 @@ func deleteCommands() (lines []string) {
 		// The resets have created all groups in groupNames.
 		for _, group := range append(slices.Clone(groupNames), "nobody") {
 			deleteOffsets := tool + " --delete-offsets --group " + group + " " + topics + " "
-			lines = append(lines, deleteOffsets+topic+":0", deleteOffsets+"nothing", deleteOffsets+topic, deleteOffsets+secondTopic, tool+" --describe --offsets --group "+group)
+			lines = append(lines, deleteOffsets+topic+":0", deleteOffsets+"nothing", deleteOffsets+topic,
+				deleteOffsets+secondTopic, tool+" --describe --offsets --group "+group)
 		}
-		lines = append(lines, tool+" --delete-offsets --group simple", tool+" --delete", tool+" --delete --group simple "+topics+" "+topic)
+		lines = append(lines, tool+" --delete-offsets --group simple", tool+" --delete",
+			tool+" --delete --group simple "+topics+" "+topic)
 	}
 	for _, group := range groupNames {
 		for _, tool := range []string{"streams-groups", "share-groups", "consumer-groups"} {
@@ -184,12 +199,20 @@ const propagationTimeout = 5 * time.Second
 // Kafka's group tools print the same output for Troupe and Kafka, for all group types.
 func TestToolOutputMatchesKafka(t *testing.T) {
 	process := javatools.Start(t)
-	kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "4"),
-		cluster.Set("share.coordinator.state.topic.num.partitions", "4"), cluster.Set("group.initial.rebalance.delay.ms", "0"),
+	kafkaCluster := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: javatools.Jars(t)}), cluster.NoVerify(),
+		cluster.Set("offsets.topic.num.partitions", "4"),
+		cluster.Set("share.coordinator.state.topic.num.partitions", "4"),
+		cluster.Set("group.initial.rebalance.delay.ms", "0"),
 		cluster.Set("group.streams.initial.rebalance.delay.ms", "0"))
 	troupeCluster := troupetest.Start(t, troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
-	kafka := toolFixture{Operator: javatools.Operator{Java: process, Server: kafkaCluster.Seeds()[0]}, client: kafkaCluster.Client}
-	troupe := toolFixture{Operator: javatools.Operator{Java: process, Server: troupeCluster.Address(1)}, client: troupeCluster.Client}
+	kafka := toolFixture{
+		Operator: javatools.Operator{Java: process, Server: kafkaCluster.Seeds()[0]},
+		client:   kafkaCluster.Client,
+	}
+	troupe := toolFixture{
+		Operator: javatools.Operator{Java: process, Server: troupeCluster.Address(1)},
+		client:   troupeCluster.Client,
+	}
 	for _, s := range []*toolFixture{&kafka, &troupe} {
 		s.createTopics(t)
 		defer s.createGroups(t)()
@@ -199,11 +222,13 @@ func TestToolOutputMatchesKafka(t *testing.T) {
 		t.Fatal(err)
 	}
 	total, different := 0, 0
-	for _, line := range slices.Concat(strings.Split(strings.TrimSpace(listCommands), "\n"), describeCommands(), resetCommands(), deleteCommands()) {
+	for _, line := range slices.Concat(strings.Split(strings.TrimSpace(listCommands), "\n"), describeCommands(),
+		resetCommands(), deleteCommands()) {
 		line = strings.ReplaceAll(line, "FILE", plan)
 		total++
 		got, want := troupe.runNormalized(line), kafka.runNormalized(line)
-		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) &&
+			time.Since(began) < propagationTimeout; {
 			got, want = troupe.runNormalized(line), kafka.runNormalized(line)
 		}
 		if got != want {

@@ -32,7 +32,8 @@ func newHome(t *testing.T) *homeDir {
 	userVars := regexp.MustCompile(`^(XDG_|GO(PATH|BIN|CACHE|MODCACHE|ENV|FLAGS)=|NODE_PATH=|CLASSPATH=)`)
 	// Java ignores HOME, so set user.home. -modcacherw allows cleanup to delete the Go module
 	// cache.
-	env := append(slices.DeleteFunc(os.Environ(), userVars.MatchString), "HOME="+dir, "MAVEN_OPTS=-Duser.home="+dir, "GOFLAGS=-modcacherw")
+	env := append(slices.DeleteFunc(os.Environ(), userVars.MatchString), "HOME="+dir, "MAVEN_OPTS=-Duser.home="+dir,
+		"GOFLAGS=-modcacherw")
 	if err := os.Mkdir(filepath.Join(dir, "first"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,9 @@ func TestGoInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	h, start := newHome(t), time.Now()
-	h.env = append(h.env, "GOPRIVATE="+repository, "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+repository, "GIT_ALLOW_PROTOCOL=file")
+	h.env = append(h.env, "GOPRIVATE="+repository, "GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url.file://"+root+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+repository,
+		"GIT_ALLOW_PROTOCOL=file")
 	h.runShell("go install " + repository + "/cmd/troupe@latest")
 	t.Logf("installed after %.0f s", time.Since(start).Seconds())
 	resp, err := http.Get(h.startCluster(filepath.Join(h.dir, "go", "bin", "troupe")).Nodes[0].HTTP + "/console/")
@@ -95,7 +98,8 @@ func TestGoInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if page, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || !strings.Contains(string(page), "nodes up") {
+	if page, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK ||
+		!strings.Contains(string(page), "nodes up") {
 		t.Errorf("unexpected console response %s: %s", resp.Status, page)
 	}
 }
@@ -108,7 +112,8 @@ func TestGreetingExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []struct{ language, file string }{
-		{"Python", "greetings.py"}, {"Java", "Greetings.java"}, {"Node.js", "greetings.js"}, {"Go", "main.go"}, {"kcat", "greetings.sh"},
+		{"Python", "greetings.py"}, {"Java", "Greetings.java"}, {"Node.js", "greetings.js"}, {"Go", "main.go"},
+		{"kcat", "greetings.sh"},
 	} {
 		t.Run(p.language, func(t *testing.T) {
 			h, start := newHome(t), time.Now()

@@ -56,7 +56,8 @@ func syncRequest(m *Member) kmsg.Request {
 		}
 		all := kmsg.NewConsumerMemberAssignment()
 		all.Topics = append(all.Topics, assigned)
-		r.GroupAssignment = append(r.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: all.AppendTo(nil)})
+		r.GroupAssignment = append(r.GroupAssignment,
+			kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: all.AppendTo(nil)})
 	}
 	return r
 }

@@ -32,7 +32,14 @@ type Group struct {
 
 // NewGroup returns an empty group. kind must be one of Kinds.
 func NewGroup(name, kind string, t Topic) *Group {
-	return &Group{Name: name, topic: t, protocol: protocols[kind], members: make(map[*Member]bool), owners: make([]*Member, t.Partitions), readers: make([]int, t.Partitions)}
+	return &Group{
+		Name:     name,
+		topic:    t,
+		protocol: protocols[kind],
+		members:  make(map[*Member]bool),
+		owners:   make([]*Member, t.Partitions),
+		readers:  make([]int, t.Partitions),
+	}
 }
 
 // Remove releases the assignment of a member that left or failed.
@@ -76,8 +83,10 @@ func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool
 	}
 	m.assignment = partitions
 	for _, p := range partitions {
-		if other := g.owners[p]; other != nil && !g.protocol.sharesPartitions() && now.Before(other.lastResponse.Add(SessionTimeout)) && g.violation == nil {
-			g.violation = fmt.Errorf("%s: partition %d assigned to %s in epoch %d while another member owns it", g.Name, p, m.id, m.epoch)
+		if other := g.owners[p]; other != nil && !g.protocol.sharesPartitions() &&
+			now.Before(other.lastResponse.Add(SessionTimeout)) && g.violation == nil {
+			g.violation = fmt.Errorf("%s: partition %d assigned to %s in epoch %d while another member owns it",
+				g.Name, p, m.id, m.epoch)
 		}
 		g.owners[p] = m
 		g.readers[p]++

@@ -16,17 +16,25 @@ func (consumer) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
 	if m.epoch == 0 || m.sendFull {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics = rebalanceTimeoutMS, []string{m.group.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
+			rebalanceTimeoutMS, []string{m.group.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	if m.sendFull && m.epoch > 0 && len(m.assignment) > 0 {
-		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: m.group.topic.ID, Partitions: m.assignment})
+		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{
+			TopicID: m.group.topic.ID, Partitions: m.assignment,
+		})
 	}
 	return r
 }
 
 func (consumer) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.ConsumerGroupHeartbeatResponse)
-	b := heartbeatResult{code: r.ErrorCode, epoch: r.MemberEpoch, intervalMS: r.HeartbeatIntervalMillis, hasAssignment: r.Assignment != nil}
+	b := heartbeatResult{
+		code:          r.ErrorCode,
+		epoch:         r.MemberEpoch,
+		intervalMS:    r.HeartbeatIntervalMillis,
+		hasAssignment: r.Assignment != nil,
+	}
 	if b.hasAssignment {
 		for _, t := range r.Assignment.Topics {
 			b.assignment = append(b.assignment, t.Partitions...)
@@ -51,7 +59,12 @@ func (share) nextRequest(m *Member) kmsg.Request {
 
 func (share) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.ShareGroupHeartbeatResponse)
-	b := heartbeatResult{code: r.ErrorCode, epoch: r.MemberEpoch, intervalMS: r.HeartbeatIntervalMillis, hasAssignment: r.Assignment != nil}
+	b := heartbeatResult{
+		code:          r.ErrorCode,
+		epoch:         r.MemberEpoch,
+		intervalMS:    r.HeartbeatIntervalMillis,
+		hasAssignment: r.Assignment != nil,
+	}
 	if b.hasAssignment {
 		for _, t := range r.Assignment.TopicPartitions {
 			b.assignment = append(b.assignment, t.Partitions...)
@@ -70,9 +83,11 @@ func (streams) nextRequest(m *Member) kmsg.Request {
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
 	if m.epoch == 0 {
 		r.RebalanceTimeoutMillis, r.ProcessID = rebalanceTimeoutMS, &m.id
-		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-			{SubtopologyID: "0", SourceTopics: []string{m.group.topic.Name}},
-		}}
+		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{m.group.topic.Name}},
+			},
+		}
 	}
 	if m.epoch == 0 || m.sendFull {
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
@@ -85,7 +100,12 @@ func (streams) nextRequest(m *Member) kmsg.Request {
 
 func (streams) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.StreamsGroupHeartbeatResponse)
-	b := heartbeatResult{code: r.ErrorCode, epoch: r.MemberEpoch, intervalMS: r.HeartbeatIntervalMillis, hasAssignment: r.ActiveTasks != nil}
+	b := heartbeatResult{
+		code:          r.ErrorCode,
+		epoch:         r.MemberEpoch,
+		intervalMS:    r.HeartbeatIntervalMillis,
+		hasAssignment: r.ActiveTasks != nil,
+	}
 	for _, t := range r.ActiveTasks {
 		b.assignment = append(b.assignment, t.Partitions...)
 	}

@@ -20,7 +20,12 @@ type groupProtocol interface {
 	sharesPartitions() bool
 }
 
-var protocols = map[string]groupProtocol{"classic": classic{}, "consumer": heartbeatProtocol{consumer{}}, "share": heartbeatProtocol{share{}}, "streams": heartbeatProtocol{streams{}}}
+var protocols = map[string]groupProtocol{
+	"classic":  classic{},
+	"consumer": heartbeatProtocol{consumer{}},
+	"share":    heartbeatProtocol{share{}},
+	"streams":  heartbeatProtocol{streams{}},
+}
 
 // Kinds returns the supported group types in sorted order.
 func Kinds() []string { return slices.Sorted(maps.Keys(protocols)) }

@@ -49,10 +49,29 @@ func newSimulation(t rebalance.Topic) *simulation {
 func (w *simulation) newCoordinator() *group.Coordinator {
 	session := func(string) int64 { return rebalance.SessionTimeout.Milliseconds() }
 	return group.New(group.Config{
-		Classic:  classic.Config{InitialRebalanceDelayMS: 3000, MinSessionTimeoutMS: 6000, MaxSessionTimeoutMS: 1_800_000, MaxSize: 1 << 30},
-		Consumer: consumer.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, Assignors: assignor.Names, AssignmentInterval: member.FixedInterval(1000)},
-		Share:    share.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, AssignmentInterval: member.FixedInterval(1000)},
-		Streams:  streams.Config{SessionTimeoutMS: session, MaxSize: 1 << 30, InitialDelay: member.FixedInterval(3000), AssignmentInterval: member.FixedInterval(1000)},
+		Classic: classic.Config{
+			InitialRebalanceDelayMS: 3000,
+			MinSessionTimeoutMS:     6000,
+			MaxSessionTimeoutMS:     1_800_000,
+			MaxSize:                 1 << 30,
+		},
+		Consumer: consumer.Config{
+			SessionTimeoutMS:   session,
+			MaxSize:            1 << 30,
+			Assignors:          assignor.Names,
+			AssignmentInterval: member.FixedInterval(1000),
+		},
+		Share: share.Config{
+			SessionTimeoutMS:   session,
+			MaxSize:            1 << 30,
+			AssignmentInterval: member.FixedInterval(1000),
+		},
+		Streams: streams.Config{
+			SessionTimeoutMS:   session,
+			MaxSize:            1 << 30,
+			InitialDelay:       member.FixedInterval(3000),
+			AssignmentInterval: member.FixedInterval(1000),
+		},
 	}, func() string { w.ids++; return fmt.Sprint(w.ids) })
 }
 
@@ -148,7 +167,8 @@ func (w *simulation) driveMember(m *rebalance.Member) {
 	w.dispatch(m.NextRequest(), func(r kmsg.Response) {
 		w.after(networkDelayMS, func() {
 			if !w.departed[m] {
-				w.after(networkDelayMS+m.HandleResponse(time.UnixMilli(w.now), r).Milliseconds(), func() { w.driveMember(m) })
+				w.after(networkDelayMS+m.HandleResponse(time.UnixMilli(w.now), r).Milliseconds(),
+					func() { w.driveMember(m) })
 			}
 		})
 	})
@@ -171,13 +191,17 @@ func (w *simulation) dispatch(r kmsg.Request, reply coordination.Reply) {
 	case *kmsg.ShareGroupHeartbeatRequest:
 		w.coord.Share.Heartbeat(w.now, client, r, requestContext(), reply)
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		w.coord.Streams.Heartbeat(w.now, client, r, streams.HeartbeatContext{RequestContext: requestContext()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
+		w.coord.Streams.Heartbeat(w.now, client, r, streams.HeartbeatContext{RequestContext: requestContext()},
+			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r) })
 	}
 }
 
 func (w *simulation) requestContext() member.RequestContext {
 	return member.RequestContext{
-		Version: 1, SessionTimeoutMS: rebalance.SessionTimeout.Milliseconds(), HeartbeatIntervalMS: 5000, AuthorizedTopics: func() []string { return []string{w.topic.Name} },
+		Version:             1,
+		SessionTimeoutMS:    rebalance.SessionTimeout.Milliseconds(),
+		HeartbeatIntervalMS: 5000,
+		AuthorizedTopics:    func() []string { return []string{w.topic.Name} },
 		Topics: func(name string) ([16]byte, int) {
 			if name != w.topic.Name {
 				return [16]byte{}, 0

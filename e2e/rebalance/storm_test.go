@@ -30,10 +30,14 @@ type stormFixture struct {
 // owners.
 func TestRebalanceStormConverges(t *testing.T) {
 	longtest.Require(t)
-	c := &stormFixture{simulation: newSimulation(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}), t: t}
+	c := &stormFixture{
+		simulation: newSimulation(rebalance.Topic{Name: "t", ID: [16]byte{1}, Partitions: members}),
+		t:          t,
+	}
 	for i := range groups {
 		name := rebalance.Kinds()[i%len(rebalance.Kinds())]
-		c.groups, c.members = append(c.groups, rebalance.NewGroup(fmt.Sprint(name, "-", i), name, c.topic)), append(c.members, nil)
+		c.groups, c.members =
+			append(c.groups, rebalance.NewGroup(fmt.Sprint(name, "-", i), name, c.topic)), append(c.members, nil)
 	}
 	c.join(members)
 	c.runUntilAssigned("joined", 30*time.Second)

@@ -40,15 +40,18 @@ func canDescribeTopic(ctx context.Context, t *testing.T, node *kgo.Broker) bool 
 func TestACLChangesPropagateToAllNodes(t *testing.T) {
 	ca := newTestCA(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
-		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:secret\n"))),
-		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), troupetest.Setting("super.users", "User:ANONYMOUS"))
+		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"),
+		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:secret\n"))),
+		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		troupetest.Setting("super.users", "User:ANONYMOUS"))
 	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
 	var nodes []*kgo.Broker
 	for _, addr := range c.ListenerAddresses("SASL_PLAINTEXT") {
 		client := c.Client(kgo.SeedBrokers(addr), kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 		nodes = append(nodes, client.SeedBrokers()[0])
 	}
-	acls := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+	acls := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(
+		kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
 	took := make(map[bool][]time.Duration)
 	for round := range 2 * 15 {
 		allowed := round%2 == 0

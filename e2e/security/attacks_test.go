@@ -68,9 +68,12 @@ func startAuthCluster(t *testing.T, more ...troupetest.Option) (*troupetest.Clus
 	t.Helper()
 	ca := newTestCA(t)
 	users := ca.write("users", []byte("alice:planted-secret\n"))
-	return troupetest.Start(t, append(append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Listener("SSL"),
-		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.plain.users.file", users),
-		troupetest.Setting("connection.failed.authentication.delay.ms", "10")), more...)...), ca
+	return troupetest.Start(t,
+		append(append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
+			troupetest.Listener("SSL"),
+			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
+			troupetest.Setting("sasl.plain.users.file", users),
+			troupetest.Setting("connection.failed.authentication.delay.ms", "10")), more...)...), ca
 }
 
 // Before authentication, the broker serves only ApiVersions and SASL requests and rejects large
@@ -79,7 +82,8 @@ func TestRequestsRejectedBeforeAuthentication(t *testing.T) {
 	c, _ := startAuthCluster(t)
 	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for name, q := range map[string]kmsg.Request{
-		"Metadata": kmsg.NewPtrMetadataRequest(), "Produce": kmsg.NewPtrProduceRequest(), "CreateTopics": kmsg.NewPtrCreateTopicsRequest(), "Fetch": kmsg.NewPtrFetchRequest(),
+		"Metadata": kmsg.NewPtrMetadataRequest(), "Produce": kmsg.NewPtrProduceRequest(),
+		"CreateTopics": kmsg.NewPtrCreateTopicsRequest(), "Fetch": kmsg.NewPtrFetchRequest(),
 	} {
 		q.SetVersion(9)
 		if name == "CreateTopics" {
@@ -97,12 +101,14 @@ func TestRequestsRejectedBeforeAuthentication(t *testing.T) {
 	if _, err := r.Write(binary.BigEndian.AppendUint32(nil, 600<<10)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.ReadAll(r); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !strings.Contains(err.Error(), "reset") {
+	if _, err := io.ReadAll(r); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) &&
+		!strings.Contains(err.Error(), "reset") {
 		t.Errorf("a request of 600 KiB: %v", err)
 	}
 	token := kmsg.NewPtrSASLAuthenticateRequest()
 	token.SASLAuthBytes, token.Version = []byte("\x00alice\x00planted-secret"), 1
-	if resp, err := dial(t, addr).roundTrip(token); err != nil || int16(binary.BigEndian.Uint16(resp)) != kerr.IllegalSaslState.Code {
+	if resp, err := dial(t, addr).roundTrip(token); err != nil ||
+		int16(binary.BigEndian.Uint16(resp)) != kerr.IllegalSaslState.Code {
 		t.Errorf("a token without a handshake: %x, %v", resp, err)
 	}
 }
@@ -148,13 +154,18 @@ func TestWrongPasswords(t *testing.T) {
 	c, _ := startAuthCluster(t)
 	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
 	for mechanism, auth := range map[string]func(user string) sasl.Mechanism{
-		"PLAIN":         func(u string) sasl.Mechanism { return plain.Auth{User: u, Pass: "guess"}.AsMechanism() },
-		"SCRAM-SHA-256": func(u string) sasl.Mechanism { return scram.Auth{User: u, Pass: "guess"}.AsSha256Mechanism() },
-		"SCRAM-SHA-512": func(u string) sasl.Mechanism { return scram.Auth{User: u, Pass: "guess"}.AsSha512Mechanism() },
+		"PLAIN": func(u string) sasl.Mechanism { return plain.Auth{User: u, Pass: "guess"}.AsMechanism() },
+		"SCRAM-SHA-256": func(u string) sasl.Mechanism {
+			return scram.Auth{User: u, Pass: "guess"}.AsSha256Mechanism()
+		},
+		"SCRAM-SHA-512": func(u string) sasl.Mechanism {
+			return scram.Auth{User: u, Pass: "guess"}.AsSha512Mechanism()
+		},
 	} {
 		known, unknown := logIn(t, addr, auth("alice")), logIn(t, addr, auth("mallory"))
 		if !errors.Is(known, kerr.SaslAuthenticationFailed) || unknown == nil || known.Error() != unknown.Error() {
-			t.Errorf("%s: got %v for a known user and %v for an unknown user, want identical authentication failures", mechanism, known, unknown)
+			t.Errorf("%s: got %v for a known user and %v for an unknown user, want identical authentication failures",
+				mechanism, known, unknown)
 		}
 	}
 }
@@ -187,7 +198,9 @@ func TestUnauthenticatedConnectionsDoNotBlockLogin(t *testing.T) {
 	for range 500 { // Send nearly 20 MiB against a 16 MiB budget.
 		_, _ = dial(t, addr).Write(partialFrame) // The connection may already have been evicted.
 	}
-	waitFor(t, "pre-authentication memory budget was not exhausted", func() bool { return strings.Contains(c.Log(1), "other clients waited for memory") })
+	waitFor(t, "pre-authentication memory budget was not exhausted", func() bool {
+		return strings.Contains(c.Log(1), "other clients waited for memory")
+	})
 	if err := logIn(t, addr, alice); err != nil {
 		t.Errorf("login with exhausted pre-authentication memory: %v", err)
 	}
@@ -198,7 +211,10 @@ func TestUnauthenticatedConnectionsDoNotBlockLogin(t *testing.T) {
 func TestSecretsAreNotLogged(t *testing.T) {
 	c, _ := startAuthCluster(t, troupetest.Setting("ssl.keystore.password", "planted-secret"))
 	addr := c.ListenerAddresses("SASL_PLAINTEXT")[0]
-	for _, a := range []plain.Auth{{User: "alice", Pass: "planted-secret"}, {User: "bob", Pass: "planted-secret"}, {Zid: "eve", User: "alice", Pass: "planted-secret"}} {
+	for _, a := range []plain.Auth{
+		{User: "alice", Pass: "planted-secret"}, {User: "bob", Pass: "planted-secret"},
+		{Zid: "eve", User: "alice", Pass: "planted-secret"},
+	} {
 		_ = logIn(t, addr, a.AsMechanism()) // Both successes and failures are expected.
 	}
 	r := dial(t, addr)

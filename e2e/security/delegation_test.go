@@ -33,15 +33,19 @@ type tokenCluster struct {
 func startTokenCluster(t *testing.T) tokenCluster {
 	users := newTestCA(t).write("users", []byte("alice:a\nbob:b\ncarol:c\n"))
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
-		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.plain.users.file", users),
-		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
-		troupetest.Setting(configdef.TokenSecret, "planted-secret"), troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
+		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
+		troupetest.Setting("sasl.plain.users.file", users),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+		troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting(configdef.TokenSecret, "planted-secret"),
+		troupetest.Setting("delegation.token.expiry.check.interval.ms", "100"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
 	)
 	at, super := c.ListenerAddresses("SASL_PLAINTEXT"), c.Client()
 	all := map[string]*kadm.Client{"nobody": kadm.NewClient(super)}
 	for user, password := range map[string]string{"alice": "a", "bob": "b", "carol": "c"} {
-		all[user] = kadm.NewClient(c.Client(kgo.SeedBrokers(at...), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())))
+		all[user] = kadm.NewClient(c.Client(kgo.SeedBrokers(at...),
+			kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())))
 	}
 	return tokenCluster{t, at, super, all}
 }
@@ -59,8 +63,11 @@ func (s tokenCluster) waitFor(failure string, ok func() bool) {
 // A delegation token authenticates as its owner on every node until it expires (KIP-48).
 func TestDelegationTokens(t *testing.T) {
 	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
-	token, err := s.users["alice"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{Renewers: []kadm.Principal{{Type: "User", Name: "bob"}}, MaxLifetime: time.Hour})
-	if err != nil || token.Owner.Name != "alice" || token.MaxTimestamp.Sub(token.IssueTimestamp) != time.Hour || token.ExpiryTimestamp != token.MaxTimestamp {
+	token, err := s.users["alice"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{
+		Renewers: []kadm.Principal{{Type: "User", Name: "bob"}}, MaxLifetime: time.Hour,
+	})
+	if err != nil || token.Owner.Name != "alice" || token.MaxTimestamp.Sub(token.IssueTimestamp) != time.Hour ||
+		token.ExpiryTimestamp != token.MaxTimestamp {
 		t.Fatalf("%+v, %v", token, err)
 	}
 	credentials := tokenAuth(token)
@@ -84,7 +91,8 @@ func TestDelegationTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer by.Close()
-	if _, err := kadm.NewClient(by).CreateDelegationToken(ctx, kadm.CreateDelegationToken{}); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
+	if _, err := kadm.NewClient(by).CreateDelegationToken(ctx, kadm.CreateDelegationToken{}); !errors.Is(err,
+		kerr.DelegationTokenRequestNotAllowed) {
 		t.Errorf("create token using a token: got %v, want DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", err)
 	}
 	expiry, err := s.users["bob"].RenewDelegationToken(ctx, token.HMAC, 30*time.Minute)
@@ -94,7 +102,9 @@ func TestDelegationTokens(t *testing.T) {
 	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, 10*time.Millisecond); err != nil {
 		t.Error(err)
 	}
-	s.waitFor("expired token still authenticates", func() bool { return logIn(t, s.addrs[0], credentials.AsSha256Mechanism()) != nil })
+	s.waitFor("expired token still authenticates", func() bool {
+		return logIn(t, s.addrs[0], credentials.AsSha256Mechanism()) != nil
+	})
 	s.waitFor("expired token was not removed", func() bool {
 		all, err := s.users["alice"].DescribeDelegationTokens(ctx)
 		return err == nil && len(all) == 0
@@ -107,16 +117,20 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
 	alice := kadm.Principal{Type: "User", Name: "alice"}
 	createReq := kadm.CreateDelegationToken{Owner: &alice}
-	if _, err := s.users["nobody"].CreateDelegationToken(ctx, createReq); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
+	if _, err := s.users["nobody"].CreateDelegationToken(ctx, createReq); !errors.Is(err,
+		kerr.DelegationTokenRequestNotAllowed) {
 		t.Errorf("anonymous token creation: got %v, want DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", err)
 	}
-	if _, err := s.users["carol"].CreateDelegationToken(ctx, createReq); !errors.Is(err, kerr.DelegationTokenAuthorizationFailed) {
+	if _, err := s.users["carol"].CreateDelegationToken(ctx, createReq); !errors.Is(err,
+		kerr.DelegationTokenAuthorizationFailed) {
 		t.Errorf("token creation for another user: got %v, want DELEGATION_TOKEN_AUTHORIZATION_FAILED", err)
 	}
 	acl := kmsg.NewPtrCreateACLsRequest()
 	acl.Creations = []kmsg.CreateACLsRequestCreation{{
-		ResourceType: kmsg.ACLResourceTypeUser, ResourceName: "User:alice", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Principal: "User:carol", Host: "*", Operation: kmsg.ACLOperationCreateTokens, PermissionType: kmsg.ACLPermissionTypeAllow,
+		ResourceType: kmsg.ACLResourceTypeUser, ResourceName: "User:alice",
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal:           "User:carol", Host: "*", Operation: kmsg.ACLOperationCreateTokens,
+		PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}
 	if done, err := acl.RequestWith(ctx, s.super); err != nil || done.Results[0].ErrorCode != 0 {
 		t.Fatal(done, err)
@@ -139,7 +153,8 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 			return len(all) == want
 		})
 	}
-	if all, err := s.users["alice"].DescribeDelegationTokens(ctx, kadm.Principal{Type: "User", Name: "bob"}); err != nil || len(all) != 0 {
+	if all, err := s.users["alice"].DescribeDelegationTokens(ctx,
+		kadm.Principal{Type: "User", Name: "bob"}); err != nil || len(all) != 0 {
 		t.Errorf("bob's tokens: got %+v, %v, want none", all, err)
 	}
 	for _, user := range []string{"bob", "carol"} {
@@ -148,7 +163,8 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 			return errors.Is(err, kerr.DelegationTokenOwnerMismatch)
 		})
 	}
-	if _, err := s.users["alice"].RenewDelegationToken(ctx, []byte("x"), time.Hour); !errors.Is(err, kerr.DelegationTokenNotFound) {
+	if _, err := s.users["alice"].RenewDelegationToken(ctx, []byte("x"), time.Hour); !errors.Is(err,
+		kerr.DelegationTokenNotFound) {
 		t.Error(err)
 	}
 	if _, err := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond); err != nil {

@@ -18,7 +18,8 @@ import (
 // accepted once the broker can fetch it.
 func TestIssuerRotatesAndFails(t *testing.T) {
 	i := oauthserver.Start(t)
-	options := []troupetest.Option{troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),
+	options := []troupetest.Option{troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
+		troupetest.Setting("sasl.enabled.mechanisms", "OAUTHBEARER"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "10")}
 	for name, value := range i.Settings() {
 		options = append(options, troupetest.Setting(name, value))

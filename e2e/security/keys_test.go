@@ -27,8 +27,10 @@ func (w *writers) awaitProgress() {
 func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	longtest.Require(t)
 	tokens := oauthserver.Start(t)
-	options := []troupetest.Option{troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
-		troupetest.Setting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"), troupetest.Setting("connections.max.reauth.ms", "1000")}
+	options := []troupetest.Option{troupetest.Nodes(3), troupetest.Topic("orders", 3),
+		troupetest.Listener("SASL_PLAINTEXT"),
+		troupetest.Setting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
+		troupetest.Setting("connections.max.reauth.ms", "1000")}
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
@@ -36,7 +38,8 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	admin := kadm.NewClient(c.Client())
 	change := func(deletions []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		t.Helper()
-		if all, err := admin.AlterUserSCRAMs(timeoutContext(t, waitTimeout), deletions, set); err != nil || all["alice"].Err != nil {
+		if all, err := admin.AlterUserSCRAMs(timeoutContext(t, waitTimeout), deletions, set); err != nil ||
+			all["alice"].Err != nil {
 			t.Fatal(all, err)
 		}
 	}
@@ -49,8 +52,11 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 			waitFor(t, "credentials were not accepted", func() bool { return logIn(t, addr, m) == nil })
 		}
 	}
-	old, next := scram.Auth{User: "alice", Pass: "old"}.AsSha256Mechanism(), scram.Auth{User: "alice", Pass: "new"}.AsSha512Mechanism()
-	bearer := oauth.Oauth(func(context.Context) (oauth.Auth, error) { return oauth.Auth{Token: tokens.Token("bob")}, nil })
+	old, next := scram.Auth{User: "alice", Pass: "old"}.AsSha256Mechanism(),
+		scram.Auth{User: "alice", Pass: "new"}.AsSha512Mechanism()
+	bearer := oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		return oauth.Auth{Token: tokens.Token("bob")}, nil
+	})
 	bearers := newWriters(bearer)
 	defer bearers.start()()
 

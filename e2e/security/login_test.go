@@ -26,7 +26,9 @@ func timeoutContext(t testing.TB, d time.Duration) context.Context {
 // listener.
 func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 	t.Helper()
-	opts = append([]kgo.Opt{kgo.SeedBrokers(addresses...), kgo.ConsumeTopics("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts...)
+	opts = append([]kgo.Opt{
+		kgo.SeedBrokers(addresses...), kgo.ConsumeTopics("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	}, opts...)
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +36,9 @@ func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 	defer client.Close()
 	ctx := timeoutContext(t, waitTimeout)
 	for p := range int32(3) {
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Partition: p, Value: []byte("hello")}).FirstErr(); err != nil {
+		if err := client.ProduceSync(ctx, &kgo.Record{
+			Topic: "orders", Partition: p, Value: []byte("hello"),
+		}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -53,8 +57,10 @@ func TestAllSecurityProtocols(t *testing.T) {
 	ca := newTestCA(t)
 	users := ca.write("users", []byte("# users\nalice:secret of alice\n"))
 	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
-		troupetest.Listener("SSL"), troupetest.Listener("MUTUAL"), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Listener("SASL_SSL"),
-		troupetest.Setting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,MUTUAL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL"),
+		troupetest.Listener("SSL"), troupetest.Listener("MUTUAL"), troupetest.Listener("SASL_PLAINTEXT"),
+		troupetest.Listener("SASL_SSL"),
+		troupetest.Setting("listener.security.protocol.map",
+			"PLAINTEXT:PLAINTEXT,SSL:SSL,MUTUAL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL"),
 		troupetest.Setting("listener.name.mutual.ssl.client.auth", "required"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
 	)...)

@@ -76,7 +76,8 @@ func waitFor(t *testing.T, failure string, ok func() bool) {
 // setWriteACL grants or revokes alice's write access to a topic pattern.
 func setWriteACL(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACLResourcePatternType, allowed bool) {
 	t.Helper()
-	b := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics(name).ResourcePatternType(kind).Operations(kmsg.ACLOperationWrite)
+	b := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics(name).ResourcePatternType(kind).Operations(
+		kmsg.ACLOperationWrite)
 	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
 	var err error
 	if allowed {
@@ -99,11 +100,14 @@ func TestRotationUnderLoad(t *testing.T) {
 		return &pair
 	}
 	users := ca.write("users", []byte("alice:old\n"))
-	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
-		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
-		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS"),
-		troupetest.Setting("connections.max.reauth.ms", "2000"), troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
-	)...)
+	c := troupetest.Start(t,
+		append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
+			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
+			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+			troupetest.Setting("super.users", "User:ANONYMOUS"),
+			troupetest.Setting("connections.max.reauth.ms", "2000"),
+			troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
+		)...)
 	setWriteACL(t, c, "orders", kmsg.ACLResourcePatternTypeLiteral, true)
 	at := c.ListenerAddresses("SASL_SSL")
 	var password atomic.Value
@@ -111,7 +115,10 @@ func TestRotationUnderLoad(t *testing.T) {
 	login := plain.Plain(func(context.Context) (plain.Auth, error) {
 		return plain.Auth{User: "alice", Pass: password.Load().(string)}, nil
 	})
-	w := &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(at...), kgo.SASL(login), kgo.DialTLSConfig(ca.clientTLSConfig())}}
+	w := &writers{
+		t:    t,
+		opts: []kgo.Opt{kgo.SeedBrokers(at...), kgo.SASL(login), kgo.DialTLSConfig(ca.clientTLSConfig())},
+	}
 	stop := w.start()
 	defer stop()
 	waitFor(t, "writers made no progress", func() bool { return w.written.Load() > 10 })
@@ -119,7 +126,8 @@ func TestRotationUnderLoad(t *testing.T) {
 	next := issue()
 	ca.write("users", []byte("alice:old\nalice:new\n"))
 	authenticates := func(at, password string) bool {
-		return logIn(t, at, plain.Auth{User: "alice", Pass: password}.AsMechanism(), kgo.DialTLSConfig(ca.clientTLSConfig())) == nil
+		return logIn(t, at, plain.Auth{User: "alice", Pass: password}.AsMechanism(),
+			kgo.DialTLSConfig(ca.clientTLSConfig())) == nil
 	}
 	for _, address := range at {
 		waitFor(t, "new certificate is not served", func() bool { return servesCertificate(t, ca, address, next) })

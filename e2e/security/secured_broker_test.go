@@ -42,18 +42,24 @@ type securedBroker struct {
 
 func startSecuredBroker(t *testing.T) securedBroker {
 	ca, tokens := newTestCA(t), oauthserver.Start(t)
-	options := append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SSL"), troupetest.Listener("SASL_SSL"),
-		troupetest.Setting("listener.name.ssl.ssl.client.auth", "required"), troupetest.Setting(configdef.TokenSecret, "planted-secret"),
+	options := append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SSL"),
+		troupetest.Listener("SASL_SSL"),
+		troupetest.Setting("listener.name.ssl.ssl.client.auth", "required"),
+		troupetest.Setting(configdef.TokenSecret, "planted-secret"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
 		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:planted-secret\n"))),
-		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+		troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 		troupetest.Setting("connection.failed.authentication.delay.ms", "1"))
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
 	c := troupetest.Start(t, options...)
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
-	return securedBroker{t, ca, tokens, c.ListenerAddresses("SSL")[0], c.ListenerAddresses("SASL_SSL")[0], alice, kgo.DialTLSConfig(ca.clientTLSConfig())}
+	return securedBroker{
+		t, ca, tokens, c.ListenerAddresses("SSL")[0], c.ListenerAddresses("SASL_SSL")[0], alice,
+		kgo.DialTLSConfig(ca.clientTLSConfig()),
+	}
 }
 
 // dialTLS opens a TLS connection without sending a request.
@@ -111,7 +117,8 @@ func (a securedBroker) testForgedTokens() {
 	}
 	text := base64.RawURLEncoding.EncodeToString
 	real := strings.Split(a.issuer.Token("bob"), ".")
-	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, oauthserver.Name, oauthserver.Audience, time.Now().Add(time.Hour).Unix()))
+	claims := text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":"alice","exp":%d}`, oauthserver.Name,
+		oauthserver.Audience, time.Now().Add(time.Hour).Unix()))
 	byKey := text([]byte(`{"alg":"HS256","kid":"key-0"}`)) + "." + claims
 	mac := hmac.New(sha256.New, public)
 	mac.Write([]byte(byKey))
@@ -120,7 +127,8 @@ func (a securedBroker) testForgedTokens() {
 		"an HMAC keyed by the public key": byKey + "." + text(mac.Sum(nil)),
 		"another token's signature":       real[0] + "." + claims + "." + real[2],
 	} {
-		if err := logIn(a.T, a.saslAddr, oauth.Auth{Token: token}.AsMechanism(), a.tlsOpt); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		if err := logIn(a.T, a.saslAddr, oauth.Auth{Token: token}.AsMechanism(), a.tlsOpt); !errors.Is(err,
+			kerr.SaslAuthenticationFailed) {
 			a.Errorf("a token with %s: %v", name, err)
 		}
 	}
@@ -169,7 +177,10 @@ func (a securedBroker) testRemovedCA() {
 	}
 	next, _ := other.PEM()
 	a.ca.write("ca.pem", next)
-	waitFor(a.T, "new CA was not loaded", func() bool { accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign)); return accepted })
+	waitFor(a.T, "new CA was not loaded", func() bool {
+		accepted, _ := a.tryClientCertificate(a.ca.clientTLSConfig(foreign))
+		return accepted
+	})
 	if accepted, resumed := a.tryClientCertificate(attacker); accepted {
 		a.Errorf("certificate from the removed CA was accepted (resumed=%t)", resumed)
 	}
@@ -180,7 +191,12 @@ func TestSecuredBrokerResistsAttacks(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel() // Most of the time is spent waiting for file reloads.
 	a := startSecuredBroker(t)
-	for name, attack := range map[string]func(securedBroker){"guesses": securedBroker.testPasswordGuessing, "forgeries": securedBroker.testForgedTokens, "a token too large": securedBroker.testOversizedToken, "a stolen certificate": securedBroker.testRemovedCA} {
+	for name, attack := range map[string]func(securedBroker){
+		"guesses":              securedBroker.testPasswordGuessing,
+		"forgeries":            securedBroker.testForgedTokens,
+		"a token too large":    securedBroker.testOversizedToken,
+		"a stolen certificate": securedBroker.testRemovedCA,
+	} {
 		t.Run(name, func(t *testing.T) {
 			a.T = t
 			attack(a)

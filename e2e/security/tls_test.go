@@ -29,7 +29,8 @@ func TestCertificatesChangeUnderLoad(t *testing.T) {
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
-	client, first, ctx := c.Client(kgo.SeedBrokers(addr), kgo.DialTLSConfig(ca.clientTLSConfig())), servedSerial(), timeoutContext(t, waitTimeout)
+	client, first, ctx := c.Client(kgo.SeedBrokers(addr), kgo.DialTLSConfig(ca.clientTLSConfig())), servedSerial(),
+		timeoutContext(t, waitTimeout)
 	// Overwrite the keystore file.
 	ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
 	for servedSerial() == first {
@@ -51,10 +52,12 @@ func TestTLSRenegotiationRejected(t *testing.T) {
 		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
 	c, ca := startAuthCluster(t)
-	client := exec.CommandContext(timeoutContext(t, waitTimeout), openssl, "s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
+	client := exec.CommandContext(timeoutContext(t, waitTimeout), openssl,
+		"s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
 	client.Stdin = strings.NewReader("R\nR\n")
 	out, err := client.CombinedOutput()
-	if err == nil || !bytes.Contains(out, []byte("RENEGOTIATING")) || !bytes.Contains(out, []byte("Verify return code: 0")) {
+	if err == nil || !bytes.Contains(out, []byte("RENEGOTIATING")) ||
+		!bytes.Contains(out, []byte("Verify return code: 0")) {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }

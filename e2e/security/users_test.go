@@ -21,13 +21,16 @@ import (
 func TestSCRAMUserLifecycle(t *testing.T) {
 	ca := newTestCA(t)
 	first := ca.write("first", []byte("root:first secret\n"))
-	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
-		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"), troupetest.Setting("sasl.scram.first.users.file", first),
-		troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
-	)...)
+	c := troupetest.Start(t,
+		append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
+			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
+			troupetest.Setting("sasl.scram.first.users.file", first),
+			troupetest.Setting("connection.failed.authentication.delay.ms", "10"),
+		)...)
 	addrs, tls := c.ListenerAddresses("SASL_SSL"), kgo.DialTLSConfig(ca.clientTLSConfig())
 	awaitUser(t, c, "root")
-	root := c.Client(kgo.SeedBrokers(addrs...), tls, kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
+	root := c.Client(kgo.SeedBrokers(addrs...), tls,
+		kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
 	admin, ctx := kadm.NewClient(root), timeoutContext(t, waitTimeout)
 	var set []kadm.UpsertSCRAM
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -44,15 +47,20 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 		t.Run(name, func(t *testing.T) { checkProduceConsume(t, addrs, tls, kgo.SASL(mechanism)) })
 	}
 	described, err := admin.DescribeUserSCRAMs(ctx)
-	if err != nil || len(described) != 2 || len(described["alice"].CredInfos) != 2 || described["alice"].CredInfos[0].Iterations != 4096 {
+	if err != nil || len(described) != 2 || len(described["alice"].CredInfos) != 2 ||
+		described["alice"].CredInfos[0].Iterations != 4096 {
 		t.Errorf("%+v, %v", described, err)
 	}
-	deletions := []kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}, {User: "nobody", Mechanism: kadm.ScramSha256}}
-	if all, err := admin.AlterUserSCRAMs(ctx, deletions, nil); err != nil || all["alice"].Err != nil || all["nobody"].Err == nil {
+	deletions := []kadm.DeleteSCRAM{
+		{User: "alice", Mechanism: kadm.ScramSha256}, {User: "nobody", Mechanism: kadm.ScramSha256},
+	}
+	if all, err := admin.AlterUserSCRAMs(ctx, deletions, nil); err != nil || all["alice"].Err != nil ||
+		all["nobody"].Err == nil {
 		t.Errorf("%+v, %v", all, err)
 	}
 	deletedAuth := scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism()
-	for deadline := time.Now().Add(waitTimeout); !errors.Is(logIn(t, addrs[0], deletedAuth, tls), kerr.SaslAuthenticationFailed); <-time.After(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !errors.Is(logIn(t, addrs[0], deletedAuth, tls),
+		kerr.SaslAuthenticationFailed); <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) { // The deletion must have propagated by now.
 			t.Fatal("deleted credentials still authenticate")
 		}
@@ -79,7 +87,8 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 // Active clients reauthenticate on their existing connections (KIP-368).
 func TestSASLReauthentication(t *testing.T) {
 	c, _ := startAuthCluster(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
-	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
+	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...),
+		kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
 	ctx := timeoutContext(t, waitTimeout)
 	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {

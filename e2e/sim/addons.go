@@ -14,17 +14,25 @@ import (
 var addons = []Scenario{
 	{
 		Name: "transactions", transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
-		workloads: []workload{{"txn-a", clients.RunTransactions}, {"txn-b", clients.RunTransactions}, {"committed", clients.RunReadCommittedConsumer}},
+		workloads: []workload{
+			{"txn-a", clients.RunTransactions}, {"txn-b", clients.RunTransactions},
+			{"committed", clients.RunReadCommittedConsumer},
+		},
 	},
 	{
-		Name: "consumers", needsOffsets: true, settings: clients.FeedSettings, topics: []clients.TopicPlan{clients.FeedPlan},
+		Name: "consumers", needsOffsets: true, settings: clients.FeedSettings,
+		topics: []clients.TopicPlan{clients.FeedPlan},
 		workloads: []workload{
-			{"feeder", clients.RunFeedProducer}, {"subscriber-a", clients.RunSubscriber}, {"subscriber-b", clients.RunSubscriber}, {"static", clients.RunStaticSubscriber},
+			{"feeder", clients.RunFeedProducer}, {"subscriber-a", clients.RunSubscriber},
+			{"subscriber-b", clients.RunSubscriber}, {"static", clients.RunStaticSubscriber},
 		},
 	},
 	{
 		Name: "shares", settings: clients.JobsSettings, topics: clients.JobsPlans,
-		workloads: []workload{{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer}, {"sharer-b", clients.RunShareConsumer}},
+		workloads: []workload{
+			{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer},
+			{"sharer-b", clients.RunShareConsumer},
+		},
 	},
 	{
 		Name: "streams", settings: clients.StreamsSettings, topics: []clients.TopicPlan{clients.StreamsPlan},

@@ -24,12 +24,14 @@ func TestScenarioAddons(t *testing.T) {
 		more, _ := resolveScenario(&all)
 		base, _, _ := strings.Cut(more.Name, "+")
 		for _, g := range addons {
-			if present := strings.Contains(more.Name, g.Name); !present && (base != "many-groups" && base != "low-memory" || g.Name != "consumers") {
+			if present := strings.Contains(more.Name, g.Name); !present &&
+				(base != "many-groups" && base != "low-memory" || g.Name != "consumers") {
 				t.Errorf("seed %d: scenario %s lacks add-on %s", seed, more.Name, g.Name)
 			}
 		}
 		if !strings.HasPrefix(more.Name, strings.Split(k.Name, "+")[0]) || all.Nodes != o.Nodes {
-			t.Errorf("seed %d: got %s with %d nodes, but %s with %d under AllWorkloads", seed, k.Name, o.Nodes, more.Name, all.Nodes)
+			t.Errorf("seed %d: got %s with %d nodes, but %s with %d under AllWorkloads",
+				seed, k.Name, o.Nodes, more.Name, all.Nodes)
 		}
 	}
 	if full < 70 || plain < 270 {

@@ -67,7 +67,8 @@ func (w *simulation) checkLogStarts(t *testing.T, m *world.Machine) (led int) {
 			}
 			v := ref.View()
 			if v.LogStart > w.Trimmed[p] {
-				t.Fatalf("%s-%d: got log start %d on %s, want at most %d", p.Topic, p.Number, v.LogStart, m.Name(), w.Trimmed[p])
+				t.Fatalf("%s-%d: got log start %d on %s, want at most %d",
+					p.Topic, p.Number, v.LogStart, m.Name(), w.Trimmed[p])
 			}
 			if m == w.Machines[0] && v.HighWatermark > 0 && v.InSync != nil {
 				led++

@@ -62,7 +62,8 @@ func (p *reconnectingMember) handleErrorCode(code int16) bool {
 
 func (p *reconnectingMember) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 5, "patients", p.id, "consumer", 45_000, 300_000
+	r.Version, r.Group, r.MemberID, r.ProtocolType, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis =
+		5, "patients", p.id, "consumer", 45_000, 300_000
 	protocol := kmsg.NewJoinGroupRequestProtocol()
 	protocol.Name = "range"
 	r.Protocols = append(r.Protocols, protocol)
@@ -98,7 +99,8 @@ func (p *reconnectingMember) commit() bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation, r.MemberID = 7, "patients", p.generation, p.id
 	t := kmsg.NewOffsetCommitRequestTopic()
-	t.Topic, t.Partitions = clients.MainTopic, []kmsg.OffsetCommitRequestTopicPartition{kmsg.NewOffsetCommitRequestTopicPartition()}
+	t.Topic, t.Partitions =
+		clients.MainTopic, []kmsg.OffsetCommitRequestTopicPartition{kmsg.NewOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
 	resp, err := p.Request(p.coordinator, r)
 	if err != nil || !p.handleErrorCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode) {
@@ -120,33 +122,38 @@ func (p *reconnectingMember) heartbeat() bool {
 func TestGroupProgressDuringRepeatedFailover(t *testing.T) {
 	longtest.Require(t)
 	for seed := range uint64(3) {
-		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
-			w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}
-			w.TimeScale = 1
-			w.startCluster()
-			w.Run(world.Instant(15 * time.Second))
-			members := make([]*reconnectingMember, 3)
-			addMember := func(i int) {
-				w.Spawn("patient", func(c *clients.Client) { members[i] = &reconnectingMember{Client: c}; members[i].runLoop() })
-			}
-			addMember(0)
-			addMember(1)
-			for i := range 100 {
-				if i == 40 {
-					addMember(2)
+		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()},
+			func(w *simulation) []Fault {
+				w.Settings = map[string]string{"group.initial.rebalance.delay.ms": "3000"}
+				w.TimeScale = 1
+				w.startCluster()
+				w.Run(world.Instant(15 * time.Second))
+				members := make([]*reconnectingMember, 3)
+				addMember := func(i int) {
+					w.Spawn("patient", func(c *clients.Client) {
+						members[i] = &reconnectingMember{Client: c}
+						members[i].runLoop()
+					})
 				}
-				m := w.Machines[w.NodeIDs[i%len(w.NodeIDs)]]
-				w.Crash(m, world.KeepUnsyncedPrefix, "killed")
-				w.After(time.Second, func() { w.Start(m) })
-				w.Run(w.Now.Plus(3 * time.Second))
-			}
-			for i, p := range members {
-				if p.commits < 100 {
-					t.Errorf("seed %d: member %d made %d commits in five minutes, want at least 100", seed, i, p.commits)
+				addMember(0)
+				addMember(1)
+				for i := range 100 {
+					if i == 40 {
+						addMember(2)
+					}
+					m := w.Machines[w.NodeIDs[i%len(w.NodeIDs)]]
+					w.Crash(m, world.KeepUnsyncedPrefix, "killed")
+					w.After(time.Second, func() { w.Start(m) })
+					w.Run(w.Now.Plus(3 * time.Second))
 				}
-			}
-			return nil
-		})
+				for i, p := range members {
+					if p.commits < 100 {
+						t.Errorf("seed %d: member %d made %d commits in five minutes, want at least 100",
+							seed, i, p.commits)
+					}
+				}
+				return nil
+			})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)
 		}

@@ -52,7 +52,8 @@ func TestSessionTimeoutIgnoresClockJumps(t *testing.T) {
 		set(0)
 		w.Run(world.Instant(70 * time.Second))
 		if w.LastAssignedAt < world.Instant(42*time.Second) {
-			t.Errorf("last assignment was at %s; the group is still waiting for crashed members", time.Duration(w.LastAssignedAt))
+			t.Errorf("last assignment was at %s; the group is still waiting for crashed members",
+				time.Duration(w.LastAssignedAt))
 		}
 	})
 }

@@ -20,26 +20,29 @@ const failoverTopic, failoverPartitions = "many", 120
 // election timeout. Other partitions retain their leaders.
 func TestFailoverCompletesWithinOneSecond(t *testing.T) {
 	for seed := range uint64(2) {
-		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
-			w.TimeScale = 1
-			before := w.setUpFailoverTopic(t)
-			dead := w.Machines[w.NodeIDs[0]]
-			killed := w.Now
-			w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
-			for w.Now < killed.Plus(time.Second) {
-				w.Run(w.Now.Plus(10 * time.Millisecond))
-				for s, leader := range w.leaders() {
-					if before[s] != dead.ID && leader != before[s] {
-						t.Errorf("seed %d: leader of Raft group %d changed from n%d to n%d after unrelated node n%d crashed", seed, s, before[s], leader, dead.ID)
-						before[s] = leader
+		r := run(world.Options{Seed: seed, Scenario: "basic", Exclude: allClientIndexes()},
+			func(w *simulation) []Fault {
+				w.TimeScale = 1
+				before := w.setUpFailoverTopic(t)
+				dead := w.Machines[w.NodeIDs[0]]
+				killed := w.Now
+				w.Crash(dead, world.KeepUnsyncedPrefix, "killed")
+				for w.Now < killed.Plus(time.Second) {
+					w.Run(w.Now.Plus(10 * time.Millisecond))
+					for s, leader := range w.leaders() {
+						if before[s] != dead.ID && leader != before[s] {
+							t.Errorf("seed %d: leader of Raft group %d changed from n%d to n%d after unrelated node n%d crashed",
+								seed, s, before[s], leader, dead.ID)
+							before[s] = leader
+						}
 					}
 				}
-			}
-			if led := len(w.leaders()); led != failoverPartitions {
-				t.Errorf("seed %d: 1s after n%d crashed, got %d partitions with a leader, want %d", seed, dead.ID, led, failoverPartitions)
-			}
-			return nil
-		})
+				if led := len(w.leaders()); led != failoverPartitions {
+					t.Errorf("seed %d: 1s after n%d crashed, got %d partitions with a leader, want %d",
+						seed, dead.ID, led, failoverPartitions)
+				}
+				return nil
+			})
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)
 		}
@@ -90,7 +93,8 @@ func TestOverloadCausesNoElections(t *testing.T) {
 		}
 		w.Run(w.Now.Plus(busy))
 		if after := w.leaders(); !maps.Equal(after, before) {
-			t.Errorf("leaders changed: %d partitions had a leader before the overload, %d after", len(before), len(after))
+			t.Errorf("leaders changed: %d partitions had a leader before the overload, %d after",
+				len(before), len(after))
 		}
 		return nil
 	})

@@ -30,17 +30,23 @@ func (t faultType) losesDurableData() bool { return t == faultCorruption || t ==
 
 // defaultFaults is the default fault distribution. Repetition increases a type's weight.
 var defaultFaults = []faultType{
-	faultPowerLoss, faultPowerLoss, faultKill, faultKill, faultClusterPowerLoss, faultPartition, faultOneWayPartition, faultFlapping, faultUnreliableNetwork, faultSlowDisk, faultFullDisk, faultResponseLoss, faultCorruption,
-	faultCrashLoop, faultLeaderTransfer, faultMisconfiguredNode, faultPause, faultClockJump, faultClockJump, faultCrashOnWrite, faultTornWrite, faultShutdown,
+	faultPowerLoss, faultPowerLoss, faultKill, faultKill, faultClusterPowerLoss, faultPartition, faultOneWayPartition,
+	faultFlapping, faultUnreliableNetwork, faultSlowDisk, faultFullDisk, faultResponseLoss, faultCorruption,
+	faultCrashLoop, faultLeaderTransfer, faultMisconfiguredNode, faultPause, faultClockJump, faultClockJump,
+	faultCrashOnWrite, faultTornWrite, faultShutdown,
 }
 
 // reassignmentFaults favors faults that interrupt membership changes.
 var reassignmentFaults = []faultType{
-	faultPowerLoss, faultKill, faultKill, faultPartition, faultOneWayPartition, faultFlapping, faultSlowDisk, faultCrashLoop, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultPause, faultShutdown, faultShutdown,
+	faultPowerLoss, faultKill, faultKill, faultPartition, faultOneWayPartition, faultFlapping, faultSlowDisk,
+	faultCrashLoop, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultPause,
+	faultShutdown, faultShutdown,
 }
 
 // electionFaults favors faults that interrupt elections: slow disks and partial connectivity.
 var electionFaults = []faultType{
-	faultPowerLoss, faultKill, faultPartition, faultPartition, faultPartition, faultOneWayPartition, faultOneWayPartition, faultFlapping, faultUnreliableNetwork, faultUnreliableNetwork, faultSlowDisk, faultSlowDisk, faultSlowDisk, faultSlowDisk,
+	faultPowerLoss, faultKill, faultPartition, faultPartition, faultPartition, faultOneWayPartition,
+	faultOneWayPartition, faultFlapping, faultUnreliableNetwork, faultUnreliableNetwork, faultSlowDisk, faultSlowDisk,
+	faultSlowDisk, faultSlowDisk,
 	faultCrashLoop, faultLeaderTransfer, faultPause, faultPause,
 }

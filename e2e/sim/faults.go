@@ -37,7 +37,8 @@ func (f Fault) String() string {
 	if f.Duration == 0 { // no scheduled end
 		return fmt.Sprintf("#%d at %s: %s", f.Number, f.At.Round(time.Millisecond), f.Description)
 	}
-	return fmt.Sprintf("#%d at %s for %s: %s", f.Number, f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond), f.Description)
+	return fmt.Sprintf("#%d at %s for %s: %s",
+		f.Number, f.At.Round(time.Millisecond), f.Duration.Round(time.Millisecond), f.Description)
 }
 
 // buildPlan generates all faults and operations before the run, so that minimization can exclude
@@ -112,7 +113,12 @@ func (w *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration tim
 	case faultFlapping:
 		return flappingFault(n, duration)
 	case faultUnreliableNetwork:
-		return unreliableNetworkFault(world.Noise{Loss: w.RandIntN(60), Repeat: w.RandIntN(40), Reorder: w.RandIntN(100), Delay: w.RandDuration(30 * time.Millisecond)}, duration)
+		return unreliableNetworkFault(world.Noise{
+			Loss:    w.RandIntN(60),
+			Repeat:  w.RandIntN(40),
+			Reorder: w.RandIntN(100),
+			Delay:   w.RandDuration(30 * time.Millisecond),
+		}, duration)
 	case faultSlowDisk:
 		return slowDiskFault(n, duration)
 	case faultFullDisk:
@@ -206,12 +212,21 @@ func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fau
 			}
 		}
 	}
-	return Fault{Description: fmt.Sprintf("network partition: %v", side), Duration: d, begin: func(w *simulation) { each(w, 1) }, end: func(w *simulation) { each(w, -1) }}
+	return Fault{
+		Description: fmt.Sprintf("network partition: %v", side),
+		Duration:    d,
+		begin:       func(w *simulation) { each(w, 1) },
+		end:         func(w *simulation) { each(w, -1) },
+	}
 }
 
 func oneWayPartitionFault(a, b metadata.NodeID, d time.Duration) Fault {
-	return Fault{Description: fmt.Sprintf("traffic from n%d to n%d is blocked", a, b), Duration: d,
-		begin: func(w *simulation) { w.AdjustBlockCount(a, b, 1) }, end: func(w *simulation) { w.AdjustBlockCount(a, b, -1) }}
+	return Fault{
+		Description: fmt.Sprintf("traffic from n%d to n%d is blocked", a, b),
+		Duration:    d,
+		begin:       func(w *simulation) { w.AdjustBlockCount(a, b, 1) },
+		end:         func(w *simulation) { w.AdjustBlockCount(a, b, -1) },
+	}
 }
 
 // flappingFault repeatedly isolates and reconnects a node.
@@ -245,8 +260,12 @@ func unreliableNetworkFault(n world.Noise, d time.Duration) Fault {
 }
 
 func slowDiskFault(n metadata.NodeID, d time.Duration) Fault {
-	return Fault{Description: fmt.Sprintf("the disk of n%d is slow", n), Duration: d,
-		begin: func(w *simulation) { w.Machines[n].Disk.Slow = true }, end: func(w *simulation) { w.Machines[n].Disk.Slow = false }}
+	return Fault{
+		Description: fmt.Sprintf("the disk of n%d is slow", n),
+		Duration:    d,
+		begin:       func(w *simulation) { w.Machines[n].Disk.Slow = true },
+		end:         func(w *simulation) { w.Machines[n].Disk.Slow = false },
+	}
 }
 
 // fullDiskFault fails all writes, which terminates the process until space is available.
@@ -308,8 +327,12 @@ func leaderTransferFault(d time.Duration) Fault {
 
 // responseLossFault closes client connections and drops their in-flight responses.
 func responseLossFault(permille int, d time.Duration) Fault {
-	return Fault{Description: fmt.Sprintf("%d in 1000 client responses are lost", permille), Duration: d,
-		begin: func(w *simulation) { w.ResponseLossPermille = permille }, end: func(w *simulation) { w.ResponseLossPermille = 0 }}
+	return Fault{
+		Description: fmt.Sprintf("%d in 1000 client responses are lost", permille),
+		Duration:    d,
+		begin:       func(w *simulation) { w.ResponseLossPermille = permille },
+		end:         func(w *simulation) { w.ResponseLossPermille = 0 },
+	}
 }
 
 // corruptionFault cuts a node's power and corrupts or removes partition log entries. A run always
@@ -353,5 +376,8 @@ func crashOnWriteFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fa
 // txnCrashFault crashes or isolates brokers while they handle transactional requests.
 func txnCrashFault(w *simulation) Fault {
 	times := 2 + w.RandIntN(6)
-	return Fault{Description: fmt.Sprintf("%d crashes or partitions during transactional requests", times), begin: func(w *simulation) { w.PendingTxnCrashes += times }}
+	return Fault{
+		Description: fmt.Sprintf("%d crashes or partitions during transactional requests", times),
+		begin:       func(w *simulation) { w.PendingTxnCrashes += times },
+	}
 }

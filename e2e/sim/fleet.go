@@ -43,7 +43,14 @@ type Result struct {
 }
 
 func resultOf(r Report) Result {
-	out := Result{Seed: r.Seed, Scenario: r.Scenario, Hash: fmt.Sprintf("%016x", r.Hash), Simulated: r.Simulated, Events: r.Events, Acked: r.Acked}
+	out := Result{
+		Seed:      r.Seed,
+		Scenario:  r.Scenario,
+		Hash:      fmt.Sprintf("%016x", r.Hash),
+		Simulated: r.Simulated,
+		Events:    r.Events,
+		Acked:     r.Acked,
+	}
 	for _, n := range r.TxnOutcomes {
 		out.Transactions += n
 	}
@@ -82,8 +89,10 @@ type Summary struct {
 
 // String returns a one-line summary.
 func (s Summary) String() string {
-	return fmt.Sprintf("%d seeds, %.2f simulated hours in %s (%.1f simulated hours a minute), %d events, %d records acknowledged, %d transactions, %d violations",
-		s.Seeds, s.Simulated.Hours(), s.Elapsed.Round(time.Second), SimulatedHoursPerMinute(s.Simulated, s.Elapsed), s.Events, s.Acked, s.Transactions, len(s.Failed))
+	return fmt.Sprintf(
+		"%d seeds, %.2f simulated hours in %s (%.1f simulated hours a minute), %d events, %d records acknowledged, %d transactions, %d violations",
+		s.Seeds, s.Simulated.Hours(), s.Elapsed.Round(time.Second), SimulatedHoursPerMinute(s.Simulated, s.Elapsed),
+		s.Events, s.Acked, s.Transactions, len(s.Failed))
 }
 
 func (s Summary) isComplete(f *Fleet) bool {
@@ -216,7 +225,8 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	if o.Operations > 0 {
 		flags = fmt.Sprintf("--operations %d", o.Operations)
 	}
-	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --exclude %s --trace\n", o.Seed, report.Nodes, flags, joinInts(minimal.Exclude))
+	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --exclude %s --trace\n",
+		o.Seed, report.Nodes, flags, joinInts(minimal.Exclude))
 	return r
 }
 

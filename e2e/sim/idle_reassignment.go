@@ -12,22 +12,30 @@ import (
 // idleReassignmentFault reassigns idle partitions during leadership transfers on slow disks. No
 // later activity can unblock a stalled membership change.
 func idleReassignmentFault() Fault {
-	return Fault{Description: "concurrent reassignment and leadership transfer of idle partitions on slow disks", afterHealing: true, begin: func(w *simulation) {
-		w.setAllDisksSlow(true)
-		w.After(6*time.Second, func() { w.setAllDisksSlow(false) })
-		for range 8 {
-			w.After(w.RandDuration(5*time.Second), func() {
-				at := clients.Partition{Topic: w.scenario.topics[0].Name, Number: int32(w.RandIntN(int(w.scenario.topics[0].Partitions)))}
-				w.Spawn("operator", func(c *clients.Client) {
-					o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
-					_ = o.reassignTo(at.Topic, opsplan.Operation{Partition: at.Number, Replicas: w.randomAssignment()})
+	return Fault{
+		Description:  "concurrent reassignment and leadership transfer of idle partitions on slow disks",
+		afterHealing: true,
+		begin: func(w *simulation) {
+			w.setAllDisksSlow(true)
+			w.After(6*time.Second, func() { w.setAllDisksSlow(false) })
+			for range 8 {
+				w.After(w.RandDuration(5*time.Second), func() {
+					at := clients.Partition{
+						Topic:  w.scenario.topics[0].Name,
+						Number: int32(w.RandIntN(int(w.scenario.topics[0].Partitions))),
+					}
+					w.Spawn("operator", func(c *clients.Client) {
+						o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
+						_ = o.reassignTo(at.Topic,
+							opsplan.Operation{Partition: at.Number, Replicas: w.randomAssignment()})
+					})
+					for range 3 {
+						w.After(w.RandDuration(2*time.Second), func() { w.transferLeadership(at) })
+					}
 				})
-				for range 3 {
-					w.After(w.RandDuration(2*time.Second), func() { w.transferLeadership(at) })
-				}
-			})
-		}
-	}}
+			}
+		},
+	}
 }
 
 func (w *simulation) setAllDisksSlow(slow bool) {

@@ -49,7 +49,9 @@ func TestWriteGapDuringPlannedOperations(t *testing.T) {
 	for seed := range seedCount(4) {
 		r := run(world.Options{Seed: seed, Scenario: "basic", Operations: 12}, func(w *simulation) []Fault {
 			w.TimeScale = 1
-			plan := w.operationsToFaults(opsplan.Plan(w.Random, opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2}}, 12, planned))
+			plan := w.operationsToFaults(opsplan.Plan(w.Random, opsplan.Cluster{
+				Partitions: clients.MainPartitions, Replicas: w.Replicas, Members: []int{0, 1, 2},
+			}, 12, planned))
 			for i := range plan {
 				plan[i].Number = i + 1
 			}
@@ -74,9 +76,11 @@ func (w *simulation) monitorWriteGaps(t *testing.T, done *bool) {
 	for n := range int32(clients.MainPartitions) {
 		w.Spawn("pulse", func(c *clients.Client) {
 			maxGap, gapEnd := measureWriteGap(c, clients.Partition{Topic: clients.MainTopic, Number: n}, done)
-			t.Logf("seed %d: partition %d: longest write gap was %s, ending at %s", w.Options.Seed, n, maxGap, time.Duration(gapEnd))
+			t.Logf("seed %d: partition %d: longest write gap was %s, ending at %s",
+				w.Options.Seed, n, maxGap, time.Duration(gapEnd))
 			if maxGap > maxWriteGap {
-				t.Errorf("seed %d: partition %d: write gap of %s ending at %s exceeds the limit", w.Options.Seed, n, maxGap, time.Duration(gapEnd))
+				t.Errorf("seed %d: partition %d: write gap of %s ending at %s exceeds the limit",
+					w.Options.Seed, n, maxGap, time.Duration(gapEnd))
 			}
 		})
 	}
@@ -97,7 +101,9 @@ func TestWriteGapDuringReassignment(t *testing.T) {
 			w.Spawn("mover", func(c *clients.Client) {
 				o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
 				for ; !done; c.Wait(400 * time.Millisecond) {
-					op := opsplan.Operation{Partition: int32(w.RandIntN(clients.MainPartitions)), Replicas: w.randomAssignment()}
+					op := opsplan.Operation{
+						Partition: int32(w.RandIntN(clients.MainPartitions)), Replicas: w.randomAssignment(),
+					}
 					if o.reassignTo(clients.MainTopic, op) == nil {
 						moves++
 					}

@@ -125,7 +125,9 @@ func (w *simulation) declareDiskLost(m *world.Machine) {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
-			r, err := p.Node.Submit(ctx, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID, Incarnation: lost.Incarnation}})
+			r, err := p.Node.Submit(ctx, metadata.Command{
+				ReplaceNode: &metadata.ReplaceNode{Node: m.ID, Incarnation: lost.Incarnation},
+			})
 			w.Tracef(p, "the disk of n%d is declared lost: %v %v", m.ID, r.Err, err)
 			if err != nil {
 				w.After(time.Second, func() { w.declareDiskLost(m) })
@@ -151,14 +153,22 @@ func (w *simulation) mostCurrentPeer(exclude *world.Machine) (p *world.Process) 
 func misconfiguredNodeFault(w *simulation, d time.Duration) Fault {
 	const id metadata.NodeID = 90
 	other := w.NodeIDs[w.RandIntN(len(w.NodeIDs))]
-	return Fault{Description: fmt.Sprintf("misconfigured node n%d starts with n%d as its only peer", id, other), Duration: d,
+	return Fault{
+		Description: fmt.Sprintf("misconfigured node n%d starts with n%d as its only peer", id, other),
+		Duration:    d,
 		begin: func(w *simulation) {
 			if w.Machines[id] != nil {
 				return
 			}
-			m := &world.Machine{ID: id, Disk: world.NewDisk(), MayExit: true, Misconfigured: true, Peers: map[metadata.NodeID]transport.Address{
-				id: {Control: "n90:9093", Bulk: "n90:9095"}, other: w.Machines[other].Peers[other],
-			}}
+			m := &world.Machine{
+				ID:            id,
+				Disk:          world.NewDisk(),
+				MayExit:       true,
+				Misconfigured: true,
+				Peers: map[metadata.NodeID]transport.Address{
+					id: {Control: "n90:9093", Bulk: "n90:9095"}, other: w.Machines[other].Peers[other],
+				},
+			}
 			w.Machines[id] = m
 			w.Start(m)
 		},

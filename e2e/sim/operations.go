@@ -50,13 +50,18 @@ func (w *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault) 
 		if op.Kind == "join" {
 			w.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
-		plan = append(plan, Fault{At: unscheduled, Description: "operator: " + op.String(), operation: &op, begin: func(w *simulation) {
-			w.Spawn("operator", func(c *clients.Client) {
-				o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
-				err := o.perform(op)
-				w.Tracef(w.Clients, "operator: %s: %v", op, err)
-			})
-		}})
+		plan = append(plan, Fault{
+			At:          unscheduled,
+			Description: "operator: " + op.String(),
+			operation:   &op,
+			begin: func(w *simulation) {
+				w.Spawn("operator", func(c *clients.Client) {
+					o := &operator{Client: c, world: w, retryTimeout: shortRetryTimeout}
+					err := o.perform(op)
+					w.Tracef(w.Clients, "operator: %s: %v", op, err)
+				})
+			},
+		})
 	}
 	return plan
 }
@@ -115,7 +120,8 @@ func (o *operator) checkStable() error {
 	}
 	return o.checkHealth(func(h health.Cluster) error {
 		if !h.Healthy || h.Partitions.Moving > 0 || h.Partitions.UnderReplicated > 0 {
-			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v", h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
+			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
+				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
 		return nil
 	})

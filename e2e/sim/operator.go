@@ -58,7 +58,9 @@ func (o *operator) awaitCompletion(f func() error) error {
 // callAdmin runs f on a random serving node other than exclude, as the admin endpoint would.
 func (o *operator) callAdmin(exclude metadata.NodeID, f func(context.Context, *node.Node) error) error {
 	w := o.world
-	up := slices.DeleteFunc(w.RunningMachines(), func(m *world.Machine) bool { return m.ID == exclude || m.Process.Node == nil || !m.Process.Serving })
+	up := slices.DeleteFunc(w.RunningMachines(), func(m *world.Machine) bool {
+		return m.ID == exclude || m.Process.Node == nil || !m.Process.Serving
+	})
 	if len(up) == 0 {
 		return clients.ErrRefused
 	}
@@ -85,7 +87,9 @@ func (o *operator) callAdmin(exclude metadata.NodeID, f func(context.Context, *n
 // submitCommand submits a metadata command, with retries.
 func (o *operator) submitCommand(exclude metadata.NodeID, c metadata.Command) error {
 	return o.retry(func() error {
-		return o.callAdmin(exclude, func(ctx context.Context, n *node.Node) error { return n.SubmitAdminCommand(ctx, c) })
+		return o.callAdmin(exclude, func(ctx context.Context, n *node.Node) error {
+			return n.SubmitAdminCommand(ctx, c)
+		})
 	})
 }
 
@@ -235,7 +239,9 @@ func (o *operator) toggleMaintenance(m *world.Machine) error {
 		w.maintenanceNode = m
 	}
 	err := o.retry(func() error {
-		return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error { return n.SetMaintenance(ctx, m.ID, on) })
+		return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
+			return n.SetMaintenance(ctx, m.ID, on)
+		})
 	})
 	if err != nil || !on {
 		return err

@@ -84,7 +84,8 @@ func restoreAll(t *testing.T, seed uint64) {
 		start(10 * time.Second)
 		w.createTopicAndWait("after") // must use IDs that are absent from every backup
 		reason := w.describeUnconverged()
-		for ; reason != "" && !w.Stopped && w.Now < stopped.Plus(clients.ConvergenceTimeout); reason = w.describeUnconverged() {
+		for ; reason != "" && !w.Stopped &&
+			w.Now < stopped.Plus(clients.ConvergenceTimeout); reason = w.describeUnconverged() {
 			w.Run(w.Now.Plus(time.Second))
 		}
 		if n := countSuspect(); n > 0 || reason != "" {
@@ -130,14 +131,16 @@ func (w *simulation) checkReplicasIdentical(t *testing.T, p *metadata.Partition)
 		store := w.Machines[r.Node].Disk.Store
 		s, ok := store.State(memory.Live, r.ID)
 		if ref := w.Machines[r.Node].Process.Node.Replica(p.RaftGroup); !ok || ref == nil || ref.Replica != r.ID {
-			t.Errorf("seed %d: replica %d of Raft group %d is not running on n%d", w.Options.Seed, r.ID, p.RaftGroup, r.Node)
+			t.Errorf("seed %d: replica %d of Raft group %d is not running on n%d",
+				w.Options.Seed, r.ID, p.RaftGroup, r.Node)
 			continue
 		}
 		for i := s.Start.Index + 1; i <= s.Last.Index; i++ {
 			info, _ := store.EntryInfo(memory.Live, r.ID, i)
 			entry := fmt.Sprintf("term %d, CRC %08x", info.Term, info.CRC)
 			if first, known := entries[i]; known && entry != first {
-				t.Errorf("seed %d: entry %d of Raft group %d has %s on n%d, but %s on another node", w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
+				t.Errorf("seed %d: entry %d of Raft group %d has %s on n%d, but %s on another node",
+					w.Options.Seed, i, p.RaftGroup, entry, r.Node, first)
 				return
 			}
 			entries[i] = entry

@@ -71,8 +71,21 @@ func run(o world.Options, body func(*simulation) []Fault) Report {
 	plan := body(w)
 	w.teardown()
 	return Report{
-		Seed: o.Seed, Scenario: w.scenario.Name, Replicas: w.Replicas, Hash: w.Hash, Simulated: time.Duration(w.Now), Events: w.Steps, Acked: w.Acked, Commits: w.Commits(), TxnOutcomes: w.TxnOutcomeCounts(),
-		Nodes: w.Options.Nodes, Duration: w.Options.Duration, Plan: plan, Clients: w.clientNames(), Violations: w.Violations, Trace: w.Trace,
+		Seed:        o.Seed,
+		Scenario:    w.scenario.Name,
+		Replicas:    w.Replicas,
+		Hash:        w.Hash,
+		Simulated:   time.Duration(w.Now),
+		Events:      w.Steps,
+		Acked:       w.Acked,
+		Commits:     w.Commits(),
+		TxnOutcomes: w.TxnOutcomeCounts(),
+		Nodes:       w.Options.Nodes,
+		Duration:    w.Options.Duration,
+		Plan:        plan,
+		Clients:     w.clientNames(),
+		Violations:  w.Violations,
+		Trace:       w.Trace,
 	}
 }
 
@@ -238,7 +251,8 @@ func (w *simulation) waitForClientRecovery() {
 	members := w.hasClient("member-a") || w.hasClient("member-b")
 	for w.TopicsCreated && members && w.LastAssignedAt < healed {
 		if w.Now > healed.Plus(clients.ConvergenceTimeout) {
-			w.ReportViolation(world.Converges, "no group member received an assignment within %s after faults were healed", clients.ConvergenceTimeout)
+			w.ReportViolation(world.Converges,
+				"no group member received an assignment within %s after faults were healed", clients.ConvergenceTimeout)
 		}
 		if w.Stopped {
 			return
@@ -254,7 +268,9 @@ func (w *simulation) traceReplicaStates() {
 		for _, s := range slices.Sorted(maps.Keys(w.Checks.RaftGroups)) {
 			if ref := m.Process.Node.Replica(s); ref != nil {
 				v := ref.View()
-				w.Tracef(m.Process, "Raft group %d: replica %d, role %d, epoch %d, leader %d, offsets %d-%d, applied %d, members %v", s, v.Replica, v.Role, v.Epoch, v.Leader,
+				w.Tracef(m.Process,
+					"Raft group %d: replica %d, role %d, epoch %d, leader %d, offsets %d-%d, applied %d, members %v",
+					s, v.Replica, v.Role, v.Epoch, v.Leader,
 					v.LogStart, v.HighWatermark, v.Applied(), v.Conf)
 			}
 			if p := image.RaftGroup(s); p != nil {
@@ -337,7 +353,9 @@ func (w *simulation) describeDivergence(s storage.RaftGroupID, replicas map[stor
 			first = v
 		}
 		if v.HighWatermark != first.HighWatermark || v.Applied() != first.Applied() || v.LogStart != first.LogStart {
-			return fmt.Sprintf("Raft group %d has high watermark %d (applied %d) on replica %d, but %d (applied %d) on replica %d", s, first.HighWatermark, first.Applied(), first.Replica,
+			return fmt.Sprintf(
+				"Raft group %d has high watermark %d (applied %d) on replica %d, but %d (applied %d) on replica %d",
+				s, first.HighWatermark, first.Applied(), first.Replica,
 				v.HighWatermark, v.Applied(), r)
 		}
 	}

@@ -45,68 +45,118 @@ type workload struct {
 // is significant.
 var Scenarios = []Scenario{
 	{
-		Name: "basic", Description: "three nodes with all fault types and the default clients", minNodes: 3, maxNodes: 3,
+		Name: "basic", Description: "three nodes with all fault types and the default clients", minNodes: 3,
+		maxNodes:  3,
 		workloads: defaultWorkloads,
 	},
 	{
-		Name: "five-replicas", Description: "replication factor 5, with slow disks and interrupted elections", minNodes: 5, maxNodes: 5, replicateToAll: true,
+		Name: "five-replicas", Description: "replication factor 5, with slow disks and interrupted elections",
+		minNodes: 5, maxNodes: 5, replicateToAll: true,
 		faults: electionFaults, workloads: defaultWorkloads,
 	},
 	{
-		Name: "many-groups", Description: "hundreds of consumer groups with expiring offsets, and many producers", minNodes: 3, maxNodes: 3, noClockJumps: true,
-		settings:  map[string]string{"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"},
-		workloads: append([]workload{{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups}, {"groups-c", clients.RunManyGroups}, {"producers", clients.RunManyProducers}}, defaultWorkloads...),
-	},
-	{
-		Name: "large", Description: "batches, group names and metadata near their size limits", minNodes: 3, maxNodes: 3,
-		topics:    []clients.TopicPlan{{Name: clients.LargeTopic, Partitions: 1, Dedicated: true, Configs: map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)}}},
-		workloads: append([]workload{{"large", clients.RunLargeProducer}, {"groups", clients.RunManyGroups}}, defaultWorkloads...),
-	},
-	{
-		Name: "bootstrap", Description: "automatic topic creation and node crashes during cluster bootstrap", minNodes: 3, maxNodes: 5, bootstrapFaults: true,
-		settings: map[string]string{"auto.create.topics.enable": "true"}, workloads: defaultWorkloads,
-	},
-	{
-		Name: "reassignment", Description: "continuous reassignment of active and idle partitions, with crashes and leadership transfers", minNodes: 3, maxNodes: 5, frequentReassignment: true,
-		topics: []clients.TopicPlan{{Name: "idle", Partitions: clients.MainPartitions}}, faults: reassignmentFaults, workloads: defaultWorkloads,
-	},
-	{
-		Name: "compaction", Description: "log compaction and time-based retention, with consumers that read to the end", minNodes: 3, maxNodes: 5, maxReplicas: 3,
-		settings: compactionSettings, topics: compactionTopics, noClockJumps: true,
-		workloads: append([]workload{{"keyed-a", clients.RunKeyedProducer}, {"keyed-b", clients.RunKeyedProducer}, {"end", clients.RunReadToEndConsumer}}, defaultWorkloads...),
-	},
-	{
-		Name: "variable-size", Description: "one to seven nodes with replication factors from 1 to 5", minNodes: 1, maxNodes: 7, maxReplicas: 5,
-		workloads: defaultWorkloads,
-	},
-	{
-		Name: "transactions", Description: "crashing consume-transform-produce clients that use both transaction versions", minNodes: 3, maxNodes: 3,
-		transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
+		Name: "many-groups", Description: "hundreds of consumer groups with expiring offsets, and many producers",
+		minNodes: 3, maxNodes: 3, noClockJumps: true,
+		settings: map[string]string{"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"},
 		workloads: append([]workload{
-			{"txn-a", clients.RunTransactions}, {"txn-b", clients.RunTransactions}, {"txn-c", clients.RunTransactions}, {"txn-d", clients.RunTransactions}, {"committed", clients.RunReadCommittedConsumer},
+			{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups},
+			{"groups-c", clients.RunManyGroups}, {"producers", clients.RunManyProducers},
 		}, defaultWorkloads...),
 	},
 	{
-		Name: "shares", Description: "a share group with delayed delivery, releases and dead-letter records", minNodes: 3, maxNodes: 3, noClockJumps: true,
-		settings: clients.JobsSettings, topics: clients.JobsPlans,
-		workloads: append([]workload{{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer}, {"sharer-b", clients.RunShareConsumer}, {"sharer-c", clients.RunShareConsumer}}, defaultWorkloads...),
+		Name: "large", Description: "batches, group names and metadata near their size limits", minNodes: 3,
+		maxNodes: 3,
+		topics: []clients.TopicPlan{
+			{
+				Name:       clients.LargeTopic,
+				Partitions: 1,
+				Dedicated:  true,
+				Configs:    map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)},
+			},
+		},
+		workloads: append([]workload{{"large", clients.RunLargeProducer}, {"groups", clients.RunManyGroups}},
+			defaultWorkloads...),
 	},
 	{
-		Name: "streams", Description: "a streams group whose members join, leave and crash", minNodes: 3, maxNodes: 3, noClockJumps: true,
-		settings: clients.StreamsSettings, topics: []clients.TopicPlan{clients.StreamsPlan},
-		workloads: append([]workload{{"worker-a", clients.RunStreamsMember}, {"worker-b", clients.RunStreamsMember}, {"worker-c", clients.RunStreamsMember}, {"worker-d", clients.RunStreamsMember}}, defaultWorkloads...),
+		Name: "bootstrap", Description: "automatic topic creation and node crashes during cluster bootstrap",
+		minNodes: 3, maxNodes: 5, bootstrapFaults: true,
+		settings: map[string]string{"auto.create.topics.enable": "true"}, workloads: defaultWorkloads,
 	},
 	{
-		Name: "low-memory", Description: "memory limits that reject groups, producers and replicated entries", minNodes: 3, maxNodes: 3, noClockJumps: true,
-		memory: lowMemoryBytes, settings: map[string]string{"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000"},
-		topics:    []clients.TopicPlan{{Name: clients.LargeTopic, Partitions: 1, Dedicated: true, Configs: map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)}}},
-		workloads: append([]workload{{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups}, {"producers", clients.RunManyProducers}, {"large", clients.RunLargeProducer}}, defaultWorkloads...),
+		Name:        "reassignment",
+		Description: "continuous reassignment of active and idle partitions, with crashes and leadership transfers",
+		minNodes:    3, maxNodes: 5, frequentReassignment: true,
+		topics: []clients.TopicPlan{{Name: "idle", Partitions: clients.MainPartitions}}, faults: reassignmentFaults,
+		workloads: defaultWorkloads,
 	},
 	{
-		Name: "transaction-burst", Description: "many simultaneous transactions that each write to all partitions", minNodes: 3, maxNodes: 3,
+		Name: "compaction", Description: "log compaction and time-based retention, with consumers that read to the end",
+		minNodes: 3, maxNodes: 5, maxReplicas: 3,
+		settings: compactionSettings, topics: compactionTopics, noClockJumps: true,
+		workloads: append([]workload{
+			{"keyed-a", clients.RunKeyedProducer}, {"keyed-b", clients.RunKeyedProducer},
+			{"end", clients.RunReadToEndConsumer},
+		}, defaultWorkloads...),
+	},
+	{
+		Name: "variable-size", Description: "one to seven nodes with replication factors from 1 to 5", minNodes: 1,
+		maxNodes: 7, maxReplicas: 5,
+		workloads: defaultWorkloads,
+	},
+	{
+		Name:        "transactions",
+		Description: "crashing consume-transform-produce clients that use both transaction versions", minNodes: 3,
+		maxNodes:      3,
 		transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
-		settings:  map[string]string{"transaction.marker.linger.ms": "20"},
-		workloads: append(repeatWorkload(12, "rush", clients.RunBurstTransactions), workload{"committed", clients.RunReadCommittedConsumer}, workload{"admin", clients.RunAdmin}),
+		workloads: append([]workload{
+			{"txn-a", clients.RunTransactions}, {"txn-b", clients.RunTransactions}, {"txn-c", clients.RunTransactions},
+			{"txn-d", clients.RunTransactions}, {"committed", clients.RunReadCommittedConsumer},
+		}, defaultWorkloads...),
+	},
+	{
+		Name: "shares", Description: "a share group with delayed delivery, releases and dead-letter records",
+		minNodes: 3, maxNodes: 3, noClockJumps: true,
+		settings: clients.JobsSettings, topics: clients.JobsPlans,
+		workloads: append([]workload{
+			{"jobs", clients.RunJobProducer}, {"sharer-a", clients.RunShareConsumer},
+			{"sharer-b", clients.RunShareConsumer}, {"sharer-c", clients.RunShareConsumer},
+		}, defaultWorkloads...),
+	},
+	{
+		Name: "streams", Description: "a streams group whose members join, leave and crash", minNodes: 3, maxNodes: 3,
+		noClockJumps: true,
+		settings:     clients.StreamsSettings, topics: []clients.TopicPlan{clients.StreamsPlan},
+		workloads: append([]workload{
+			{"worker-a", clients.RunStreamsMember}, {"worker-b", clients.RunStreamsMember},
+			{"worker-c", clients.RunStreamsMember}, {"worker-d", clients.RunStreamsMember},
+		}, defaultWorkloads...),
+	},
+	{
+		Name: "low-memory", Description: "memory limits that reject groups, producers and replicated entries",
+		minNodes: 3, maxNodes: 3, noClockJumps: true,
+		memory: lowMemoryBytes, settings: map[string]string{
+			"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000",
+		},
+		topics: []clients.TopicPlan{
+			{
+				Name:       clients.LargeTopic,
+				Partitions: 1,
+				Dedicated:  true,
+				Configs:    map[string]string{"max.message.bytes": strconv.Itoa(raftpartition.MaxBatchBytes)},
+			},
+		},
+		workloads: append([]workload{
+			{"groups-a", clients.RunManyGroups}, {"groups-b", clients.RunManyGroups},
+			{"producers", clients.RunManyProducers}, {"large", clients.RunLargeProducer},
+		}, defaultWorkloads...),
+	},
+	{
+		Name: "transaction-burst", Description: "many simultaneous transactions that each write to all partitions",
+		minNodes: 3, maxNodes: 3,
+		transactional: true, topics: []clients.TopicPlan{clients.CopiesPlan},
+		settings: map[string]string{"transaction.marker.linger.ms": "20"},
+		workloads: append(repeatWorkload(12, "rush", clients.RunBurstTransactions),
+			workload{"committed", clients.RunReadCommittedConsumer}, workload{"admin", clients.RunAdmin}),
 	},
 }
 
@@ -136,15 +186,23 @@ var compactionSettings = map[string]string{"log.retention.check.interval.ms": "4
 // compactionTopics has one compacted topic and one with time-based retention.
 var compactionTopics = []clients.TopicPlan{
 	{Name: "keyed", Partitions: 2, Compacted: true, Configs: map[string]string{
-		"cleanup.policy": "compact", "segment.ms": "3000", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "6000",
+		"cleanup.policy": "compact", "segment.ms": "3000", "min.cleanable.dirty.ratio": "0",
+		"delete.retention.ms": "6000",
 	}},
-	{Name: "aged", Partitions: 1, Retention: 20 * time.Second, Configs: map[string]string{"retention.ms": "20000", "segment.ms": "3000"}},
+	{
+		Name:       "aged",
+		Partitions: 1,
+		Retention:  20 * time.Second,
+		Configs:    map[string]string{"retention.ms": "20000", "segment.ms": "3000"},
+	},
 }
 
 // defaultWorkloads are the clients of most scenarios.
 var defaultWorkloads = []workload{
-	{"plain", clients.RunPlainProducer}, {"idem-a", clients.RunIdempotentProducer}, {"idem-b", clients.RunIdempotentProducer}, {"reader", clients.RunConsumer}, {"admin", clients.RunAdmin},
-	{"member-a", clients.RunClassicGroupMember}, {"member-b", clients.RunClassicGroupMember}, {"java", clients.RunJavaConsumer},
+	{"plain", clients.RunPlainProducer}, {"idem-a", clients.RunIdempotentProducer},
+	{"idem-b", clients.RunIdempotentProducer}, {"reader", clients.RunConsumer}, {"admin", clients.RunAdmin},
+	{"member-a", clients.RunClassicGroupMember}, {"member-b", clients.RunClassicGroupMember},
+	{"java", clients.RunJavaConsumer},
 }
 
 // ParseScenario resolves a name of the form "scenario[+addon...]". An empty name returns the zero
@@ -187,7 +245,8 @@ func ScenarioNames() string {
 // run.
 func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 	r := rand.New(rand.NewPCG(o.Seed, 0x7368617065))
-	index, nodes, replicaDraw := r.IntN(len(Scenarios)-explicitOnlyScenarios-newerScenarios), r.IntN(1<<16), r.IntN(1<<16)
+	index, nodes, replicaDraw :=
+		r.IntN(len(Scenarios)-explicitOnlyScenarios-newerScenarios), r.IntN(1<<16), r.IntN(1<<16)
 	if late := rand.New(rand.NewPCG(o.Seed, 0x6e65776572)); late.IntN(newerScenarioOneIn) == 0 {
 		index = len(Scenarios) - explicitOnlyScenarios - 1 - late.IntN(newerScenarios)
 	}

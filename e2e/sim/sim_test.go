@@ -39,7 +39,8 @@ func TestSeeds(t *testing.T) {
 	if acked < 1000 || commits < 100 {
 		t.Errorf("got %d acknowledged records and %d commits, want at least 1000 and 100", acked, commits)
 	}
-	t.Logf("%d records acknowledged, %d offsets committed, %s simulated, %.1f simulated hours a minute", acked, commits, simulated, SimulatedHoursPerMinute(simulated, time.Since(began)))
+	t.Logf("%d records acknowledged, %d offsets committed, %s simulated, %.1f simulated hours a minute",
+		acked, commits, simulated, SimulatedHoursPerMinute(simulated, time.Since(began)))
 }
 
 // TestOperations runs 100 operations per seed under load. Each must complete and leave a stable
@@ -113,7 +114,8 @@ func TestExcludePreservesPlan(t *testing.T) {
 	o.Exclude = all.planIndexes()
 	none := Run(o)
 	if len(none.Plan) != len(all.Plan) || len(all.Plan) == 0 || none.Acked != 0 {
-		t.Errorf("%d faults planned, then %d; %d records acknowledged without clients", len(all.Plan), len(none.Plan), none.Acked)
+		t.Errorf("%d faults planned, then %d; %d records acknowledged without clients",
+			len(all.Plan), len(none.Plan), none.Acked)
 	}
 	for i, f := range all.Plan {
 		if f.String() != none.Plan[i].String() {

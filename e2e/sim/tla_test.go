@@ -60,9 +60,12 @@ func TestTLATraces(t *testing.T) {
 			t.Logf("%s: %d events, validated", path, len(events))
 		}
 	}
-	for _, name := range []string{"InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit", "Ready",
-		"SendAppendEntriesRequest", "ReceiveAppendEntriesRequest", "SendAppendEntriesResponse", "ReceiveAppendEntriesResponse",
-		"SendRequestVoteRequest", "ReceiveRequestVoteRequest", "SendRequestVoteResponse", "ReceiveRequestVoteResponse"} {
+	for _, name := range []string{"InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Replicate",
+		"Commit", "Ready",
+		"SendAppendEntriesRequest", "ReceiveAppendEntriesRequest", "SendAppendEntriesResponse",
+		"ReceiveAppendEntriesResponse",
+		"SendRequestVoteRequest", "ReceiveRequestVoteRequest", "SendRequestVoteResponse",
+		"ReceiveRequestVoteResponse"} {
 		if eventCounts[name] == 0 {
 			t.Errorf("no trace has a %s", name)
 		}
@@ -100,7 +103,8 @@ func adaptTraceToSpec(all []traceLine) (out []traceLine) {
 			e.Event.Role = etcd.StateFollower.String()
 		}
 		switch {
-		case e.Event.Name == "ChangeConf" || e.Event.Message != nil && e.Event.Message.Type == "MsgSnap" || !seen[node] && len(seen) == 3 || len(out) == tracedEvents:
+		case e.Event.Name == "ChangeConf" || e.Event.Message != nil && e.Event.Message.Type == "MsgSnap" ||
+			!seen[node] && len(seen) == 3 || len(out) == tracedEvents:
 			return out
 		case e.Event.Name == "InitState" && seen[node]:
 			restarting[node] = true
@@ -161,7 +165,8 @@ func validate(t *testing.T, tools, path string) error {
 			t.Fatal(err)
 		}
 	}
-	c := exec.CommandContext(t.Context(), "java", "-XX:+UseParallelGC", "-cp", tools, "tlc2.TLC", "-lncheck", "final", "-metadir", filepath.Join(dir, "states"),
+	c := exec.CommandContext(t.Context(), "java", "-XX:+UseParallelGC", "-cp", tools,
+		"tlc2.TLC", "-lncheck", "final", "-metadir", filepath.Join(dir, "states"),
 		"-config", "TroupeTrace.cfg", "TroupeTrace.tla")
 	c.Dir, c.Env = dir, append(os.Environ(), "JSON="+path)
 	out, err := c.CombinedOutput()
@@ -203,7 +208,9 @@ func checkTrace(t *testing.T, path string) {
 		if !nodes[node] && name != "InitState" {
 			t.Errorf("replica %s begins with %s", node, name)
 		}
-		if slices.Contains([]string{"SendAppendEntriesRequest", "ReceiveAppendEntriesResponse", "ReceiveRequestVoteRequest"}, name) && l.Event["msg"] == nil {
+		if slices.Contains([]string{
+			"SendAppendEntriesRequest", "ReceiveAppendEntriesResponse", "ReceiveRequestVoteRequest",
+		}, name) && l.Event["msg"] == nil {
 			t.Fatalf("no message in %s", scanner.Text())
 		}
 		nodes[node] = true

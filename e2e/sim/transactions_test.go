@@ -52,24 +52,25 @@ func TestTransactionsWithExpiringOffsets(t *testing.T) {
 // continue retrying, so that all transactions complete when it returns.
 func TestTransactionsCompleteAfterLongPartitionOutage(t *testing.T) {
 	longtest.Require(t)
-	r := run(world.Options{Seed: 1, Scenario: "transactions", Nodes: 3, Duration: 30 * time.Second}, func(w *simulation) []Fault {
-		w.TimeScale, w.Replicas = 1, 1
-		w.startCluster()
-		w.Run(world.Instant(30 * time.Second))
-		m := w.Machines[2]
-		w.Crash(m, world.LoseUnsynced, "one-hour outage")
-		w.Run(w.Now.Plus(time.Hour))
-		unfinished := ""
-		w.Spawn("observer", func(c *clients.Client) { unfinished = c.DescribeUnfinishedTxn() })
-		w.Run(w.Now.Plus(time.Second))
-		if !strings.Contains(unfinished, "Prepare") {
-			t.Errorf("no transaction waits for the partition: %s", unfinished)
-		}
-		w.Start(m)
-		w.heal()
-		w.converge()
-		return nil
-	})
+	r := run(world.Options{Seed: 1, Scenario: "transactions", Nodes: 3, Duration: 30 * time.Second},
+		func(w *simulation) []Fault {
+			w.TimeScale, w.Replicas = 1, 1
+			w.startCluster()
+			w.Run(world.Instant(30 * time.Second))
+			m := w.Machines[2]
+			w.Crash(m, world.LoseUnsynced, "one-hour outage")
+			w.Run(w.Now.Plus(time.Hour))
+			unfinished := ""
+			w.Spawn("observer", func(c *clients.Client) { unfinished = c.DescribeUnfinishedTxn() })
+			w.Run(w.Now.Plus(time.Second))
+			if !strings.Contains(unfinished, "Prepare") {
+				t.Errorf("no transaction waits for the partition: %s", unfinished)
+			}
+			w.Start(m)
+			w.heal()
+			w.converge()
+			return nil
+		})
 	for _, v := range r.Violations {
 		t.Error(v)
 	}

@@ -54,7 +54,9 @@ func retainedSends(all []history.Send, starts map[history.Partition]int64) []his
 
 // compareReplicas verifies that a partition's replicas are identical, adds its records to final and
 // returns the log start offset.
-func (w *simulation) compareReplicas(plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord) int64 {
+func (w *simulation) compareReplicas(
+	plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord,
+) int64 {
 	var first []byte
 	start, from := int64(-1), metadata.NodeID(-1)
 	for _, r := range part.Replicas {
@@ -72,7 +74,8 @@ func (w *simulation) compareReplicas(plan clients.TopicPlan, p clients.Partition
 		case from < 0:
 			first, start, from = all, v.LogStart, r.Node
 		case !bytes.Equal(first, all):
-			w.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d", p.Topic, p.Number, from, r.Node)
+			w.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d",
+				p.Topic, p.Number, from, r.Node)
 		}
 	}
 	for offset, value := range w.Observed[p] {
@@ -91,7 +94,8 @@ func (w *simulation) readAll(p clients.Partition, v *replica.View, n metadata.No
 		if err != nil || len(chunks) == 0 {
 			s, _ := w.Machines[n].Disk.Store.State(memory.Live, v.Replica)
 			w.Tracef(w.Clients, "view %+v state %+v", v, s)
-			w.ReportViolation(world.NoDataLoss, "%s-%d cannot be read at offset %d on n%d: %v", p.Topic, p.Number, offset, n, err)
+			w.ReportViolation(world.NoDataLoss, "%s-%d cannot be read at offset %d on n%d: %v",
+				p.Topic, p.Number, offset, n, err)
 			return nil, false
 		}
 		for _, c := range chunks {

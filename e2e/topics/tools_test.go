@@ -209,7 +209,11 @@ var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`"(log_dirs":\["|logDir":")/[^"]*`), Replacement: `"${1}DIR`},
 	{Pattern: regexp.MustCompile(`127\.0\.0\.1 +\d+`), Replacement: "ADDRESS"},
 	// Error details that only one broker includes.
-	{Pattern: regexp.MustCompile(` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`), Replacement: ""},
+	{
+		Pattern: regexp.MustCompile(
+			` or some brokers have all their log directories cordoned|: set it in the node's startup configuration| \(group\.[a-z., ]*\)`),
+		Replacement: "",
+	},
 }
 
 // propagationTimeout bounds the wait for both brokers to report the same state.
@@ -246,10 +250,13 @@ func TestToolOutputMatchesKafka(t *testing.T) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		line = regexp.MustCompile(`\S+\.json\b`).ReplaceAllStringFunc(line, func(name string) string { return filepath.Join(dir, name) })
+		line = regexp.MustCompile(`\S+\.json\b`).ReplaceAllStringFunc(line, func(name string) string {
+			return filepath.Join(dir, name)
+		})
 		total++
 		got, want := run(troupe, line), run(kafka, line)
-		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) &&
+			time.Since(began) < propagationTimeout; {
 			got, want = run(troupe, line), run(kafka, line)
 		}
 		if got != want {

@@ -85,7 +85,8 @@ func (w *txnTarget) describeProducer() (open bool, coordinator int32) {
 func TestAdminMarkerDoesNotFenceCoordinator(t *testing.T) {
 	eachTarget(t, func(t *testing.T, w *txnTarget) {
 		w.writeInTransaction()
-		w.requireNoError("the operator's marker", w.writeAbortMarker(w.producerIdentity, math.MaxInt32, w.topic, w.partition))
+		w.requireNoError("the operator's marker",
+			w.writeAbortMarker(w.producerIdentity, math.MaxInt32, w.topic, w.partition))
 		w.completeTransaction(false)
 		w.writeInTransaction()
 		w.completeTransaction(true)
@@ -102,7 +103,8 @@ func TestAdminMarkerAbortsLaterTransaction(t *testing.T) {
 		w.completeTransaction(true)
 		w.writeInTransaction()
 		_, coordinator := w.describeProducer()
-		w.requireNoError("the operator's marker", w.writeAbortMarker(w.producerIdentity, max(coordinator, 0), w.topic, w.partition))
+		w.requireNoError("the operator's marker",
+			w.writeAbortMarker(w.producerIdentity, max(coordinator, 0), w.topic, w.partition))
 		if open, _ := w.describeProducer(); open {
 			t.Error("the transaction is still open")
 		}

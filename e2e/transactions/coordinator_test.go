@@ -28,12 +28,15 @@ func newTxnProducer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Clie
 // txnProducerOpts returns the options for a transactional producer.
 func txnProducerOpts(id string, opts ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
-		kgo.TransactionalID(id), kgo.TransactionTimeout(30 * time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
+		kgo.TransactionalID(id), kgo.TransactionTimeout(30 * time.Second),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
 	}, opts...)
 }
 
 // transact writes one record per partition in a transaction, then commits or aborts it.
-func transact(ctx context.Context, p *kgo.Client, topic string, partitions int, value string, end kgo.TransactionEndTry) error {
+func transact(
+	ctx context.Context, p *kgo.Client, topic string, partitions int, value string, end kgo.TransactionEndTry,
+) error {
 	if err := p.BeginTransaction(); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
@@ -42,7 +45,8 @@ func transact(ctx context.Context, p *kgo.Client, topic string, partitions int, 
 		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i), Value: []byte(value)})
 	}
 	if err := p.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return fmt.Errorf("produce: %w", errors.Join(err, p.AbortBufferedRecords(ctx), p.EndTransaction(ctx, kgo.TryAbort)))
+		return fmt.Errorf("produce: %w",
+			errors.Join(err, p.AbortBufferedRecords(ctx), p.EndTransaction(ctx, kgo.TryAbort)))
 	}
 	return p.EndTransaction(ctx, end)
 }
@@ -54,7 +58,8 @@ func readCommitted(ctx context.Context, t *testing.T, c *troupetest.Cluster, top
 	for i := range partitions {
 		from[int32(i)] = kgo.NewOffset().AtStart()
 	}
-	reader := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	return readUntilLast(ctx, t, reader, partitions)
 }
 
@@ -69,7 +74,8 @@ func readUntilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partit
 			t.Fatalf("timed out waiting for the last record of %d partitions; got %v", open, got)
 		}
 		fetched.EachRecord(func(r *kgo.Record) {
-			if got[r.Partition] = append(got[r.Partition], string(r.Value)); strings.HasSuffix(string(r.Value), "last") {
+			if got[r.Partition] = append(got[r.Partition], string(r.Value)); strings.HasSuffix(string(r.Value),
+				"last") {
 				open--
 			}
 		})
@@ -119,7 +125,8 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 					t.Errorf("partition %d has %v, partition 0 %v", i, got[i], got[0])
 				}
 			}
-			if seen := slices.DeleteFunc(got[0], func(v string) bool { return slices.Contains(indeterminate, v) }); !slices.Equal(seen, want) {
+			if seen := slices.DeleteFunc(got[0],
+				func(v string) bool { return slices.Contains(indeterminate, v) }); !slices.Equal(seen, want) {
 				t.Errorf("got %v, want %v (ignoring indeterminate transactions %v)", seen, want, indeterminate)
 			}
 		})
@@ -154,7 +161,8 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 	if got := readCommitted(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
 		t.Errorf("got committed records %v, want only last", got)
 	}
-	for d := describeTransaction(ctx, t, c, "left"); d.State != "CompleteAbort"; d = describeTransaction(ctx, t, c, "left") {
+	for d := describeTransaction(ctx, t, c, "left"); d.State != "CompleteAbort"; d = describeTransaction(ctx, t,
+		c, "left") {
 		if ctx.Err() != nil {
 			t.Fatalf("got %+v, want state CompleteAbort", d)
 		}
@@ -167,7 +175,9 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 
 // describeTransaction retries with new clients, because an existing client may continue to contact
 // a dead coordinator.
-func describeTransaction(ctx context.Context, t *testing.T, c *troupetest.Cluster, id string) kadm.DescribedTransaction {
+func describeTransaction(
+	ctx context.Context, t *testing.T, c *troupetest.Cluster, id string,
+) kadm.DescribedTransaction {
 	t.Helper()
 	for {
 		client := c.Client()
@@ -199,7 +209,8 @@ func TestInitProducerIDFencesPreviousProducer(t *testing.T) {
 	if err := transact(ctx, after, "t", 1, "last", kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	if err := before.EndTransaction(ctx, kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
+	if err := before.EndTransaction(ctx, kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) &&
+		!errors.Is(err, kerr.InvalidProducerEpoch) {
 		t.Errorf("previous producer: got %v, want a fencing error", err)
 	}
 	if got := readCommitted(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {

@@ -50,8 +50,12 @@ var errorCodeCases = []errorCodeCase{
 	{"InitProducerId with producer ID but no epoch", func(w *rawClient, x producerIdentity) int16 {
 		return w.initProducerID(producerIdentity{x.id, x.producer, -1}, 1000)
 	}, kerr.InvalidRequest},
-	{"InitProducerId with unknown producer ID", func(w *rawClient, x producerIdentity) int16 { return w.initProducerID(x.withUnknownProducerID(), 1000) }, kerr.ProducerFenced},
-	{"InitProducerId of a later epoch", func(w *rawClient, x producerIdentity) int16 { return w.initProducerID(x.withNewerEpoch(), 1000) }, kerr.ProducerFenced},
+	{"InitProducerId with unknown producer ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.initProducerID(x.withUnknownProducerID(), 1000) },
+		kerr.ProducerFenced},
+	{"InitProducerId of a later epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.initProducerID(x.withNewerEpoch(), 1000) },
+		kerr.ProducerFenced},
 
 	{"AddPartitionsToTxn with empty transactional ID", func(w *rawClient, x producerIdentity) int16 {
 		return w.addPartitions(x.withTransactionalID(""), "t", 0)
@@ -62,20 +66,38 @@ var errorCodeCases = []errorCodeCase{
 	{"AddPartitionsToTxn with unknown producer ID", func(w *rawClient, x producerIdentity) int16 {
 		return w.addPartitions(x.withUnknownProducerID(), "t", 0)
 	}, kerr.InvalidProducerIDMapping},
-	{"AddPartitionsToTxn of an older epoch", func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x.withOlderEpoch(), "t", 0) }, kerr.ProducerFenced},
-	{"AddPartitionsToTxn of a later epoch", func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x.withNewerEpoch(), "t", 0) }, kerr.ProducerFenced},
-	{"AddPartitionsToTxn to a topic that does not exist", func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "missing", 0) }, kerr.UnknownTopicOrPartition},
-	{"AddPartitionsToTxn to a partition that does not exist", func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "t", 99) }, kerr.UnknownTopicOrPartition},
-	{"AddPartitionsToTxn with one valid and one unknown partition", func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "t", 0, 99) }, kerr.OperationNotAttempted},
+	{"AddPartitionsToTxn of an older epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x.withOlderEpoch(), "t", 0) },
+		kerr.ProducerFenced},
+	{"AddPartitionsToTxn of a later epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x.withNewerEpoch(), "t", 0) },
+		kerr.ProducerFenced},
+	{"AddPartitionsToTxn to a topic that does not exist",
+		func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "missing", 0) },
+		kerr.UnknownTopicOrPartition},
+	{"AddPartitionsToTxn to a partition that does not exist",
+		func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "t", 99) },
+		kerr.UnknownTopicOrPartition},
+	{"AddPartitionsToTxn with one valid and one unknown partition",
+		func(w *rawClient, x producerIdentity) int16 { return w.addPartitions(x, "t", 0, 99) },
+		kerr.OperationNotAttempted},
 
-	{"AddOffsetsToTxn with empty transactional ID", func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withTransactionalID(""), "g") }, kerr.InvalidRequest},
+	{"AddOffsetsToTxn with empty transactional ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withTransactionalID(""), "g") },
+		kerr.InvalidRequest},
 	{"AddOffsetsToTxn of an unknown id", func(w *rawClient, x producerIdentity) int16 {
 		return w.addOffsets(x.withTransactionalID("unknown"), "g")
 	}, kerr.InvalidProducerIDMapping},
-	{"AddOffsetsToTxn with unknown producer ID", func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withUnknownProducerID(), "g") }, kerr.InvalidProducerIDMapping},
-	{"AddOffsetsToTxn of a later epoch", func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withNewerEpoch(), "g") }, kerr.ProducerFenced},
+	{"AddOffsetsToTxn with unknown producer ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withUnknownProducerID(), "g") },
+		kerr.InvalidProducerIDMapping},
+	{"AddOffsetsToTxn of a later epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.addOffsets(x.withNewerEpoch(), "g") },
+		kerr.ProducerFenced},
 
-	{"EndTxn with empty transactional ID", func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x.withTransactionalID(""), 4, true) }, kerr.InvalidRequest},
+	{"EndTxn with empty transactional ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x.withTransactionalID(""), 4, true) },
+		kerr.InvalidRequest},
 	{"EndTxn of an unknown id", func(w *rawClient, x producerIdentity) int16 {
 		return w.endTxn(x.withTransactionalID("unknown"), 4, true)
 	}, kerr.InvalidProducerIDMapping},
@@ -91,10 +113,14 @@ var errorCodeCases = []errorCodeCase{
 		openTransaction(w, x)
 		return w.endTxn(x.withNewerEpoch(), 5, true)
 	}, kerr.ProducerFenced},
-	{"EndTxn 4 without a transaction, committed", func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 4, true) }, kerr.InvalidTxnState},
-	{"EndTxn 4 without a transaction, aborted", func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 4, false) }, kerr.InvalidTxnState},
-	{"EndTxn 5 without a transaction, committed", func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 5, true) }, kerr.InvalidTxnState},
-	{"EndTxn 5 without a transaction, aborted", func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 5, false) }, nil},
+	{"EndTxn 4 without a transaction, committed",
+		func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 4, true) }, kerr.InvalidTxnState},
+	{"EndTxn 4 without a transaction, aborted",
+		func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 4, false) }, kerr.InvalidTxnState},
+	{"EndTxn 5 without a transaction, committed",
+		func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 5, true) }, kerr.InvalidTxnState},
+	{"EndTxn 5 without a transaction, aborted",
+		func(w *rawClient, x producerIdentity) int16 { return w.endTxn(x, 5, false) }, nil},
 	{"EndTxn 4 commit then abort", func(w *rawClient, x producerIdentity) int16 {
 		openTransaction(w, x)
 		w.endTxn(x, 4, true)
@@ -116,27 +142,47 @@ var errorCodeCases = []errorCodeCase{
 		return w.endTxn(x, 5, false)
 	}, nil},
 
-	{"TxnOffsetCommit 3 without AddOffsetsToTxn", func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 3, "g3", "", 0) }, kerr.InvalidTxnState},
+	{"TxnOffsetCommit 3 without AddOffsetsToTxn",
+		func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 3, "g3", "", 0) },
+		kerr.InvalidTxnState},
 	{"TxnOffsetCommit 5 with unknown producer ID", func(w *rawClient, x producerIdentity) int16 {
 		return w.commitOffset(x.withUnknownProducerID(), 5, "g5", "", 0)
 	}, kerr.InvalidProducerIDMapping},
 	{"TxnOffsetCommit 5 of a later epoch", func(w *rawClient, x producerIdentity) int16 {
 		return w.commitOffset(x.withNewerEpoch(), 5, "g5", "", 0)
 	}, kerr.InvalidProducerEpoch},
-	{"TxnOffsetCommit 5 with unknown member", func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "m", 0) }, kerr.IllegalGeneration},
-	{"TxnOffsetCommit 5 for a group without a name", func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "", "", 0) }, kerr.InvalidGroupID},
-	{"TxnOffsetCommit 5 for a partition that does not exist", func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "", 99) }, kerr.UnknownTopicOrPartition},
+	{"TxnOffsetCommit 5 with unknown member",
+		func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "m", 0) },
+		kerr.IllegalGeneration},
+	{"TxnOffsetCommit 5 for a group without a name",
+		func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "", "", 0) }, kerr.InvalidGroupID},
+	{"TxnOffsetCommit 5 for a partition that does not exist",
+		func(w *rawClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "", 99) },
+		kerr.UnknownTopicOrPartition},
 
-	{"Produce with empty transactional ID", func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withTransactionalID(""), 12, 0) }, kerr.TransactionalIDAuthorizationFailed},
-	{"Produce 11 without AddPartitionsToTxn", func(w *rawClient, x producerIdentity) int16 { return w.produce(x, 11, 0) }, kerr.TransactionAbortable},
-	{"Produce 10 without AddPartitionsToTxn", func(w *rawClient, x producerIdentity) int16 { return w.produce(x, 10, 0) }, kerr.InvalidTxnState},
+	{"Produce with empty transactional ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withTransactionalID(""), 12, 0) },
+		kerr.TransactionalIDAuthorizationFailed},
+	{"Produce 11 without AddPartitionsToTxn",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x, 11, 0) }, kerr.TransactionAbortable},
+	{"Produce 10 without AddPartitionsToTxn",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x, 10, 0) }, kerr.InvalidTxnState},
 	{"Produce 12 of an unknown id", func(w *rawClient, x producerIdentity) int16 {
 		return w.produce(x.withTransactionalID("unknown"), 12, 0)
 	}, kerr.InvalidProducerIDMapping},
-	{"Produce 12 with unknown producer ID", func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withUnknownProducerID(), 12, 0) }, kerr.InvalidProducerIDMapping},
-	{"Produce 12 of an older epoch", func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withOlderEpoch(), 12, 0) }, kerr.InvalidProducerEpoch},
-	{"Produce 12 of a later epoch", func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withNewerEpoch(), 12, 0) }, kerr.InvalidProducerEpoch},
-	{"Produce 12 with sequence gap", func(w *rawClient, x producerIdentity) int16 { openTransaction(w, x); return w.produce(x, 12, 7) }, kerr.OutOfOrderSequenceNumber},
+	{"Produce 12 with unknown producer ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withUnknownProducerID(), 12, 0) },
+		kerr.InvalidProducerIDMapping},
+	{"Produce 12 of an older epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withOlderEpoch(), 12, 0) },
+		kerr.InvalidProducerEpoch},
+	{"Produce 12 of a later epoch",
+		func(w *rawClient, x producerIdentity) int16 { return w.produce(x.withNewerEpoch(), 12, 0) },
+		kerr.InvalidProducerEpoch},
+	{"Produce 12 with sequence gap", func(w *rawClient, x producerIdentity) int16 {
+		openTransaction(w, x)
+		return w.produce(x, 12, 7)
+	}, kerr.OutOfOrderSequenceNumber},
 
 	{"WriteTxnMarkers for unknown producer", func(w *rawClient, x producerIdentity) int16 {
 		return w.writeAbortMarker(x.withUnknownProducerID(), 0, "t", 0)
@@ -145,15 +191,21 @@ var errorCodeCases = []errorCodeCase{
 		openTransaction(w, x)
 		return w.writeAbortMarker(x.withOlderEpoch(), 0, "t", 0)
 	}, kerr.InvalidProducerEpoch},
-	{"WriteTxnMarkers to a partition that does not exist", func(w *rawClient, x producerIdentity) int16 { return w.writeAbortMarker(x, 0, "t", 99) }, kerr.UnknownTopicOrPartition},
+	{"WriteTxnMarkers to a partition that does not exist",
+		func(w *rawClient, x producerIdentity) int16 { return w.writeAbortMarker(x, 0, "t", 99) },
+		kerr.UnknownTopicOrPartition},
 	{"WriteTxnMarkers as an operator", func(w *rawClient, x producerIdentity) int16 {
 		openTransaction(w, x)
 		return w.writeAbortMarker(x, 0, "t", 0)
 	}, nil},
 
-	{"DescribeTransactions with empty transactional ID", func(w *rawClient, x producerIdentity) int16 { return w.describeTransactions("") }, kerr.InvalidRequest},
-	{"DescribeTransactions of an unknown id", func(w *rawClient, x producerIdentity) int16 { return w.describeTransactions("unknown") }, kerr.TransactionalIDNotFound},
-	{"ListTransactions with invalid pattern", func(w *rawClient, x producerIdentity) int16 { return w.listTransactions("(") }, kerr.InvalidRegularExpression},
+	{"DescribeTransactions with empty transactional ID",
+		func(w *rawClient, x producerIdentity) int16 { return w.describeTransactions("") }, kerr.InvalidRequest},
+	{"DescribeTransactions of an unknown id",
+		func(w *rawClient, x producerIdentity) int16 { return w.describeTransactions("unknown") },
+		kerr.TransactionalIDNotFound},
+	{"ListTransactions with invalid pattern",
+		func(w *rawClient, x producerIdentity) int16 { return w.listTransactions("(") }, kerr.InvalidRegularExpression},
 }
 
 func (w *rawClient) describeTransactions(id string) int16 {
@@ -174,7 +226,9 @@ func (w *rawClient) findCoordinators() {
 	for kind := range int8(2) { // The first lookup of each coordinator type creates its internal topic.
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorType, find.CoordinatorKeys = kind, []string{"right"}
-		retryTransient(func() int16 { return w.roundTrip(find, 4).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode })
+		retryTransient(func() int16 {
+			return w.roundTrip(find, 4).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode
+		})
 	}
 }
 

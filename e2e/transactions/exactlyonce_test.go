@@ -37,7 +37,8 @@ func TestExactlyOnce(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
-			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions), troupetest.Topic("out", partitions))
+			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions),
+				troupetest.Topic("out", partitions))
 			produceInput(ctx, t, c, records)
 			copying, stopCopying := context.WithCancel(ctx)
 			var copiers sync.WaitGroup
@@ -81,7 +82,8 @@ func produceInput(ctx context.Context, t *testing.T, c *troupetest.Cluster, n in
 
 func newCopierSession(c *troupetest.Cluster, i int, opts []kgo.Opt) (*kgo.GroupTransactSession, error) {
 	return kgo.NewGroupTransactSession(append([]kgo.Opt{
-		kgo.SeedBrokers(c.Addresses()...), kgo.TransactionalID(copierID(i)), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("in"),
+		kgo.SeedBrokers(c.Addresses()...), kgo.TransactionalID(copierID(i)), kgo.ConsumerGroup("copiers"),
+		kgo.ConsumeTopics("in"),
 		kgo.TransactionTimeout(10 * time.Second), kgo.FetchMaxBytes(4 << 10), kgo.FetchMaxPartitionBytes(2 << 10),
 	}, opts...)...)
 }
@@ -168,7 +170,8 @@ func runCopierSession(ctx context.Context, s *kgo.GroupTransactSession, abortSom
 // awaitCopies reads at least n committed output records and returns their values.
 func awaitCopies(ctx context.Context, t *testing.T, c *troupetest.Cluster, n int) (got []int) {
 	t.Helper()
-	reader := c.Client(kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	reader := c.Client(kgo.ConsumeTopics("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer reader.Close()
 	for len(got) < n {
 		fetched := reader.PollFetches(ctx)

@@ -29,7 +29,8 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 	for { // Leadership information propagates asynchronously.
 		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
-			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" && strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
+			if x.Kind == health.ConsumersBlocked && x.Partition == "t-0" &&
+				strings.Contains(x.Reason, "producer 4711") && strings.HasSuffix(x.Reason, "blocked groups: waits") {
 				return
 			}
 			reasons = append(reasons, x.Reason)

@@ -96,13 +96,14 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	}
 	c.Node(3).Kill()
 	for _, n := range c.Running() {
-		cluster.Eventually(t, time.Minute, "transactional IDs exceed their memory limit", func(ctx context.Context) error {
-			m, err := n.Metrics(ctx)
-			if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemoryLimit {
-				err = fmt.Errorf("transaction state uses %.0f bytes", bytes)
-			}
-			return err
-		})
+		cluster.Eventually(t, time.Minute, "transactional IDs exceed their memory limit",
+			func(ctx context.Context) error {
+				m, err := n.Metrics(ctx)
+				if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemoryLimit {
+					err = fmt.Errorf("transaction state uses %.0f bytes", bytes)
+				}
+				return err
+			})
 	}
 	h.commit(ctx)
 	if err := transact(ctx, c.Client(txnProducerOpts("newcomer")...), "t", 1, "last", kgo.TryCommit); err != nil {

@@ -14,7 +14,8 @@ func TestTransactionErrorCodesOnKafka(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify(), cluster.Set("transaction.state.log.min.isr", "1"))
+	c := cluster.Start(t, 1, cluster.WithFlavor(cluster.Kafka{Jars: jars}), cluster.NoVerify(),
+		cluster.Set("transaction.state.log.min.isr", "1"))
 	c.CreateTopic("t", 1, 1)
 	checkErrorCodes(t, c.Node(1).Addr())
 }

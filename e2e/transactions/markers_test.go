@@ -80,7 +80,9 @@ func (w *rawClient) latestOffset(stable bool) int64 {
 	if r.ReplicaID = -1; stable {
 		r.IsolationLevel = 1
 	}
-	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}
+	r.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}},
+	}
 	return w.roundTrip(r, 4).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 

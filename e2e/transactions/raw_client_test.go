@@ -38,7 +38,8 @@ func (w *rawClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 	r.SetVersion(version)
 	_ = w.conn.SetDeadline(time.Now().Add(time.Minute))
 	size := make([]byte, 4)
-	_, err := w.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r, w.correlationID))
+	_, err := w.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r,
+		w.correlationID))
 	if err == nil {
 		_, err = io.ReadFull(w.conn, size)
 	}
@@ -65,7 +66,8 @@ func (w *rawClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 func retryTransient(send func() int16) (code int16) {
 	for range 6000 {
 		switch code = send(); code {
-		case kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code, kerr.ConcurrentTransactions.Code, kerr.NotEnoughReplicas.Code:
+		case kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
+			kerr.ConcurrentTransactions.Code, kerr.NotEnoughReplicas.Code:
 			<-time.After(10 * time.Millisecond)
 		default:
 			return code
@@ -111,7 +113,8 @@ func (w *rawClient) addPartitions(x producerIdentity, topic string, partitions .
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: partitions}}
 	return retryTransient(func() int16 {
 		all := w.roundTrip(r, 3).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions // in any order
-		return all[slices.IndexFunc(all, func(p kmsg.AddPartitionsToTxnResponseTopicPartition) bool { return p.Partition == partitions[0] })].ErrorCode
+		return all[slices.IndexFunc(all,
+			func(p kmsg.AddPartitionsToTxnResponseTopicPartition) bool { return p.Partition == partitions[0] })].ErrorCode
 	})
 }
 
@@ -135,7 +138,9 @@ func (w *rawClient) commitOffset(x producerIdentity, version int16, group, membe
 	if r.MemberID = member; member != "" {
 		r.Generation = 3
 	}
-	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, LeaderEpoch: -1}}}}
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+		{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: partition, LeaderEpoch: -1}}},
+	}
 	return retryTransient(func() int16 {
 		return w.roundTrip(r, version).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 	})
@@ -152,7 +157,9 @@ func (w *rawClient) produce(x producerIdentity, version int16, sequence int32) i
 		r.TransactionID = &x.id
 	}
 	r.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}}}}
-	return retryTransient(func() int16 { return w.roundTrip(r, version).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode })
+	return retryTransient(func() int16 {
+		return w.roundTrip(r, version).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+	})
 }
 
 // writeAbortMarker sends an administrative abort marker with the given coordinator epoch.

@@ -58,7 +58,8 @@ func TestTransactionPartitionLimit(t *testing.T) {
 	c.CreateTopic("wide", txn.MaxPartitions, 1)
 	c.CreateTopic("more", 1, 1)
 	for name, opts := range txnProtocolVersions {
-		p, began := c.Client(append(txnProducerOpts(name, opts...), kgo.TransactionTimeout(5*time.Minute))...), time.Now()
+		p, began := c.Client(append(txnProducerOpts(name, opts...), kgo.TransactionTimeout(5*time.Minute))...),
+			time.Now()
 		if err := transact(ctx, p, "wide", txn.MaxPartitions, name, kgo.TryCommit); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -72,7 +73,8 @@ func TestTransactionPartitionLimit(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	if err := transact(ctx, c.Client(txnProducerOpts("last")...), "wide", txn.MaxPartitions, "last", kgo.TryCommit); err != nil {
+	if err := transact(ctx, c.Client(txnProducerOpts("last")...), "wide", txn.MaxPartitions,
+		"last", kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 	reader := c.Client(kgo.ConsumeTopics("wide"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

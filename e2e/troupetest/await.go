@@ -33,7 +33,8 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 		}
 		select {
 		case <-ctx.Done():
-			c.t.Fatalf("troupetest: timed out after %s waiting for %s; last state: %v", operationTimeout, description, lastErr)
+			c.t.Fatalf("troupetest: timed out after %s waiting for %s; last state: %v",
+				operationTimeout, description, lastErr)
 		case <-time.After(pollInterval):
 		}
 	}
@@ -43,54 +44,57 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 // replicas.
 func (c *Cluster) AwaitInSync(topic string, replicas int) {
 	c.t.Helper()
-	c.pollUntil(fmt.Sprintf("%d in-sync replicas of %s", replicas, topic), func(ctx context.Context, admin *kadm.Client) error {
-		results, err := admin.ListTopicsWithInternal(ctx, topic)
-		if err != nil {
-			return err
-		}
-		for _, p := range results[topic].Partitions.Sorted() {
-			if len(p.ISR) != replicas {
-				return fmt.Errorf("partition %d has ISR %v and replicas %v", p.Partition, p.ISR, p.Replicas)
+	c.pollUntil(fmt.Sprintf("%d in-sync replicas of %s", replicas, topic),
+		func(ctx context.Context, admin *kadm.Client) error {
+			results, err := admin.ListTopicsWithInternal(ctx, topic)
+			if err != nil {
+				return err
 			}
-		}
-		return results[topic].Err
-	})
+			for _, p := range results[topic].Partitions.Sorted() {
+				if len(p.ISR) != replicas {
+					return fmt.Errorf("partition %d has ISR %v and replicas %v", p.Partition, p.ISR, p.Replicas)
+				}
+			}
+			return results[topic].Err
+		})
 }
 
 // AwaitGroup waits until a consumer group has the given state, such as "Stable" or "Empty", and
 // member count.
 func (c *Cluster) AwaitGroup(group, state string, members int) {
 	c.t.Helper()
-	c.pollUntil(fmt.Sprintf("group %s to be %s with %d members", group, state, members), func(ctx context.Context, admin *kadm.Client) error {
-		results, err := admin.DescribeGroups(ctx, group)
-		if err != nil {
-			return err
-		}
-		if g := results[group]; g.Err != nil || g.State != state || len(g.Members) != members {
-			return fmt.Errorf("group is %s with %d members (error: %v)", g.State, len(g.Members), g.Err)
-		}
-		return nil
-	})
+	c.pollUntil(fmt.Sprintf("group %s to be %s with %d members", group, state, members),
+		func(ctx context.Context, admin *kadm.Client) error {
+			results, err := admin.DescribeGroups(ctx, group)
+			if err != nil {
+				return err
+			}
+			if g := results[group]; g.Err != nil || g.State != state || len(g.Members) != members {
+				return fmt.Errorf("group is %s with %d members (error: %v)", g.State, len(g.Members), g.Err)
+			}
+			return nil
+		})
 }
 
 // AwaitLag waits until a consumer group's lag, measured from its committed offsets and summed over
 // all partitions, is at most maxLag.
 func (c *Cluster) AwaitLag(group string, maxLag int64) {
 	c.t.Helper()
-	c.pollUntil(fmt.Sprintf("group %s to have a lag of at most %d", group, maxLag), func(ctx context.Context, admin *kadm.Client) error {
-		results, err := admin.Lag(ctx, group)
-		if err != nil {
-			return err
-		}
-		l := results[group]
-		if err := l.Error(); err != nil {
-			return err
-		}
-		if lag := l.Lag.Total(); lag > maxLag || len(l.Lag) == 0 {
-			return fmt.Errorf("lag is %d across %d topics", lag, len(l.Lag))
-		}
-		return nil
-	})
+	c.pollUntil(fmt.Sprintf("group %s to have a lag of at most %d", group, maxLag),
+		func(ctx context.Context, admin *kadm.Client) error {
+			results, err := admin.Lag(ctx, group)
+			if err != nil {
+				return err
+			}
+			l := results[group]
+			if err := l.Error(); err != nil {
+				return err
+			}
+			if lag := l.Lag.Total(); lag > maxLag || len(l.Lag) == 0 {
+				return fmt.Errorf("lag is %d across %d topics", lag, len(l.Lag))
+			}
+			return nil
+		})
 }
 
 // internalClientID is the client ID that the Cluster's own methods use. Such requests bypass
@@ -101,7 +105,8 @@ const internalClientID = "troupetest"
 // must close it.
 func (c *Cluster) newInternalClient(addresses ...string) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(kgo.ClientID(internalClientID), kgo.SeedBrokers(addresses...), kgo.MetadataMinAge(metadataMinAge))
+	client, err := kgo.NewClient(kgo.ClientID(internalClientID), kgo.SeedBrokers(addresses...),
+		kgo.MetadataMinAge(metadataMinAge))
 	if err != nil {
 		c.t.Fatalf("troupetest: %v", err)
 	}

@@ -68,7 +68,8 @@ func (c *Cluster) partitionsToVerify(unverified map[recordPosition]*kgo.Record) 
 		}
 		for pos, r := range unverified {
 			if end, ok := ends.Lookup(pos.topic, pos.partition); err == nil && (!ok || pos.offset >= end.Offset) {
-				c.t.Errorf("troupetest: record %q was acknowledged at %s, but the log end offset is %d", r.Value, pos, end.Offset)
+				c.t.Errorf("troupetest: record %q was acknowledged at %s, but the log end offset is %d",
+					r.Value, pos, end.Offset)
 				delete(unverified, pos)
 			}
 		}
@@ -85,8 +86,10 @@ func (c *Cluster) verifyFetchedRecords(unverified map[recordPosition]*kgo.Record
 		return
 	}
 	for _, r := range read {
-		if want := unverified[positionOf(r)]; want != nil && (!bytes.Equal(want.Value, r.Value) || !bytes.Equal(want.Key, r.Key)) {
-			c.t.Errorf("troupetest: key or value mismatch at %s: got value %q, want %q", positionOf(r), r.Value, want.Value)
+		if want := unverified[positionOf(r)]; want != nil &&
+			(!bytes.Equal(want.Value, r.Value) || !bytes.Equal(want.Key, r.Key)) {
+			c.t.Errorf("troupetest: key or value mismatch at %s: got value %q, want %q",
+				positionOf(r), r.Value, want.Value)
 		}
 		delete(unverified, positionOf(r))
 	}
@@ -120,7 +123,8 @@ func (c *Cluster) compareReplicaDigests(p kadm.PartitionDetail) error {
 	for i, id := range p.Replicas {
 		m := c.nodes[id-1]
 		if m.broker == nil {
-			return fmt.Errorf("%s: node %d hosts a replica but is down; call Restart first", partitionName(p.Topic, p.Partition), id)
+			return fmt.Errorf("%s: node %d hosts a replica but is down; call Restart first",
+				partitionName(p.Topic, p.Partition), id)
 		}
 		digest, err := m.broker.Node().Digest(p.Topic, p.Partition)
 		if err != nil {
@@ -130,7 +134,8 @@ func (c *Cluster) compareReplicaDigests(p kadm.PartitionDetail) error {
 		if formatted := fmt.Sprintf("%+v", digest); i == 0 {
 			first = formatted
 		} else if formatted != first {
-			return fmt.Errorf("%s: replica digests differ: node %d has %s, node %d has %s", partitionName(p.Topic, p.Partition), p.Replicas[0], first, id, formatted)
+			return fmt.Errorf("%s: replica digests differ: node %d has %s, node %d has %s",
+				partitionName(p.Topic, p.Partition), p.Replicas[0], first, id, formatted)
 		}
 	}
 	return nil

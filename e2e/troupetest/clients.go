@@ -17,7 +17,9 @@ const metadataMinAge = 50 * time.Millisecond
 // [Cluster.Close] or when the test ends.
 func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge)}, c.options.clientOpts, opts)...)
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
+		kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge),
+	}, c.options.clientOpts, opts)...)
 	if err != nil {
 		c.t.Fatalf("troupetest: %v", err)
 	}

@@ -17,7 +17,8 @@ import (
 func (c *Cluster) AdvanceTime(d time.Duration) {
 	c.t.Helper()
 	if d < 0 {
-		c.t.Fatalf("troupetest: AdvanceTime cannot move time back by %s; use SkewClock to change a broker's wall clock", -d)
+		c.t.Fatalf("troupetest: AdvanceTime cannot move time back by %s; use SkewClock to change a broker's wall clock",
+			-d)
 	}
 	c.recordEvent("AdvanceTime", d)
 	c.advanceClocks(d)

@@ -41,7 +41,8 @@ func TestAdvanceTimeTriggersRetention(t *testing.T) {
 	client := c.Client()
 	admin := kadm.NewClient(client)
 	hour := "3600000"
-	if created, err := admin.CreateTopic(timeoutContext(t), 1, 3, map[string]*string{"retention.ms": &hour}, "t"); errors.Join(err, created.Err) != nil {
+	if created, err := admin.CreateTopic(timeoutContext(t), 1, 3, map[string]*string{"retention.ms": &hour},
+		"t"); errors.Join(err, created.Err) != nil {
 		t.Fatal(err, created.Err)
 	}
 	produce(t, client, "t", 0, 10)
@@ -84,7 +85,8 @@ func TestAdvanceTimeExpiresGroupMembers(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.HeartbeatInterval(time.Minute), kgo.SessionTimeout(2*time.Minute))
+	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.HeartbeatInterval(time.Minute),
+		kgo.SessionTimeout(2*time.Minute))
 	go member.PollFetches(ctx)
 	c.AwaitGroup("g", "Stable", 1)
 	c.AdvanceTime(3 * time.Minute)
@@ -94,7 +96,8 @@ func TestAdvanceTimeExpiresGroupMembers(t *testing.T) {
 // A single clock that is skewed by a year neither deletes records nor expires sessions.
 func TestSkewClock(t *testing.T) {
 	const year = 365 * 24 * time.Hour
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3), troupetest.Setting("log.retention.check.interval.ms", "100"))
+	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 3),
+		troupetest.Setting("log.retention.check.interval.ms", "100"))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g")).PollFetches(ctx)

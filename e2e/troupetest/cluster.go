@@ -43,7 +43,13 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	if err != nil {
 		t.Fatalf("troupetest: %v", err)
 	}
-	c := &Cluster{t: t, options: options, startTime: time.Now(), network: broker.NewNetwork(), peers: make(map[metadata.NodeID]transport.Address)}
+	c := &Cluster{
+		t:         t,
+		options:   options,
+		startTime: time.Now(),
+		network:   broker.NewNetwork(),
+		peers:     make(map[metadata.NodeID]transport.Address),
+	}
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: invalid node count %d: must be at least 1", c.options.nodes)
 	}
@@ -51,7 +57,9 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
 	for id := 1; id <= c.options.nodes; id++ {
-		c.peers[metadata.NodeID(id)] = transport.Address{Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id)}
+		c.peers[metadata.NodeID(id)] = transport.Address{
+			Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id),
+		}
 		c.nodes = append(c.nodes, c.newTestNode(id))
 	}
 	t.Cleanup(c.cleanup)

@@ -142,7 +142,8 @@ func (cs *controlRegistry) sleep(wakeup func()) {
 // interceptRequest passes a request to the control functions and reports whether any handled it.
 func (cs *controlRegistry) interceptRequest(id int, r *server.Request, p *server.Pending) bool {
 	for _, c := range cs.funcsForKey(r.Body.Key()) {
-		if response, err, handled := cs.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed}, r.Body); handled {
+		if response, err, handled := cs.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed},
+			r.Body); handled {
 			sendControlResponse(r.Body, p, response, err)
 			return true
 		}
@@ -150,7 +151,9 @@ func (cs *controlRegistry) interceptRequest(id int, r *server.Request, p *server
 	return false
 }
 
-func (cs *controlRegistry) invokeFunc(c *controlFunc, s *controlCall, r kmsg.Request) (response kmsg.Response, err error, handled bool) {
+func (cs *controlRegistry) invokeFunc(
+	c *controlFunc, s *controlCall, r kmsg.Request,
+) (response kmsg.Response, err error, handled bool) {
 	cs.enterCall(s)
 	defer cs.leaveCall()
 	if !slices.Contains(cs.funcsForKey(c.key), c) {

@@ -56,15 +56,22 @@ func (m *testNode) corruptLastEntry(r storage.ReplicaID) error {
 // markCorruptOnDisk marks a replica in the disk store as corrupt.
 func (m *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
 	var fatalErr error
-	store, err := m.env.Store(node.Config{Dir: m.dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err }})
+	store, err := m.env.Store(node.Config{
+		Dir:    m.dir,
+		Logger: slog.New(slog.DiscardHandler),
+		Fatal:  func(err error) { fatalErr = err },
+	})
 	if err != nil {
 		return err
 	}
 	states, err := store.Replicas()
-	if i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r }); i < 0 || states[i].Last == states[i].Start {
+	if i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r }); i < 0 ||
+		states[i].Last == states[i].Start {
 		err = errors.Join(err, errEmptyLog)
 	} else {
-		err = store.Write([]storage.Append{{State: storage.State{RaftGroup: states[i].RaftGroup, Replica: r}, Quarantine: true}})
+		err = store.Write([]storage.Append{
+			{State: storage.State{RaftGroup: states[i].RaftGroup, Replica: r}, Quarantine: true},
+		})
 	}
 	err = errors.Join(err, store.Close())
 	return errors.Join(err, fatalErr)

@@ -108,12 +108,16 @@ func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 		}
 	}
 	produce(t, c.Client(), "t", 0, 10)
-	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart, kgo.AutoCommitInterval(100*time.Millisecond))
+	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart,
+		kgo.AutoCommitInterval(100*time.Millisecond))
 	consume(t, member, 10)
 	c.AwaitGroup("g", "Stable", 1)
 	consumed := make(chan struct{})
 	// The next poll makes the previous records eligible for auto-commit.
-	go func() { defer close(consumed); member.PollFetches(timeoutContext(t)) }()
+	go func() {
+		defer close(consumed)
+		member.PollFetches(timeoutContext(t))
+	}()
 	c.AwaitLag("g", 0)
 	if id := c.CoordinatorOf("g"); id < 1 || id > 3 {
 		t.Errorf("got coordinator %d, want 1 to 3", id)

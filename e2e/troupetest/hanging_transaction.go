@@ -18,7 +18,9 @@ func (c *Cluster) InjectHangingTransaction(topic string, partition int32, produc
 	b.SetTransaction(true, false)
 	leader := c.Broker(c.LeaderOf(topic, partition)).Node()
 	done := make(chan replica.AppendResult, 1)
-	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.AppendRequest{Batches: b, Epoch: -1, Done: func(a replica.AppendResult) { done <- a }})
+	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.AppendRequest{
+		Batches: b, Epoch: -1, Done: func(a replica.AppendResult) { done <- a },
+	})
 	if a := <-done; a.Err != nil {
 		c.t.Fatalf("troupetest: cannot inject hanging transaction into %s: %v", partitionName(topic, partition), a.Err)
 	}

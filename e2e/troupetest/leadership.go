@@ -27,32 +27,36 @@ func (c *Cluster) LeaderOf(topic string, partition int32) (leader int) {
 func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 	c.t.Helper()
 	c.recordEvent("MoveLeader", topic, partition, to)
-	c.pollUntil(fmt.Sprintf("node %d to lead %s", to, partitionName(topic, partition)), func(ctx context.Context, admin *kadm.Client) error {
-		p, err := describePartition(ctx, admin, topic, partition)
-		switch {
-		case err != nil:
-			return err
-		case !slices.Contains(p.Replicas, int32(to)):
-			c.t.Fatalf("troupetest: node %d has no replica of %s; replicas are on %v", to, partitionName(topic, partition), p.Replicas)
-		case p.Leader == int32(to):
-			return nil
-		}
-		if p.Replicas[0] != int32(to) {
-			reordered := append([]int32{int32(to)}, slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == int32(to) })...)
-			moved, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{topic: {partition: reordered}})
-			if err == nil {
-				err = moved.Error()
-			}
-			if err != nil {
+	c.pollUntil(fmt.Sprintf("node %d to lead %s", to, partitionName(topic, partition)),
+		func(ctx context.Context, admin *kadm.Client) error {
+			p, err := describePartition(ctx, admin, topic, partition)
+			switch {
+			case err != nil:
 				return err
+			case !slices.Contains(p.Replicas, int32(to)):
+				c.t.Fatalf("troupetest: node %d has no replica of %s; replicas are on %v",
+					to, partitionName(topic, partition), p.Replicas)
+			case p.Leader == int32(to):
+				return nil
 			}
-		}
-		elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {partition: {}}})
-		if err == nil {
-			err = elected[topic][partition].Err
-		}
-		return fmt.Errorf("leader %d, replicas %v, ISR %v (error: %v)", p.Leader, p.Replicas, p.ISR, err)
-	})
+			if p.Replicas[0] != int32(to) {
+				reordered := append([]int32{int32(to)},
+					slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == int32(to) })...)
+				moved, err := admin.AlterPartitionAssignments(ctx,
+					kadm.AlterPartitionAssignmentsReq{topic: {partition: reordered}})
+				if err == nil {
+					err = moved.Error()
+				}
+				if err != nil {
+					return err
+				}
+			}
+			elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {partition: {}}})
+			if err == nil {
+				err = elected[topic][partition].Err
+			}
+			return fmt.Errorf("leader %d, replicas %v, ISR %v (error: %v)", p.Leader, p.Replicas, p.ISR, err)
+		})
 }
 
 // CoordinatorOf waits until the consumer group has a coordinator and returns its broker ID.
@@ -66,7 +70,9 @@ func (c *Cluster) CoordinatorOf(group string) (id int) {
 	return id
 }
 
-func describePartition(ctx context.Context, admin *kadm.Client, topic string, partition int32) (kadm.PartitionDetail, error) {
+func describePartition(
+	ctx context.Context, admin *kadm.Client, topic string, partition int32,
+) (kadm.PartitionDetail, error) {
 	topics, err := admin.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
 		return kadm.PartitionDetail{}, err

@@ -85,6 +85,8 @@ func (c *Cluster) goroutineStacks() string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writes to a Builder cannot fail
 	label := fmt.Sprintf("%q:%q", labelKey, c.pprofLabel())
-	stacks := slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(s string) bool { return !strings.Contains(s, label) })
+	stacks := slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(s string) bool {
+		return !strings.Contains(s, label)
+	})
 	return strings.Join(stacks, "\n\n")
 }

@@ -77,7 +77,8 @@ func OverAcks(acks ...int) Axis {
 
 // codecs maps Kafka's compression type names to codecs.
 var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 // OverCodecs returns an axis that varies the producer's compression codec: none, gzip, snappy, lz4

@@ -16,7 +16,8 @@ func TestMatrix(t *testing.T) {
 		produce(t, c.Client(), "t", 0, 10)
 		consume(t, c.Client(kgo.ConsumeTopics("t"), fromStart), 10)
 	}
-	troupetest.Matrix(t, test, troupetest.Always(troupetest.Topic("t", 2)), troupetest.OverNodes(1, 3), troupetest.OverAcks(1), troupetest.OverCodecs("none", "zstd"))
+	troupetest.Matrix(t, test, troupetest.Always(troupetest.Topic("t", 2)), troupetest.OverNodes(1, 3),
+		troupetest.OverAcks(1), troupetest.OverCodecs("none", "zstd"))
 	troupetest.Matrix(t, test, troupetest.Always(troupetest.Topic("t", 2)), troupetest.OverVersions("2.8"))
 	if len(ran) != 5 || ran["TestMatrix/nodes=3,acks=1,codec=zstd"] != 3 || ran["TestMatrix/version=2.8"] != 1 {
 		t.Errorf("unexpected subtests or node counts: %v", ran)

@@ -52,7 +52,8 @@ func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
 	c.CheckAcknowledged(acknowledged)
 	c.CheckReplicasEqual()
 	for i, before := range m.image.Topics["t"].Partitions {
-		if after := survivor.Image().Topics["t"].Partitions[i]; !slices.EqualFunc(before.Replicas, after.Replicas, func(a, b metadata.Replica) bool { return a.ID == b.ID }) {
+		if after := survivor.Image().Topics["t"].Partitions[i]; !slices.EqualFunc(before.Replicas, after.Replicas,
+			func(a, b metadata.Replica) bool { return a.ID == b.ID }) {
 			t.Errorf("replicas of t-%d changed from %v to %v", i, before.Replicas, after.Replicas)
 		}
 	}

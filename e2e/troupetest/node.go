@@ -32,7 +32,17 @@ type testNode struct {
 
 func (c *Cluster) newTestNode(id int) *testNode {
 	c.t.Helper()
-	m := &testNode{id: id, dir: c.t.TempDir(), log: &logTail{}, faults: faultinject.Faults{Drops: &c.drops, ExemptClientID: internalClientID}, clock: adjustableClock{runCallback: c.runWithLabel, advanced: -startupClockLag, timers: map[*clockTimer]struct{}{}}}
+	m := &testNode{
+		id:     id,
+		dir:    c.t.TempDir(),
+		log:    &logTail{},
+		faults: faultinject.Faults{Drops: &c.drops, ExemptClientID: internalClientID},
+		clock: adjustableClock{
+			runCallback: c.runWithLabel,
+			advanced:    -startupClockLag,
+			timers:      map[*clockTimer]struct{}{},
+		},
+	}
 	if name := c.options.kafkaVersion; name != "" {
 		var err error
 		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
@@ -67,9 +77,15 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 	return broker.Config{
 		Environment: broker.WithNetwork(&m.env, c.network, id),
 		Node: node.Config{
-			ID: id, Dir: m.dir, Peers: c.peers, Settings: c.options.settings, Version: "troupetest", Memory: brokerMemoryBytes,
-			Listeners: listeners, Disk: node.Disk{Watermarks: faultinject.Watermarks},
-			Logger: slog.New(slog.NewTextHandler(m.log, nil)),
+			ID:        id,
+			Dir:       m.dir,
+			Peers:     c.peers,
+			Settings:  c.options.settings,
+			Version:   "troupetest",
+			Memory:    brokerMemoryBytes,
+			Listeners: listeners,
+			Disk:      node.Disk{Watermarks: faultinject.Watermarks},
+			Logger:    slog.New(slog.NewTextHandler(m.log, nil)),
 		},
 		OnFatal: func(err error) {
 			if !m.expectFatal.Load() {

@@ -47,7 +47,12 @@ var defaultSettings = map[string]string{
 const seedEnvVar = "TROUPETEST_SEED"
 
 func resolveOptions(opts []Option) (options, error) {
-	o := options{nodes: 1, settings: maps.Clone(defaultSettings), seed: uint64(time.Now().UnixNano()), leakTimeout: defaultLeakTimeout}
+	o := options{
+		nodes:       1,
+		settings:    maps.Clone(defaultSettings),
+		seed:        uint64(time.Now().UnixNano()),
+		leakTimeout: defaultLeakTimeout,
+	}
 	if seed := os.Getenv(seedEnvVar); seed != "" {
 		var err error
 		if o.seed, err = strconv.ParseUint(seed, 10, 64); err != nil {

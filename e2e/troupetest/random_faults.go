@@ -56,8 +56,10 @@ var faultKinds = []faultKind{
 	{"is paused", (*Cluster).Pause, (*Cluster).Resume},
 	{"is isolated", (*Cluster).Isolate, func(c *Cluster, _ int) { c.Heal() }},
 	{"has a full disk", (*Cluster).FillDisk, (*Cluster).RestoreDiskSpace},
-	{"delays responses", func(c *Cluster, id int) { c.DelayResponses(id, 50*time.Millisecond) }, func(c *Cluster, id int) { c.DelayResponses(id, 0) }},
-	{"and its peers drop Produce responses", func(c *Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 3) }, func(*Cluster, int) {}},
+	{"delays responses", func(c *Cluster, id int) { c.DelayResponses(id, 50*time.Millisecond) },
+		func(c *Cluster, id int) { c.DelayResponses(id, 0) }},
+	{"and its peers drop Produce responses", func(c *Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 3) },
+		func(*Cluster, int) {}},
 	{"loses power", (*Cluster).PowerLoss, (*Cluster).Restart},
 }
 
@@ -66,7 +68,10 @@ func generateFaultSchedule(seed uint64, nodes, count int) []scheduledFault {
 	random := rand.New(rand.NewPCG(seed, 0))
 	all := make([]scheduledFault, count)
 	for i := range all {
-		all[i] = scheduledFault{&faultKinds[random.IntN(len(faultKinds))], 1 + random.IntN(nodes), time.Duration(random.IntN(200)) * time.Millisecond}
+		all[i] = scheduledFault{
+			&faultKinds[random.IntN(len(faultKinds))], 1 + random.IntN(nodes),
+			time.Duration(random.IntN(200)) * time.Millisecond,
+		}
 	}
 	return all
 }
@@ -82,7 +87,8 @@ func (c *Cluster) awaitAllInSync() {
 		var errs []error
 		topics.EachPartition(func(p kadm.PartitionDetail) {
 			if p.Err != nil || len(p.ISR) < len(p.Replicas) {
-				errs = append(errs, fmt.Errorf("%s has ISR %v and replicas %v (error: %v)", partitionName(p.Topic, p.Partition), p.ISR, p.Replicas, p.Err))
+				errs = append(errs, fmt.Errorf("%s has ISR %v and replicas %v (error: %v)",
+					partitionName(p.Topic, p.Partition), p.ISR, p.Replicas, p.Err))
 			}
 		})
 		return errors.Join(errs...)

@@ -61,7 +61,8 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 		}
 		return leaderless > 0 && len(reasons) == 0
 	}) {
-		t.Errorf("got %d leaderless replicas and readiness errors %v, want leaderless replicas and no errors", leaderless, reasons)
+		t.Errorf("got %d leaderless replicas and readiness errors %v, want leaderless replicas and no errors",
+			leaderless, reasons)
 	}
 }
 

@@ -79,9 +79,12 @@ func TestSeedPrecedence(t *testing.T) {
 
 func TestRerunCommand(t *testing.T) {
 	for want, r := range map[string]testRun{
-		`TROUPETEST_SEED=1 go test -count=1 -artifacts -race -run '^TestA$/^it\x27s_2\.8$' a/b`: {test: "TestA/it's_2.8", flags: []string{"-race"}},
-		`TROUPETEST_SEED=1 go test -count=1 -artifacts -run '^$' -bench '^BenchmarkA$' a/b`:     {test: "BenchmarkA"},
-		`$env:TROUPETEST_SEED=1; go test -count=1 -artifacts -run '^TestA$' a/b`:                {test: "TestA", windows: true},
+		`TROUPETEST_SEED=1 go test -count=1 -artifacts -race -run '^TestA$/^it\x27s_2\.8$' a/b`: {
+			test: "TestA/it's_2.8", flags: []string{"-race"},
+		},
+		`TROUPETEST_SEED=1 go test -count=1 -artifacts -run '^$' -bench '^BenchmarkA$' a/b`: {test: "BenchmarkA"},
+		`$env:TROUPETEST_SEED=1; go test -count=1 -artifacts -run '^TestA$' a/b`: {test: "TestA",
+			windows: true},
 	} {
 		r.seed, r.pkg = 1, "a/b"
 		if got := r.rerunCommand(); got != want {

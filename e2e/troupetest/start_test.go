@@ -32,7 +32,8 @@ func BenchmarkFirstWrite(b *testing.B) {
 	for b.Loop() {
 		r, start := &iterationTB{TB: b}, time.Now()
 		c := troupetest.Start(r, troupetest.Nodes(3), troupetest.Topic("t", 1))
-		if err := c.Client().ProduceSync(b.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
+		if err := c.Client().ProduceSync(b.Context(),
+			&kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 			b.Fatal(err)
 		}
 		writes, start = append(writes, time.Since(start)), time.Now()

@@ -71,7 +71,8 @@ func TestKillAndRestart(t *testing.T) {
 
 // A cluster has one broker by default and applies Setting options.
 func TestSettings(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Setting("auto.create.topics.enable", "true"), troupetest.Setting("num.partitions", "3"))
+	c := troupetest.Start(t, troupetest.Setting("auto.create.topics.enable", "true"),
+		troupetest.Setting("num.partitions", "3"))
 	client := c.Client(kgo.AllowAutoTopicCreation())
 	produce(t, client, "made", 0, 10)
 	if n := len(c.Addresses()); n != 1 {

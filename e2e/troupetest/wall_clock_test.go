@@ -11,7 +11,8 @@ func TestShiftWallClock(t *testing.T) {
 		now := time.Now()
 		shifted := shiftWallClock(now, skew)
 		if got := shifted.UnixNano() - now.UnixNano(); got != int64(skew) || shifted.Sub(now) != 0 {
-			t.Errorf("want wall shift %s and no monotonic shift, got %s and %s", skew, time.Duration(got), shifted.Sub(now))
+			t.Errorf("want wall shift %s and no monotonic shift, got %s and %s",
+				skew, time.Duration(got), shifted.Sub(now))
 		}
 	}
 }

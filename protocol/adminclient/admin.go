@@ -46,8 +46,11 @@ func withCoordinatorRetry[K, T any](ctx context.Context, call func(context.Conte
 }
 
 // withCoordinatorRetryMulti is withCoordinatorRetry for variadic calls.
-func withCoordinatorRetryMulti[T any](ctx context.Context, call func(context.Context, ...string) (T, error), names []string) (T, error) {
-	return withCoordinatorRetry(ctx, func(ctx context.Context, names []string) (T, error) { return call(ctx, names...) }, names)
+func withCoordinatorRetryMulti[T any](
+	ctx context.Context, call func(context.Context, ...string) (T, error), names []string,
+) (T, error) {
+	return withCoordinatorRetry(ctx,
+		func(ctx context.Context, names []string) (T, error) { return call(ctx, names...) }, names)
 }
 
 // DescribeGroups describes classic groups.
@@ -66,7 +69,9 @@ func (a Client) DescribeShareGroups(ctx context.Context, groups ...string) (kadm
 }
 
 // DescribeShareGroupOffsets returns the start offsets of share groups.
-func (a Client) DescribeShareGroupOffsets(ctx context.Context, groups ...string) (kadm.DescribedShareGroupsOffsets, error) {
+func (a Client) DescribeShareGroupOffsets(
+	ctx context.Context, groups ...string,
+) (kadm.DescribedShareGroupsOffsets, error) {
 	return withCoordinatorRetryMulti(ctx, a.Client.DescribeShareGroupOffsets, groups)
 }
 
@@ -92,7 +97,10 @@ func (a Client) Coordinator(ctx context.Context, group string) (kadm.FindCoordin
 func (a Client) DeleteGroups(ctx context.Context, groups ...string) (kadm.DeleteGroupResponses, error) {
 	all := kadm.DeleteGroupResponses{}
 	return withCoordinatorRetry(ctx, func(ctx context.Context, groups []string) (kadm.DeleteGroupResponses, error) {
-		remaining := slices.DeleteFunc(slices.Clone(groups), func(name string) bool { _, done := all[name]; return done })
+		remaining := slices.DeleteFunc(slices.Clone(groups), func(name string) bool {
+			_, done := all[name]
+			return done
+		})
 		some, err := a.Client.DeleteGroups(ctx, remaining...)
 		maps.Copy(all, some)
 		return all, err

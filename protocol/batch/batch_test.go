@@ -91,7 +91,12 @@ func TestRecordsRoundTripAllCodecs(t *testing.T) {
 
 func TestRecordsReadsFranzGoCompression(t *testing.T) {
 	records := []Record{{Key: []byte("k"), Value: bytes.Repeat([]byte("value "), 1000)}}
-	for codec, c := range map[int8]kgo.CompressionCodec{1: kgo.GzipCompression(), 2: kgo.SnappyCompression(), 3: kgo.Lz4Compression(), 4: kgo.ZstdCompression()} {
+	for codec, c := range map[int8]kgo.CompressionCodec{
+		1: kgo.GzipCompression(),
+		2: kgo.SnappyCompression(),
+		3: kgo.Lz4Compression(),
+		4: kgo.ZstdCompression(),
+	} {
 		compressor, err := kgo.DefaultCompressor(c)
 		if err != nil {
 			t.Fatal(err)
@@ -181,18 +186,20 @@ func TestCheckRejectsInvalidBatches(t *testing.T) {
 		"truncated header":  {good[:HeaderBytes-1], kerr.CorruptMessage},
 		"truncated payload": {good[:len(good)-1], kerr.CorruptMessage},
 		"a flipped bit":     {flipped, kerr.CorruptMessage},
-		"oversized length":  {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 1<<30) }), kerr.CorruptMessage},
-		"negative length":   {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 0xffffff00) }), kerr.CorruptMessage},
-		"magic 1":           {set(func(b Batch) { b[magicAt] = 1 }), kerr.InvalidRecord},
-		"two batches":       {append(append([]byte{}, good...), good...), kerr.InvalidRecord},
-		"no records":        {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 0) }), kerr.InvalidRecord},
-		"a wrong count":     {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 3) }), kerr.InvalidRecord},
-		"a wrong delta":     {set(func(b Batch) { binary.BigEndian.PutUint32(b[deltaAt:], 5) }), kerr.InvalidRecord},
-		"codec 5":           {set(func(b Batch) { b[attributeAt+1] = 5 }), kerr.UnsupportedCompressionType},
-		"control":           {set(func(b Batch) { b[attributeAt+1] = controlBit }), kerr.InvalidRecord},
-		"a delete horizon":  {set(func(b Batch) { b[attributeAt+1] = deleteHorizonBit }), kerr.InvalidRecord},
-		"no producer":       {set(func(b Batch) { b[attributeAt+1] = transactionalBit }), kerr.InvalidRecord},
-		"no sequence":       {set(func(b Batch) { binary.BigEndian.PutUint64(b[producerAt:], 7) }), kerr.InvalidRecord},
+		"oversized length": {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 1<<30) }),
+			kerr.CorruptMessage},
+		"negative length": {set(func(b Batch) { binary.BigEndian.PutUint32(b[lengthAt:], 0xffffff00) }),
+			kerr.CorruptMessage},
+		"magic 1":          {set(func(b Batch) { b[magicAt] = 1 }), kerr.InvalidRecord},
+		"two batches":      {append(append([]byte{}, good...), good...), kerr.InvalidRecord},
+		"no records":       {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 0) }), kerr.InvalidRecord},
+		"a wrong count":    {set(func(b Batch) { binary.BigEndian.PutUint32(b[countAt:], 3) }), kerr.InvalidRecord},
+		"a wrong delta":    {set(func(b Batch) { binary.BigEndian.PutUint32(b[deltaAt:], 5) }), kerr.InvalidRecord},
+		"codec 5":          {set(func(b Batch) { b[attributeAt+1] = 5 }), kerr.UnsupportedCompressionType},
+		"control":          {set(func(b Batch) { b[attributeAt+1] = controlBit }), kerr.InvalidRecord},
+		"a delete horizon": {set(func(b Batch) { b[attributeAt+1] = deleteHorizonBit }), kerr.InvalidRecord},
+		"no producer":      {set(func(b Batch) { b[attributeAt+1] = transactionalBit }), kerr.InvalidRecord},
+		"no sequence":      {set(func(b Batch) { binary.BigEndian.PutUint64(b[producerAt:], 7) }), kerr.InvalidRecord},
 	} {
 		if _, err := Check(test.bytes); err == nil || err.Kafka != test.want {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
@@ -206,7 +213,8 @@ func TestCheckRejectsInvalidBatches(t *testing.T) {
 func TestEachWithMaxHeaders(t *testing.T) {
 	r := Record{Key: []byte("k"), Headers: make([]Header, 1000)}
 	var got []Record
-	if err := Build([]Record{r, r}).EachWithMaxHeaders(3, func(r Record) bool { got = append(got, r); return true }); err != nil {
+	if err := Build([]Record{r, r}).EachWithMaxHeaders(3,
+		func(r Record) bool { got = append(got, r); return true }); err != nil {
 		t.Fatal(err)
 	}
 	for i, r := range got {

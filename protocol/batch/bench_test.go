@@ -14,7 +14,8 @@ func logLineRecords(n int) []Record {
 	for i := range all {
 		var v []byte
 		for len(v) < 1<<10 {
-			v = fmt.Appendf(v, `{"level":"info","id":%d,"took_us":%d,"path":"/api/v1/things/%x"},`, i, (i*7919+len(v))%10007, uint32(i*2654435761+len(v)*40503))
+			v = fmt.Appendf(v, `{"level":"info","id":%d,"took_us":%d,"path":"/api/v1/things/%x"},`, i,
+				(i*7919+len(v))%10007, uint32(i*2654435761+len(v)*40503))
 		}
 		all[i] = Record{Timestamp: 1_700_000_000_000 + int64(i), Key: fmt.Appendf(nil, "key-%d", i), Value: v}
 	}
@@ -43,7 +44,10 @@ func BenchmarkCheck(b *testing.B) {
 				})
 			}
 			run("header", func() bool { _, err := Check(sent); return err == nil })
-			run("records", func() bool { _, err := sent.Verify(all); return err == nil })
+			run("records", func() bool {
+				_, err := sent.Verify(all)
+				return err == nil
+			})
 		}
 	}
 }

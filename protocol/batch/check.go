@@ -20,7 +20,8 @@ func Check(b []byte) (Batch, *protocol.Error) {
 	batch, rest, ok := Next(b)
 	switch {
 	case !ok:
-		return nil, protocol.Errorf(kerr.CorruptMessage, "invalid batch length %d for %d bytes of record data", int32(binary.BigEndian.Uint32(b[lengthAt:])), len(b))
+		return nil, protocol.Errorf(kerr.CorruptMessage, "invalid batch length %d for %d bytes of record data",
+			int32(binary.BigEndian.Uint32(b[lengthAt:])), len(b))
 	case len(rest) > 0:
 		return nil, protocol.Errorf(kerr.InvalidRecord, "more than one batch was sent for a partition")
 	case batch.CRC() != batch.checksum():
@@ -32,7 +33,8 @@ func Check(b []byte) (Batch, *protocol.Error) {
 func (b Batch) checkHeader() *protocol.Error {
 	switch {
 	case b.Count() <= 0 || b.LastOffsetDelta() != b.Count()-1:
-		return protocol.Errorf(kerr.InvalidRecord, "invalid record count %d for last offset delta %d", b.Count(), b.LastOffsetDelta())
+		return protocol.Errorf(kerr.InvalidRecord, "invalid record count %d for last offset delta %d",
+			b.Count(), b.LastOffsetDelta())
 	case b.Codec() > 4:
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression codec %d", b.Codec())
 	case b.Control():
@@ -40,7 +42,9 @@ func (b Batch) checkHeader() *protocol.Error {
 	case b.Attributes()&deleteHorizonBit != 0:
 		return protocol.Errorf(kerr.InvalidRecord, "clients may not set the delete horizon")
 	case b.ProducerID() >= 0 && (b.ProducerEpoch() < 0 || b.BaseSequence() < 0):
-		return protocol.Errorf(kerr.InvalidRecord, "producer %d sent epoch %d and sequence %d: both must be non-negative", b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+		return protocol.Errorf(kerr.InvalidRecord,
+			"producer %d sent epoch %d and sequence %d: both must be non-negative",
+			b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 	case b.Transactional() && b.ProducerID() < 0:
 		return protocol.Errorf(kerr.InvalidRecord, "a transactional batch needs a producer id")
 	}

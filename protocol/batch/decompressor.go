@@ -39,7 +39,8 @@ const maxWindow = 8 << 20
 
 // newZstd returns a decoder that starts no goroutines.
 func newZstd() *zstd.Decoder {
-	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		panic(err) // the options are wrong
 	}
@@ -95,7 +96,8 @@ func (f *lz4Decompressor) start(compressed []byte, limit int) error {
 	if compressed == nil {
 		return f.streamDecompressor.start(nil, limit)
 	}
-	if len(compressed) < 5 || binary.LittleEndian.Uint32(compressed) != lz4Magic || compressed[4]&lz4FlagMask != lz4Flags {
+	if len(compressed) < 5 || binary.LittleEndian.Uint32(compressed) != lz4Magic ||
+		compressed[4]&lz4FlagMask != lz4Flags {
 		return errFrame
 	}
 	return f.streamDecompressor.start(compressed, limit)

@@ -20,7 +20,8 @@ func TestEmptyBatches(t *testing.T) {
 		if !ok || len(rest) > 0 || b.CRC() != b.checksum() {
 			t.Fatalf("invalid batch: % x", c.b)
 		}
-		if b.BaseOffset() != 10 || b.NextOffset() != 12 || b.LeaderEpoch() != 3 || b.ProducerID() != c.producer || b.BaseSequence() != c.sequence || b.MaxTimestamp() != -1 {
+		if b.BaseOffset() != 10 || b.NextOffset() != 12 || b.LeaderEpoch() != 3 || b.ProducerID() != c.producer ||
+			b.BaseSequence() != c.sequence || b.MaxTimestamp() != -1 {
 			t.Errorf("% x", b)
 		}
 		if records, err := b.Records(); err != nil || len(records) != 0 || b.Count() != 0 || b.Codec() != 0 {

@@ -8,7 +8,9 @@ import (
 
 // A producer builds a batch, the leader assigns its base offset, and a consumer decodes it.
 func Example() {
-	b := batch.Build([]batch.Record{{Key: []byte("42"), Value: []byte("two teas")}, {Key: []byte("43"), Value: []byte("a coffee")}})
+	b := batch.Build([]batch.Record{
+		{Key: []byte("42"), Value: []byte("two teas")}, {Key: []byte("43"), Value: []byte("a coffee")},
+	})
 	b.SetBaseOffset(1000)
 
 	first, _, ok := batch.Next(b)

@@ -51,8 +51,10 @@ func TestFilterRetainsSelectedRecords(t *testing.T) {
 		if len(want) == len(all) && !bytes.Equal(got, b) {
 			t.Fatal("batch changed although all records were selected")
 		}
-		if got.CRC() != got.checksum() || got.Codec() != b.Codec() || got.LastOffset() != b.LastOffset() || got.LastSequence() != b.LastSequence() ||
-			got.ProducerID() != 4711 || got.ProducerEpoch() != 3 || got.LeaderEpoch() != 7 || got.BaseTimestamp() != b.BaseTimestamp() {
+		if got.CRC() != got.checksum() || got.Codec() != b.Codec() || got.LastOffset() != b.LastOffset() ||
+			got.LastSequence() != b.LastSequence() ||
+			got.ProducerID() != 4711 || got.ProducerEpoch() != 3 || got.LeaderEpoch() != 7 ||
+			got.BaseTimestamp() != b.BaseTimestamp() {
 			t.Fatalf("header %x of %x", got[:HeaderBytes], b[:HeaderBytes])
 		}
 		maxTimestamp := int64(-1)

@@ -11,7 +11,11 @@ import (
 // headers.
 func withCodec(t testing.TB, codec int8, value []byte, headers ...Header) Batch {
 	t.Helper()
-	b := Batch(Build([]Record{{Key: []byte("k"), Value: value, Headers: headers}, {Value: []byte("second"), Headers: []Header{{"traceparent", []byte("another's")}}}}))
+	b := Batch(Build([]Record{
+		{Key: []byte("k"), Value: value, Headers: headers}, {
+			Value: []byte("second"), Headers: []Header{{"traceparent", []byte("another's")}},
+		},
+	}))
 	if codec == 0 {
 		return b
 	}

@@ -10,7 +10,10 @@ import (
 func TestHeadersAreFound(t *testing.T) {
 	records := []Record{
 		{Value: []byte("at")},
-		{Key: []byte("at"), Headers: []Header{{"to", []byte("x")}, {"at", []byte("1")}, {"at", []byte("2")}, {"is", nil}}},
+		{
+			Key:     []byte("at"),
+			Headers: []Header{{"to", []byte("x")}, {"at", []byte("1")}, {"at", []byte("2")}, {"is", nil}},
+		},
 		{Value: make([]byte, 3*scanBytes), Headers: []Header{{"long", make([]byte, 2*scanBytes)}, {"at", []byte("3")}}},
 		{Headers: []Header{{"at", make([]byte, maxHeaderValueBytes+1)}}},
 		{Headers: []Header{{"at", []byte("4")}}},

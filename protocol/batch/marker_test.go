@@ -30,7 +30,8 @@ func TestMarkers(t *testing.T) {
 		}
 		var key kmsg.ControlRecordKey
 		var value kmsg.EndTxnMarker
-		if err := key.ReadFrom(records[0].Key); err != nil || (key.Type == kmsg.ControlRecordKeyTypeCommit) != want.Commit {
+		if err := key.ReadFrom(records[0].Key); err != nil ||
+			(key.Type == kmsg.ControlRecordKeyTypeCommit) != want.Commit {
 			t.Errorf("a client reads the key as %+v: %v", key, err)
 		}
 		if err := value.ReadFrom(records[0].Value); err != nil || value.CoordinatorEpoch != want.CoordinatorEpoch {
@@ -49,7 +50,8 @@ func TestMarkerRejectsOtherBatches(t *testing.T) {
 	other.SetProducer(7, 0, NoSequence)
 	other.SetTransaction(false, true)
 	for name, b := range map[string]Batch{
-		"data": data, "a control record of another kind": other, "an emptied batch": good.WithoutRecords(), "no producer ID": {},
+		"data": data, "a control record of another kind": other, "an emptied batch": good.WithoutRecords(),
+		"no producer ID": {},
 	} {
 		if len(b) == 0 {
 			b = append(Batch(nil), good...)

@@ -17,7 +17,11 @@ import (
 )
 
 // permissiveOptions accepts any key and timestamp.
-var permissiveOptions = VerifyOptions{MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64, MaxDecompressedBytes: 32 << 20}
+var permissiveOptions = VerifyOptions{
+	MinTimestamp:         math.MinInt64,
+	MaxTimestamp:         math.MaxInt64,
+	MaxDecompressedBytes: 32 << 20,
+}
 
 // batchFromRecordBytes compresses plain into a batch that declares n records.
 func batchFromRecordBytes(t testing.TB, n int, codec int8, plain []byte) Batch {
@@ -49,30 +53,31 @@ var malformedRecords = map[string]struct {
 	count int
 	plain []byte
 }{
-	"empty payload":               {1, nil},
-	"one too few":                 {3, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
-	"one too many":                {1, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
-	"maximum count":               {math.MaxInt32, encodeRawRecord(0, 1, 1, 0)},
-	"a byte follows":              {1, append(encodeRawRecord(0, 1, 1, 0), 0)},
-	"offsets begin at 1":          {1, encodeRawRecord(1, 1, 1, 0)},
-	"an offset twice":             {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(0, 1, 1, 0)...)},
-	"an offset is left out":       {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(2, 1, 1, 0)...)},
-	"a negative offset":           {1, encodeRawRecord(-1, 1, 1, 0)},
-	"an offset of 40 bits":        {1, encodeRawRecord(1<<40, 1, 1, 0)},
-	"a record of -1 bytes":        {1, []byte{1}},
-	"a record of 0 bytes":         {1, []byte{0}},
-	"a record of 2 GiB":           {1, binary.AppendVarint(nil, math.MaxInt32)},
-	"a record is truncated":       {1, encodeRawRecord(0, 1, 1, 0)[:4]},
-	"a record ends early":         {1, encodeRawRecord(0, 1, 1, 0, 0)},
-	"a record ends late":          {1, encodeRawRecord(0, 1, 1)},
-	"unterminated varint":         {1, bytes.Repeat([]byte{0xff}, 12)},
-	"overlong varint":             {1, []byte{0x8e, 0x80, 0x80, 0x80, 0x80, 0x00, 0, 0, 0, 1, 1, 0}},
-	"a key of -2 bytes":           {1, encodeRawRecord(0, 3, 1, 0)},
-	"a key longer than the rest":  {1, encodeRawRecord(0, 126, 1, 0)},
-	"oversized value length":      {1, encodeRawRecord(0, 1, 126, 0)},
-	"-1 headers":                  {1, encodeRawRecord(0, 1, 1, 1)},
-	"missing headers":             {1, encodeRawRecord(0, 1, 1, 2)},
-	"60 million headers":          {1, encodeRawRecord(0, append([]byte{1, 1}, binary.AppendVarint(nil, 60_000_000)...)...)},
+	"empty payload":              {1, nil},
+	"one too few":                {3, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
+	"one too many":               {1, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
+	"maximum count":              {math.MaxInt32, encodeRawRecord(0, 1, 1, 0)},
+	"a byte follows":             {1, append(encodeRawRecord(0, 1, 1, 0), 0)},
+	"offsets begin at 1":         {1, encodeRawRecord(1, 1, 1, 0)},
+	"an offset twice":            {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(0, 1, 1, 0)...)},
+	"an offset is left out":      {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(2, 1, 1, 0)...)},
+	"a negative offset":          {1, encodeRawRecord(-1, 1, 1, 0)},
+	"an offset of 40 bits":       {1, encodeRawRecord(1<<40, 1, 1, 0)},
+	"a record of -1 bytes":       {1, []byte{1}},
+	"a record of 0 bytes":        {1, []byte{0}},
+	"a record of 2 GiB":          {1, binary.AppendVarint(nil, math.MaxInt32)},
+	"a record is truncated":      {1, encodeRawRecord(0, 1, 1, 0)[:4]},
+	"a record ends early":        {1, encodeRawRecord(0, 1, 1, 0, 0)},
+	"a record ends late":         {1, encodeRawRecord(0, 1, 1)},
+	"unterminated varint":        {1, bytes.Repeat([]byte{0xff}, 12)},
+	"overlong varint":            {1, []byte{0x8e, 0x80, 0x80, 0x80, 0x80, 0x00, 0, 0, 0, 1, 1, 0}},
+	"a key of -2 bytes":          {1, encodeRawRecord(0, 3, 1, 0)},
+	"a key longer than the rest": {1, encodeRawRecord(0, 126, 1, 0)},
+	"oversized value length":     {1, encodeRawRecord(0, 1, 126, 0)},
+	"-1 headers":                 {1, encodeRawRecord(0, 1, 1, 1)},
+	"missing headers":            {1, encodeRawRecord(0, 1, 1, 2)},
+	"60 million headers": {1,
+		encodeRawRecord(0, append([]byte{1, 1}, binary.AppendVarint(nil, 60_000_000)...)...)},
 	"a header without a key":      {1, encodeRawRecord(0, 1, 1, 2, 1, 0)},
 	"oversized header key length": {1, encodeRawRecord(0, 1, 1, 2, 100, 0)},
 	"a header value of -2 bytes":  {1, encodeRawRecord(0, 1, 1, 2, 0, 3)},
@@ -91,7 +96,8 @@ func TestVerifyRejectsMalformedRecords(t *testing.T) {
 				t.Errorf("%s, %s: %v", codecNames[codec], name, err)
 			}
 		}
-		good := batchFromRecordBytes(t, 2, codec, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 0, 0, 2, 0, 1)...))
+		good := batchFromRecordBytes(t, 2, codec,
+			append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 0, 0, 2, 0, 1)...))
 		if v, err := good.Verify(permissiveOptions); err != nil || v.MaxTimestamp != 1000 || v.Invalid != nil {
 			t.Errorf("%s, good records: %+v, %v", codecNames[codec], v, err)
 		}
@@ -110,7 +116,8 @@ func undecodablePayloads() map[string]struct {
 	codec   int8
 	payload []byte
 } {
-	plain := encodeRawRecord(0, append([]byte{1}, append(binary.AppendVarint(nil, 200), bytes.Repeat([]byte("words "), 50)[:201]...)...)...)
+	plain := encodeRawRecord(0,
+		append([]byte{1}, append(binary.AppendVarint(nil, 200), bytes.Repeat([]byte("words "), 50)[:201]...)...)...)
 	one := func(codec int8) []byte { return must(compress(codec, plain)) }
 	var dependent bytes.Buffer
 	w := lz4.NewWriter(&dependent)
@@ -124,17 +131,18 @@ func undecodablePayloads() map[string]struct {
 		codec   int8
 		payload []byte
 	}{
-		"gzip: garbage":             {1, []byte("no gzip")},
-		"gzip: nothing":             {1, nil},
-		"gzip: truncated":           {1, one(1)[:20]},
-		"gzip: no checksum":         {1, one(1)[:len(one(1))-8]},
-		"gzip: bytes follow":        {1, append(one(1), "rubbish"...)},
-		"snappy: garbage":           {2, []byte("no snappy")},
-		"snappy: 200 MiB claimed":   {2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')},
-		"snappy: truncated":         {2, one(2)[:20]},
-		"snappy: a block of S2":     {2, s2.Encode(nil, bytes.Repeat([]byte("0123456789abcdef0123456789"), 40))},
-		"snappy: no frame":          {2, append(append([]byte{}, xerialMagic...), 0, 0)},
-		"snappy: a frame too long":  {2, append(append(append([]byte{}, xerialMagic...), make([]byte, 8)...), 0x7f, 0xff, 0xff, 0xff)},
+		"gzip: garbage":           {1, []byte("no gzip")},
+		"gzip: nothing":           {1, nil},
+		"gzip: truncated":         {1, one(1)[:20]},
+		"gzip: no checksum":       {1, one(1)[:len(one(1))-8]},
+		"gzip: bytes follow":      {1, append(one(1), "rubbish"...)},
+		"snappy: garbage":         {2, []byte("no snappy")},
+		"snappy: 200 MiB claimed": {2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')},
+		"snappy: truncated":       {2, one(2)[:20]},
+		"snappy: a block of S2":   {2, s2.Encode(nil, bytes.Repeat([]byte("0123456789abcdef0123456789"), 40))},
+		"snappy: no frame":        {2, append(append([]byte{}, xerialMagic...), 0, 0)},
+		"snappy: a frame too long": {2,
+			append(append(append([]byte{}, xerialMagic...), make([]byte, 8)...), 0x7f, 0xff, 0xff, 0xff)},
 		"snappy: garbage in frames": {2, append(encodeXerial(plain), 0, 0, 0, 1, 'x')},
 		"lz4: garbage":              {3, []byte("no lz4 here")},
 		"lz4: dependent blocks":     {3, linked},
@@ -144,7 +152,8 @@ func undecodablePayloads() map[string]struct {
 		"zstd: garbage":             {4, []byte("no zstd")},
 		"zstd: truncated":           {4, one(4)[:len(one(4))-3]},
 		"zstd: bytes follow":        {4, append(one(4), "rubbish"...)},
-		"zstd: a dictionary":        {4, must(zstd.NewWriter(nil, zstd.WithEncoderDictRaw(7, long))).EncodeAll(plain, nil)},
+		"zstd: a dictionary": {4,
+			must(zstd.NewWriter(nil, zstd.WithEncoderDictRaw(7, long))).EncodeAll(plain, nil)},
 	}
 }
 
@@ -154,7 +163,8 @@ func TestVerifyRejectsInvalidCompression(t *testing.T) {
 		if _, err := b.Verify(permissiveOptions); err == nil || err.Kafka != kerr.InvalidRecord {
 			t.Errorf("%s: %v", name, err)
 		}
-		if _, err := batchFromRecordBytes(t, 1, bad.codec, encodeRawRecord(0, 1, 1, 0)).Verify(permissiveOptions); err != nil {
+		if _, err := batchFromRecordBytes(t, 1, bad.codec,
+			encodeRawRecord(0, 1, 1, 0)).Verify(permissiveOptions); err != nil {
 			t.Errorf("valid batch rejected after %s: %v", name, err)
 		}
 	}
@@ -167,7 +177,9 @@ func TestVerifyLimitsDecompressedSize(t *testing.T) {
 	plain = append(append(plain, make([]byte, 1<<20)...), 0)
 	for codec := int8(1); codec < 5; codec++ {
 		b := batchFromRecordBytes(t, 1, codec, plain)
-		for limit, want := range map[int]*kerr.Error{len(plain): nil, len(plain) - 1: kerr.MessageTooLarge, 1000: kerr.MessageTooLarge} {
+		for limit, want := range map[int]*kerr.Error{
+			len(plain): nil, len(plain) - 1: kerr.MessageTooLarge, 1000: kerr.MessageTooLarge,
+		} {
 			d := permissiveOptions
 			d.MaxDecompressedBytes = limit
 			if _, err := b.Verify(d); err != nil && err.Kafka != want || err == nil && want != nil {
@@ -179,7 +191,8 @@ func TestVerifyLimitsDecompressedSize(t *testing.T) {
 
 // Verify accepts xerial-framed Snappy and the optional features of LZ4, gzip and zstd.
 func TestVerifyAcceptsClientCompressionFormats(t *testing.T) {
-	plain := append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, append([]byte{1}, append(binary.AppendVarint(nil, 100), append(make([]byte, 100), 0)...)...)...)...)
+	plain := append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1,
+		append([]byte{1}, append(binary.AppendVarint(nil, 100), append(make([]byte, 100), 0)...)...)...)...)
 	frame := func(o ...lz4.Option) []byte {
 		var out bytes.Buffer
 		w := lz4.NewWriter(&out)
@@ -194,13 +207,14 @@ func TestVerifyAcceptsClientCompressionFormats(t *testing.T) {
 		codec   int8
 		payload []byte
 	}{
-		"snappy in one block":      {2, snappy.Encode(nil, plain)},
-		"snappy in frames":         {2, encodeXerial(plain[:5], nil, plain[5:])},
-		"lz4 with all checksums":   {3, frame(lz4.ChecksumOption(true), lz4.BlockChecksumOption(true))},
-		"lz4 with its size":        {3, frame(lz4.SizeOption(uint64(len(plain))))},
-		"lz4 in blocks of 4 MiB":   {3, frame(lz4.BlockSizeOption(lz4.Block4Mb))},
-		"zstd with a checksum":     {4, must(zstd.NewWriter(nil, zstd.WithEncoderCRC(true))).EncodeAll(plain, nil)},
-		"zstd, a window of 8 MiB":  {4, must(zstd.NewWriter(nil, zstd.WithWindowSize(8<<20), zstd.WithSingleSegment(false))).EncodeAll(plain, nil)},
+		"snappy in one block":    {2, snappy.Encode(nil, plain)},
+		"snappy in frames":       {2, encodeXerial(plain[:5], nil, plain[5:])},
+		"lz4 with all checksums": {3, frame(lz4.ChecksumOption(true), lz4.BlockChecksumOption(true))},
+		"lz4 with its size":      {3, frame(lz4.SizeOption(uint64(len(plain))))},
+		"lz4 in blocks of 4 MiB": {3, frame(lz4.BlockSizeOption(lz4.Block4Mb))},
+		"zstd with a checksum":   {4, must(zstd.NewWriter(nil, zstd.WithEncoderCRC(true))).EncodeAll(plain, nil)},
+		"zstd, a window of 8 MiB": {4,
+			must(zstd.NewWriter(nil, zstd.WithWindowSize(8<<20), zstd.WithSingleSegment(false))).EncodeAll(plain, nil)},
 		"gzip in two members":      {1, append(must(compress(1, plain[:5])), must(compress(1, plain[5:]))...)},
 		"uncompressed":             {0, plain},
 		"zstd in two frames":       {4, append(must(compress(4, plain[:5])), must(compress(4, plain[5:]))...)},
@@ -217,12 +231,18 @@ func TestVerifyReportsInvalidRecords(t *testing.T) {
 	const now = 1_700_000_000_000
 	for codec := range int8(5) {
 		b, err := Build([]Record{
-			{Timestamp: now, Key: []byte("k")}, {Timestamp: now + 5001}, {Timestamp: now - 5001, Key: []byte{}}, {Timestamp: -1, Key: []byte("k")},
+			{Timestamp: now, Key: []byte("k")}, {Timestamp: now + 5001}, {Timestamp: now - 5001, Key: []byte{}},
+			{Timestamp: -1, Key: []byte("k")},
 		}).Recompress(codec)
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, checkErr := b.Verify(VerifyOptions{RequireKey: true, MinTimestamp: now - 5000, MaxTimestamp: now + 5000, MaxDecompressedBytes: 1 << 20})
+		v, checkErr := b.Verify(VerifyOptions{
+			RequireKey:           true,
+			MinTimestamp:         now - 5000,
+			MaxTimestamp:         now + 5000,
+			MaxDecompressedBytes: 1 << 20,
+		})
 		want := []InvalidRecord{{1, MissingKey, now + 5001}, {2, InvalidTimestamp, now - 5001}}
 		if checkErr != nil || !reflect.DeepEqual(v.Invalid, want) || v.MaxTimestamp != now+5001 {
 			t.Errorf("%s: %+v, %v", codecNames[codec], v, checkErr)
@@ -231,7 +251,9 @@ func TestVerifyReportsInvalidRecords(t *testing.T) {
 	far := Build([]Record{{Timestamp: math.MaxInt64 - 1}, {Timestamp: math.MaxInt64}})
 	// Corrupt the second record so that its timestamp overflows or it fails to parse.
 	far[HeaderBytes+2+7] = 0x7f
-	if v, err := far.Verify(VerifyOptions{MinTimestamp: math.MinInt64, MaxTimestamp: now, MaxDecompressedBytes: 1 << 20}); err == nil && len(v.Invalid) == 0 {
+	if v, err := far.Verify(VerifyOptions{
+		MinTimestamp: math.MinInt64, MaxTimestamp: now, MaxDecompressedBytes: 1 << 20,
+	}); err == nil && len(v.Invalid) == 0 {
 		t.Error("overflowing timestamp was accepted")
 	}
 }
@@ -261,7 +283,8 @@ func checkReadersAgree(t interface{ Fatalf(string, ...any) }, b Batch) {
 	n := 0
 	err = b.EachRecordInfo(func(o RecordInfo) bool {
 		r := records[n]
-		if o.Offset != r.Offset || o.Timestamp != r.Timestamp || !bytes.Equal(o.Key, r.Key) || (o.Key == nil) != (r.Key == nil) || o.Tombstone != (r.Value == nil) {
+		if o.Offset != r.Offset || o.Timestamp != r.Timestamp || !bytes.Equal(o.Key, r.Key) ||
+			(o.Key == nil) != (r.Key == nil) || o.Tombstone != (r.Value == nil) {
 			t.Fatalf("record info %+v does not match record %+v", o, r)
 		}
 		n++
@@ -287,13 +310,20 @@ func TestDecompressionBombMemoryIsBounded(t *testing.T) {
 		b := decompressionBomb(t, codec)
 		read := map[string]func() error{
 			"Verify": func() error {
-				if _, err := b.Verify(VerifyOptions{MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64, MaxDecompressedBytes: MaxDecompressed}); err != nil {
+				if _, err := b.Verify(VerifyOptions{
+					MinTimestamp:         math.MinInt64,
+					MaxTimestamp:         math.MaxInt64,
+					MaxDecompressedBytes: MaxDecompressed,
+				}); err != nil {
 					return err
 				}
 				return nil
 			},
 			"EachRecordInfo": func() error { return b.EachRecordInfo(func(RecordInfo) bool { return true }) },
-			"Filter":         func() error { _, err := b.Filter(func(RecordInfo) bool { return true }); return err },
+			"Filter": func() error {
+				_, err := b.Filter(func(RecordInfo) bool { return true })
+				return err
+			},
 		}
 		for name, f := range read {
 			if got := measureAllocation(t, f); got > 12<<20 {
@@ -302,12 +332,18 @@ func TestDecompressionBombMemoryIsBounded(t *testing.T) {
 		}
 	}
 	for name, claim := range map[string]Batch{
-		"a window of 2 GiB":      batchFromPayload(1, 4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0xa8, 0x01, 0, 0}),
-		"a size of 4 GiB":        batchFromPayload(1, 4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0xe0, 0, 0, 0, 0, 1, 0, 0, 0, 0x01, 0, 0}),
-		"a block of 200 MiB":     batchFromPayload(1, 2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')),
-		"maximum count":          batchFromPayload(math.MaxInt32, 1, must(compress(1, encodeRawRecord(0, 1, 1, 0)))),
-		"a key of 2 GiB":         batchFromPayload(1, 1, must(compress(1, append(binary.AppendVarint(nil, math.MaxInt32), append([]byte{0, 0, 0}, binary.AppendVarint(nil, math.MaxInt32-20)...)...)))),
-		"lz4 that has 8 EiB":     batchFromPayload(1, 3, []byte{0x04, 0x22, 0x4d, 0x18, 0x68, 0x40, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0x00, 0, 0, 0, 0}),
+		"a window of 2 GiB": batchFromPayload(1, 4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0xa8, 0x01, 0, 0}),
+		"a size of 4 GiB": batchFromPayload(1, 4, []byte{
+			0x28, 0xb5, 0x2f, 0xfd, 0xe0, 0, 0, 0, 0, 1, 0, 0, 0, 0x01, 0, 0,
+		}),
+		"a block of 200 MiB": batchFromPayload(1, 2, append(binary.AppendUvarint(nil, 200<<20), 0, 'x')),
+		"maximum count":      batchFromPayload(math.MaxInt32, 1, must(compress(1, encodeRawRecord(0, 1, 1, 0)))),
+		"a key of 2 GiB": batchFromPayload(1, 1,
+			must(compress(1, append(binary.AppendVarint(nil, math.MaxInt32),
+				append([]byte{0, 0, 0}, binary.AppendVarint(nil, math.MaxInt32-20)...)...)))),
+		"lz4 that has 8 EiB": batchFromPayload(1, 3, []byte{
+			0x04, 0x22, 0x4d, 0x18, 0x68, 0x40, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0x00, 0, 0, 0, 0,
+		}),
 		"a record of 2 GiB less": batchFromRecordBytes(t, 1, 3, binary.AppendVarint(nil, math.MaxInt32)),
 	} {
 		got := measureAllocation(t, func() error {

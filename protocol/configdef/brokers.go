@@ -21,58 +21,92 @@ var BrokerSettings = buildBrokerSettings()
 
 func buildBrokerSettings() []Setting {
 	all := []Setting{
-		readOnly(listSetting("advertised.listeners", "", "Listener addresses advertised to clients in metadata responses.")),
-		readOnly(boolSetting("allow.everyone.if.no.acl.found", "false", "", "Whether the authorizer allows all principals to access resources that have no ACLs.")),
-		readOnly(enumSetting("authorizer.class.name", "", "", "Authorizer for client requests. Set it to Kafka's StandardAuthorizer class name to "+
-			"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer)),
-		readOnly(boolSetting("auto.create.topics.enable", "true", "", "Whether to create a topic automatically when a client requests metadata for a topic "+
-			"that does not exist.")),
+		readOnly(listSetting("advertised.listeners", "",
+			"Listener addresses advertised to clients in metadata responses.")),
+		readOnly(boolSetting("allow.everyone.if.no.acl.found", "false", "",
+			"Whether the authorizer allows all principals to access resources that have no ACLs.")),
+		readOnly(enumSetting("authorizer.class.name", "", "",
+			"Authorizer for client requests. Set it to Kafka's StandardAuthorizer class name to "+
+				"enforce ACLs. If empty, all requests are allowed.", "", StandardAuthorizer)),
+		readOnly(boolSetting("auto.create.topics.enable", "true", "",
+			"Whether to create a topic automatically when a client requests metadata for a topic "+
+				"that does not exist.")),
 		readOnly(intSetting("broker.id", "-1", "", -1, "Unique ID of this node. Same as node.id.")),
-		readOnly(stringSetting("broker.rack", "", "", "Failure domain of this node, such as its rack, availability zone or host.")),
-		readOnly(longSetting("connections.max.idle.ms", "600000", "", -1, maxLong, "Time in milliseconds after which an idle client connection is closed.")),
-		readOnly(boolSetting("controlled.shutdown.enable", "true", "", "Whether the node transfers its partition leaderships before shutting down.")),
-		readOnly(intSetting("default.replication.factor", "3", "", 1, "Replication factor of topics created without an explicit value. Limited to the number of nodes.")),
+		readOnly(stringSetting("broker.rack", "", "",
+			"Failure domain of this node, such as its rack, availability zone or host.")),
+		readOnly(longSetting("connections.max.idle.ms", "600000", "", -1, maxLong,
+			"Time in milliseconds after which an idle client connection is closed.")),
+		readOnly(boolSetting("controlled.shutdown.enable", "true", "",
+			"Whether the node transfers its partition leaderships before shutting down.")),
+		readOnly(intSetting("default.replication.factor", "3", "", 1,
+			"Replication factor of topics created without an explicit value. Limited to the number of nodes.")),
 		readOnly(boolSetting("delete.topic.enable", "true", "", "Whether clients can delete topics.")),
 		readOnly(intSetting("fetch.max.bytes", "57671680", "", 1024, "Maximum size of a fetch response, in bytes.")),
-		readOnly(longSetting("fetch.purgatory.purge.interval.requests", "1000", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect.")),
-		readOnly(intSetting("group.initial.rebalance.delay.ms", "3000", "", 0, "Time in milliseconds that a new group waits for more members before its first rebalance.")),
-		readOnly(intSetting("group.max.session.timeout.ms", "1800000", "", 1, "Maximum session timeout that a classic group member can request, in milliseconds.")),
+		readOnly(longSetting("fetch.purgatory.purge.interval.requests", "1000", "", 0, maxLong,
+			"Accepted for compatibility with Kafka tools; has no effect.")),
+		readOnly(intSetting("group.initial.rebalance.delay.ms", "3000", "", 0,
+			"Time in milliseconds that a new group waits for more members before its first rebalance.")),
+		readOnly(intSetting("group.max.session.timeout.ms", "1800000", "", 1,
+			"Maximum session timeout that a classic group member can request, in milliseconds.")),
 		readOnly(intSetting("group.max.size", "2147483647", "", 1, "Maximum number of members in a classic group.")),
-		readOnly(intSetting("group.min.session.timeout.ms", "6000", "", 1, "Minimum session timeout that a classic group member can request, in milliseconds.")),
-		longSetting("log.cleaner.backoff.ms", "15000", "", 0, maxLong, "Interval in milliseconds between checks for partitions that need log compaction. The "+
-			"effective minimum is 100."),
-		readOnly(doubleSetting("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", "Maximum read rate of log compaction, in bytes per second. Retained records are "+
-			"replicated like produced records.")),
-		readOnly(listSetting("listeners", "PLAINTEXT://:9092", "Comma-separated addresses on which the node accepts client connections.")),
-		readOnly(listSetting("log.dirs", "", "Directory that stores all of the node's data. Set it with data.dir at startup.")),
-		readOnly(intSetting("max.connections", "2147483647", "", 0, "Maximum number of client connections per node. At the limit, the longest-idle "+
-			"connection is closed to admit a new connection.")),
-		readOnly(intSetting("max.connections.per.ip", "2147483647", "", 0, "Maximum number of client connections from one IP address.")),
-		readOnly(intSetting("max.incremental.fetch.session.cache.slots", "1000", "", 0, "Maximum number of cached incremental fetch sessions.")),
+		readOnly(intSetting("group.min.session.timeout.ms", "6000", "", 1,
+			"Minimum session timeout that a classic group member can request, in milliseconds.")),
+		longSetting("log.cleaner.backoff.ms", "15000", "", 0, maxLong,
+			"Interval in milliseconds between checks for partitions that need log compaction. The "+
+				"effective minimum is 100."),
+		readOnly(doubleSetting("log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308",
+			"Maximum read rate of log compaction, in bytes per second. Retained records are "+
+				"replicated like produced records.")),
+		readOnly(listSetting("listeners", "PLAINTEXT://:9092",
+			"Comma-separated addresses on which the node accepts client connections.")),
+		readOnly(listSetting("log.dirs", "",
+			"Directory that stores all of the node's data. Set it with data.dir at startup.")),
+		readOnly(intSetting("max.connections", "2147483647", "", 0,
+			"Maximum number of client connections per node. At the limit, the longest-idle "+
+				"connection is closed to admit a new connection.")),
+		readOnly(intSetting("max.connections.per.ip", "2147483647", "", 0,
+			"Maximum number of client connections from one IP address.")),
+		readOnly(intSetting("max.incremental.fetch.session.cache.slots", "1000", "", 0,
+			"Maximum number of cached incremental fetch sessions.")),
 		intSetting("num.io.threads", "8", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
 		intSetting("num.network.threads", "3", "", 1, "Accepted for compatibility with Kafka tools; has no effect."),
 		readOnly(intSetting("node.id", "-1", "", -1, "Unique ID of this node.")),
-		readOnly(intSetting("num.partitions", "1", "", 1, "Number of partitions of topics created without an explicit value.")),
-		readOnly(intSetting("offset.metadata.max.bytes", "4096", "", 0, "Maximum size of the metadata in an offset commit, in bytes.")),
-		readOnly(listSetting("process.roles", "broker,controller", "Roles of this node. Every Troupe node is both a broker and a controller.")),
-		readOnly(stringSetting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "", "Security protocol of each listener, as comma-separated NAME:PROTOCOL pairs.")),
-		readOnly(intSetting("producer.id.expiration.ms", "86400000", "", 1, "Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
-		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong, "Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
-		longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect."),
-		longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect."),
-		enumSetting("replica.selector.class", RackSelector, "", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
-			"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.", RackSelector, ""),
-		longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0, maxLong, "Accepted for compatibility with Kafka tools; has no effect because a node has only "+
-			"one data directory."),
-		readOnly(boolSetting("replication.factor.clamp.enable", "false", "", "Whether to reduce a new topic's replication factor to the number of nodes instead of "+
-			"rejecting the request. Intended for development. Troupe only.")),
-		readOnly(intSetting("socket.request.max.bytes", "104857600", "", 1, "Maximum size of a client request, in bytes.")),
+		readOnly(intSetting("num.partitions", "1", "", 1,
+			"Number of partitions of topics created without an explicit value.")),
+		readOnly(intSetting("offset.metadata.max.bytes", "4096", "", 0,
+			"Maximum size of the metadata in an offset commit, in bytes.")),
+		readOnly(listSetting("process.roles", "broker,controller",
+			"Roles of this node. Every Troupe node is both a broker and a controller.")),
+		readOnly(stringSetting("listener.security.protocol.map",
+			"PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "",
+			"Security protocol of each listener, as comma-separated NAME:PROTOCOL pairs.")),
+		readOnly(intSetting("producer.id.expiration.ms", "86400000", "", 1,
+			"Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
+		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
+			"Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
+		longSetting("follower.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+			"Accepted for compatibility with Kafka tools; has no effect."),
+		longSetting("leader.replication.throttled.rate", "9223372036854775807", "", 0, maxLong,
+			"Accepted for compatibility with Kafka tools; has no effect."),
+		enumSetting("replica.selector.class", RackSelector,
+			"", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
+				"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.",
+			RackSelector, ""),
+		longSetting("replica.alter.log.dirs.io.max.bytes.per.second", "9223372036854775807", "", 0, maxLong,
+			"Accepted for compatibility with Kafka tools; has no effect because a node has only "+
+				"one data directory."),
+		readOnly(boolSetting("replication.factor.clamp.enable", "false", "",
+			"Whether to reduce a new topic's replication factor to the number of nodes instead of "+
+				"rejecting the request. Intended for development. Troupe only.")),
+		readOnly(intSetting("socket.request.max.bytes", "104857600", "", 1,
+			"Maximum size of a client request, in bytes.")),
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
 	all = append(all, retentionAndTxnSettings()...)
 	all = append(all, consumerBrokerSettings()...)
 	all = append(all, shareBrokerSettings()...)
-	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()), readOnly(telemetryMaxBytesSetting()))
+	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
+		readOnly(telemetryMaxBytesSetting()))
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker
@@ -91,24 +125,36 @@ func buildBrokerSettings() []Setting {
 // retentionAndTxnSettings returns the settings for retention, transactions and internal topics.
 func retentionAndTxnSettings() []Setting {
 	return []Setting{
-		readOnly(intSetting("log.retention.hours", "168", "", -1, "Default record retention time in hours. log.retention.ms and log.retention.minutes take precedence.")),
-		readOnly(intSetting("log.retention.minutes", "", "", -1, "Default record retention time in minutes. log.retention.ms takes precedence. If "+
-			"empty, log.retention.hours applies.")),
-		readOnly(intSetting("log.roll.hours", "168", "", 1, "Age in hours after which the active segment becomes eligible for log compaction. "+
-			"log.roll.ms takes precedence.")),
-		readOnly(intSetting("offsets.retention.minutes", "10080", "", 1, "Retention time in minutes for the committed offsets of empty groups and of topics "+
-			"that a group no longer subscribes to.")),
-		readOnly(intSetting("offsets.topic.num.partitions", "50", "", 1, "Number of partitions of the __consumer_offsets topic.")),
-		readOnly(intSetting("offsets.topic.replication.factor", "3", "", 1, "Replication factor of the __consumer_offsets topic. Limited to the number of nodes.")),
+		readOnly(intSetting("log.retention.hours", "168", "", -1,
+			"Default record retention time in hours. log.retention.ms and log.retention.minutes take precedence.")),
+		readOnly(intSetting("log.retention.minutes", "", "", -1,
+			"Default record retention time in minutes. log.retention.ms takes precedence. If "+
+				"empty, log.retention.hours applies.")),
+		readOnly(intSetting("log.roll.hours", "168", "", 1,
+			"Age in hours after which the active segment becomes eligible for log compaction. "+
+				"log.roll.ms takes precedence.")),
+		readOnly(intSetting("offsets.retention.minutes", "10080", "", 1,
+			"Retention time in minutes for the committed offsets of empty groups and of topics "+
+				"that a group no longer subscribes to.")),
+		readOnly(intSetting("offsets.topic.num.partitions", "50", "", 1,
+			"Number of partitions of the __consumer_offsets topic.")),
+		readOnly(intSetting("offsets.topic.replication.factor", "3", "", 1,
+			"Replication factor of the __consumer_offsets topic. Limited to the number of nodes.")),
 		readOnly(longSetting("transaction.marker.linger.ms", "0", "", 0, 500,
 			"Maximum time in milliseconds (0 to 500) that transaction markers are delayed for batching. "+
 				"Also delays read_committed consumers and the producer's next transaction. Troupe only.")),
-		readOnly(intSetting("transaction.max.timeout.ms", "900000", "", 1, "Maximum transaction timeout that a producer can request, in milliseconds.")),
-		readOnly(intSetting("transaction.state.log.num.partitions", "50", "", 1, "Number of partitions of the __transaction_state topic.")),
-		readOnly(intSetting("transaction.state.log.replication.factor", "3", "", 1, "Replication factor of the __transaction_state topic. Limited to the number of nodes.")),
-		readOnly(intSetting("transactional.id.expiration.ms", "604800000", "", 1, "Time in milliseconds after which a transactional ID with no open transaction expires.")),
-		readOnly(longSetting("log.retention.check.interval.ms", "300000", "", 1, maxLong, "Interval in milliseconds between checks for records that exceed retention.ms or retention.bytes.")),
-		readOnly(longSetting("offsets.retention.check.interval.ms", "600000", "", 1, maxLong, "Interval in milliseconds between checks for expired committed offsets.")),
+		readOnly(intSetting("transaction.max.timeout.ms", "900000", "", 1,
+			"Maximum transaction timeout that a producer can request, in milliseconds.")),
+		readOnly(intSetting("transaction.state.log.num.partitions", "50", "", 1,
+			"Number of partitions of the __transaction_state topic.")),
+		readOnly(intSetting("transaction.state.log.replication.factor", "3", "", 1,
+			"Replication factor of the __transaction_state topic. Limited to the number of nodes.")),
+		readOnly(intSetting("transactional.id.expiration.ms", "604800000", "", 1,
+			"Time in milliseconds after which a transactional ID with no open transaction expires.")),
+		readOnly(longSetting("log.retention.check.interval.ms", "300000", "", 1, maxLong,
+			"Interval in milliseconds between checks for records that exceed retention.ms or retention.bytes.")),
+		readOnly(longSetting("offsets.retention.check.interval.ms", "600000", "", 1, maxLong,
+			"Interval in milliseconds between checks for expired committed offsets.")),
 	}
 }
 

@@ -29,11 +29,13 @@ const (
 // validated by the package that evaluates them.
 var ClientMetricsSettings = []Setting{
 	{
-		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval), validate: checkInterval,
-		Doc: "Interval in milliseconds at which clients push metrics.",
+		Name: SubscribedInterval, Type: kmsg.ConfigTypeInt, Default: strconv.Itoa(DefaultInterval),
+		validate: checkInterval,
+		Doc:      "Interval in milliseconds at which clients push metrics.",
 	},
-	listSetting(SubscribedMatch, "", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
-		"the subscription applies to all clients."),
+	listSetting(SubscribedMatch,
+		"", "Comma-separated name=pattern selectors, all of which a client must match. If empty, "+
+			"the subscription applies to all clients."),
 	listSetting(SubscribedMetrics, "", "Comma-separated name prefixes of the metrics that clients push. Use * for all "+
 		"metrics or an empty value for none."),
 }
@@ -55,7 +57,9 @@ func ClientMetrics(name string) *Setting { return clientMetrics[name] }
 
 func checkInterval(v Value) *protocol.Error {
 	if n := v.Int(); n < minPushInterval || n > maxPushInterval {
-		return protocol.Errorf(kerr.InvalidRequest, "Invalid value %d for %s, interval must be between %d and %d (1 hour)", n, SubscribedInterval, minPushInterval, maxPushInterval)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"Invalid value %d for %s, interval must be between %d and %d (1 hour)",
+			n, SubscribedInterval, minPushInterval, maxPushInterval)
 	}
 	return nil
 }

@@ -4,8 +4,9 @@ package configdef
 // they use a synonym in another unit, such as log.retention.hours, or a fixed value.
 var implicitDefaults = map[string]bool{
 	"log.flush.interval.ms": true, "log.retention.ms": true, "log.roll.jitter.ms": true, "log.roll.ms": true,
-	"errors.deadletterqueue.group.enable": true, "follower.replication.throttled.replicas": true, "leader.replication.throttled.replicas": true,
-	"remote.log.copy.disable": true, "remote.log.delete.on.disable": true, "remote.storage.enable": true,
+	"errors.deadletterqueue.group.enable": true, "follower.replication.throttled.replicas": true,
+	"leader.replication.throttled.replicas": true,
+	"remote.log.copy.disable":               true, "remote.log.delete.on.disable": true, "remote.storage.enable": true,
 	SubscribedInterval: true, SubscribedMatch: true, SubscribedMetrics: true,
 }
 

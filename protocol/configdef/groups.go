@@ -11,11 +11,14 @@ import (
 var GroupSettings = slices.Concat(consumerSettings, shareSettings, streamsSettings, assignorSettings)
 
 var consumerSettings = []Setting{
-	intSetting("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1, "Heartbeat interval for consumer group members, in milliseconds."),
-	intSetting("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a consumer group member is removed."),
-	intSetting("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a consumer group, which batches "+
-		"membership changes. A departed member's partitions are reassigned immediately, "+
-		"unless another departure just caused a reassignment."),
+	intSetting("consumer.heartbeat.interval.ms", "5000", "group.consumer.heartbeat.interval.ms", 1,
+		"Heartbeat interval for consumer group members, in milliseconds."),
+	intSetting("consumer.session.timeout.ms", "45000", "group.consumer.session.timeout.ms", 1,
+		"Time in milliseconds without a heartbeat after which a consumer group member is removed."),
+	intSetting("consumer.assignment.interval.ms", "1000", "group.consumer.assignment.interval.ms", 0,
+		"Minimum time in milliseconds between assignments of a consumer group, which batches "+
+			"membership changes. A departed member's partitions are reassigned immediately, "+
+			"unless another departure just caused a reassignment."),
 }
 
 // consumerBounds contains the default minimum and maximum of each consumer group override.
@@ -70,12 +73,15 @@ func consumerBrokerSettings() (all []Setting) {
 		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
 	return append(all,
-		readOnly(intSetting("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1, "Maximum number of members in a consumer group.")),
-		readOnly(enumListSetting("group.consumer.assignors", "uniform,range", "", "Server-side assignors available to consumer groups. The first is the default.", "uniform", "range")),
-		readOnly(ignoreCase(enumSetting("group.consumer.migration.policy", "bidirectional", "", "Allowed online migrations between the classic and consumer group protocols. upgrade "+
-			"converts a classic group when a consumer protocol member joins. downgrade converts "+
-			"it back when only classic members remain. bidirectional allows both. With disabled, "+
-			"all members must use the same protocol.",
+		readOnly(intSetting("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1,
+			"Maximum number of members in a consumer group.")),
+		readOnly(enumListSetting("group.consumer.assignors", "uniform,range", "",
+			"Server-side assignors available to consumer groups. The first is the default.", "uniform", "range")),
+		readOnly(ignoreCase(enumSetting("group.consumer.migration.policy", "bidirectional", "",
+			"Allowed online migrations between the classic and consumer group protocols. upgrade "+
+				"converts a classic group when a consumer protocol member joins. downgrade converts "+
+				"it back when only classic members remain. bidirectional allows both. With disabled, "+
+				"all members must use the same protocol.",
 			"bidirectional", "upgrade", "downgrade", "disabled"))),
 	)
 }

@@ -56,7 +56,8 @@ func TestParseRejectsInvalidValues(t *testing.T) {
 		"no.such.setting":                     {"1"},
 	} {
 		for _, text := range values {
-			if _, err := ParseBroker(map[string]string{name: text}); err == nil || !strings.Contains(err.Error(), name) {
+			if _, err := ParseBroker(map[string]string{name: text}); err == nil ||
+				!strings.Contains(err.Error(), name) {
 				t.Errorf("%s=%q: got %v, want an error that names the setting", name, text, err)
 			}
 		}

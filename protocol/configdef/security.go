@@ -10,55 +10,82 @@ import (
 // Kafka's, except for the user files. Each can be set per listener as listener.name.NAME.SETTING,
 // with NAME in lowercase.
 var securitySettings = []Setting{
-	stringSetting("ssl.keystore.type", "", "", "Keystore format: PEM or PKCS12. If empty, the format is detected from the file. JKS "+
-		"is not supported."),
-	stringSetting("ssl.keystore.location", "", "", "Comma-separated paths of the files containing a TLS listener's private key and "+
-		"certificates. Reloaded on change."),
+	stringSetting("ssl.keystore.type", "", "",
+		"Keystore format: PEM or PKCS12. If empty, the format is detected from the file. JKS "+
+			"is not supported."),
+	stringSetting("ssl.keystore.location", "", "",
+		"Comma-separated paths of the files containing a TLS listener's private key and "+
+			"certificates. Reloaded on change."),
 	passwordSetting("ssl.keystore.password", "Password of the PKCS12 keystore."),
 	passwordSetting("ssl.keystore.key", "Inline PEM private key, as an alternative to ssl.keystore.location."),
-	passwordSetting("ssl.key.password", "Password of an encrypted PKCS#8 PEM private key (BEGIN ENCRYPTED PRIVATE KEY) in a "+
-		"file or in ssl.keystore.key. Also used for the key of peer.tls.certificate."),
-	stringSetting("ssl.keystore.certificate.chain", "", "", "Inline PEM certificate chain, leaf certificate first, as an alternative to ssl.keystore.location."),
-	stringSetting("ssl.truststore.type", "", "", "Truststore format: PEM or PKCS12. If empty, the format is detected from the file. "+
-		"JKS is not supported."),
-	stringSetting("ssl.truststore.location", "", "", "Comma-separated paths of the CA certificates used to verify client certificates "+
-		"(mTLS). Reloaded on change."),
+	passwordSetting("ssl.key.password",
+		"Password of an encrypted PKCS#8 PEM private key (BEGIN ENCRYPTED PRIVATE KEY) in a "+
+			"file or in ssl.keystore.key. Also used for the key of peer.tls.certificate."),
+	stringSetting("ssl.keystore.certificate.chain", "", "",
+		"Inline PEM certificate chain, leaf certificate first, as an alternative to ssl.keystore.location."),
+	stringSetting("ssl.truststore.type", "", "",
+		"Truststore format: PEM or PKCS12. If empty, the format is detected from the file. "+
+			"JKS is not supported."),
+	stringSetting("ssl.truststore.location", "", "",
+		"Comma-separated paths of the CA certificates used to verify client certificates "+
+			"(mTLS). Reloaded on change."),
 	passwordSetting("ssl.truststore.password", "Password of the PKCS12 truststore."),
-	stringSetting("ssl.truststore.certificates", "", "", "Inline PEM CA certificates, as an alternative to ssl.truststore.location."),
-	ignoreCase(enumSetting("ssl.client.auth", "none", "", "Client certificate authentication (mTLS): required, requested (optional) or none.", "required", "requested", "none")),
-	listSetting("ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "Enabled TLS versions. Versions before TLS 1.2 are not supported."),
-	listSetting("ssl.cipher.suites", "", "Enabled TLS 1.2 cipher suites. If empty, all secure suites are enabled. TLS 1.3 "+
-		"suites are always enabled."),
-	stringSetting("ssl.principal.mapping.rules", "DEFAULT", "", "Comma-separated rules that map a client certificate's distinguished name to a "+
-		"username: RULE:pattern/replacement/[L|U] or DEFAULT. The first matching rule applies."),
-	listSetting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512", "Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
-		"PLAIN or OAUTHBEARER."),
+	stringSetting("ssl.truststore.certificates", "", "",
+		"Inline PEM CA certificates, as an alternative to ssl.truststore.location."),
+	ignoreCase(enumSetting("ssl.client.auth", "none", "",
+		"Client certificate authentication (mTLS): required, requested (optional) or none.",
+		"required", "requested", "none")),
+	listSetting("ssl.enabled.protocols", "TLSv1.2,TLSv1.3",
+		"Enabled TLS versions. Versions before TLS 1.2 are not supported."),
+	listSetting("ssl.cipher.suites", "",
+		"Enabled TLS 1.2 cipher suites. If empty, all secure suites are enabled. TLS 1.3 "+
+			"suites are always enabled."),
+	stringSetting("ssl.principal.mapping.rules", "DEFAULT", "",
+		"Comma-separated rules that map a client certificate's distinguished name to a "+
+			"username: RULE:pattern/replacement/[L|U] or DEFAULT. The first matching rule applies."),
+	listSetting("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512",
+		"Authentication mechanisms enabled on SASL listeners: SCRAM-SHA-256, SCRAM-SHA-512, "+
+			"PLAIN or OAUTHBEARER."),
 	passwordSetting("sasl.jaas.config", "JAAS configuration that defines SASL/PLAIN users as user_NAME=\"PASSWORD\"."),
-	stringSetting("sasl.scram.first.users.file", "", "", "Path of a file with user:password lines that creates the cluster's initial SCRAM "+
-		"users. Ignored once the cluster has had any user."),
-	stringSetting("sasl.plain.users.file", "", "", "Path of a file with user:password lines that defines SASL/PLAIN users in addition to "+
-		"the SCRAM users. Reloaded on change."),
-	intSetting("sasl.server.max.receive.size", "524288", "", 1024, "Maximum request size before authentication and during reauthentication, in bytes."),
-	longSetting("connections.max.reauth.ms", "0", "", 0, maxLong, "Session lifetime in milliseconds, within which a client must reauthenticate on the "+
-		"same connection (KIP-368). If 0, the session lasts until the connection closes or "+
-		"its token expires."),
-	intSetting("connection.failed.authentication.delay.ms", "100", "", 0, "Delay before responding to a failed authentication attempt, in milliseconds."),
-	stringSetting("sasl.oauthbearer.jwks.endpoint.url", "", "", "URL (https, http or file) of the JWKS used to verify OAuth token signatures."),
-	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong, "JWKS refresh interval in milliseconds. An unknown key ID triggers an immediate refresh."),
-	listSetting("sasl.oauthbearer.expected.audience", "", "Accepted OAuth token audiences (aud claim); at least one must match. Required for OAUTHBEARER."),
-	stringSetting("sasl.oauthbearer.expected.issuer", "", "", "Expected OAuth token issuer (iss claim). Required for OAUTHBEARER."),
-	intSetting("sasl.oauthbearer.clock.skew.seconds", "30", "", 0, "Allowed clock skew between the OAuth token issuer and the broker, in seconds."),
-	stringSetting("sasl.oauthbearer.sub.claim.name", "sub", "", "Name of the OAuth token claim that contains the username."),
+	stringSetting("sasl.scram.first.users.file", "", "",
+		"Path of a file with user:password lines that creates the cluster's initial SCRAM "+
+			"users. Ignored once the cluster has had any user."),
+	stringSetting("sasl.plain.users.file", "", "",
+		"Path of a file with user:password lines that defines SASL/PLAIN users in addition to "+
+			"the SCRAM users. Reloaded on change."),
+	intSetting("sasl.server.max.receive.size", "524288", "", 1024,
+		"Maximum request size before authentication and during reauthentication, in bytes."),
+	longSetting("connections.max.reauth.ms", "0", "", 0, maxLong,
+		"Session lifetime in milliseconds, within which a client must reauthenticate on the "+
+			"same connection (KIP-368). If 0, the session lasts until the connection closes or "+
+			"its token expires."),
+	intSetting("connection.failed.authentication.delay.ms", "100", "", 0,
+		"Delay before responding to a failed authentication attempt, in milliseconds."),
+	stringSetting("sasl.oauthbearer.jwks.endpoint.url", "", "",
+		"URL (https, http or file) of the JWKS used to verify OAuth token signatures."),
+	longSetting("sasl.oauthbearer.jwks.endpoint.refresh.ms", "3600000", "", 1, maxLong,
+		"JWKS refresh interval in milliseconds. An unknown key ID triggers an immediate refresh."),
+	listSetting("sasl.oauthbearer.expected.audience", "",
+		"Accepted OAuth token audiences (aud claim); at least one must match. Required for OAUTHBEARER."),
+	stringSetting("sasl.oauthbearer.expected.issuer", "", "",
+		"Expected OAuth token issuer (iss claim). Required for OAUTHBEARER."),
+	intSetting("sasl.oauthbearer.clock.skew.seconds", "30", "", 0,
+		"Allowed clock skew between the OAuth token issuer and the broker, in seconds."),
+	stringSetting("sasl.oauthbearer.sub.claim.name", "sub", "",
+		"Name of the OAuth token claim that contains the username."),
 }
 
 // tokenSettings are Kafka's delegation token settings.
 var tokenSettings = []Setting{
 	passwordSetting(TokenSecret, "Secret key for generating and verifying delegation tokens (KIP-48). Must be "+
 		"identical on all nodes. If empty, delegation tokens are disabled."),
-	longSetting("delegation.token.max.lifetime.ms", "604800000", "", 1, maxLong, "Maximum lifetime of a delegation token including renewals, in milliseconds."),
-	longSetting("delegation.token.expiry.time.ms", "86400000", "", 1, maxLong, "Time in milliseconds after which a delegation token expires unless it is renewed."),
-	longSetting("delegation.token.expiry.check.interval.ms", "3600000", "", 1, maxLong, "Interval in milliseconds between deletions of expired delegation tokens. Tokens are "+
-		"rejected as soon as they expire."),
+	longSetting("delegation.token.max.lifetime.ms", "604800000", "", 1, maxLong,
+		"Maximum lifetime of a delegation token including renewals, in milliseconds."),
+	longSetting("delegation.token.expiry.time.ms", "86400000", "", 1, maxLong,
+		"Time in milliseconds after which a delegation token expires unless it is renewed."),
+	longSetting("delegation.token.expiry.check.interval.ms", "3600000", "", 1, maxLong,
+		"Interval in milliseconds between deletions of expired delegation tokens. Tokens are "+
+			"rejected as soon as they expire."),
 }
 
 // TokenSecret is the name of the setting that enables delegation tokens.

@@ -4,7 +4,9 @@ import "testing"
 
 // Per-listener overrides are read-only and sensitive, like the base setting.
 func TestListenerSettingsAreReadOnly(t *testing.T) {
-	for _, name := range []string{"sasl.jaas.config", "listener.name.external.sasl.jaas.config", "listener.name.external.plain.sasl.jaas.config"} {
+	for _, name := range []string{
+		"sasl.jaas.config", "listener.name.external.sasl.jaas.config", "listener.name.external.plain.sasl.jaas.config",
+	} {
 		if c := Broker(name); c == nil || !c.ReadOnly || !c.Secret() {
 			t.Errorf("%s: %+v", name, c)
 		}

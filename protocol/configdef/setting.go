@@ -86,11 +86,25 @@ func ignoreCase(s Setting) Setting {
 }
 
 func longSetting(name, defaultValue, broker string, low, high int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeLong, Default: defaultValue, Broker: broker, Doc: doc, validate: inRange(low, high)}
+	return Setting{
+		Name:     name,
+		Type:     kmsg.ConfigTypeLong,
+		Default:  defaultValue,
+		Broker:   broker,
+		Doc:      doc,
+		validate: inRange(low, high),
+	}
 }
 
 func intSetting(name, defaultValue, broker string, low int64, doc string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeInt, Default: defaultValue, Broker: broker, Doc: doc, validate: inRange(low, math.MaxInt32)}
+	return Setting{
+		Name:     name,
+		Type:     kmsg.ConfigTypeInt,
+		Default:  defaultValue,
+		Broker:   broker,
+		Doc:      doc,
+		validate: inRange(low, math.MaxInt32),
+	}
 }
 
 func doubleSetting(name, defaultValue, doc string) Setting {
@@ -102,11 +116,25 @@ func boolSetting(name, defaultValue, broker, doc string) Setting {
 }
 
 func enumSetting(name, defaultValue, broker, doc string, choices ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeString, Default: defaultValue, Broker: broker, Doc: doc, validate: oneOf(choices...)}
+	return Setting{
+		Name:     name,
+		Type:     kmsg.ConfigTypeString,
+		Default:  defaultValue,
+		Broker:   broker,
+		Doc:      doc,
+		validate: oneOf(choices...),
+	}
 }
 
 func enumListSetting(name, defaultValue, broker, doc string, all ...string) Setting {
-	return Setting{Name: name, Type: kmsg.ConfigTypeList, Default: defaultValue, Broker: broker, Doc: doc, validate: oneOf(all...)}
+	return Setting{
+		Name:     name,
+		Type:     kmsg.ConfigTypeList,
+		Default:  defaultValue,
+		Broker:   broker,
+		Doc:      doc,
+		validate: oneOf(all...),
+	}
 }
 
 func stringSetting(name, defaultValue, broker, doc string) Setting {

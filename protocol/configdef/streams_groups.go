@@ -8,19 +8,27 @@ import (
 
 // streamsSettings are the per-group settings of streams groups (KIP-1071).
 var streamsSettings = []Setting{
-	intSetting("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0, "Minimum time in milliseconds between assignments of a streams group, which batches "+
-		"membership changes."),
-	intSetting("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1, "Heartbeat interval for streams group members, in milliseconds."),
-	intSetting(initialDelay, "3000", "group."+initialDelay, 0, "Time in milliseconds that a previously empty streams group waits for more members "+
-		"before assigning tasks."),
-	intSetting("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1, "Time in milliseconds without a heartbeat after which a streams group member is removed."),
-	intSetting(numStandbys, "0", "group."+numStandbys, 0, "Number of standby replicas of each stateful task in a streams group."),
-	intSetting(numWarmups, "2", "group."+numWarmups, 0, "Maximum number of concurrent warm-up tasks in a streams group. They restore state on "+
-		"the new owner while the current owner continues processing. If 0, tasks move "+
-		"immediately and pause until their state is restored."),
-	intSetting(taskOffsets, "15000", "group."+taskOffsets, 1, "Interval in milliseconds at which streams group members report changed task offsets. "+
-		"Kafka's default is 60000."),
-	longSetting(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong, "Maximum state restoration lag, in offsets, at which a streams group member can take over a task."),
+	intSetting("streams.assignment.interval.ms", "1000", "group.streams.assignment.interval.ms", 0,
+		"Minimum time in milliseconds between assignments of a streams group, which batches "+
+			"membership changes."),
+	intSetting("streams.heartbeat.interval.ms", "5000", "group.streams.heartbeat.interval.ms", 1,
+		"Heartbeat interval for streams group members, in milliseconds."),
+	intSetting(initialDelay, "3000", "group."+initialDelay,
+		0, "Time in milliseconds that a previously empty streams group waits for more members "+
+			"before assigning tasks."),
+	intSetting("streams.session.timeout.ms", "45000", "group.streams.session.timeout.ms", 1,
+		"Time in milliseconds without a heartbeat after which a streams group member is removed."),
+	intSetting(numStandbys, "0", "group."+numStandbys, 0,
+		"Number of standby replicas of each stateful task in a streams group."),
+	intSetting(numWarmups, "2", "group."+numWarmups, 0,
+		"Maximum number of concurrent warm-up tasks in a streams group. They restore state on "+
+			"the new owner while the current owner continues processing. If 0, tasks move "+
+			"immediately and pause until their state is restored."),
+	intSetting(taskOffsets, "15000", "group."+taskOffsets, 1,
+		"Interval in milliseconds at which streams group members report changed task offsets. "+
+			"Kafka's default is 60000."),
+	longSetting(recoveryLag, "10000", "group."+recoveryLag, 0, maxLong,
+		"Maximum state restoration lag, in offsets, at which a streams group member can take over a task."),
 }
 
 // Streams group settings with irregular limits. See BoundsOf.
@@ -45,15 +53,22 @@ func streamsBrokerSettings() (all []Setting) {
 	}
 	const minDoc, maxDoc = "Minimum value that a group can set for ", "Maximum value that a group can set for "
 	return append(all,
-		readOnly(intSetting("group.streams.min.assignment.interval.ms", "0", "", 0, minDoc+"streams.assignment.interval.ms.")),
-		readOnly(intSetting("group.streams.max.assignment.interval.ms", "15000", "", 0, maxDoc+"streams.assignment.interval.ms.")),
-		readOnly(intSetting("group.streams.min.heartbeat.interval.ms", "5000", "", 1, minDoc+"streams.heartbeat.interval.ms.")),
-		readOnly(intSetting("group.streams.max.heartbeat.interval.ms", "15000", "", 1, maxDoc+"streams.heartbeat.interval.ms.")),
-		readOnly(intSetting("group.streams.min.session.timeout.ms", "45000", "", 1, minDoc+"streams.session.timeout.ms.")),
-		readOnly(intSetting("group.streams.max.session.timeout.ms", "60000", "", 1, maxDoc+"streams.session.timeout.ms.")),
+		readOnly(intSetting("group.streams.min.assignment.interval.ms", "0", "", 0,
+			minDoc+"streams.assignment.interval.ms.")),
+		readOnly(intSetting("group.streams.max.assignment.interval.ms", "15000", "", 0,
+			maxDoc+"streams.assignment.interval.ms.")),
+		readOnly(intSetting("group.streams.min.heartbeat.interval.ms", "5000", "", 1,
+			minDoc+"streams.heartbeat.interval.ms.")),
+		readOnly(intSetting("group.streams.max.heartbeat.interval.ms", "15000", "", 1,
+			maxDoc+"streams.heartbeat.interval.ms.")),
+		readOnly(intSetting("group.streams.min.session.timeout.ms", "45000", "", 1,
+			minDoc+"streams.session.timeout.ms.")),
+		readOnly(intSetting("group.streams.max.session.timeout.ms", "60000", "", 1,
+			maxDoc+"streams.session.timeout.ms.")),
 		readOnly(intSetting("group.streams.min.task.offset.interval.ms", "15000", "", 1, minDoc+taskOffsets+".")),
 		readOnly(intSetting("group.streams.max.standby.replicas", "2", "", 0, maxDoc+numStandbys+".")),
 		readOnly(intSetting("group.streams.max.warmup.replicas", "20", "", 0, maxDoc+numWarmups+".")),
-		readOnly(intSetting("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1, "Maximum number of members in a streams group.")),
+		readOnly(intSetting("group.streams.max.size", strconv.Itoa(1<<31-1), "", 1,
+			"Maximum number of members in a streams group.")),
 	)
 }

@@ -129,7 +129,10 @@ func TestResponsesDeferredUntilCommit(t *testing.T) {
 	s.Committed(2, 1)
 	expect("after the second commit", "b", "all", "b again")
 	reply := s.DeferReply("a", func(kmsg.Response) { responses = append(responses, "held") },
-		func(err *kerr.Error) kmsg.Response { responses = append(responses, err.Message); return nil })
+		func(err *kerr.Error) kmsg.Response {
+			responses = append(responses, err.Message)
+			return nil
+		})
 	reply(nil)
 	ran := false
 	if !s.OnCommit("a", func(int64) { ran = true }) || s.OnCommit("b", func(int64) { ran = true }) {
@@ -170,7 +173,8 @@ func TestLeadershipCheckDefersResponses(t *testing.T) {
 func TestReadOnlyRejectsWrites(t *testing.T) {
 	s := newKVStateMachine(0)
 	s.SetReadOnly(true)
-	if err := s.Write("a", putRecords("a", "x")); err != kerr.CoordinatorNotAvailable || len(s.values) != 0 || s.Writable() {
+	if err := s.Write("a", putRecords("a", "x")); err != kerr.CoordinatorNotAvailable || len(s.values) != 0 ||
+		s.Writable() {
 		t.Errorf("%v, %v", err, s.values)
 	}
 }
@@ -192,7 +196,8 @@ func TestLargeWritesAreSplit(t *testing.T) {
 	for _, w := range writes {
 		last := len(w.Records) - 1
 		if n += last; w.Bytes() > 1000 || string(w.Records[last].Value) != "last" {
-			t.Errorf("got a %d-byte write ending in %q, want at most 1000 bytes ending in the trailer", w.Bytes(), w.Records[last].Value)
+			t.Errorf("got a %d-byte write ending in %q, want at most 1000 bytes ending in the trailer",
+				w.Bytes(), w.Records[last].Value)
 		}
 	}
 	if n != 30 || len(writes) < 3 {

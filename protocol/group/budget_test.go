@@ -55,7 +55,9 @@ func TestMemoryBudgetEnforced(t *testing.T) {
 	commit := func(group string, partition int32) (code int16) {
 		r := newCommitRequest("", -1, "t", partition, 0)
 		r.Group = group
-		s.coordinator.Commit(s.now, r, s.lookupTopic, func(r kmsg.Response) { code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+		s.coordinator.Commit(s.now, r, s.lookupTopic, func(r kmsg.Response) {
+			code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+		})
 		s.flushWrites()
 		return code
 	}
@@ -73,7 +75,9 @@ func TestMemoryBudgetEnforced(t *testing.T) {
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g0", 60_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 10_000)}}
 	var code int16
-	s.coordinator.Classic.Join(s.now, member.Client{}, join, func(r kmsg.Response) { code = r.(*kmsg.JoinGroupResponse).ErrorCode })
+	s.coordinator.Classic.Join(s.now, member.Client{}, join, func(r kmsg.Response) {
+		code = r.(*kmsg.JoinGroupResponse).ErrorCode
+	})
 	if code == 0 {
 		t.Error("join succeeded despite an exhausted budget")
 	}
@@ -155,7 +159,9 @@ func TestMemoryBudgetLimitsPendingOffsets(t *testing.T) {
 		r.Version, r.Group, r.Generation, r.ProducerID = 5, "g", -1, producer
 		metadata := strings.Repeat("m", 10_000)
 		offset := kmsg.TxnOffsetCommitRequestTopicPartition{Metadata: &metadata}
-		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}}}
+		r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{offset}},
+		}
 		guard, err := s.coordinator.BeginTxnCommit(r)
 		if err != nil {
 			t.Fatal(err)
@@ -196,7 +202,9 @@ func TestMemoryBudgetLimitsClassicAssignments(t *testing.T) {
 			in := r.(*kmsg.JoinGroupResponse)
 			sync.Group, sync.MemberID, sync.Generation = "g", in.MemberID, in.Generation
 		})
-		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: sync.MemberID, MemberAssignment: make([]byte, bytes)}}
+		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{
+			{MemberID: sync.MemberID, MemberAssignment: make([]byte, bytes)},
+		}
 		s.coordinator.Classic.Sync(s.now, sync, func(r kmsg.Response) { code = r.(*kmsg.SyncGroupResponse).ErrorCode })
 		s.flushWrites()
 		leave := kmsg.NewPtrLeaveGroupRequest()
@@ -225,21 +233,27 @@ func TestPendingRequestsReleaseBuffers(t *testing.T) {
 		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 3, "g", id, 60_000, "consumer"
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 		r.UnknownTags.Set(7, []byte("part of a large request"))
-		s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) { *out = *r.(*kmsg.JoinGroupResponse) })
+		s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
+			*out = *r.(*kmsg.JoinGroupResponse)
+		})
 		return r, out
 	}
 	_, first := join("")
 	pending, second := join("")
 	if second.MemberID != "" || pending.UnknownTags.Len() != 0 {
-		t.Errorf("got member ID %q and %d retained tags, want a pending join without tags", second.MemberID, pending.UnknownTags.Len())
+		t.Errorf("got member ID %q and %d retained tags, want a pending join without tags",
+			second.MemberID, pending.UnknownTags.Len())
 	}
 	join(first.MemberID)
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID, sync.Generation = "g", second.MemberID, second.Generation
 	sync.GroupAssignment = make([]kmsg.SyncGroupRequestGroupAssignment, 1)
-	waiting := s.coordinator.Classic.Sync(s.now, sync, func(kmsg.Response) { t.Error("follower SyncGroup completed before the assignment committed") })
+	waiting := s.coordinator.Classic.Sync(s.now, sync, func(kmsg.Response) {
+		t.Error("follower SyncGroup completed before the assignment committed")
+	})
 	if !waiting || second.Generation != 2 || len(sync.GroupAssignment) > 0 {
-		t.Errorf("member %q: got pending=%v with %d retained assignments, want true and 0", second.MemberID, waiting, len(sync.GroupAssignment))
+		t.Errorf("member %q: got pending=%v with %d retained assignments, want true and 0",
+			second.MemberID, waiting, len(sync.GroupAssignment))
 	}
 	// The leader's assignment remains in memory until it commits.
 	leaderSync := kmsg.NewPtrSyncGroupRequest()

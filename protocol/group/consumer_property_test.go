@@ -22,7 +22,8 @@ import (
 func TestConsumerGroupInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &consumerModel{t: t, script: newScript()}
-		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
+		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t,
+			"interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.coordinator = New(w.config, w.newID)
 		for _, topic := range subscribedTopics {
@@ -50,7 +51,10 @@ func TestConsumerGroupInvariants(t *testing.T) {
 				w.topics[rapid.SampledFrom(subscribedTopics).Draw(t, "topic")]++
 				w.version++
 			},
-			"wait": func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.flushWrites() },
+			"wait": func(t *rapid.T) {
+				w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms"))
+				w.flushWrites()
+			},
 			"set": func(t *rapid.T) {
 				ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms")
 				w.now += ms
@@ -141,17 +145,20 @@ func (w *consumerModel) sendHeartbeat(r *modelConsumer, dropResponse bool) {
 	}
 	q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, p := range r.owned {
-		q.Topics = append(q.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.topic, Partitions: []int32{p.index}})
+		q.Topics = append(q.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{
+			TopicID: p.topic, Partitions: []int32{p.index},
+		})
 	}
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
 	r.sendFullRequest = true
-	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(), func(resp kmsg.Response) {
-		if dropResponse || r.id != id || r.requestSeq != seq {
-			return
-		}
-		w.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
-	})
+	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(),
+		func(resp kmsg.Response) {
+			if dropResponse || r.id != id || r.requestSeq != seq {
+				return
+			}
+			w.handleResponse(r, resp.(*kmsg.ConsumerGroupHeartbeatResponse))
+		})
 	w.flushWrites()
 }
 
@@ -193,9 +200,10 @@ func (w *consumerModel) checkSoleOwner(r *modelConsumer, p topicPartition) {
 }
 
 func (w *consumerModel) isMember(r *modelConsumer) bool {
-	return slices.ContainsFunc(w.coordinator.Consumer.Describe("g", topicNameFromID).Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
-		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
-	})
+	return slices.ContainsFunc(w.coordinator.Consumer.Describe("g", topicNameFromID).Members,
+		func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+			return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
+		})
 }
 
 func (w *consumerModel) leave(r *modelConsumer) {
@@ -207,7 +215,8 @@ func (w *consumerModel) leave(r *modelConsumer) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(), func(kmsg.Response) {})
+	w.coordinator.Consumer.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.requestContext(),
+		func(kmsg.Response) {})
 	r.crash()
 	w.flushWrites()
 }
@@ -222,11 +231,12 @@ func (w *consumerModel) commit(r *modelConsumer) {
 		return // the topic was recreated
 	}
 	id, owns, empty := r.id, w.isOwnedBy(fmt.Sprint(p), r.id), w.coordinator.Membership("g").IsEmpty()
-	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, topicNameFromID(p.topic), p.index, 1), w.lookupTopic, func(resp kmsg.Response) {
-		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
-			w.t.Fatalf("%s committed an offset for %v without owning it", id, p)
-		}
-	})
+	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, topicNameFromID(p.topic), p.index, 1), w.lookupTopic,
+		func(resp kmsg.Response) {
+			if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !owns && !empty {
+				w.t.Fatalf("%s committed an offset for %v without owning it", id, p)
+			}
+		})
 	w.flushWrites()
 }
 

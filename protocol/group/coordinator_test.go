@@ -19,7 +19,8 @@ func classicGroupRecord(group string, generation int32, member string) coordinat
 	v.Version, v.ProtocolType, v.Generation = 3, "consumer", generation
 	if member != "" {
 		protocol, m := "range", kmsg.NewGroupMetadataValueMember()
-		m.MemberID, m.Subscription, m.Assignment, m.SessionTimeoutMillis = member, []byte("topics"), []byte("assigned"), 10_000
+		m.MemberID, m.Subscription, m.Assignment, m.SessionTimeoutMillis =
+			member, []byte("topics"), []byte("assigned"), 10_000
 		v.Protocol, v.Leader, v.Members = &protocol, &member, append(v.Members, m)
 	}
 	return coordination.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}
@@ -46,7 +47,8 @@ func TestFetchAllOmitsDeletedTopics(t *testing.T) {
 	for _, topic := range []string{"u", "t", "gone", "old"} {
 		s.partitionCounts[topic] = 2
 		for p := range int32(2) {
-			s.coordinator.Commit(s.now, newCommitRequest("", -1, topic, p, int64(p)), s.lookupTopic, func(kmsg.Response) {})
+			s.coordinator.Commit(s.now, newCommitRequest("", -1, topic, p, int64(p)), s.lookupTopic,
+				func(kmsg.Response) {})
 		}
 	}
 	s.partitionCounts["gone"] = 0
@@ -95,7 +97,8 @@ func TestListFilters(t *testing.T) {
 		{nil, nil, 2}, {[]string{"stable"}, nil, 1}, {[]string{"Stable", "EMPTY"}, nil, 2}, {[]string{"Dead"}, nil, 0},
 		{nil, []string{"Classic"}, 2}, {nil, []string{"consumer"}, 0},
 	} {
-		if got := s.coordinator.List(offsets.NewNameFilter(test.states), offsets.NewNameFilter(test.types)); len(got) != test.want {
+		if got := s.coordinator.List(offsets.NewNameFilter(test.states),
+			offsets.NewNameFilter(test.types)); len(got) != test.want {
 			t.Errorf("states %v, types %v: got %d groups, want %d", test.states, test.types, len(got), test.want)
 		}
 	}
@@ -105,7 +108,8 @@ func TestListFilters(t *testing.T) {
 func TestReplayReportsCorruption(t *testing.T) {
 	s := newScript()
 	for _, key := range [][]byte{{0, 98, 1, 2, 3}, {0, 99}} {
-		if err := s.coordinator.Replay(coordination.NoProducer, coordination.Record{Key: key, Value: []byte("x")}); err != nil {
+		if err := s.coordinator.Replay(coordination.NoProducer,
+			coordination.Record{Key: key, Value: []byte("x")}); err != nil {
 			t.Errorf("% x: %v", key, err)
 		}
 	}
@@ -132,15 +136,21 @@ func TestReplayContinuesAfterCorruption(t *testing.T) {
 	poison := offsetRecord(strings.Repeat("x", 40_000), 1).Key
 	broken := offsetRecord("g", 8)
 	broken.Value = broken.Value[:5]
-	for _, r := range []coordination.Record{offsetRecord("g", 7), offsetRecord("h", 3), {Key: poison, Value: offsetRecord("g", 1).Value}, broken, offsetRecord("i", 4)} {
+	for _, r := range []coordination.Record{
+		offsetRecord("g", 7), offsetRecord("h", 3), {Key: poison, Value: offsetRecord("g", 1).Value}, broken,
+		offsetRecord("i", 4),
+	} {
 		s.log = append(s.log, logRecord{r, coordination.NoProducer})
 	}
 	s.reload(kerr.NotCoordinator)
 	if len(s.out) != 2 {
 		t.Errorf("got replay errors %q, want 2", s.out)
 	}
-	for group, want := range map[string]offsets.FetchedOffset{"g": {Offset: -1, Corrupt: true}, "h": {Offset: 3}, "i": {Offset: 4}} {
-		if got := s.coordinator.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset || got.Corrupt != want.Corrupt {
+	for group, want := range map[string]offsets.FetchedOffset{
+		"g": {Offset: -1, Corrupt: true}, "h": {Offset: 3}, "i": {Offset: 4},
+	} {
+		if got := s.coordinator.Fetch(group, "t", s.topicID("t"), []int32{0})[0]; got.Offset != want.Offset ||
+			got.Corrupt != want.Corrupt {
 			t.Errorf("group %s: got %+v, want %+v", group, got, want)
 		}
 	}
@@ -159,7 +169,8 @@ func TestReplayCopiesRecordData(t *testing.T) {
 	}
 	clear(r.Key)
 	clear(r.Value)
-	if got := c.Classic.Describe("g", 5).Members; len(got) != 1 || string(got[0].MemberAssignment) != "assigned" || string(got[0].ProtocolMetadata) != "topics" {
+	if got := c.Classic.Describe("g", 5).Members; len(got) != 1 || string(got[0].MemberAssignment) != "assigned" ||
+		string(got[0].ProtocolMetadata) != "topics" {
 		t.Errorf("members changed after clearing the record buffer: %+v", got)
 	}
 }

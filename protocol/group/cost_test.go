@@ -35,10 +35,13 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 	}
 	join := func(i int) (out *kmsg.JoinGroupResponse) {
 		r := kmsg.NewPtrJoinGroupRequest()
-		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType = 5, "g", fmt.Sprintf("m%03d", i), 60_000, "consumer"
+		r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.ProtocolType =
+			5, "g", fmt.Sprintf("m%03d", i), 60_000, "consumer"
 		metadata := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata.AppendTo(nil)}}
-		s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, r, s.requestContext, func(r kmsg.Response) { out = r.(*kmsg.JoinGroupResponse) })
+		s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, r, s.requestContext, func(r kmsg.Response) {
+			out = r.(*kmsg.JoinGroupResponse)
+		})
 		s.flushWrites()
 		return out
 	}
@@ -50,7 +53,8 @@ func measureHeartbeatAllocs(t *testing.T, members int) float64 {
 		}
 		joinFuncs["consumer"](s, "z", nil)
 	}
-	if d := s.coordinator.Consumer.Describe("g", topicNameFromID); d.State != member.StableState || len(d.Members) != members+1 {
+	if d := s.coordinator.Consumer.Describe("g", topicNameFromID); d.State != member.StableState ||
+		len(d.Members) != members+1 {
 		t.Fatalf("got %d members in state %s, want a full, stable group", len(d.Members), d.State)
 	}
 	return testing.AllocsPerRun(100, func() {
@@ -68,9 +72,11 @@ func TestConcurrentJoinsWriteLinearRecords(t *testing.T) {
 	for kind, join := range allJoinFuncs() {
 		s := newScript()
 		s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
-		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
+		s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval =
+			member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
 		s.coordinator = New(s.config, s.newID)
-		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = members, members, members, members
+		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] =
+			members, members, members, members
 		written := 0
 		s.onWrite = func(coordination.Record) { written++ }
 		for i := range members {
@@ -95,7 +101,8 @@ func TestStreamsJoinDuringInitialDelayAllocsConstant(t *testing.T) {
 // rebalance delay.
 func measureDelayedJoinBytes(members int) uint64 {
 	s := newScript()
-	s.config.Streams.MaxSize, s.config.Streams.InitialDelay, s.config.Streams.AssignmentInterval = 2*members, member.FixedInterval(3000), member.FixedInterval(1000)
+	s.config.Streams.MaxSize, s.config.Streams.InitialDelay, s.config.Streams.AssignmentInterval =
+		2*members, member.FixedInterval(3000), member.FixedInterval(1000)
 	s.coordinator = New(s.config, s.newID)
 	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 4, 4, 4
 	for i := range members {
@@ -126,12 +133,16 @@ func TestHeartbeatLatencyIndependentOfGroupSize(t *testing.T) {
 }
 
 // measureHeartbeatLatency returns the minimum heartbeat duration in a group of the given size.
-func measureHeartbeatLatency(t *testing.T, kind string, heartbeat func(*script, int32, func(int16)), members int) time.Duration {
+func measureHeartbeatLatency(
+	t *testing.T, kind string, heartbeat func(*script, int32, func(int16)), members int,
+) time.Duration {
 	s := newScript()
 	s.config.Consumer.MaxSize, s.config.Streams.MaxSize, s.config.Share.MaxSize = members, members, members
-	s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval = member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
+	s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval, s.config.Share.AssignmentInterval =
+		member.FixedInterval(1000), member.FixedInterval(1000), member.FixedInterval(1000)
 	s.coordinator = New(s.config, s.newID)
-	s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 1, 1, 1, 1
+	s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] =
+		1, 1, 1, 1
 	heartbeat(s, member.JoinEpoch, func(int16) {})
 	s.flushWrites()
 	join := allJoinFuncs()[map[string]string{"regex": "consumer"}[kind]]
@@ -173,7 +184,8 @@ func measureExpirationBytes(t *testing.T, members int) uint64 {
 	sync := kmsg.NewPtrSyncGroupRequest()
 	for range members {
 		r := kmsg.NewPtrJoinGroupRequest()
-		r.Version, r.Group, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType = 3, "g", 10_000, 60_000, "consumer"
+		r.Version, r.Group, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType =
+			3, "g", 10_000, 60_000, "consumer"
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 		s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
 			in := r.(*kmsg.JoinGroupResponse)
@@ -236,7 +248,8 @@ func TestRetentionDeletesIncrementally(t *testing.T) {
 		r := newCommitRequest("", -1, "t", 0, 0)
 		r.Group = fmt.Sprint("g", i)
 		for p := range int32(offsetsPerGroup - 1) {
-			r.Topics[0].Partitions = append(r.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p + 1})
+			r.Topics[0].Partitions = append(r.Topics[0].Partitions,
+				kmsg.OffsetCommitRequestTopicPartition{Partition: p + 1})
 		}
 		s.coordinator.Commit(s.now, r, s.lookupTopic, func(kmsg.Response) {})
 	}
@@ -248,7 +261,8 @@ func TestRetentionDeletesIncrementally(t *testing.T) {
 		s.flushWrites()
 		now := len(s.coordinator.List(nil, nil))
 		if remaining-now > groups/2 {
-			t.Errorf("one call deleted %d groups of %d offsets, want at most half of the groups", remaining-now, offsetsPerGroup)
+			t.Errorf("one call deleted %d groups of %d offsets, want at most half of the groups",
+				remaining-now, offsetsPerGroup)
 		}
 		remaining = now
 	}

@@ -23,11 +23,12 @@ type descriptionHarness struct {
 func (d descriptionHarness) sendHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) (requested bool) {
 	d.t.Helper()
 	ctx := streams.HeartbeatContext{RequestContext: d.requestContext()}
-	d.coordinator.Streams.Heartbeat(d.now, member.Client{}, r, ctx, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
-		if requested = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
-			d.t.Errorf("heartbeat failed: %v", kerr.ErrorForCode(r.ErrorCode))
-		}
-	})
+	d.coordinator.Streams.Heartbeat(d.now, member.Client{}, r, ctx,
+		func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) {
+			if requested = r.TopologyDescriptionRequired; r.ErrorCode != 0 {
+				d.t.Errorf("heartbeat failed: %v", kerr.ErrorForCode(r.ErrorCode))
+			}
+		})
 	d.flushWrites()
 	return requested
 }
@@ -41,9 +42,13 @@ func (d descriptionHarness) joinWithTopology(id string, epoch int32) (requested 
 	return d.sendHeartbeat(r)
 }
 
-func (d descriptionHarness) sendDescription(group, id string, epoch int32, description *topology.Description) (err error) {
+func (d descriptionHarness) sendDescription(
+	group, id string, epoch int32, description *topology.Description,
+) (err error) {
 	d.t.Helper()
-	r := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: group, MemberID: id, TopologyEpoch: epoch, TopologyDescription: *description}
+	r := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{
+		Group: group, MemberID: id, TopologyEpoch: epoch, TopologyDescription: *description,
+	}
 	d.coordinator.Streams.UpdateDescription(r, func(r kmsg.Response) {
 		err = kerr.ErrorForCode(r.(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse).ErrorCode)
 	})
@@ -66,7 +71,10 @@ func newDescription(processor string) *topology.Description {
 	counts := topology.Node{Name: processor, NodeType: 2, Stores: []string{"counts"}}
 	return &topology.Description{
 		Subtopologies: []kmsg.TopologyDescriptionSubtopology{
-			{SubtopologyID: "0", Nodes: []topology.Node{source, counts, {Name: "sink", NodeType: 3, SinkTopic: new("out")}}},
+			{
+				SubtopologyID: "0",
+				Nodes:         []topology.Node{source, counts, {Name: "sink", NodeType: 3, SinkTopic: new("out")}},
+			},
 		},
 		GlobalStores: []kmsg.TopologyDescriptionGlobalStore{{Source: source, Processor: counts}},
 	}

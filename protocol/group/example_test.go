@@ -12,13 +12,16 @@ import (
 // A coordinator applies a request immediately but responds only after the host has appended and
 // committed its writes.
 func Example() {
-	coordinator := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 100}}, func() string { return "a random id" })
+	coordinator := group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 100}},
+		func() string { return "a random id" })
 	coordinator.OnLoaded(0)
 	orders := func(string) (id [16]byte, partitions int) { return [16]byte{1}, 6 }
 
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Group, r.Generation = "billing", -1
-	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 2, Offset: 42}}}}
+	r.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 2, Offset: 42}}},
+	}
 	coordinator.Commit(1000, r, orders, func(kmsg.Response) { fmt.Println("response sent") })
 
 	writes := coordinator.TakeWrites()

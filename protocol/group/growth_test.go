@@ -41,7 +41,8 @@ var joinWithSizeFuncs = map[string]func(s *script, scale int){
 			word := strings.Repeat("w", 255)
 			r.ClientTags = append(r.ClientTags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: word, Value: word})
 		}
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{},
+			r, streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	},
 }

@@ -20,14 +20,16 @@ var joinFuncs = map[string]func(s *script, id string, instance *string) int16{
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Version, r.Group, r.MemberID, r.InstanceID, r.RebalanceTimeoutMillis = 1, "g", id, instance, 1000
 		r.SubscribedTopicNames, r.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		s.coordinator.Consumer.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		s.coordinator.Consumer.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(),
+			func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
 		s.flushWrites()
 		return code
 	},
 	"streams": func(s *script, id string, instance *string) (code int16) {
 		r := newStreamsJoinRequest(id)
 		r.InstanceID = instance
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r,
+			streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.flushWrites()
 		return code
@@ -76,7 +78,8 @@ func TestInstanceIDReleasedOnChange(t *testing.T) {
 func joinShareGroup(s *script, id string, _ *string) (code int16) {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.GroupID, r.MemberID, r.SubscribedTopicNames = "g", id, []string{"t"}
-	s.coordinator.Share.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
+	s.coordinator.Share.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, r, s.requestContext(),
+		func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
 	s.flushWrites()
 	return code
 }
@@ -92,9 +95,11 @@ func allJoinFuncs() map[string]func(s *script, id string, instance *string) int1
 func TestLargeAssignmentsSplitAcrossWrites(t *testing.T) {
 	for kind, join := range allJoinFuncs() {
 		s := newScript()
-		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval = 2000, member.FixedInterval(1000), member.FixedInterval(1000)
+		s.config.Offsets.MaxWriteBytes, s.config.Consumer.AssignmentInterval, s.config.Streams.AssignmentInterval =
+			2000, member.FixedInterval(1000), member.FixedInterval(1000)
 		s.coordinator = New(s.config, s.newID)
-		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 60, 60, 60, 60
+		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] =
+			60, 60, 60, 60
 		for i := range 100 {
 			join(s, fmt.Sprint("m", i), nil)
 		}
@@ -108,7 +113,8 @@ func TestLargeAssignmentsSplitAcrossWrites(t *testing.T) {
 		s.advanceTime(100_000)
 		s.flushWrites()
 		if err := s.checkReplay(); err != nil || !s.coordinator.Membership("g").IsEmpty() {
-			t.Errorf("%s: after session expiration: got error %v and empty=%v, want nil and true", kind, err, s.coordinator.Membership("g").IsEmpty())
+			t.Errorf("%s: after session expiration: got error %v and empty=%v, want nil and true",
+				kind, err, s.coordinator.Membership("g").IsEmpty())
 		}
 	}
 }
@@ -122,7 +128,9 @@ func TestStreamsTaskOffsetsBounded(t *testing.T) {
 	s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = states, states, states
 	r := newStreamsJoinRequest("a")
 	heartbeat := func() (code int16) {
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{},
+			r, streams.HeartbeatContext{RequestContext: s.requestContext()},
+			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.flushWrites()
 		return code
 	}
@@ -153,7 +161,9 @@ var staticHeartbeatFuncs = map[string]func(s *script, instance string, epoch int
 		if reportsOwned {
 			r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		}
-		s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) {
+			code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
+		})
 		s.flushWrites()
 		return code
 	},
@@ -163,7 +173,8 @@ var staticHeartbeatFuncs = map[string]func(s *script, instance string, epoch int
 		if reportsOwned {
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{},
+			r, streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { code = r.ErrorCode })
 		s.flushWrites()
 		return code
@@ -187,7 +198,8 @@ func TestStaticLeaveFencesDelayedHeartbeat(t *testing.T) {
 			{member.StaticLeaveEpoch, false, nil}, //
 			{1, true, kerr.FencedMemberEpoch},     // the previous epoch is no longer valid
 		} {
-			if code := staticHeartbeatFuncs[kind](s, instance, step.epoch, step.reportsOwned); kerr.TypedErrorForCode(code) != step.want {
+			if code := staticHeartbeatFuncs[kind](s, instance, step.epoch,
+				step.reportsOwned); kerr.TypedErrorForCode(code) != step.want {
 				t.Errorf("%s: %+v: %v", kind, step, kerr.ErrorForCode(code))
 			}
 		}
@@ -256,7 +268,8 @@ func TestClassicServiceRejectsOtherGroupTypes(t *testing.T) {
 			r.Group, r.MemberID, r.SessionTimeoutMillis = "g", id, 10_000
 			s.coordinator.Classic.Join(s.now, member.Client{}, r, func(r kmsg.Response) {
 				if code := r.(*kmsg.JoinGroupResponse).ErrorCode; code != kerr.InconsistentGroupProtocol.Code {
-					t.Errorf("%s: join as %q: got %v, want INCONSISTENT_GROUP_PROTOCOL", kind, id, kerr.ErrorForCode(code))
+					t.Errorf("%s: join as %q: got %v, want INCONSISTENT_GROUP_PROTOCOL",
+						kind, id, kerr.ErrorForCode(code))
 				}
 			})
 		}
@@ -275,7 +288,8 @@ func TestSessionTimeoutOverrideAppliedAfterFailover(t *testing.T) {
 	groupTimeout := func(group string) int64 { return map[string]int64{"g": 90_000}[group] }
 	for kind, join := range allJoinFuncs() {
 		s := newScript()
-		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS = groupTimeout, groupTimeout, groupTimeout
+		s.config.Consumer.SessionTimeoutMS, s.config.Share.SessionTimeoutMS, s.config.Streams.SessionTimeoutMS =
+			groupTimeout, groupTimeout, groupTimeout
 		join(s, "a", nil)
 		s.restart()
 		if timeoutMS := s.coordinator.NextDeadline() - s.now; timeoutMS != 90_000 {
@@ -294,7 +308,8 @@ func TestRejectedHeartbeatRenewsSession(t *testing.T) {
 		s.partitionCounts["t"], s.partitionCounts["in"], s.version = 3, 3, 2
 		s.advanceTime(44_000)
 		if code := join(s, "a", nil); code != kerr.CoordinatorNotAvailable.Code {
-			t.Errorf("%s: heartbeat while read-only: got %v, want COORDINATOR_NOT_AVAILABLE", kind, kerr.ErrorForCode(code))
+			t.Errorf("%s: heartbeat while read-only: got %v, want COORDINATOR_NOT_AVAILABLE",
+				kind, kerr.ErrorForCode(code))
 		}
 		s.advanceTime(1000)
 		s.coordinator.SetReadOnly(false)
@@ -339,12 +354,13 @@ func TestStreamsTopologyResentAfterFailover(t *testing.T) {
 			r.Topology = nil
 		}
 		ctx := streams.HeartbeatContext{RequestContext: s.requestContext()}
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, ctx, func(out *kmsg.StreamsGroupHeartbeatResponse, toCreate []kmsg.TopicInfo) {
-			if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toCreate) > 0) != missing {
-				t.Errorf("epoch %d: unexpected error %v or topics to create %v", epoch, err, toCreate)
-			}
-			epoch, topics = out.MemberEpoch, toCreate
-		})
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, ctx,
+			func(out *kmsg.StreamsGroupHeartbeatResponse, toCreate []kmsg.TopicInfo) {
+				if err := kerr.ErrorForCode(out.ErrorCode); err != want || (len(toCreate) > 0) != missing {
+					t.Errorf("epoch %d: unexpected error %v or topics to create %v", epoch, err, toCreate)
+				}
+				epoch, topics = out.MemberEpoch, toCreate
+			})
 		s.flushWrites()
 		return topics
 	}

@@ -23,7 +23,13 @@ import (
 //   - replay always reproduces the live state, and memory accounting is exact.
 func TestClassicGroupInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &classicModel{t: t, script: newScript(), leaders: map[int32]string{}, assigned: map[string]string{}, offsets: map[string]*ackedCommit{}}
+		w := &classicModel{
+			t:        t,
+			script:   newScript(),
+			leaders:  map[int32]string{},
+			assigned: map[string]string{},
+			offsets:  map[string]*ackedCommit{},
+		}
 		w.config.Offsets.RetentionMS = 30_000
 		w.config.Classic.InitialRebalanceDelayMS = rapid.SampledFrom([]int64{0, 1000}).Draw(t, "delay")
 		w.coordinator = New(w.config, w.newID)
@@ -47,10 +53,20 @@ func TestClassicGroupInvariants(t *testing.T) {
 			"drop":        func(t *rapid.T) { w.deleteOffset(w.drawTopic(t)) },
 			"expire":      func(*rapid.T) { w.applyRetention() },
 			"read-only":   func(t *rapid.T) { w.coordinator.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
-			"forget":      func(t *rapid.T) { p := w.drawMember(t); p.id, p.generation, p.leader = "", -1, false },
-			"wait":        func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 8000).Draw(t, "ms")); w.flushWrites() },
-			"hold":        func(*rapid.T) { w.holdWrites = true },
-			"write":       func(*rapid.T) { w.holdWrites = false; w.finishWrites(nil); w.flushWrites() },
+			"forget": func(t *rapid.T) {
+				p := w.drawMember(t)
+				p.id, p.generation, p.leader = "", -1, false
+			},
+			"wait": func(t *rapid.T) {
+				w.advanceTime(rapid.Int64Range(1, 8000).Draw(t, "ms"))
+				w.flushWrites()
+			},
+			"hold": func(*rapid.T) { w.holdWrites = true },
+			"write": func(*rapid.T) {
+				w.holdWrites = false
+				w.finishWrites(nil)
+				w.flushWrites()
+			},
 			"fail": func(*rapid.T) {
 				w.finishWrites(protocol.Errorf(kerr.RequestTimedOut, "injected failure"))
 				w.flushWrites()
@@ -115,7 +131,8 @@ func (w *classicModel) expectOneResponse(request string, reply coordination.Repl
 
 func (w *classicModel) join(p *modelMember, version int16) {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType = version, "g", p.id, 10_000, 20_000, "consumer"
+	r.Version, r.Group, r.MemberID, r.SessionTimeoutMillis, r.RebalanceTimeoutMillis, r.ProtocolType =
+		version, "g", p.id, 10_000, 20_000, "consumer"
 	if version >= 5 {
 		r.InstanceID = p.instance
 	}
@@ -124,20 +141,21 @@ func (w *classicModel) join(p *modelMember, version int16) {
 	subscription.Topics = []string{"t"}
 	rp.Name, rp.Metadata = "range", subscription.AppendTo(nil)
 	r.Protocols = append(r.Protocols, rp)
-	w.coordinator.Classic.Join(w.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r, w.expectOneResponse("a join", func(resp kmsg.Response) {
-		o := resp.(*kmsg.JoinGroupResponse)
-		switch code := kerr.ErrorForCode(o.ErrorCode); code {
-		case nil:
-			p.id, p.generation, p.leader = o.MemberID, o.Generation, o.LeaderID == o.MemberID
-			if p.leader && !o.SkipAssignment {
-				w.checkSingleLeader(o)
+	w.coordinator.Classic.Join(w.now, member.Client{ID: fmt.Sprint("player", p.index), Host: "/host"}, r,
+		w.expectOneResponse("a join", func(resp kmsg.Response) {
+			o := resp.(*kmsg.JoinGroupResponse)
+			switch code := kerr.ErrorForCode(o.ErrorCode); code {
+			case nil:
+				p.id, p.generation, p.leader = o.MemberID, o.Generation, o.LeaderID == o.MemberID
+				if p.leader && !o.SkipAssignment {
+					w.checkSingleLeader(o)
+				}
+			case kerr.MemberIDRequired:
+				p.id = o.MemberID
+			case kerr.UnknownMemberID, kerr.FencedInstanceID:
+				p.id, p.generation = "", -1
 			}
-		case kerr.MemberIDRequired:
-			p.id = o.MemberID
-		case kerr.UnknownMemberID, kerr.FencedInstanceID:
-			p.id, p.generation = "", -1
-		}
-	}))
+		}))
 	w.flushWrites()
 }
 
@@ -191,7 +209,8 @@ func (w *classicModel) sync(p *modelMember) {
 		}
 		key := fmt.Sprint(w.incarnation, " ", generation, " ", r.MemberID)
 		if before, ok := w.assigned[key]; ok && before != string(o.MemberAssignment) {
-			w.t.Fatalf("member %s has two assignments in generation %d: %s and %s", r.MemberID, generation, before, o.MemberAssignment)
+			w.t.Fatalf("member %s has two assignments in generation %d: %s and %s",
+				r.MemberID, generation, before, o.MemberAssignment)
 		}
 		w.assigned[key] = string(o.MemberAssignment)
 	}))

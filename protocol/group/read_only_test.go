@@ -25,14 +25,17 @@ var heartbeatFuncs = map[string]func(s *script, epoch int32, reply func(code int
 		if epoch == member.JoinEpoch {
 			r.SubscribedTopicNames = []string{"t"}
 		}
-		s.coordinator.Share.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) { reply(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
+		s.coordinator.Share.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) {
+			reply(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)
+		})
 	},
 	"streams": func(s *script, epoch int32, reply func(int16)) {
 		r := newStreamsJoinRequest("a")
 		if r.MemberEpoch = epoch; epoch != member.JoinEpoch {
 			r.Topology, r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = nil, nil, nil, nil
 		}
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{}, r, streams.HeartbeatContext{RequestContext: s.requestContext()},
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{},
+			r, streams.HeartbeatContext{RequestContext: s.requestContext()},
 			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { reply(r.ErrorCode) })
 	},
 }
@@ -41,16 +44,20 @@ func sendConsumerHeartbeat(s *script, epoch int32, topics []string, regex *strin
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, "g", "a", epoch
 	if epoch == member.JoinEpoch {
-		r.RebalanceTimeoutMillis, r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex = 1000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}, topics, regex
+		r.RebalanceTimeoutMillis, r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex =
+			1000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}, topics, regex
 	}
-	s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) { reply(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode) })
+	s.coordinator.Consumer.Heartbeat(s.now, member.Client{}, r, s.requestContext(), func(r kmsg.Response) {
+		reply(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode)
+	})
 }
 
 // While a topic change cannot be persisted, heartbeats must not repeat the topic scan.
 func TestReadOnlyHeartbeatsSkipTopicLookups(t *testing.T) {
 	for kind, heartbeat := range heartbeatFuncs {
 		s := newScript()
-		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 2, 2, 2, 2
+		s.partitionCounts["t"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] =
+			2, 2, 2, 2
 		expect := func(want *kerr.Error) func(int16) {
 			return func(code int16) {
 				if kerr.TypedErrorForCode(code) != want {
@@ -61,7 +68,8 @@ func TestReadOnlyHeartbeatsSkipTopicLookups(t *testing.T) {
 		heartbeat(s, member.JoinEpoch, expect(nil))
 		s.flushWrites()
 		s.coordinator.SetReadOnly(true)
-		s.partitionCounts["t"], s.partitionCounts["t2"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] = 3, 1, 3, 3, 3
+		s.partitionCounts["t"], s.partitionCounts["t2"], s.partitionCounts["in"], s.partitionCounts["between"], s.partitionCounts["state"] =
+			3, 1, 3, 3, 3
 		s.version++
 		heartbeat(s, 1, expect(kerr.CoordinatorNotAvailable))
 		s.topicLookups = 0

@@ -45,11 +45,19 @@ func TestRegexUsesPrecomputedResult(t *testing.T) {
 	r.Version, r.Group, r.MemberID, r.RebalanceTimeoutMillis = 1, "g", "a", 1000
 	r.SubscribedTopicRegex, r.Topics = &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	ctx := s.requestContext()
-	ctx.AuthorizedTopics = func() []string { t.Error("unexpected scan of all topics"); return nil }
+	ctx.AuthorizedTopics = func() []string {
+		t.Error("unexpected scan of all topics")
+		return nil
+	}
 	if got := s.coordinator.Consumer.RegexToResolve(s.now, r, ctx); got != regex {
 		t.Errorf("RegexToResolve = %q, want the subscribed regex", got)
 	}
-	ctx.RegexResult = &member.RegexResult{Regex: regex, Version: ctx.Version, ACLVersion: ctx.ACLVersion, Topics: []string{"t"}}
+	ctx.RegexResult = &member.RegexResult{
+		Regex:      regex,
+		Version:    ctx.Version,
+		ACLVersion: ctx.ACLVersion,
+		Topics:     []string{"t"},
+	}
 	if got := s.coordinator.Consumer.RegexToResolve(s.now, r, ctx); got != "" {
 		t.Errorf("RegexToResolve = %q despite a precomputed result", got)
 	}
@@ -86,7 +94,8 @@ func TestRegexNotResolvedForRejectedHeartbeat(t *testing.T) {
 		{"", "b", "u.*", 0, false},
 	} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-		r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = 1, test.group, test.member, test.epoch, 1000
+		r.Version, r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis =
+			1, test.group, test.member, test.epoch, 1000
 		r.SubscribedTopicRegex, r.Topics = &test.regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		if got := s.coordinator.Consumer.RegexToResolve(s.now, r, s.requestContext()); (got != "") != test.wantResolve {
 			t.Errorf("%+v: RegexToResolve = %q", test, got)

@@ -38,7 +38,8 @@ func (s *script) checkReplay() error {
 			got.Members = "" // the membership has unlogged changes
 		}
 		if want != got {
-			return fmt.Errorf("live state of %q:\n%s\n%s\ndiffers from replayed state:\n%s\n%s", id, want.Offsets, want.Members, got.Offsets, got.Members)
+			return fmt.Errorf("live state of %q:\n%s\n%s\ndiffers from replayed state:\n%s\n%s",
+				id, want.Offsets, want.Members, got.Offsets, got.Members)
 		}
 	}
 	return nil

@@ -15,7 +15,11 @@ import (
 
 func (s *script) requestContext() member.RequestContext {
 	return member.RequestContext{
-		Version: s.version, ACLVersion: s.aclVersion, Topics: s.lookupTopic, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 5000,
+		Version:             s.version,
+		ACLVersion:          s.aclVersion,
+		Topics:              s.lookupTopic,
+		SessionTimeoutMS:    45_000,
+		HeartbeatIntervalMS: 5000,
 		AuthorizedTopics: func() (all []string) {
 			s.topicLookups++
 			for _, name := range slices.Sorted(maps.Keys(s.partitionCounts)) {
@@ -34,10 +38,12 @@ func topicNameFromID(id [16]byte) string { return strings.TrimRight(string(id[2:
 func (s *script) consumerHeartbeat(a args, group string) {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version = int16(a.number("version", 1))
-	r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = group, a.text("id", a.text("as", "")), int32(a.number("epoch", 0)), a.optionalText("instance")
+	r.Group, r.MemberID, r.MemberEpoch, r.InstanceID =
+		group, a.text("id", a.text("as", "")), int32(a.number("epoch", 0)), a.optionalText("instance")
 	r.ServerAssignor, r.SubscribedTopicRegex = a.optionalText("assignor"), a.optionalText("regex")
 	if r.MemberEpoch == member.JoinEpoch {
-		r.RebalanceTimeoutMillis, r.Topics = int32(a.number("rebalance", 30_000)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis, r.Topics =
+			int32(a.number("rebalance", 30_000)), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	if a.HasArg("topics") || r.MemberEpoch == member.JoinEpoch && r.SubscribedTopicRegex == nil {
 		r.SubscribedTopicNames = strings.Split(a.text("topics", "t"), ",")
@@ -47,7 +53,9 @@ func (s *script) consumerHeartbeat(a args, group string) {
 		for p := range strings.SplitSeq(a.text("owns", ""), ",") {
 			if topic, index, ok := strings.Cut(p, "/"); ok {
 				n, _ := strconv.Atoi(index)
-				r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.topicID(topic), Partitions: []int32{int32(n)}})
+				r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{
+					TopicID: s.topicID(topic), Partitions: []int32{int32(n)},
+				})
 			}
 		}
 	}
@@ -55,7 +63,9 @@ func (s *script) consumerHeartbeat(a args, group string) {
 	if a.HasArg("sees") {
 		ctx.AuthorizedTopics = func() []string { return strings.Split(a.text("sees", ""), ",") }
 	}
-	s.coordinator.Consumer.Heartbeat(s.now, member.Client{ID: clientID, Host: "/host", Connection: uint64(a.number("connection", 0))}, r, ctx, func(r kmsg.Response) {
+	s.coordinator.Consumer.Heartbeat(s.now, member.Client{
+		ID: clientID, Host: "/host", Connection: uint64(a.number("connection", 0)),
+	}, r, ctx, func(r kmsg.Response) {
 		s.printf("%s: %s", clientID, formatConsumerResponse(r.(*kmsg.ConsumerGroupHeartbeatResponse)))
 	})
 }

@@ -14,7 +14,8 @@ func (s *script) join(a args, group string) {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version = int16(a.number("version", 9))
 	r.Group, r.MemberID, r.InstanceID = group, a.text("id", ""), a.optionalText("instance")
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(a.number("session", 10_000)), int32(a.number("rebalance", 30_000))
+	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis =
+		int32(a.number("session", 10_000)), int32(a.number("rebalance", 30_000))
 	r.ProtocolType = a.text("type", "consumer")
 	for p := range strings.SplitSeq(a.text("protocols", "range/t"), ",") {
 		protocol, topic, _ := strings.Cut(p, "/")
@@ -24,7 +25,8 @@ func (s *script) join(a args, group string) {
 			if topic, index, ok := strings.Cut(p, "/"); ok {
 				n, _ := strconv.Atoi(index)
 				subscription.Version = 1
-				subscription.OwnedPartitions = append(subscription.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: topic, Partitions: []int32{int32(n)}})
+				subscription.OwnedPartitions = append(subscription.OwnedPartitions,
+					kmsg.ConsumerMemberMetadataOwnedPartition{Topic: topic, Partitions: []int32{int32(n)}})
 			}
 		}
 		if a.HasArg("owned") {
@@ -36,7 +38,8 @@ func (s *script) join(a args, group string) {
 		r.Protocols = append(r.Protocols, rp)
 	}
 	clientID := a.text("as", "?")
-	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{ID: clientID, Host: "/host"}, r, s.requestContext, func(r kmsg.Response) { s.printJoinResponse(clientID, r.(*kmsg.JoinGroupResponse)) })
+	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{ID: clientID, Host: "/host"}, r, s.requestContext,
+		func(r kmsg.Response) { s.printJoinResponse(clientID, r.(*kmsg.JoinGroupResponse)) })
 }
 
 func (s *script) printJoinResponse(clientID string, r *kmsg.JoinGroupResponse) {
@@ -44,7 +47,8 @@ func (s *script) printJoinResponse(clientID string, r *kmsg.JoinGroupResponse) {
 		s.printf("%s: join %s id=%s", clientID, errorCodeName(r.ErrorCode), r.MemberID)
 		return
 	}
-	line := fmt.Sprintf("%s: joined id=%s gen=%d leader=%s protocol=%s", clientID, r.MemberID, r.Generation, r.LeaderID, *r.Protocol)
+	line := fmt.Sprintf("%s: joined id=%s gen=%d leader=%s protocol=%s",
+		clientID, r.MemberID, r.Generation, r.LeaderID, *r.Protocol)
 	for _, m := range r.Members {
 		line += " " + m.MemberID
 		if m.InstanceID != nil {
@@ -59,7 +63,8 @@ func (s *script) printJoinResponse(clientID string, r *kmsg.JoinGroupResponse) {
 
 func (s *script) sync(a args, group string) {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 5, group, a.text("id", ""), int32(a.number("gen", -1)), a.optionalText("instance")
+	r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID =
+		5, group, a.text("id", ""), int32(a.number("gen", -1)), a.optionalText("instance")
 	r.Protocol = a.optionalText("protocol")
 	for assign := range strings.SplitSeq(a.text("assign", ""), ",") {
 		if id, payload, ok := strings.Cut(assign, "/"); ok {
@@ -110,7 +115,9 @@ func (s *script) leave(a args, group string) {
 
 // newCommitRequest returns a single-partition commit for group g. Non-members use an empty ID and
 // epoch -1.
-func newCommitRequest(member string, epoch int32, topic string, partition int32, offset int64) *kmsg.OffsetCommitRequest {
+func newCommitRequest(
+	member string, epoch int32, topic string, partition int32, offset int64,
+) *kmsg.OffsetCommitRequest {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
 	t.Topic, p.Partition, p.Offset = topic, partition, offset
@@ -120,8 +127,10 @@ func newCommitRequest(member string, epoch int32, topic string, partition int32,
 }
 
 func (s *script) commit(a args, group string) {
-	r := newCommitRequest(a.text("id", ""), int32(a.number("gen", -1)), a.text("topic", "t"), int32(a.number("partition", 0)), a.number("at", 0))
-	r.Version, r.Group, r.InstanceID, r.RetentionTimeMillis = int16(a.number("version", 9)), group, a.optionalText("instance"), a.number("keep", -1)
+	r := newCommitRequest(a.text("id", ""), int32(a.number("gen", -1)), a.text("topic", "t"),
+		int32(a.number("partition", 0)), a.number("at", 0))
+	r.Version, r.Group, r.InstanceID, r.RetentionTimeMillis =
+		int16(a.number("version", 9)), group, a.optionalText("instance"), a.number("keep", -1)
 	r.Topics[0].Partitions[0].Metadata = a.optionalText("meta")
 	s.coordinator.Commit(s.now, r, s.lookupTopic, func(r kmsg.Response) {
 		s.printf("commit %s", errorCodeName(r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode))

@@ -96,10 +96,20 @@ type script struct {
 }
 
 func newScript() *script {
-	s := &script{now: 1_000_000, topics: map[string]byte{}, partitionCounts: map[string]int{}, version: 1, budget: fakeBudget{available: largeBudget}}
+	s := &script{
+		now:             1_000_000,
+		topics:          map[string]byte{},
+		partitionCounts: map[string]int{},
+		version:         1,
+		budget:          fakeBudget{available: largeBudget},
+	}
 	s.config.Offsets = offsets.Config{MaxMetadataBytes: 16, RetentionMS: 600_000, Budget: &s.budget}
 	s.config.Classic = classic.Config{MinSessionTimeoutMS: 1000, MaxSessionTimeoutMS: 60_000, MaxSize: 100}
-	s.config.Consumer = consumer.Config{SessionTimeoutMS: fixedSessionTimeout(45_000), MaxSize: 100, Assignors: assignor.Names}
+	s.config.Consumer = consumer.Config{
+		SessionTimeoutMS: fixedSessionTimeout(45_000),
+		MaxSize:          100,
+		Assignors:        assignor.Names,
+	}
 	s.config.Streams = streams.Config{SessionTimeoutMS: fixedSessionTimeout(45_000), MaxSize: 100}
 	s.config.Share = share.Config{SessionTimeoutMS: fixedSessionTimeout(45_000), MaxSize: 100}
 	s.coordinator = New(s.config, s.newID)
@@ -115,7 +125,10 @@ const largeBudget = 1 << 40
 // memoryUsed returns the bytes charged to the default budget.
 func (s *script) memoryUsed() int64 { return largeBudget - s.budget.available }
 
-func (s *script) newID() string { s.lastMemberID++; return strconv.Itoa(s.lastMemberID) }
+func (s *script) newID() string {
+	s.lastMemberID++
+	return strconv.Itoa(s.lastMemberID)
+}
 
 func (s *script) printf(format string, args ...any) {
 	s.out = append(s.out, manyX.ReplaceAllStringFunc(fmt.Sprintf(format, args...), func(x string) string {
@@ -173,7 +186,8 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.config.Offsets.MaxWriteBytes = int(a.number("write", 0))
 		s.config.Consumer.MaxSize = s.config.Classic.MaxSize
 		s.config.Consumer.AssignmentInterval = member.FixedInterval(a.number("interval", 0))
-		s.config.Consumer.EnableDowngrade, s.config.Consumer.DisableUpgrade = a.text("downgrades", "") != "", a.text("downgrades", "") == "only"
+		s.config.Consumer.EnableDowngrade, s.config.Consumer.DisableUpgrade =
+			a.text("downgrades", "") != "", a.text("downgrades", "") == "only"
 		s.coordinator.Abandon(kerr.NotCoordinator)
 		s.coordinator, s.log = New(s.config, s.newID), nil
 	case "join":
@@ -182,8 +196,11 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		s.sync(a, group)
 	case "heartbeat":
 		r := kmsg.NewPtrHeartbeatRequest()
-		r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID = 4, group, a.text("id", ""), int32(a.number("gen", -1)), a.optionalText("instance")
-		s.coordinator.Consumer.ClassicHeartbeat(s.now, r, s.requestContext, func(r kmsg.Response) { s.printf("%s", errorCodeName(r.(*kmsg.HeartbeatResponse).ErrorCode)) })
+		r.Version, r.Group, r.MemberID, r.Generation, r.InstanceID =
+			4, group, a.text("id", ""), int32(a.number("gen", -1)), a.optionalText("instance")
+		s.coordinator.Consumer.ClassicHeartbeat(s.now, r, s.requestContext, func(r kmsg.Response) {
+			s.printf("%s", errorCodeName(r.(*kmsg.HeartbeatResponse).ErrorCode))
+		})
 	case "leave":
 		s.leave(a, group)
 	case "commit":
@@ -191,7 +208,8 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 	case "consume":
 		s.consumerHeartbeat(a, group)
 	case "lost":
-		s.coordinator.Consumer.OnDisconnect(s.now, group, a.text("as", "?"), uint64(a.number("connection", 0)), a.number("interval", 2000))
+		s.coordinator.Consumer.OnDisconnect(s.now, group, a.text("as", "?"), uint64(a.number("connection", 0)),
+			a.number("interval", 2000))
 	case "topic":
 		s.partitionCounts[a.text("topic", "t")] = int(a.number("partitions", 2))
 		s.version++
@@ -255,7 +273,8 @@ func (s *script) runAdminCommand(a args, group string) {
 		s.describe(group)
 	case "awaited":
 		for _, m := range s.coordinator.BlockingMembers(topicNameFromID) {
-			s.printf("%s in %s, %s at %s, is to %s: since %d ms, for %d more", m.Member, m.Group, m.ClientID, m.ClientHost, m.Action, s.now-m.Since, m.Deadline-s.now)
+			s.printf("%s in %s, %s at %s, is to %s: since %d ms, for %d more",
+				m.Member, m.Group, m.ClientID, m.ClientHost, m.Action, s.now-m.Since, m.Deadline-s.now)
 		}
 	case "list":
 		for _, g := range s.coordinator.List(nil, nil) {
@@ -369,7 +388,10 @@ func (s *script) commitWrites(n int) {
 }
 
 // restart discards pending writes and loads a new coordinator from the log.
-func (s *script) restart() { s.pendingWrites = nil; s.reload(kerr.NotCoordinator) }
+func (s *script) restart() {
+	s.pendingWrites = nil
+	s.reload(kerr.NotCoordinator)
+}
 
 func (s *script) compact() {
 	last := make(map[string]int)

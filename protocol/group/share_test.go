@@ -71,7 +71,9 @@ func (s *shareHarness) commitTransactionally(id string, generation int32) string
 	s.Helper()
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 5, "g", id, generation
-	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)},
+	}
 	guard, err := s.coordinator.BeginTxnCommit(r)
 	if err != nil {
 		s.Fatal(err)
@@ -94,7 +96,10 @@ func (s *shareHarness) expectResponse(got, want string) {
 // TestShareGroupLifecycle covers joins, added partitions, failover, session expiration and
 // deletion.
 func TestShareGroupLifecycle(t *testing.T) {
-	config := Config{Share: share.Config{SessionTimeoutMS: fixedSessionTimeout(1000), MaxSize: 3}, Consumer: consumer.Config{MaxSize: 9, Assignors: []string{"uniform"}}}
+	config := Config{
+		Share:    share.Config{SessionTimeoutMS: fixedSessionTimeout(1000), MaxSize: 3},
+		Consumer: consumer.Config{MaxSize: 9, Assignors: []string{"uniform"}},
+	}
 	budget := &fakeBudget{available: largeBudget}
 	config.Offsets.Budget = budget
 	s := &shareHarness{T: t, coordinator: New(config, nil), now: 1, size: 2}
@@ -127,7 +132,8 @@ func TestShareGroupLifecycle(t *testing.T) {
 	s.coordinator = reloaded
 	s.coordinator.OnLoaded(s.now)
 	s.expectResponse(s.sendHeartbeat("b", 2), "5 2")
-	if initialized, isEmpty := s.coordinator.Share.InitializedTopics("g"); len(initialized) != 1 || len(initialized[0].Partitions) != 4 || isEmpty {
+	if initialized, isEmpty := s.coordinator.Share.InitializedTopics("g"); len(initialized) != 1 ||
+		len(initialized[0].Partitions) != 4 || isEmpty {
 		t.Errorf("got initialized topics %+v and empty=%v, want 4 partitions and false", initialized, isEmpty)
 	}
 	other := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -184,7 +190,9 @@ func TestShareJoinRejectedWithPendingOffsets(t *testing.T) {
 	s := &shareHarness{T: t, coordinator: New(config, nil), now: 1, size: 1}
 	s.expectResponse(s.commitTransactionally("", -1), "ok")
 	s.expectResponse(s.sendHeartbeat("a", 0), "GROUP_ID_NOT_FOUND")
-	s.coordinator.EndTransaction(batch.Marker{ProducerEpoch: 1}, 2, func(err *kerr.Error) { s.expectResponse(errorName(err), "ok") })
+	s.coordinator.EndTransaction(batch.Marker{ProducerEpoch: 1}, 2, func(err *kerr.Error) {
+		s.expectResponse(errorName(err), "ok")
+	})
 	s.commit()
 	s.expectResponse(s.sendHeartbeat("a", 0), "1 1")
 }
@@ -195,15 +203,18 @@ func TestMemoryBudgetLimitsInitializedTopics(t *testing.T) {
 	coordinator := New(Config{Offsets: offsets.Config{Budget: budget}}, nil)
 	rejected := 0
 	for i := range 10 {
-		coordinator.Share.UpdateInitializedTopics(1, string(rune('a'+i)), []share.InitializedTopic{{ID: [16]byte{1}, Name: "t", Partitions: make([]int32, 10_000)}}, nil, func(err *kerr.Error) {
-			if err == kerr.CoordinatorNotAvailable {
-				rejected++
-			}
-		})
+		coordinator.Share.UpdateInitializedTopics(1, string(rune('a'+i)),
+			[]share.InitializedTopic{{ID: [16]byte{1}, Name: "t", Partitions: make([]int32, 10_000)}}, nil,
+			func(err *kerr.Error) {
+				if err == kerr.CoordinatorNotAvailable {
+					rejected++
+				}
+			})
 		coordinator.Committed(1, len(coordinator.TakeWrites()))
 	}
 	if rejected != 8 || budget.available < 0 {
-		t.Errorf("%d of 10 groups rejected with %d bytes available, want 8 within the budget", rejected, budget.available)
+		t.Errorf("%d of 10 groups rejected with %d bytes available, want 8 within the budget",
+			rejected, budget.available)
 	}
 }
 

@@ -30,13 +30,21 @@ func TestStreamsGroupInvariants(t *testing.T) {
 		w := &streamsModel{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		w.warmups = streams.WarmupConfig{MaxTasks: rapid.IntRange(0, 2).Draw(t, "warm-ups"), AcceptableLag: 10}
 		reporters := rapid.IntRange(0, 4).Draw(t, "reporters")
-		w.config.Streams.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t, "interval"))
+		w.config.Streams.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t,
+			"interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.config.Streams.InitialDelay = member.FixedInterval(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
 		w.coordinator = New(w.config, w.newID)
-		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
+		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] =
+			rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0
 		for i := range 4 {
-			w.clients = append(w.clients, &streamsClient{name: fmt.Sprint("r", i), process: fmt.Sprint("p", i/rapid.IntRange(1, 2).Draw(t, "threads")), static: i%2 == 1, reportsOffsets: i < reporters, restored: make(map[int32]int64)})
+			w.clients = append(w.clients, &streamsClient{
+				name:           fmt.Sprint("r", i),
+				process:        fmt.Sprint("p", i/rapid.IntRange(1, 2).Draw(t, "threads")),
+				static:         i%2 == 1,
+				reportsOffsets: i < reporters,
+				restored:       make(map[int32]int64),
+			})
 		}
 		drawClient := func(t *rapid.T) *streamsClient { return rapid.SampledFrom(w.clients).Draw(t, "client") }
 		t.Repeat(map[string]func(*rapid.T){
@@ -57,7 +65,10 @@ func TestStreamsGroupInvariants(t *testing.T) {
 					w.version++
 				}
 			},
-			"wait": func(t *rapid.T) { w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms")); w.flushWrites() },
+			"wait": func(t *rapid.T) {
+				w.advanceTime(rapid.Int64Range(1, 20_000).Draw(t, "ms"))
+				w.flushWrites()
+			},
 			"set": func(t *rapid.T) {
 				ms := rapid.Int64Range(-9000, 9000).Draw(t, "ms")
 				w.now += ms
@@ -85,7 +96,11 @@ func TestStreamsGroupInvariants(t *testing.T) {
 // countTopology returns a topology that repartitions its input and then aggregates it.
 func countTopology() *topology.Topology {
 	return &topology.Topology{Subtopologies: []topology.Subtopology{
-		{SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "between"}}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "state"}}},
+		{
+			SubtopologyID:           "1",
+			RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "between"}},
+			StateChangelogTopics:    []kmsg.TopicInfo{{Topic: "state"}},
+		},
 		{SubtopologyID: "0", SourceTopics: []string{"in"}, RepartitionSinkTopics: []string{"between"}},
 	}}
 }
@@ -101,7 +116,9 @@ type modelTasks map[modelTask]bool
 
 func tasksFromResponse(o *kmsg.StreamsGroupHeartbeatResponse) modelTasks {
 	all := modelTasks{}
-	for role, ids := range map[string][]kmsg.TaskIDs{"active": o.ActiveTasks, "standby": o.StandbyTasks, "warm-up": o.WarmupTasks} {
+	for role, ids := range map[string][]kmsg.TaskIDs{
+		"active": o.ActiveTasks, "standby": o.StandbyTasks, "warm-up": o.WarmupTasks,
+	} {
 		for _, t := range ids {
 			for _, index := range t.Partitions {
 				all[modelTask{role, t.SubtopologyID, index}] = true
@@ -134,7 +151,8 @@ func (all modelTasks) count(role string) (n int) {
 // firstActive returns the lowest active task, or nil.
 func (all modelTasks) firstActive() (first *modelTask) {
 	for t := range all {
-		if t.role == "active" && (first == nil || t.subtopology < first.subtopology || t.subtopology == first.subtopology && t.index < first.index) {
+		if t.role == "active" && (first == nil || t.subtopology < first.subtopology ||
+			t.subtopology == first.subtopology && t.index < first.index) {
 			first = &t
 		}
 	}
@@ -235,7 +253,8 @@ func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 		q.RebalanceTimeoutMillis, q.ProcessID = 10_000, &r.process
 	}
 	if r.sendFullRequest || r.epoch == 0 {
-		q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = r.owned.taskIDs("active"), r.owned.taskIDs("standby"), r.owned.taskIDs("warm-up")
+		q.ActiveTasks, q.StandbyTasks, q.WarmupTasks =
+			r.owned.taskIDs("active"), r.owned.taskIDs("standby"), r.owned.taskIDs("warm-up")
 	}
 	if r.reportsOffsets {
 		q.TaskOffsets, q.TaskEndOffsets = r.taskOffsets()
@@ -243,17 +262,18 @@ func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq
 	r.sendFullRequest = true
-	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(), func(o *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
-		for _, t := range missing {
-			if w.partitionCounts[t.Topic] == 0 {
-				w.partitionCounts[t.Topic] = int(t.NumPartitions)
-				w.version++
+	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(),
+		func(o *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+			for _, t := range missing {
+				if w.partitionCounts[t.Topic] == 0 {
+					w.partitionCounts[t.Topic] = int(t.NumPartitions)
+					w.version++
+				}
 			}
-		}
-		if !dropResponse && r.id == id && r.requestSeq == seq {
-			w.handleResponse(r, o)
-		}
-	})
+			if !dropResponse && r.id == id && r.requestSeq == seq {
+				w.handleResponse(r, o)
+			}
+		})
 	w.flushWrites()
 }
 
@@ -297,9 +317,10 @@ func (w *streamsModel) handleResponse(r *streamsClient, o *kmsg.StreamsGroupHear
 }
 
 func (w *streamsModel) isMember(r *streamsClient) bool {
-	return slices.ContainsFunc(w.coordinator.Streams.Describe("g").Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
-		return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
-	})
+	return slices.ContainsFunc(w.coordinator.Streams.Describe("g").Members,
+		func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool {
+			return m.MemberID == r.id && m.MemberEpoch != member.StaticLeaveEpoch
+		})
 }
 
 func (w *streamsModel) leave(r *streamsClient) {
@@ -311,7 +332,8 @@ func (w *streamsModel) leave(r *streamsClient) {
 	if r.static {
 		q.InstanceID, q.MemberEpoch = &r.name, member.StaticLeaveEpoch
 	}
-	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(), func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
+	w.coordinator.Streams.Heartbeat(w.now, member.Client{ID: r.name, Host: "/host"}, q, w.heartbeatContext(),
+		func(*kmsg.StreamsGroupHeartbeatResponse, []kmsg.TopicInfo) {})
 	r.crash()
 	w.flushWrites()
 }
@@ -323,12 +345,14 @@ func (w *streamsModel) commit(r *streamsClient) {
 		return
 	}
 	name := map[string]string{"0": "in", "1": "between"}[active.subtopology]
-	id, own, empty := r.id, w.isOwnedBy(fmt.Sprintf("{%s %d}", active.subtopology, active.index), r.id), w.coordinator.Membership("g").IsEmpty()
-	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, name, active.index, 1), w.lookupTopic, func(resp kmsg.Response) {
-		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !own && !empty {
-			w.t.Fatalf("%s committed an offset for %v without owning it", id, active)
-		}
-	})
+	id, own, empty := r.id, w.isOwnedBy(fmt.Sprintf("{%s %d}", active.subtopology, active.index), r.id),
+		w.coordinator.Membership("g").IsEmpty()
+	w.coordinator.Commit(w.now, newCommitRequest(r.id, r.epoch, name, active.index, 1), w.lookupTopic,
+		func(resp kmsg.Response) {
+			if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 && !own && !empty {
+				w.t.Fatalf("%s committed an offset for %v without owning it", id, active)
+			}
+		})
 	w.flushWrites()
 }
 
@@ -381,7 +405,8 @@ func (w *streamsModel) checkConvergence() {
 			w.t.Fatalf("unbalanced assignment: %s runs %d of %d tasks: %+v", r.id, n, total, d)
 		}
 	}
-	if d.State != member.StableState || done != total || copies != w.partitionCounts["in"]*min(w.standbys, len(processes)-1) {
+	if d.State != member.StableState || done != total ||
+		copies != w.partitionCounts["in"]*min(w.standbys, len(processes)-1) {
 		w.t.Fatalf("group with %d tasks and %d standbys did not converge: %+v", total, copies, d)
 	}
 }
@@ -396,25 +421,31 @@ func TestStreamsTasksReturnToLocalState(t *testing.T) {
 		q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		q.Group, q.MemberID, q.MemberEpoch, q.RebalanceTimeoutMillis, q.ProcessID = "g", id, epoch, 1000, &id
 		if epoch == 0 {
-			q.Topology, q.ActiveTasks, q.StandbyTasks, q.WarmupTasks = countTopology(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+			q.Topology, q.ActiveTasks, q.StandbyTasks, q.WarmupTasks =
+				countTopology(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 		}
 		for _, p := range localState {
-			q.TaskOffsets = append(q.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 7}, kmsg.TaskOffset{SubtopologyID: "2", Partition: p})
+			q.TaskOffsets = append(q.TaskOffsets, kmsg.TaskOffset{SubtopologyID: "1", Partition: p, Offset: 7},
+				kmsg.TaskOffset{SubtopologyID: "2", Partition: p})
 		}
 		var out *kmsg.StreamsGroupHeartbeatResponse
-		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q, streams.HeartbeatContext{RequestContext: s.requestContext()}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
+		s.coordinator.Streams.Heartbeat(s.now, member.Client{ID: id, Host: "/host"}, q,
+			streams.HeartbeatContext{RequestContext: s.requestContext()},
+			func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { out = r })
 		s.flushWrites()
 		return out
 	}
 	first := heartbeat("a", 0, 1, 3)
-	if len(first.ActiveTasks) != 0 || len(first.Status) != 1 || first.Status[0].StatusCode != int8(topology.AssignmentDelayed) || first.MemberEpoch < 1 {
+	if len(first.ActiveTasks) != 0 || len(first.Status) != 1 ||
+		first.Status[0].StatusCode != int8(topology.AssignmentDelayed) || first.MemberEpoch < 1 {
 		t.Fatalf("got first response %+v, want a delayed assignment", first)
 	}
 	b := heartbeat("b", 0, 0, 2)
 	s.advanceTime(3000)
 	a := heartbeat("a", first.MemberEpoch)
 	b = heartbeat("b", b.MemberEpoch)
-	if got := fmt.Sprint(a.ActiveTasks, b.ActiveTasks); !strings.Contains(got, "{1 [1 3]") || !strings.Contains(got, "{1 [0 2]") {
+	if got := fmt.Sprint(a.ActiveTasks, b.ActiveTasks); !strings.Contains(got, "{1 [1 3]") ||
+		!strings.Contains(got, "{1 [0 2]") {
 		t.Errorf("got tasks %s, want them assigned to their local state", got)
 	}
 	heartbeat("a", member.LeaveEpoch)
@@ -423,7 +454,9 @@ func TestStreamsTasksReturnToLocalState(t *testing.T) {
 	join.Version, join.Group, join.SessionTimeoutMillis, join.ProtocolType = 3, "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "stream"}}
 	var joined *kmsg.JoinGroupResponse
-	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, join, s.requestContext, func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) })
+	s.coordinator.Consumer.ClassicJoin(s.now, member.Client{}, join, s.requestContext, func(r kmsg.Response) {
+		joined = r.(*kmsg.JoinGroupResponse)
+	})
 	if s.flushWrites(); joined == nil || joined.ErrorCode != 0 {
 		t.Errorf("classic join to an empty streams group failed: %+v", joined)
 	}
@@ -457,8 +490,10 @@ func TestStreamsTasksMigrateAfterWarmup(t *testing.T) {
 			t.Fatalf("round %d: %d of 8 tasks active, want at least 7: %#v, %#v", n, done, one, two)
 		}
 		for j := range two.owned {
-			if j.role == "active" && j.subtopology == "1" && !before[j] && (two.restored[j.index] < changelogEnd-10 || !before[modelTask{"warm-up", j.subtopology, j.index}]) {
-				t.Errorf("round %d: task %v migrated before its warm-up finished, at offset %d", n, j, two.restored[j.index])
+			if j.role == "active" && j.subtopology == "1" && !before[j] &&
+				(two.restored[j.index] < changelogEnd-10 || !before[modelTask{"warm-up", j.subtopology, j.index}]) {
+				t.Errorf("round %d: task %v migrated before its warm-up finished, at offset %d",
+					n, j, two.restored[j.index])
 			}
 		}
 		if n == 20 {
@@ -475,7 +510,9 @@ func TestStreamsTasksMigrateImmediatelyWithoutWarmups(t *testing.T) {
 	w := &streamsModel{t: t, script: newScript(), warmups: streams.WarmupConfig{MaxTasks: 2, AcceptableLag: 10}}
 	w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] = 4, 4, 4
 	for _, name := range []string{"one", "two"} {
-		w.clients = append(w.clients, &streamsClient{name: name, process: name, reportsOffsets: true, restored: make(map[int32]int64)})
+		w.clients = append(w.clients, &streamsClient{
+			name: name, process: name, reportsOffsets: true, restored: make(map[int32]int64),
+		})
 		for range 5 {
 			for _, r := range w.clients {
 				w.sendHeartbeat(r, false)

@@ -28,21 +28,31 @@ func uniqueTopicNames(member int) []string {
 
 // joinWithSubscription joins a consumer or share group with topic names or a regex and returns the
 // error code.
-func joinWithSubscription(coordinator *Coordinator, shareGroup bool, index int, names []string, regex *string) (code int16) {
+func joinWithSubscription(
+	coordinator *Coordinator, shareGroup bool, index int, names []string, regex *string,
+) (code int16) {
 	found := uniqueTopicNames(0)
 	ctx := member.RequestContext{
-		Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100,
-		Topics: func(string) ([16]byte, int) { return [16]byte{}, 0 }, AuthorizedTopics: func() []string { return found },
+		Version:             1,
+		SessionTimeoutMS:    1000,
+		HeartbeatIntervalMS: 100,
+		Topics:              func(string) ([16]byte, int) { return [16]byte{}, 0 },
+		AuthorizedTopics:    func() []string { return found },
 	}
 	if shareGroup {
 		r := kmsg.NewPtrShareGroupHeartbeatRequest()
 		r.GroupID, r.MemberID, r.SubscribedTopicNames = "g", fmt.Sprint("m", index), names
-		coordinator.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode })
+		coordinator.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) {
+			code = r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode
+		})
 	} else {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 		r.Group, r.MemberID, r.Version, r.RebalanceTimeoutMillis = "g", fmt.Sprint("m", index), 1, 1
-		r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, names, regex
-		coordinator.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode })
+		r.Topics, r.SubscribedTopicNames, r.SubscribedTopicRegex =
+			[]kmsg.ConsumerGroupHeartbeatRequestTopic{}, names, regex
+		coordinator.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) {
+			code = r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
+		})
 	}
 	coordinator.Committed(1, len(coordinator.TakeWrites()))
 	return code
@@ -52,7 +62,10 @@ func joinWithSubscription(coordinator *Coordinator, shareGroup bool, index int, 
 // shared regex counts once.
 func TestGroupSubscriptionLimit(t *testing.T) {
 	const fit = 20 // 200,000 subscriptions in total
-	config := Config{Share: share.Config{MaxSize: 100}, Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}}}
+	config := Config{
+		Share:    share.Config{MaxSize: 100},
+		Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}},
+	}
 	for _, shareGroup := range []bool{false, true} {
 		coordinator := New(config, nil)
 		for i := range fit {
@@ -60,8 +73,10 @@ func TestGroupSubscriptionLimit(t *testing.T) {
 				t.Fatalf("share=%v: member %d failed to join: %v", shareGroup, i, kerr.ErrorForCode(code))
 			}
 		}
-		if code := joinWithSubscription(coordinator, shareGroup, fit, []string{"one"}, nil); code != kerr.GroupMaxSizeReached.Code {
-			t.Errorf("share=%v: join over the limit: got %v, want GROUP_MAX_SIZE_REACHED", shareGroup, kerr.ErrorForCode(code))
+		if code := joinWithSubscription(coordinator, shareGroup, fit, []string{"one"},
+			nil); code != kerr.GroupMaxSizeReached.Code {
+			t.Errorf("share=%v: join over the limit: got %v, want GROUP_MAX_SIZE_REACHED",
+				shareGroup, kerr.ErrorForCode(code))
 		}
 		if code := joinWithSubscription(coordinator, shareGroup, 0, []string{"one"}, nil); code != 0 {
 			t.Errorf("share=%v: reducing a subscription failed: %v", shareGroup, kerr.ErrorForCode(code))
@@ -91,27 +106,41 @@ func TestGroupSubscriptionLimit(t *testing.T) {
 // type.
 func TestMemoryBudgetLimitsServerAssignments(t *testing.T) {
 	config := Config{
-		Share: share.Config{MaxSize: 100}, Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}}, Streams: streams.Config{MaxSize: 100},
+		Share:    share.Config{MaxSize: 100},
+		Consumer: consumer.Config{MaxSize: 100, Assignors: []string{"uniform"}},
+		Streams:  streams.Config{MaxSize: 100},
 	}
-	ctx := member.RequestContext{Version: 1, SessionTimeoutMS: 1000, HeartbeatIntervalMS: 100, Topics: func(string) ([16]byte, int) { return [16]byte{1}, 10_000 }}
+	ctx := member.RequestContext{
+		Version:             1,
+		SessionTimeoutMS:    1000,
+		HeartbeatIntervalMS: 100,
+		Topics:              func(string) ([16]byte, int) { return [16]byte{1}, 10_000 },
+	}
 	for name, join := range map[string]func(*Coordinator, string, func(code int16)){
 		"consumer": func(coordinator *Coordinator, id string, respond func(int16)) {
 			r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			r.Group, r.MemberID, r.Version, r.RebalanceTimeoutMillis = id, "m", 1, 1
 			r.Topics, r.SubscribedTopicNames = []kmsg.ConsumerGroupHeartbeatRequestTopic{}, []string{"t"}
-			coordinator.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { respond(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode) })
+			coordinator.Consumer.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) {
+				respond(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode)
+			})
 		},
 		"share": func(coordinator *Coordinator, id string, respond func(int16)) {
 			r := kmsg.NewPtrShareGroupHeartbeatRequest()
 			r.GroupID, r.MemberID, r.SubscribedTopicNames = id, "m", []string{"t"}
-			coordinator.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) { respond(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode) })
+			coordinator.Share.Heartbeat(1, member.Client{}, r, ctx, func(r kmsg.Response) {
+				respond(r.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)
+			})
 		},
 		"streams": func(coordinator *Coordinator, id string, respond func(int16)) {
 			r, process := kmsg.NewPtrStreamsGroupHeartbeatRequest(), "p"
 			r.Group, r.MemberID, r.RebalanceTimeoutMillis, r.ProcessID = id, "m", 1, &process
 			r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-			r.Topology = &topology.Topology{Subtopologies: []topology.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-			coordinator.Streams.Heartbeat(1, member.Client{}, r, streams.HeartbeatContext{RequestContext: ctx}, func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { respond(r.ErrorCode) })
+			r.Topology = &topology.Topology{
+				Subtopologies: []topology.Subtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
+			}
+			coordinator.Streams.Heartbeat(1, member.Client{}, r, streams.HeartbeatContext{RequestContext: ctx},
+				func(r *kmsg.StreamsGroupHeartbeatResponse, _ []kmsg.TopicInfo) { respond(r.ErrorCode) })
 		},
 	} {
 		budget := &fakeBudget{available: 4 << 20}
@@ -129,7 +158,8 @@ func TestMemoryBudgetLimitsServerAssignments(t *testing.T) {
 			coordinator.Committed(1, len(coordinator.TakeWrites()))
 		}
 		if rejected == 0 || rejected > 98 || budget.available < 0 {
-			t.Errorf("%s: %d of 100 groups rejected with %d bytes available, want 1 to 98 within the budget", name, rejected, budget.available)
+			t.Errorf("%s: %d of 100 groups rejected with %d bytes available, want 1 to 98 within the budget",
+				name, rejected, budget.available)
 		}
 	}
 }

@@ -27,7 +27,8 @@ func TestTransactionalOffsetsAreAtomic(t *testing.T) {
 		epochs := map[int64]int16{}
 		steps := rapid.IntRange(1, 40).Draw(t, "steps")
 		for i := range steps {
-			producer, partition := rapid.Int64Range(1, 3).Draw(t, "producer"), rapid.Int32Range(0, 1).Draw(t, "partition")
+			producer, partition :=
+				rapid.Int64Range(1, 3).Draw(t, "producer"), rapid.Int32Range(0, 1).Draw(t, "partition")
 			switch rapid.IntRange(0, 9).Draw(t, "operation") {
 			case 0, 1:
 				s.mustCommit(t, partition, int64(i))
@@ -86,7 +87,8 @@ func (s *script) checkOffsets(log []modelOffset) error {
 			unstable = unstable || o.partition == f.Partition && o.producerID != 0
 		}
 		if f.Offset != want || f.Unstable != unstable {
-			return fmt.Errorf("partition %d: got %+v, want offset %d and unstable=%t; model: %+v", f.Partition, f, want, unstable, log)
+			return fmt.Errorf("partition %d: got %+v, want offset %d and unstable=%t; model: %+v",
+				f.Partition, f, want, unstable, log)
 		}
 	}
 	return nil

@@ -29,7 +29,8 @@ func Parse(text string) (all []Module, err error) {
 	s := scanner{text}
 	for class := s.next(); class.kind != tokenEOF; class = s.next() {
 		if flag := s.next(); class.kind != tokenWord || !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
-			return nil, errors.New("login module must start with a class name and one of " + strings.Join(controlFlags, ", "))
+			return nil, errors.New("login module must start with a class name and one of " +
+				strings.Join(controlFlags, ", "))
 		}
 		options, err := s.parseOptions()
 		if err != nil {
@@ -48,7 +49,8 @@ func (s *scanner) parseOptions() (map[string]string, error) {
 	all := map[string]string{}
 	for name := s.next(); name.kind != ';'; name = s.next() {
 		if name.kind == tokenEOF {
-			return nil, errors.New("login module does not end with a semicolon; check for an unterminated comment or quote")
+			return nil, errors.New(
+				"login module does not end with a semicolon; check for an unterminated comment or quote")
 		}
 		is, value := s.next(), s.next()
 		if name.kind != tokenWord || is.kind != '=' || value.kind != tokenWord {

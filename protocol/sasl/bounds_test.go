@@ -14,9 +14,10 @@ func TestScramRejectsOversizedFirstMessage(t *testing.T) {
 		first    string
 		accepted bool
 	}{
-		"a usual message":         {"n,,n=alice,r=" + padding[:32], true},
-		"a delegation token":      {"n,,n=id,r=" + padding[:32] + ",tokenauth=true", true},
-		"maximum field lengths":   {"n,a=" + name + ",n=" + name + ",r=" + padding[:512] + ",trace=" + padding[:1024], true},
+		"a usual message":    {"n,,n=alice,r=" + padding[:32], true},
+		"a delegation token": {"n,,n=id,r=" + padding[:32] + ",tokenauth=true", true},
+		"maximum field lengths": {"n,a=" + name + ",n=" + name + ",r=" + padding[:512] + ",trace=" + padding[:1024],
+			true},
 		"a name that is escaped":  {"n,,n=" + strings.Repeat("=2C", MaxUserNameBytes) + ",r=" + padding[:512], true},
 		"nonce above limit":       {"n,,n=alice,r=" + padding[:513], false},
 		"bulk in the nonce":       {"n,,n=alice,r=" + padding, false},
@@ -42,7 +43,8 @@ func TestScramRejectsOversizedFirstMessage(t *testing.T) {
 func TestStepAllocationBoundedWithManySeparators(t *testing.T) {
 	const size = 500 << 10
 	begin := func() Exchange {
-		e, err := NewScram(ScramSHA256, func(string, bool) Credential { return Credential{} }, func() string { return "n" })
+		e, err := NewScram(ScramSHA256, func(string, bool) Credential { return Credential{} },
+			func() string { return "n" })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -53,7 +53,8 @@ const (
 // ParamsOf returns the observable parameters of c.
 func ParamsOf(mechanism Scram, c Credential) CredentialParams {
 	l := CredentialParams{mechanism, c.Iterations, len(c.Salt)}
-	if n, ok := new(big.Int).SetString(string(c.Salt), kafkaSaltBase); ok && n.BitLen() > kafkaSaltBits*3/4 && n.BitLen() <= kafkaSaltBits && n.Text(kafkaSaltBase) == string(c.Salt) {
+	if n, ok := new(big.Int).SetString(string(c.Salt), kafkaSaltBase); ok && n.BitLen() > kafkaSaltBits*3/4 &&
+		n.BitLen() <= kafkaSaltBits && n.Text(kafkaSaltBase) == string(c.Salt) {
 		l.SaltBytes = 0
 	}
 	return l
@@ -118,7 +119,8 @@ func (d *Decoys) Plain(user string) (Scram, Credential) {
 func (d *Decoys) pickParams(from []weightedParams, user string) (params CredentialParams) {
 	minScore := math.Inf(1)
 	for _, l := range from {
-		label := binary.BigEndian.AppendUint64(nil, uint64(l.Mechanism)<<56|uint64(l.Iterations)<<24|uint64(l.SaltBytes))
+		label := binary.BigEndian.AppendUint64(nil,
+			uint64(l.Mechanism)<<56|uint64(l.Iterations)<<24|uint64(l.SaltBytes))
 		drawn := float64(binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))>>11|1) / (1 << 53)
 		if at := -math.Log(drawn) / float64(l.count); at < minScore {
 			minScore, params = at, l.CredentialParams
@@ -129,7 +131,11 @@ func (d *Decoys) pickParams(from []weightedParams, user string) (params Credenti
 
 func (d *Decoys) deriveCredential(params CredentialParams, user string) Credential {
 	mechanism := params.Mechanism
-	c := Credential{Iterations: params.Iterations, StoredKey: d.deriveBytes("key"+mechanism.String(), user, mechanism.Size()), ServerKey: d.deriveBytes("server key"+mechanism.String(), user, mechanism.Size())}
+	c := Credential{
+		Iterations: params.Iterations,
+		StoredKey:  d.deriveBytes("key"+mechanism.String(), user, mechanism.Size()),
+		ServerKey:  d.deriveBytes("server key"+mechanism.String(), user, mechanism.Size()),
+	}
 	if params.SaltBytes > 0 {
 		c.Salt = d.deriveBytes("salt"+mechanism.String(), user, params.SaltBytes)
 		return c

@@ -22,7 +22,8 @@ func TestDecoysMatchUserDistribution(t *testing.T) {
 	add("kadm", 300, bytes.Repeat([]byte{200}, 24), ScramSHA512, 4096)
 	add("old", 50, bytes.Repeat([]byte{200}, 16), ScramSHA256, 4096)
 	d, again := NewDecoys([]byte("secret"), maps.All(users)), NewDecoys([]byte("secret"), maps.All(users))
-	other, seen, plain := NewDecoys([]byte("another secret"), maps.All(users)), map[CredentialParams]int{}, map[Scram]int{}
+	other, seen, plain :=
+		NewDecoys([]byte("another secret"), maps.All(users)), map[CredentialParams]int{}, map[Scram]int{}
 	const names = 1000
 	for i := range names {
 		name := fmt.Sprint("somebody", i)

@@ -63,7 +63,10 @@ func TestScram(t *testing.T) {
 		}
 		nonces := 0
 		login := func(user, password string) (*Identity, error) {
-			e, err := NewScram(s, lookup, func() string { nonces++; return strings.Repeat("n", nonces) })
+			e, err := NewScram(s, lookup, func() string {
+				nonces++
+				return strings.Repeat("n", nonces)
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,8 +115,9 @@ func TestBearer(t *testing.T) {
 		return Identity{User: "alice", Expires: ends}, nil
 	}
 	for message, ok := range map[string]bool{
-		"n,,\x01auth=Bearer good\x01\x01": true, "n,a=alice,\x01auth=bearer good\x01x=y\x01\x01": true, "n,,\x01x=y\x01auth=Bearer good\x01\x01": true,
-		"n,a=bob,\x01auth=Bearer good\x01\x01": false, "n,,\x01auth=Bearer bad\x01\x01": false,
+		"n,,\x01auth=Bearer good\x01\x01": true, "n,a=alice,\x01auth=bearer good\x01x=y\x01\x01": true,
+		"n,,\x01x=y\x01auth=Bearer good\x01\x01": true,
+		"n,a=bob,\x01auth=Bearer good\x01\x01":   false, "n,,\x01auth=Bearer bad\x01\x01": false,
 	} {
 		e := NewBearer(verify)
 		response, identity, err := step(t, e, message)
@@ -130,7 +134,10 @@ func TestBearer(t *testing.T) {
 			t.Errorf("%q was acknowledged: %+v, %v", message, identity, err)
 		}
 	}
-	for _, message := range []string{"", "n,,", "p=tls-unique,,\x01auth=Bearer good\x01\x01", "n,,\x01auth=Basic good\x01\x01", "n,,\x01auth=Bearer good\x01auth=Bearer good\x01\x01", "n,,\x01\x01"} {
+	for _, message := range []string{
+		"", "n,,", "p=tls-unique,,\x01auth=Bearer good\x01\x01", "n,,\x01auth=Basic good\x01\x01",
+		"n,,\x01auth=Bearer good\x01auth=Bearer good\x01\x01", "n,,\x01\x01",
+	} {
 		if _, identity, err := step(t, NewBearer(verify), message); identity != nil || err == nil {
 			t.Errorf("%q: %+v, %v", message, identity, err)
 		}
@@ -192,7 +199,8 @@ func TestLongNamesAreNotLookedUp(t *testing.T) {
 	lookups := 0
 	for size, want := range map[int]int{MaxUserNameBytes: 2, MaxUserNameBytes + 1: 0} {
 		name := strings.Repeat("x", size)
-		_, _, _ = NewPlain(func(string, string) bool { lookups++; return false }).Step([]byte("\x00" + name + "\x00secret"))
+		_, _, _ = NewPlain(func(string, string) bool { lookups++; return false }).Step([]byte("\x00" + name +
+			"\x00secret"))
 		s, err := NewScram(ScramSHA256, func(string, bool) Credential {
 			lookups++
 			return Credential{Salt: []byte("s"), Iterations: MinIterations}
@@ -212,9 +220,12 @@ func TestLongNamesAreNotLookedUp(t *testing.T) {
 func TestClaimed(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for _, test := range []struct{ mechanism, token, user string }{
-		{NamePlain, "\x00alice\x00secret", "alice"}, {NamePlain, "bob\x00alice\x00secret", "alice"}, {NamePlain, "alice", ""}, {NamePlain, "\x00" + long + "\x00x", long[:MaxUserNameBytes]},
-		{NameScramSHA256, "n,,n=al=2Cice,r=x", "al,ice"}, {NameScramSHA512, "n,a=n=bob,n=alice,r=n=x", "alice"}, {NameScramSHA256, "c=biws,r=x,p=x", ""},
-		{NameScramSHA256, "n,,n=" + long + ",r=x", long[:MaxUserNameBytes]}, {NameOAuthBearer, "n,,\x01auth=Bearer x\x01\x01", ""},
+		{NamePlain, "\x00alice\x00secret", "alice"}, {NamePlain, "bob\x00alice\x00secret", "alice"},
+		{NamePlain, "alice", ""}, {NamePlain, "\x00" + long + "\x00x", long[:MaxUserNameBytes]},
+		{NameScramSHA256, "n,,n=al=2Cice,r=x", "al,ice"}, {NameScramSHA512, "n,a=n=bob,n=alice,r=n=x", "alice"},
+		{NameScramSHA256, "c=biws,r=x,p=x", ""},
+		{NameScramSHA256, "n,,n=" + long + ",r=x", long[:MaxUserNameBytes]},
+		{NameOAuthBearer, "n,,\x01auth=Bearer x\x01\x01", ""},
 	} {
 		if got := ClaimedUser(test.mechanism, []byte(test.token)); got != test.user {
 			t.Errorf("ClaimedUser(%s, %.50q) = %.50q, want %.50q", test.mechanism, test.token, got, test.user)

@@ -28,7 +28,11 @@ func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce 
 			return scram.StoredCredentials{}, errInvalidUserName
 		}
 		c := lookup(user, e.byToken)
-		return scram.StoredCredentials{KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations}, StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
+		return scram.StoredCredentials{
+			KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
+			StoredKey:  c.StoredKey,
+			ServerKey:  c.ServerKey,
+		}, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("sasl: %w", err)
@@ -51,7 +55,8 @@ const (
 	maxNonceBytes        = 512
 )
 
-var errMessageTooLong = fmt.Errorf("SCRAM message exceeds %d bytes or client nonce exceeds %d bytes", maxScramMessageBytes, maxNonceBytes)
+var errMessageTooLong = fmt.Errorf("SCRAM message exceeds %d bytes or client nonce exceeds %d bytes",
+	maxScramMessageBytes, maxNonceBytes)
 
 // Step implements Exchange.
 func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {

@@ -53,7 +53,8 @@ func compileAvro(text string, parts []referencedSchema) (Schema, error) {
 	s := &avroSchema{}
 	var options []avro.SchemaOpt
 	for _, kind := range []string{"record", "array", "map", "enum"} {
-		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
+		options = append(options,
+			avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
 	}
 	// Ignore logical types because a four-byte decimal can expand to 65,536 digits.
 	for _, kind := range []string{"int", "long", "bytes", "fixed"} {

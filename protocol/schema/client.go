@@ -39,11 +39,12 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
-	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")), sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
-		Transport: guardedTransport{transport, maxResponseBytes}, Timeout: o.Timeout,
-		// do not follow redirects to untrusted hosts
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	})}
+	options := []sr.ClientOpt{sr.URLs(at.String()), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")),
+		sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
+			Transport: guardedTransport{transport, maxResponseBytes}, Timeout: o.Timeout,
+			// do not follow redirects to untrusted hosts
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		})}
 	if name, password, ok := strings.Cut(o.Login, ":"); ok {
 		options = append(options, sr.BasicAuth(name, password))
 	}

@@ -34,7 +34,9 @@ type transportError struct{ error }
 func (u *transportError) Unwrap() error { return u.error }
 
 // fetchOne performs one registry request and enforces maxSchemaBytes on the running total.
-func (g *schemaFetcher) fetchOne(ctx context.Context, request func(context.Context) (sr.Schema, error)) (sr.Schema, error) {
+func (g *schemaFetcher) fetchOne(
+	ctx context.Context, request func(context.Context) (sr.Schema, error),
+) (sr.Schema, error) {
 	s, err := request(ctx)
 	var respErr *sr.ResponseError
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
@@ -49,7 +51,9 @@ func (g *schemaFetcher) fetchOne(ctx context.Context, request func(context.Conte
 var errSchemaTooLarge = fmt.Errorf("schema and its references exceed %d KiB", maxSchemaBytes>>10)
 
 // fetchWithReferences fetches a schema and stores its transitive references in g.parts.
-func (g *schemaFetcher) fetchWithReferences(ctx context.Context, request func(context.Context) (sr.Schema, error)) (sr.Schema, error) {
+func (g *schemaFetcher) fetchWithReferences(
+	ctx context.Context, request func(context.Context) (sr.Schema, error),
+) (sr.Schema, error) {
 	s, err := g.fetchOne(ctx, request)
 	if err == nil {
 		g.seen = map[sr.SchemaReference]bool{}

@@ -119,7 +119,8 @@ func loadDescriptorSet(_ context.Context, file string) (descriptorFinder, typeRe
 	}
 	var set descriptorpb.FileDescriptorSet
 	if err := proto.Unmarshal(b, &set); err != nil || len(set.File) == 0 {
-		return nil, nil, errors.New("invalid descriptor set: generate one with `protoc --include_imports --descriptor_set_out=FILE`")
+		return nil, nil,
+			errors.New("invalid descriptor set: generate one with `protoc --include_imports --descriptor_set_out=FILE`")
 	}
 	files, err := protodesc.NewFiles(&set)
 	if err != nil {

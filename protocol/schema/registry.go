@@ -53,7 +53,12 @@ type cacheEntry struct {
 // New returns a Registry that fetches schemas on demand.
 func New(o Options) (*Registry, error) {
 	client, err := NewClient(o, 2*maxSchemaBytes) // allow for JSON escaping
-	return &Registry{client: client, workSlot: make(chan struct{}, 1), compiler: compile, cache: map[int]cacheEntry{}}, err
+	return &Registry{
+		client:   client,
+		workSlot: make(chan struct{}, 1),
+		compiler: compile,
+		cache:    map[int]cacheEntry{},
+	}, err
 }
 
 // Close closes idle connections.
@@ -110,7 +115,9 @@ func (r *Registry) schemaByID(ctx context.Context, id int) (Schema, error) {
 		return a.schema, a.err
 	}
 	g := schemaFetcher{Registry: r}
-	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) { return r.client.SchemaByID(ctx, id) })
+	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.Schema, error) {
+		return r.client.SchemaByID(ctx, id)
+	})
 	if ctx.Err() != nil {
 		return nil, errTimeout // do not cache cancellations
 	}

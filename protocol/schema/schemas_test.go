@@ -90,14 +90,20 @@ func TestDecodeConfluentRecords(t *testing.T) {
 func TestEncodeMatchesConfluent(t *testing.T) {
 	g, server := readGolden(t)
 	r := newTestRegistry(t, server.URL())
-	for subject, name := range map[string]string{"orders-value": "avro", "3": "avro key", "porders-value": "protobuf first", "jorders-value": "json"} {
+	for subject, name := range map[string]string{
+		"orders-value":  "avro",
+		"3":             "avro key",
+		"porders-value": "protobuf first",
+		"jorders-value": "json",
+	} {
 		s, id, err := r.Lookup(t.Context(), subject)
 		if err != nil {
 			t.Fatal(err)
 		}
 		// Tag the union because Transfer and Card have the same fields.
 		text := strings.Replace(wantJSON[name], `{"number":"DE1"}`, `{"shop.Transfer":{"number":"DE1"}}`, 1)
-		if got, err := s.FromJSON([]byte(text)); err != nil || string(Header(id))+string(got) != string(g.Records[name]) {
+		if got, err := s.FromJSON([]byte(text)); err != nil ||
+			string(Header(id))+string(got) != string(g.Records[name]) {
 			t.Errorf("%s: %v\n%x, want\n%x", subject, err, got, g.Records[name])
 		}
 	}
@@ -110,7 +116,8 @@ func TestEncodeMatchesConfluent(t *testing.T) {
 			t.Errorf("invalid input %s was encoded as %x", wrong, data)
 		}
 	}
-	if _, _, err := r.Lookup(t.Context(), "nothing"); err == nil || !strings.Contains(err.Error(), "registry returned HTTP 404") {
+	if _, _, err := r.Lookup(t.Context(), "nothing"); err == nil ||
+		!strings.Contains(err.Error(), "registry returned HTTP 404") {
 		t.Error(err)
 	}
 }
@@ -143,7 +150,9 @@ func TestLoadMessage(t *testing.T) {
 // serveSchema returns a registry that serves s for every ID.
 func serveSchema(t *testing.T, s sr.Schema) *Registry {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(s) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(s)
+	}))
 	t.Cleanup(server.Close)
 	return newTestRegistry(t, server.URL)
 }
@@ -153,7 +162,8 @@ func TestHostileSchemas(t *testing.T) {
 	nulls := func(n int) string {
 		var fields []string
 		for i := range n {
-			fields = append(fields, `{"name":"f`+strings.Repeat("x", i%7)+string(rune('a'+i%26))+jsonNumber(i)+`","type":"null"}`)
+			fields = append(fields,
+				`{"name":"f`+strings.Repeat("x", i%7)+string(rune('a'+i%26))+jsonNumber(i)+`","type":"null"}`)
 		}
 		return strings.Join(fields, ",")
 	}
@@ -170,7 +180,8 @@ func TestHostileSchemas(t *testing.T) {
 	array := "\xfe\xff\x03" + strings.Repeat("\x00", 32767) + "\x00" // 32,767 elements of a byte
 	name := strings.Repeat("message a{", 5000) + strings.Repeat("}", 5000)
 	option := func(open, end string) string {
-		return `syntax="proto3"; option o={` + strings.Repeat(open, 60_000) + "a:1" + strings.Repeat(end, 60_000) + `}; message m {}`
+		return `syntax="proto3"; option o={` + strings.Repeat(open, 60_000) + "a:1" + strings.Repeat(end, 60_000) +
+			`}; message m {}`
 	}
 	var many []*descriptorpb.FieldDescriptorProto
 	for i := range int32(16_000) {
@@ -184,34 +195,71 @@ func TestHostileSchemas(t *testing.T) {
 	dashes := strings.Repeat("x-", 150<<10)
 	var records []string
 	for i := range 4000 {
-		records = append(records, `{"name":"f`+jsonNumber(i)+`","type":{"type":"record","name":"r`+jsonNumber(i)+`","fields":[]}}`)
+		records = append(records,
+			`{"name":"f`+jsonNumber(i)+`","type":{"type":"record","name":"r`+jsonNumber(i)+`","fields":[]}}`)
 	}
 	for what, c := range map[string]struct {
 		schema  sr.Schema
 		data    string
 		wantErr string
 	}{
-		"nested zero-size records":     {sr.Schema{Schema: tower}, "", "MiB"},
-		"array of null records":        {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"b","type":"boolean"},` + nulls(5000) + `]}}`}, array, "MiB"},
-		"a long name":                  {sr.Schema{Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long + `","type":"boolean"}]}}`}, array, "MiB"},
-		"a long symbol":                {sr.Schema{Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long + `"]}}`}, array, "MiB"},
-		"itself":                       {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":"r"}]}`}, "", ""},
-		"a list without end":           {sr.Schema{Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":["null","r"]}]}`}, strings.Repeat("\x02", 100_000), ""},
-		"too much text":                {sr.Schema{Schema: `"` + strings.Repeat("x", 2<<20) + `"`}, "", "KiB"},
-		"references to itself":         {sr.Schema{Schema: `"r"`, References: []sr.SchemaReference{{Name: "r", Subject: "s", Version: 1}}}, "", ""},
-		"messages in messages":         {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; ` + name}, "\x00", "too deep"},
-		"a long name in a proto":       {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long + ` = 1; }`}, "\x00", "bytes"},
-		"options in options":           {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a<", ">")}, "\x00", "too deep"},
-		"closing brackets in comments": {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a{/*}*/", "")}, "\x00", "too deep"},
-		"a name with dashes":           {descriptorSchema(t, "", &descriptorpb.DescriptorProto{Name: new("m"), Field: []*descriptorpb.FieldDescriptorProto{{Name: &dashes}}}), "\x00", "bytes"},
-		"a long package":               {descriptorSchema(t, strings.Repeat("a.", 40_000)+"a", &descriptorpb.DescriptorProto{Name: new("m"), Field: many}), "\x00", "bytes"},
-		"nested long names":            {descriptorSchema(t, "", deep), "\x00", "MiB"},
-		"repeated long field names":    {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated m ` + long[:255] + ` = 1; }`}, "\x00" + strings.Repeat("\x0a\x02\x0a\x00", 100_000), "MiB"},
-		"repeated long enum symbols":   {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { repeated e f = 1; } enum e { ` + long[:255] + ` = 0; }`}, "\x00\x0a\xa0\x8d\x06" + strings.Repeat("\x00", 100_000), "MiB"},
-		"a long namespace":             {sr.Schema{Schema: `{"type":"record","name":"r","namespace":"` + long[:200<<10] + `","fields":[` + strings.Join(records, ",") + `]}`}, "", "bytes"},
-		"invalid proto syntax":         {sr.Schema{Type: sr.TypeProtobuf, Schema: `message {`}, "\x00", ""},
-		"no such message":              {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m {}`}, "\x02\x08", "no message"},
-		"a recursive message":          {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { m f = 1; }`}, "\x00" + nestedMessage(1000), "recursion"},
+		"nested zero-size records": {sr.Schema{Schema: tower}, "", "MiB"},
+		"array of null records": {sr.Schema{
+			Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"b","type":"boolean"},` +
+				nulls(5000) + `]}}`,
+		}, array, "MiB"},
+		"a long name": {sr.Schema{
+			Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"` + long +
+				`","type":"boolean"}]}}`,
+		}, array, "MiB"},
+		"a long symbol": {sr.Schema{
+			Schema: `{"type":"array","items":{"type":"enum","name":"e","symbols":["` + long + `"]}}`,
+		}, array, "MiB"},
+		"itself": {sr.Schema{
+			Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":"r"}]}`,
+		}, "", ""},
+		"a list without end": {sr.Schema{
+			Schema: `{"type":"record","name":"r","fields":[{"name":"f","type":["null","r"]}]}`,
+		}, strings.Repeat("\x02", 100_000), ""},
+		"too much text": {sr.Schema{Schema: `"` + strings.Repeat("x", 2<<20) + `"`}, "", "KiB"},
+		"references to itself": {sr.Schema{
+			Schema:     `"r"`,
+			References: []sr.SchemaReference{{Name: "r", Subject: "s", Version: 1}},
+		}, "", ""},
+		"messages in messages": {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; ` + name}, "\x00",
+			"too deep"},
+		"a long name in a proto": {sr.Schema{
+			Type:   sr.TypeProtobuf,
+			Schema: `syntax="proto3"; message m { repeated m ` + long + ` = 1; }`,
+		}, "\x00", "bytes"},
+		"options in options": {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a<", ">")}, "\x00",
+			"too deep"},
+		"closing brackets in comments": {sr.Schema{Type: sr.TypeProtobuf, Schema: option("a{/*}*/", "")}, "\x00",
+			"too deep"},
+		"a name with dashes": {descriptorSchema(t, "", &descriptorpb.DescriptorProto{
+			Name: new("m"), Field: []*descriptorpb.FieldDescriptorProto{{Name: &dashes}},
+		}), "\x00", "bytes"},
+		"a long package": {descriptorSchema(t, strings.Repeat("a.", 40_000)+"a",
+			&descriptorpb.DescriptorProto{Name: new("m"), Field: many}), "\x00", "bytes"},
+		"nested long names": {descriptorSchema(t, "", deep), "\x00", "MiB"},
+		"repeated long field names": {sr.Schema{
+			Type:   sr.TypeProtobuf,
+			Schema: `syntax="proto3"; message m { repeated m ` + long[:255] + ` = 1; }`,
+		}, "\x00" + strings.Repeat("\x0a\x02\x0a\x00", 100_000), "MiB"},
+		"repeated long enum symbols": {sr.Schema{
+			Type:   sr.TypeProtobuf,
+			Schema: `syntax="proto3"; message m { repeated e f = 1; } enum e { ` + long[:255] + ` = 0; }`,
+		}, "\x00\x0a\xa0\x8d\x06" + strings.Repeat("\x00", 100_000), "MiB"},
+		"a long namespace": {sr.Schema{
+			Schema: `{"type":"record","name":"r","namespace":"` + long[:200<<10] + `","fields":[` +
+				strings.Join(records, ",") + `]}`,
+		}, "", "bytes"},
+		"invalid proto syntax": {sr.Schema{Type: sr.TypeProtobuf, Schema: `message {`}, "\x00", ""},
+		"no such message": {sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m {}`},
+			"\x02\x08", "no message"},
+		"a recursive message": {sr.Schema{
+			Type: sr.TypeProtobuf, Schema: `syntax="proto3"; message m { m f = 1; }`,
+		}, "\x00" + nestedMessage(1000), "recursion"},
 	} {
 		from := time.Now()
 		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), append(Header(1), c.data...))
@@ -227,7 +275,9 @@ func TestHostileSchemas(t *testing.T) {
 // descriptorSchema returns a base64 descriptor schema, which bypasses the source parser's checks.
 func descriptorSchema(t *testing.T, scope string, m *descriptorpb.DescriptorProto) sr.Schema {
 	t.Helper()
-	b, err := proto.Marshal(&descriptorpb.FileDescriptorProto{Package: &scope, MessageType: []*descriptorpb.DescriptorProto{m}})
+	b, err := proto.Marshal(&descriptorpb.FileDescriptorProto{
+		Package: &scope, MessageType: []*descriptorpb.DescriptorProto{m},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +294,10 @@ func TestCompilePublicAndCyclicImports(t *testing.T) {
 		}
 		parts = append(parts, referencedSchema{jsonNumber(i), text})
 	}
-	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "49"; message m { m0 f = 1; }`}, parts); err != nil {
+	if _, err := compile(sr.Schema{
+		Type:   sr.TypeProtobuf,
+		Schema: `syntax="proto3"; import "49"; message m { m0 f = 1; }`,
+	}, parts); err != nil {
 		t.Error(err)
 	}
 	around := []referencedSchema{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
@@ -350,7 +403,8 @@ func TestRegistryUnavailable(t *testing.T) {
 	}
 	server.Close()
 	for id := byte(2); id < 10; id++ {
-		if _, err := r.DecodeToJSON(t.Context(), []byte{0, 0, 0, 0, id, 2}); err == nil || !strings.Contains(err.Error(), "is unreachable") {
+		if _, err := r.DecodeToJSON(t.Context(), []byte{0, 0, 0, 0, id, 2}); err == nil ||
+			!strings.Contains(err.Error(), "is unreachable") {
 			t.Error(err)
 		}
 	}

@@ -12,7 +12,9 @@ import (
 )
 
 func TestClientAcceptsUppercaseScheme(t *testing.T) {
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "[]") }))
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "[]")
+	}))
 	defer server.Close()
 	c, err := NewClient(Options{URL: strings.ToUpper(server.URL), TLS: &tls.Config{InsecureSkipVerify: true}}, 1<<10)
 	if err != nil {
@@ -48,7 +50,8 @@ func TestErrorResponsesAreRedacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id, want := range map[int]string{1: want, 2: "Unauthorized"} {
-			if _, err := r.DecodeToJSON(t.Context(), Header(id)); err == nil || !strings.HasSuffix(err.Error(), "401: "+want) {
+			if _, err := r.DecodeToJSON(t.Context(), Header(id)); err == nil ||
+				!strings.HasSuffix(err.Error(), "401: "+want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
@@ -62,12 +65,15 @@ func TestClientLimitsJSONValues(t *testing.T) {
 		`{"references": [` + strings.Repeat("0,", 100) + `0]}`:                                 true,
 		`{"schema": "\"` + strings.Repeat(",", 900) + `"}`:                                     false,
 	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, body)
+		}))
 		c, err := NewClient(Options{URL: server.URL}, 1<<10)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.SchemaByID(t.Context(), 1); errors.As(err, new(*http.MaxBytesError)) != rejected || !rejected && err != nil {
+		if _, err := c.SchemaByID(t.Context(), 1); errors.As(err, new(*http.MaxBytesError)) != rejected ||
+			!rejected && err != nil {
 			t.Errorf("%.40s: %v", body, err)
 		}
 		c.Close()

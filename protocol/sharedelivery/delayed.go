@@ -83,7 +83,8 @@ func (p *Partition) isDeliverable(r *run) bool {
 
 // needsScan reports whether r's delivery times must be read from the log before delivery.
 func (p *Partition) needsScan(r *run) bool {
-	return r.State == Available && r.Count == 0 && r.deadline == 0 && !r.scanned && (p.config.DelayedDelivery || r.due > 0)
+	return r.State == Available && r.Count == 0 && r.deadline == 0 && !r.scanned &&
+		(p.config.DelayedDelivery || r.due > 0)
 }
 
 // isDeferred reports whether r must be rescanned when it becomes due.
@@ -207,7 +208,8 @@ func (p *Partition) MarkUnreadable(first, last int64) {
 // whether it did. Merging bounds the run count. The width is limited because the entire run is
 // rescanned when its first record is due.
 func (p *Partition) mergeDeferred(r, next *run) bool {
-	if !(r.isDeferred() || r.State.isComplete()) || !(next.isDeferred() || next.State.isComplete()) || r.First < p.enforcedFrom {
+	if !(r.isDeferred() || r.State.isComplete()) || !(next.isDeferred() || next.State.isComplete()) ||
+		r.First < p.enforcedFrom {
 		return false
 	}
 	width := int64(targetDeferredRuns)
@@ -219,7 +221,11 @@ func (p *Partition) mergeDeferred(r, next *run) bool {
 		return false
 	}
 	completed := r.completedCount() + next.completedCount()
-	*r = run{Batch: Batch{First: r.First, Last: next.Last}, deadline: until, schedule: schedule{due: due, completed: completed}}
+	*r = run{
+		Batch:    Batch{First: r.First, Last: next.Last},
+		deadline: until,
+		schedule: schedule{due: due, completed: completed},
+	}
 	return true
 }
 

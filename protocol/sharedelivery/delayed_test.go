@@ -49,7 +49,9 @@ func TestDelayedRecordsUseBoundedState(t *testing.T) {
 			}
 		}
 	}
-	for _, at := range []struct{ now, taken int64 }{{1, records / 2}, {year / 2, records / 2}, {year/2 + 10, records/2 + records/1000}, {year + 10, records}} {
+	for _, at := range []struct{ now, taken int64 }{
+		{1, records / 2}, {year / 2, records / 2}, {year/2 + 10, records/2 + records/1000}, {year + 10, records},
+	} {
 		if p.Expire(at.now); at.taken > 0 {
 			consume(at.now)
 		}
@@ -63,8 +65,10 @@ func TestDelayedRecordsUseBoundedState(t *testing.T) {
 			s = next
 		}
 		encoded, err := json.Marshal(s)
-		if delivered != at.taken || err != nil || len(p.runs) > 200 || len(encoded) > 20_000 || s.Done > 0 && int64(s.Done) != delivered-s.Start {
-			t.Fatalf("at %d: got %d deliveries, want %d; %d runs, %d snapshot bytes, %d completed after offset %d", at.now, delivered, at.taken, len(p.runs), len(encoded), s.Done, s.Start)
+		if delivered != at.taken || err != nil || len(p.runs) > 200 || len(encoded) > 20_000 ||
+			s.Done > 0 && int64(s.Done) != delivered-s.Start {
+			t.Fatalf("at %d: got %d deliveries, want %d; %d runs, %d snapshot bytes, %d completed after offset %d",
+				at.now, delivered, at.taken, len(p.runs), len(encoded), s.Done, s.Start)
 		}
 		if p = New(c, s); at.taken == records && p.start != records {
 			t.Errorf("got start %d, want the end of the log; runs %+v", p.start, p.runs)

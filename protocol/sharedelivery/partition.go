@@ -186,7 +186,8 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 		maxRecords -= n
 		f.acquired += n
 		r.batchSize = max(r.batchSize, n)
-		r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1, f.Member, now+p.config.LockMS, schedule{}
+		r.State, r.Count, r.member, r.deadline, r.schedule =
+			Acquired, r.Count+1, f.Member, now+p.config.LockMS, schedule{}
 		got = append(got, r.Batch)
 	})
 	return got
@@ -243,7 +244,8 @@ func (p *Partition) Truncate(end int64) (changed bool) {
 
 // Release releases all records acquired by a departed member.
 func (p *Partition) Release(now int64, member string) {
-	p.updateRuns(p.start, p.end, func(r *run) bool { return r.State == Acquired && r.member == member }, func(r *run) { p.releaseRun(now, r) })
+	p.updateRuns(p.start, p.end, func(r *run) bool { return r.State == Acquired && r.member == member },
+		func(r *run) { p.releaseRun(now, r) })
 }
 
 // Expire releases expired locks and ends elapsed waits. It reports whether any run changed.
@@ -367,7 +369,9 @@ func (p *Partition) updateRuns(first, last int64, matches func(*run) bool, chang
 
 // runIndex returns the index of the first run that ends at or after offset.
 func (p *Partition) runIndex(offset int64) int {
-	at, _ := slices.BinarySearchFunc(p.runs, offset, func(r run, offset int64) int { return cmp.Compare(r.Last, offset) })
+	at, _ := slices.BinarySearchFunc(p.runs, offset, func(r run, offset int64) int {
+		return cmp.Compare(r.Last, offset)
+	})
 	return at
 }
 
@@ -408,6 +412,7 @@ func (p *Partition) tryMerge(r, next *run) bool {
 // equivalent, so complete runs always merge.
 func (r *run) isEquivalent(o *run) bool {
 	return r.State.isComplete() && o.State.isComplete() ||
-		r.State == o.State && r.Count == o.Count && r.member == o.member && r.deadline == o.deadline && r.deadLetter == o.deadLetter &&
+		r.State == o.State && r.Count == o.Count && r.member == o.member && r.deadline == o.deadline &&
+			r.deadLetter == o.deadLetter &&
 			r.due == o.due && r.scanned == o.scanned
 }

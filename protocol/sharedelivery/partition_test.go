@@ -25,9 +25,21 @@ const testLockMS, testMaxDeliveries, testMaxRecords = 100, 3, 40
 
 func newModel(deadLetters, timed bool, backoff int64) *model {
 	return &model{
-		now:       1,
-		Partition: New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: deadLetters, BackoffMS: backoff, MaxBackoffMS: 3 * backoff, DelayedDelivery: timed}, Snapshot{}),
-		holder:    map[int64]string{}, deadlines: map[int64]int64{}, count: map[int64]int16{}, completed: map[int64]bool{}, archiving: map[int64]bool{},
+		now: 1,
+		Partition: New(Config{
+			LockMS:          testLockMS,
+			MaxRecords:      testMaxRecords,
+			MaxDeliveries:   testMaxDeliveries,
+			DeadLetters:     deadLetters,
+			BackoffMS:       backoff,
+			MaxBackoffMS:    3 * backoff,
+			DelayedDelivery: timed,
+		}, Snapshot{}),
+		holder:    map[int64]string{},
+		deadlines: map[int64]int64{},
+		count:     map[int64]int16{},
+		completed: map[int64]bool{},
+		archiving: map[int64]bool{},
 	}
 }
 
@@ -67,7 +79,9 @@ func (m *model) writeDeadLetters(t *rapid.T) {
 	}
 	upto := rapid.Int64Range(m.start, m.end).Draw(t, "upto")
 	for _, l := range deadLetters {
-		if !slices.ContainsFunc(m.durable.Batches, func(b Batch) bool { return b.State == Archiving && b.First <= l.First && l.Last <= b.Last }) {
+		if !slices.ContainsFunc(m.durable.Batches, func(b Batch) bool {
+			return b.State == Archiving && b.First <= l.First && l.Last <= b.Last
+		}) {
 			t.Fatalf("dead-letter range %+v is not Archiving in the durable state %+v", l, m.durable)
 		}
 		for o := l.First; o <= l.Last; o++ {
@@ -121,8 +135,10 @@ func (m *model) acquire(t *rapid.T, member string) {
 			if m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
 				t.Fatalf("at %d: offset %d delivered before its due time %d", m.now, o, m.log[o])
 			}
-			if m.count[o]++; m.completed[o] || m.archiving[o] || m.deadlines[o] != 0 || b.Count != m.count[o] || o < first || o > last {
-				t.Fatalf("invalid delivery of offset %d to %s with count %d; model: completed=%v holder=%q count=%d", o, member, b.Count, m.completed[o], m.holder[o], m.count[o])
+			if m.count[o]++; m.completed[o] || m.archiving[o] || m.deadlines[o] != 0 || b.Count != m.count[o] ||
+				o < first || o > last {
+				t.Fatalf("invalid delivery of offset %d to %s with count %d; model: completed=%v holder=%q count=%d",
+					o, member, b.Count, m.completed[o], m.holder[o], m.count[o])
 			}
 			m.holder[o], m.deadlines[o] = member, m.now+testLockMS
 		}
@@ -153,7 +169,8 @@ func (m *model) acknowledge(t *rapid.T, member string) {
 	start := m.start
 	err := m.Acknowledge(m.now, member, []AckBatch{j})
 	if wantOK != (err == nil) || err != nil && err != kerr.InvalidRecordState {
-		t.Fatalf("%s acknowledged %v for %d-%d: got %v, want success = %v", member, j.Types, j.First, j.Last, err, wantOK)
+		t.Fatalf("%s acknowledged %v for %d-%d: got %v, want success = %v",
+			member, j.Types, j.First, j.Last, err, wantOK)
 	}
 	for o := max(j.First, start); o <= j.Last && wantOK; o++ {
 		switch j.typeAt(o) {
@@ -194,7 +211,8 @@ func (m *model) drain(t *rapid.T) {
 		for _, b := range m.Acquire(m.now, &Fetch{Member: "last"}, first, last, 10) {
 			for o := b.First; o <= b.Last; o++ {
 				if m.completed[o] || m.config.DelayedDelivery && b.Count == 1 && m.log[o] > m.now {
-					t.Fatalf("at %d: invalid delivery of offset %d: due=%d completed=%v", m.now, o, m.log[o], m.completed[o])
+					t.Fatalf("at %d: invalid delivery of offset %d: due=%d completed=%v",
+						m.now, o, m.log[o], m.completed[o])
 				}
 				m.completed[o] = true
 			}
@@ -216,7 +234,8 @@ func (m *model) check(t *rapid.T) {
 		for ; at <= r.Last; at++ {
 			if r.isDeferred() {
 				if m.completed[at] != (m.log[at] < r.due) || m.count[at] > 0 && !m.completed[at] || m.archiving[at] {
-					t.Fatalf("offset %d (due=%d completed=%v) is inconsistent with deferred run %+v", at, m.log[at], m.completed[at], r)
+					t.Fatalf("offset %d (due=%d completed=%v) is inconsistent with deferred run %+v",
+						at, m.log[at], m.completed[at], r)
 				}
 				continue
 			}
@@ -227,13 +246,16 @@ func (m *model) check(t *rapid.T) {
 			if m.holder[at] != "" || m.count[at] > 0 && !m.completed[at] {
 				open++
 			}
-			if r.State.isComplete() != m.completed[at] || (r.State == Archiving) != m.archiving[at] || r.member != m.holder[at] || r.Count != m.count[at] && !m.completed[at] || r.deadline != until {
-				t.Fatalf("offset %d: got %+v, want holder=%q deadline=%d completed=%v count=%d", at, r, m.holder[at], until, m.completed[at], m.count[at])
+			if r.State.isComplete() != m.completed[at] || (r.State == Archiving) != m.archiving[at] ||
+				r.member != m.holder[at] || r.Count != m.count[at] && !m.completed[at] || r.deadline != until {
+				t.Fatalf("offset %d: got %+v, want holder=%q deadline=%d completed=%v count=%d",
+					at, r, m.holder[at], until, m.completed[at], m.count[at])
 			}
 		}
 	}
 	if at != m.end || open > testMaxRecords {
-		t.Fatalf("inconsistent state: start=%d end=%d, runs end at %d, %d in flight, %d runs", m.start, m.end, at, open, len(m.runs))
+		t.Fatalf("inconsistent state: start=%d end=%d, runs end at %d, %d in flight, %d runs",
+			m.start, m.end, at, open, len(m.runs))
 	}
 	for o := range m.start {
 		if !m.completed[o] {
@@ -246,7 +268,8 @@ func (m *model) check(t *rapid.T) {
 // accurate delivery count. Saved state survives leader changes.
 func TestPartitionMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(rapid.Bool().Draw(t, "letters"), rapid.Bool().Draw(t, "timed"), rapid.SampledFrom([]int64{0, 0, 20}).Draw(t, "pause"))
+		m := newModel(rapid.Bool().Draw(t, "letters"), rapid.Bool().Draw(t, "timed"),
+			rapid.SampledFrom([]int64{0, 0, 20}).Draw(t, "pause"))
 		member := func() string { return rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "member") }
 		t.Repeat(map[string]func(*rapid.T){
 			"acquire":     func(t *rapid.T) { m.acquire(t, member()) },
@@ -261,7 +284,8 @@ func TestPartitionMatchesModel(t *testing.T) {
 				}
 			},
 			"pass": func(t *rapid.T) {
-				m.now += rapid.OneOf(rapid.Int64Range(1, testLockMS), rapid.Int64Range(nearHorizonMS, 3*nearHorizonMS)).Draw(t, "ms")
+				m.now += rapid.OneOf(rapid.Int64Range(1, testLockMS),
+					rapid.Int64Range(nearHorizonMS, 3*nearHorizonMS)).Draw(t, "ms")
 				due := m.NextDeadline()
 				some := m.Expire(m.now)
 				for o, until := range m.deadlines {
@@ -420,13 +444,16 @@ func TestTruncateDiscardsLostOffsets(t *testing.T) {
 		want  Snapshot // after Truncate(10)
 	}{
 		{Snapshot{Start: 100}, Snapshot{Start: 10}},
-		{Snapshot{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}}, Snapshot{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
-		{Snapshot{Start: 5, Batches: []Batch{{5, 30, Archiving, 1}}}, Snapshot{Start: 5, Batches: []Batch{{5, 9, Archiving, 1}}}},
+		{Snapshot{Start: 5, Batches: []Batch{{5, 7, Available, 1}, {8, 20, Acknowledged, 1}, {21, 30, Available, 1}}},
+			Snapshot{Start: 5, Done: 2, Batches: []Batch{{5, 7, Available, 1}, {8, 9, Acknowledged, 1}}}},
+		{Snapshot{Start: 5, Batches: []Batch{{5, 30, Archiving, 1}}},
+			Snapshot{Start: 5, Batches: []Batch{{5, 9, Archiving, 1}}}},
 	} {
 		p := New(Config{LockMS: 10, MaxRecords: 100, MaxDeliveries: 5, DeadLetters: true}, c.saved)
 		some := p.Truncate(10)
 		got, changed := p.Save()
-		if !some || !changed || got.Start != c.want.Start || got.Done != c.want.Done || !slices.Equal(got.Batches, c.want.Batches) {
+		if !some || !changed || got.Start != c.want.Start || got.Done != c.want.Done ||
+			!slices.Equal(got.Batches, c.want.Batches) {
 			t.Errorf("%+v: unexpected snapshot %+v", c.saved, got)
 		}
 		if p.Truncate(10) || p.changed {
@@ -441,7 +468,8 @@ func TestTruncateDiscardsLostOffsets(t *testing.T) {
 
 func TestValidateAcks(t *testing.T) {
 	for _, all := range [][]AckBatch{
-		{{5, 4, []int8{1}}}, {{-1, 4, []int8{1}}}, {{0, 4, nil}}, {{0, 4, []int8{1, 1}}}, {{0, 4, []int8{5}}}, {{0, 4, []int8{-1}}}, {{0, 4, []int8{4}}},
+		{{5, 4, []int8{1}}}, {{-1, 4, []int8{1}}}, {{0, 4, nil}}, {{0, 4, []int8{1, 1}}}, {{0, 4, []int8{5}}},
+		{{0, 4, []int8{-1}}}, {{0, 4, []int8{4}}},
 		{{0, 4, []int8{1}}, {4, 5, []int8{1}}},
 	} {
 		if err := ValidateAcks(all, false); err != kerr.InvalidRequest {
@@ -473,9 +501,16 @@ func TestSnapshotOmitsLocks(t *testing.T) {
 
 // A rejected record is written to the dead-letter topic even after retention deletes it.
 func TestTrimRetainsPendingDeadLetters(t *testing.T) {
-	p := New(Config{LockMS: testLockMS, MaxRecords: testMaxRecords, MaxDeliveries: testMaxDeliveries, DeadLetters: true}, Snapshot{})
+	p := New(Config{
+		LockMS:        testLockMS,
+		MaxRecords:    testMaxRecords,
+		MaxDeliveries: testMaxDeliveries,
+		DeadLetters:   true,
+	}, Snapshot{})
 	p.Acquire(1, &Fetch{Member: "a"}, 0, 9, 10)
-	if err := p.Acknowledge(1, "a", []AckBatch{{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}}}); err != nil {
+	if err := p.Acknowledge(1, "a", []AckBatch{
+		{2, 3, []int8{int8(Reject)}}, {5, 5, []int8{int8(Release)}},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	p.Save()

@@ -26,7 +26,8 @@ func (k Key) String() string {
 }
 
 func (k Key) compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.Group, o.Group), bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
+	return cmp.Or(cmp.Compare(k.Group, o.Group), bytes.Compare(k.Topic[:], o.Topic[:]),
+		cmp.Compare(k.Partition, o.Partition))
 }
 
 // snapshotType is Kafka's record type for a complete state. Incremental updates (type 1) are never
@@ -70,7 +71,8 @@ const (
 )
 
 func appendDelayState(b []byte, l *sharedelivery.DelayState) []byte {
-	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.DueWatermark), l.EnforcedFrom), len(l.Deferred))
+	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.DueWatermark), l.EnforcedFrom),
+		len(l.Deferred))
 	for _, p := range l.Deferred {
 		b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(b, p.First), p.Last), p.Due), p.Done)
 	}
@@ -80,7 +82,9 @@ func appendDelayState(b []byte, l *sharedelivery.DelayState) []byte {
 func readDelayState(b *kbin.Reader) *sharedelivery.DelayState {
 	l := &sharedelivery.DelayState{DueWatermark: b.Int64(), EnforcedFrom: b.Int64()}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		l.Deferred = append(l.Deferred, sharedelivery.DeferredRange{First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64()})
+		l.Deferred = append(l.Deferred, sharedelivery.DeferredRange{
+			First: b.Int64(), Last: b.Int64(), Due: b.Int64(), Done: b.Int64(),
+		})
 	}
 	return l
 }
@@ -113,7 +117,12 @@ func readState(value []byte) (*State, error) {
 	s := &State{SnapshotEpoch: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
 	s.Start, s.created, s.written = b.Int64(), b.Int64(), b.Int64()
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		s.Batches = append(s.Batches, sharedelivery.Batch{First: b.Int64(), Last: b.Int64(), State: sharedelivery.State(b.Int8()), Count: b.Int16()})
+		s.Batches = append(s.Batches, sharedelivery.Batch{
+			First: b.Int64(),
+			Last:  b.Int64(),
+			State: sharedelivery.State(b.Int8()),
+			Count: b.Int16(),
+		})
 		readTags(&b, nil)
 	}
 	var tagErr error

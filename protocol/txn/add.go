@@ -39,7 +39,8 @@ func (c *Coordinator) AddPartitions(now int64, req AddPartitionsRequest, done fu
 		return
 	}
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
-	if err == nil && countPartitions(req.Topics) > 0 && !(t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup) {
+	if err == nil && countPartitions(req.Topics) > 0 &&
+		!(t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup) {
 		err = c.addPartitions(now, t, req)
 	}
 	c.respondAfterCommit(req.TransactionalID, err, done)
@@ -91,10 +92,13 @@ func (c *Coordinator) respondAfterCommit(id string, err *kerr.Error, done func(*
 
 // VerifyPartitions calls done with an error or a predicate that reports whether a partition belongs
 // to the producer's ongoing transaction. The predicate is valid until done returns.
-func (c *Coordinator) VerifyPartitions(now int64, req AddPartitionsRequest, done func(has func(topic string, partition int32) bool, err *kerr.Error)) {
+func (c *Coordinator) VerifyPartitions(
+	now int64, req AddPartitionsRequest, done func(has func(topic string, partition int32) bool, err *kerr.Error),
+) {
 	t := c.transactions[req.TransactionalID]
 	if t != nil && t.isPrepared() {
-		c.waiters.enqueue(now, t.id, func(now int64) { c.VerifyPartitions(now, req, done) }, func(err *kerr.Error) { done(nil, err) })
+		c.waiters.enqueue(now, t.id, func(now int64) { c.VerifyPartitions(now, req, done) },
+			func(err *kerr.Error) { done(nil, err) })
 		return
 	}
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
@@ -115,7 +119,9 @@ func (c *Coordinator) VerifyPartitions(now int64, req AddPartitionsRequest, done
 // JoinPartition adds a partition to a transaction, or verifies its membership, on behalf of the
 // partition leader.
 func (c *Coordinator) JoinPartition(now int64, j JoinRequest, done func(*kerr.Error)) {
-	req := AddPartitionsRequest{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup}
+	req := AddPartitionsRequest{
+		j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup,
+	}
 	if !j.VerifyOnly {
 		c.AddPartitions(now, req, done)
 		return

@@ -58,7 +58,12 @@ type transaction struct {
 
 // New returns an empty coordinator.
 func New(config Config) *Coordinator {
-	c := &Coordinator{config: config, memory: coordination.NewAccount(config.Budget), transactions: make(map[string]*transaction), open: make(map[string]*transaction)}
+	c := &Coordinator{
+		config:       config,
+		memory:       coordination.NewAccount(config.Budget),
+		transactions: make(map[string]*transaction),
+		open:         make(map[string]*transaction),
+	}
 	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, 0)
 	return c
 }
@@ -183,7 +188,8 @@ const (
 // ApplyRetention implements coordination.StateMachine. It deletes IDs that have no open transaction
 // and have not been updated for Config.ExpirationMS.
 func (c *Coordinator) ApplyRetention(now int64) {
-	if c.lastExpirationScan != 0 && now >= c.lastExpirationScan && now-c.lastExpirationScan < expirationIntervalMS || !c.Writable() {
+	if c.lastExpirationScan != 0 && now >= c.lastExpirationScan && now-c.lastExpirationScan < expirationIntervalMS ||
+		!c.Writable() {
 		return
 	}
 	var expired []string

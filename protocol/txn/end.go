@@ -17,7 +17,8 @@ func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordinatio
 	reject := func(err *kerr.Error) kmsg.Response { return endTxnResponse(r, None, None, err) }
 	t := c.transactions[r.TransactionalID]
 	if t != nil && t.isPrepared() {
-		c.waiters.enqueue(now, t.id, func(now int64) { c.EndTxn(now, r, reply) }, func(err *kerr.Error) { reply(reject(err)) })
+		c.waiters.enqueue(now, t.id, func(now int64) { c.EndTxn(now, r, reply) },
+			func(err *kerr.Error) { reply(reject(err)) })
 		return
 	}
 	err := c.endTxn(now, t, r)

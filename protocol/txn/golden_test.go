@@ -15,24 +15,68 @@ func TestRecordEncodingGolden(t *testing.T) {
 		value    string
 	}{
 		"new": {
-			&txnMetadata{state: empty, lastProducerEpoch: None, timeoutMS: 5, producerID: 1, prevProducerID: None, nextProducerID: None, updateTime: 9, startTime: None},
-			"0001" + "0000000000000001" + "0000" + "00000005" + "00" + "00" + "0000000000000009" + "ffffffffffffffff" + "00",
+			&txnMetadata{
+				state:             empty,
+				lastProducerEpoch: None,
+				timeoutMS:         5,
+				producerID:        1,
+				prevProducerID:    None,
+				nextProducerID:    None,
+				updateTime:        9,
+				startTime:         None,
+			},
+			"0001" + "0000000000000001" + "0000" + "00000005" + "00" + "00" + "0000000000000009" +
+				"ffffffffffffffff" + "00",
 		},
 		"epoch exhausted": {
 			&txnMetadata{
-				state: prepareCommit, version: 2, epoch: 32767, lastProducerEpoch: 32766, timeoutMS: 5, producerID: 1, prevProducerID: 3, nextProducerID: 2, updateTime: 9, startTime: 8,
-				topics: []Topic{{"t", []int32{0, 2}}},
+				state:             prepareCommit,
+				version:           2,
+				epoch:             32767,
+				lastProducerEpoch: 32766,
+				timeoutMS:         5,
+				producerID:        1,
+				prevProducerID:    3,
+				nextProducerID:    2,
+				updateTime:        9,
+				startTime:         8,
+				topics:            []Topic{{"t", []int32{0, 2}}},
 			},
-			"0001" + "0000000000000001" + "7fff" + "00000005" + "02" + "02" + "0274" + "03" + "00000000" + "00000002" + "00" + "0000000000000009" + "0000000000000008" +
+			"0001" + "0000000000000001" + "7fff" + "00000005" + "02" + "02" + "0274" + "03" + "00000000" + "00000002" +
+				"00" + "0000000000000009" + "0000000000000008" +
 				"04" + "0008" + "0000000000000003" + "0108" + "0000000000000002" + "0202" + "0002" + "e80702" + "7ffe",
 		},
 		"initialized twice and never used": {
-			&txnMetadata{state: empty, epoch: 1, lastProducerEpoch: None, timeoutMS: 5, producerID: 1, prevProducerID: None, nextProducerID: None, updateTime: 9, startTime: None, unused: true},
-			"0001" + "0000000000000001" + "0001" + "00000005" + "00" + "00" + "0000000000000009" + "ffffffffffffffff" + "01" + "e90700",
+			&txnMetadata{
+				state:             empty,
+				epoch:             1,
+				lastProducerEpoch: None,
+				timeoutMS:         5,
+				producerID:        1,
+				prevProducerID:    None,
+				nextProducerID:    None,
+				updateTime:        9,
+				startTime:         None,
+				unused:            true,
+			},
+			"0001" + "0000000000000001" + "0001" + "00000005" + "00" + "00" + "0000000000000009" + "ffffffffffffffff" +
+				"01" + "e90700",
 		},
 		"with Raft group": {
-			&txnMetadata{state: ongoing, lastProducerEpoch: None, timeoutMS: 5, producerID: 1, prevProducerID: None, nextProducerID: None, updateTime: 9, startTime: 8, topics: []Topic{{"t", []int32{0}}}, raftGroup: 300},
-			"0001" + "0000000000000001" + "0000" + "00000005" + "01" + "02" + "0274" + "02" + "00000000" + "00" + "0000000000000009" + "0000000000000008" +
+			&txnMetadata{
+				state:             ongoing,
+				lastProducerEpoch: None,
+				timeoutMS:         5,
+				producerID:        1,
+				prevProducerID:    None,
+				nextProducerID:    None,
+				updateTime:        9,
+				startTime:         8,
+				topics:            []Topic{{"t", []int32{0}}},
+				raftGroup:         300,
+			},
+			"0001" + "0000000000000001" + "0000" + "00000005" + "01" + "02" + "0274" + "02" + "00000000" + "00" +
+				"0000000000000009" + "0000000000000008" +
 				"01" + "ea0708" + "000000000000012c",
 		},
 		"tombstone": {nil, ""},
@@ -49,8 +93,17 @@ func TestRecordEncodingGolden(t *testing.T) {
 
 // Malformed records have no effect. Kafka records that predate tagged fields are accepted.
 func TestReplaySkipsCorruptRecords(t *testing.T) {
-	good := (&txnMetadata{state: completeCommit, epoch: 4, lastProducerEpoch: None, producerID: 1, prevProducerID: None, nextProducerID: None, topics: []Topic{}}).encodeRecord("a")
-	old, err := hex.DecodeString("0000" + "0000000000000007" + "0001" + "00000005" + "04" + "00000000" + "0000000000000009" + "0000000000000008")
+	good := (&txnMetadata{
+		state:             completeCommit,
+		epoch:             4,
+		lastProducerEpoch: None,
+		producerID:        1,
+		prevProducerID:    None,
+		nextProducerID:    None,
+		topics:            []Topic{},
+	}).encodeRecord("a")
+	old, err := hex.DecodeString("0000" + "0000000000000007" + "0001" + "00000005" + "04" + "00000000" +
+		"0000000000000009" + "0000000000000008")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,14 +117,18 @@ func TestReplaySkipsCorruptRecords(t *testing.T) {
 		"truncated key":     {coordination.Record{Key: good.Key[:4], Value: good.Value}, true},
 		"newer key version": {coordination.Record{Key: []byte{0, 9, 1}, Value: good.Value}, false},
 		"truncated value":   {coordination.Record{Key: good.Key, Value: good.Value[:20]}, true},
-		"unknown state":     {coordination.Record{Key: good.Key, Value: append(append([]byte{}, good.Value[:16]...), append([]byte{99}, good.Value[17:]...)...)}, true},
-		"without tags":      {coordination.Record{Key: recordKey("b"), Value: old}, false},
+		"unknown state": {coordination.Record{
+			Key:   good.Key,
+			Value: append(append([]byte{}, good.Value[:16]...), append([]byte{99}, good.Value[17:]...)...),
+		}, true},
+		"without tags": {coordination.Record{Key: recordKey("b"), Value: old}, false},
 	} {
 		if err := c.Replay(coordination.NoProducer, test.record); (err != nil) != test.wantErr {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if a, b := c.transactions["a"], c.transactions["b"]; len(c.transactions) != 2 || a.epoch != 4 || b.producerID != 7 || b.epoch != 1 || b.lastProducerEpoch != None || b.nextProducerID != None {
+	if a, b := c.transactions["a"], c.transactions["b"]; len(c.transactions) != 2 || a.epoch != 4 ||
+		b.producerID != 7 || b.epoch != 1 || b.lastProducerEpoch != None || b.nextProducerID != None {
 		t.Errorf("unexpected state after replay: %s", c.dumpState())
 	}
 }

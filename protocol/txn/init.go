@@ -22,7 +22,8 @@ func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, r
 	if t := c.transactions[id]; t != nil && !t.isIdle() {
 		err := c.fenceProducer(now, t, r)
 		if err == nil {
-			c.waiters.enqueue(now, id, func(now int64) { c.InitProducerID(now, r, reply) }, func(err *kerr.Error) { reply(reject(err)) })
+			c.waiters.enqueue(now, id, func(now int64) { c.InitProducerID(now, r, reply) },
+				func(err *kerr.Error) { reply(reject(err)) })
 			return
 		}
 		c.DeferReply(id, reply, reject)(reject(err))
@@ -117,7 +118,17 @@ func (c *Coordinator) createTransactionalID(now int64, id string, timeout int32)
 	if err != nil {
 		return err
 	}
-	return c.writeMetadata(id, &txnMetadata{state: empty, unused: true, lastProducerEpoch: None, timeoutMS: timeout, producerID: producer, prevProducerID: None, nextProducerID: None, updateTime: now, startTime: None})
+	return c.writeMetadata(id, &txnMetadata{
+		state:             empty,
+		unused:            true,
+		lastProducerEpoch: None,
+		timeoutMS:         timeout,
+		producerID:        producer,
+		prevProducerID:    None,
+		nextProducerID:    None,
+		updateTime:        now,
+		startTime:         None,
+	})
 }
 
 // allocateProducerID returns an unused producer ID, or COORDINATOR_LOAD_IN_PROGRESS if no ID is

@@ -26,11 +26,13 @@ func TestAddPartitionsEnforcesLimit(t *testing.T) {
 		{0, Topic{"u", all[:1]}, kerr.InvalidTxnState},
 	} {
 		responded := false
-		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, test.version, []Topic{test.topic}, 0}, func(err *kerr.Error) {
-			if responded = true; err != test.want {
-				t.Errorf("adding %d partitions of %s: got %v, want %v", len(test.topic.Partitions), test.topic.Name, err, test.want)
-			}
-		})
+		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, test.version, []Topic{test.topic}, 0},
+			func(err *kerr.Error) {
+				if responded = true; err != test.want {
+					t.Errorf("adding %d partitions of %s: got %v, want %v",
+						len(test.topic.Partitions), test.topic.Name, err, test.want)
+				}
+			})
 		if s.flushWrites(); !responded {
 			t.Error("AddPartitions did not respond")
 		}
@@ -62,7 +64,9 @@ func (s *script) initAndCommit(id string) {
 	if t == nil {
 		return
 	}
-	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0}, func(*kerr.Error) {})
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{
+		id, t.producerID, t.epoch, 2, []Topic{{"t", []int32{0}}}, 0,
+	}, func(*kerr.Error) {})
 	s.flushWrites()
 	s.end(id, t.producerID, t.epoch, true, 5)
 	s.flushWrites()
@@ -83,7 +87,8 @@ func TestEvictionPrefersUnusedIDs(t *testing.T) {
 			t.Fatalf("got %s, want %s", s.out[len(s.out)-1], want)
 		}
 	}
-	if n := len(s.coordinator.transactions); n < 45 || n > 51 || s.coordinator.transactions["known"] == nil || s.coordinator.transactions["id299"] == nil {
+	if n := len(s.coordinator.transactions); n < 45 || n > 51 || s.coordinator.transactions["known"] == nil ||
+		s.coordinator.transactions["id299"] == nil {
 		t.Errorf("got %d IDs, want 45 to 51 including the used ID and the newest ID", n)
 	}
 	if int64(*available) < s.coordinator.memory.Used() {
@@ -103,15 +108,19 @@ func TestEvictionRespectsMinIdleRetention(t *testing.T) {
 	for i := range 200 {
 		s.initAndCommit(fmt.Sprint("id", i))
 	}
-	if n := len(s.coordinator.transactions); n < 90 || n > 101 || s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
+	if n := len(s.coordinator.transactions); n < 90 || n > 101 ||
+		s.out[len(s.out)-1] != "id199 is COORDINATOR_NOT_AVAILABLE -1/-1" {
 		t.Fatalf("got %d IDs and response %s, want 90 to 101 IDs and a rejection", n, s.out[len(s.out)-1])
 	}
 	s.now += minIdleRetentionMS / 2
 	s.initAndCommit("id0")
 	s.now += minIdleRetentionMS / 2
 	s.out = nil
-	if s.initAndCommit("id199"); s.coordinator.transactions["id199"] == nil || s.coordinator.transactions["id0"] == nil || s.coordinator.transactions["id1"] != nil {
-		t.Errorf("%v; retained newest=%v reused=%v oldest=%v, want true, true, false", s.out, s.coordinator.transactions["id199"] != nil, s.coordinator.transactions["id0"] != nil, s.coordinator.transactions["id1"] != nil)
+	if s.initAndCommit("id199"); s.coordinator.transactions["id199"] == nil ||
+		s.coordinator.transactions["id0"] == nil || s.coordinator.transactions["id1"] != nil {
+		t.Errorf("%v; retained newest=%v reused=%v oldest=%v, want true, true, false", s.out,
+			s.coordinator.transactions["id199"] != nil, s.coordinator.transactions["id0"] != nil,
+			s.coordinator.transactions["id1"] != nil)
 	}
 	if err := s.checkReplay(); err != nil {
 		t.Error(err)
@@ -128,13 +137,16 @@ func TestWaitQueueLimit(t *testing.T) {
 	}
 	w.resumeWaiters(1, "1")
 	if w.expire(maxWaitMS); rejected != 1+maxWaiters/2 || len(w.byID) != 0 || len(w.fifo) != 0 {
-		t.Errorf("got %d rejections and %d waiters for %d IDs, want half rejected and an empty queue", rejected, len(w.fifo), len(w.byID))
+		t.Errorf("got %d rejections and %d waiters for %d IDs, want half rejected and an empty queue",
+			rejected, len(w.fifo), len(w.byID))
 	}
 }
 
 // A topic is logged once even if the request repeats it.
 func TestMergeTopicsSortsAndDeduplicates(t *testing.T) {
-	got := mergeTopics([]Topic{{"b", []int32{1, 3}}, {"d", []int32{0}}}, []Topic{{"d", []int32{7, 7}}, {"b", []int32{2}}, {"c", nil}, {"b", []int32{3, 0}}, {"a", []int32{5}}})
+	got := mergeTopics([]Topic{{"b", []int32{1, 3}}, {"d", []int32{0}}}, []Topic{
+		{"d", []int32{7, 7}}, {"b", []int32{2}}, {"c", nil}, {"b", []int32{3, 0}}, {"a", []int32{5}},
+	})
 	if fmt.Sprint(got) != "[{a [5]} {b [0 1 2 3]} {d [0 7]}]" {
 		t.Error(got)
 	}
@@ -142,7 +154,8 @@ func TestMergeTopicsSortsAndDeduplicates(t *testing.T) {
 	for i := range named {
 		named[i] = Topic{"t", []int32{int32(MaxPartitions - i)}}
 	}
-	if got := mergeTopics(nil, named); len(got) != 1 || len(got[0].Partitions) != MaxPartitions || got[0].Partitions[0] != 1 {
+	if got := mergeTopics(nil, named); len(got) != 1 || len(got[0].Partitions) != MaxPartitions ||
+		got[0].Partitions[0] != 1 {
 		t.Errorf("got %d topics, want 1 with all partitions sorted", len(got))
 	}
 }
@@ -155,7 +168,8 @@ func (s *script) addPartitions(id string, partitions int) (result *kerr.Error) {
 		all[i] = int32(i)
 	}
 	t := s.coordinator.transactions[id]
-	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", all}}, 0}, func(err *kerr.Error) { result = err })
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, t.producerID, t.epoch, 2, []Topic{{"t", all}}, 0},
+		func(err *kerr.Error) { result = err })
 	s.flushWrites()
 	return result
 }

@@ -38,8 +38,16 @@ type PendingMarkers struct {
 // newPendingMarkers creates the marker request for t, superseding any earlier request.
 func (t *transaction) newPendingMarkers() *PendingMarkers {
 	t.markers = &PendingMarkers{
-		TransactionalID: t.id, ProducerID: t.producerID, ProducerEpoch: t.epoch, Commit: t.state == prepareCommit, Version: t.version,
-		Topics: t.topics, RaftGroup: t.raftGroup, Cause: t.cause, StartTime: t.startTime, PrepareTime: t.updateTime,
+		TransactionalID: t.id,
+		ProducerID:      t.producerID,
+		ProducerEpoch:   t.epoch,
+		Commit:          t.state == prepareCommit,
+		Version:         t.version,
+		Topics:          t.topics,
+		RaftGroup:       t.raftGroup,
+		Cause:           t.cause,
+		StartTime:       t.startTime,
+		PrepareTime:     t.updateTime,
 	}
 	return t.markers
 }

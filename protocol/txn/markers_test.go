@@ -12,7 +12,8 @@ func TestMarkersOfPreviousCoordinatorIgnored(t *testing.T) {
 	s := newScript()
 	s.init("a", None, None, 60_000, 4)
 	s.flushWrites()
-	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}, 0}, func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
+	s.coordinator.AddPartitions(s.now, AddPartitionsRequest{"a", 1, 0, 0, []Topic{{"t", []int32{0}}}, 0},
+		func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
 	s.flushWrites()
 	s.end("a", 1, 0, true, 4)
 	s.flushWrites()

@@ -145,8 +145,16 @@ func decodeMetadata(b []byte) (*txnMetadata, error) {
 		return nil, fmt.Errorf("unsupported record version %d or transaction state %d", v.Version, v.State)
 	}
 	e := &txnMetadata{
-		state: v.State, version: v.ClientTransactionVersion, epoch: v.ProducerEpoch, lastProducerEpoch: None, timeoutMS: v.TimeoutMillis,
-		producerID: v.ProducerID, prevProducerID: v.PreviousProducerID, nextProducerID: v.NextProducerID, updateTime: v.LastUpdateTimestamp, startTime: v.StartTimestamp,
+		state:             v.State,
+		version:           v.ClientTransactionVersion,
+		epoch:             v.ProducerEpoch,
+		lastProducerEpoch: None,
+		timeoutMS:         v.TimeoutMillis,
+		producerID:        v.ProducerID,
+		prevProducerID:    v.PreviousProducerID,
+		nextProducerID:    v.NextProducerID,
+		updateTime:        v.LastUpdateTimestamp,
+		startTime:         v.StartTimestamp,
 	}
 	e.unused = e.isInitial()
 	v.UnknownTags.Each(func(tag uint32, b []byte) {

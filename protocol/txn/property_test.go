@@ -22,9 +22,17 @@ import (
 //   - all transactions eventually complete.
 func TestTransactionInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &txnModel{t: t, script: newScript(), outcomes: map[int32]bool{}, epochOwners: map[identity]int{}, markerEpochs: map[int64]int16{}}
+		w := &txnModel{
+			t:            t,
+			script:       newScript(),
+			outcomes:     map[int32]bool{},
+			epochOwners:  map[identity]int{},
+			markerEpochs: map[int64]int16{},
+		}
 		for i := range 4 {
-			w.clients = append(w.clients, &client{index: i, id: fmt.Sprint("id", i/2), usesV2: i != 1, identity: identity{None, None}})
+			w.clients = append(w.clients, &client{
+				index: i, id: fmt.Sprint("id", i/2), usesV2: i != 1, identity: identity{None, None},
+			})
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"init":          func(t *rapid.T) { w.init(w.drawClient(t), rapid.Bool().Draw(t, "known")) },
@@ -32,9 +40,13 @@ func TestTransactionInvariants(t *testing.T) {
 			"end":           func(t *rapid.T) { w.end(w.drawClient(t), rapid.Bool().Draw(t, "commit")) },
 			"late":          func(t *rapid.T) { w.redeliver(rapid.IntRange(0, 1<<20).Draw(t, "which")) },
 			"drop-response": func(t *rapid.T) { w.drawClient(t).dropResponse = true },
-			"marked":        func(*rapid.T) { w.checkMarkers(); w.script.completeMarkers() },
+			"marked": func(*rapid.T) {
+				w.checkMarkers()
+				w.script.completeMarkers()
+			},
 			"exhaust": func(t *rapid.T) {
-				w.advanceEpoch(w.drawClient(t).id, rapid.Int16Range(maxProducerEpoch-1, maxProducerEpoch).Draw(t, "epoch"))
+				w.advanceEpoch(w.drawClient(t).id,
+					rapid.Int16Range(maxProducerEpoch-1, maxProducerEpoch).Draw(t, "epoch"))
 			},
 			"read-only": func(t *rapid.T) { w.coordinator.SetReadOnly(rapid.Bool().Draw(t, "read-only")) },
 			"ids":       func(t *rapid.T) { w.noProducerIDs = rapid.IntRange(0, 3).Draw(t, "none") == 0 },
@@ -125,7 +137,8 @@ func (w *txnModel) init(c *client, known bool) {
 
 // assignIdentity gives c a producer ID and epoch, checking that they are valid and unique.
 func (w *txnModel) assignIdentity(c *client, assigned identity) {
-	if owner, has := w.epochOwners[assigned]; has && owner != c.index || assigned.epoch > maxProducerEpoch || assigned.epoch < 0 {
+	if owner, has := w.epochOwners[assigned]; has && owner != c.index || assigned.epoch > maxProducerEpoch ||
+		assigned.epoch < 0 {
 		w.t.Fatalf("client %d was assigned %v, which is invalid or owned by client %d", c.index, assigned, owner)
 	}
 	w.epochOwners[assigned] = c.index
@@ -176,7 +189,8 @@ func (w *txnModel) end(c *client, commit bool) {
 		commit = *c.requestedCommit
 	}
 	r := kmsg.NewPtrEndTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = 4, c.id, previous.producer, previous.epoch, commit
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit =
+		4, c.id, previous.producer, previous.epoch, commit
 	if c.usesV2 {
 		r.Version = 5
 	}
@@ -194,7 +208,8 @@ func (w *txnModel) end(c *client, commit bool) {
 			}
 			w.finalChecks = append(w.finalChecks, func() {
 				if got, ended := w.outcomes[txn]; ended && got != commit || commit && txn != 0 && !ended {
-					w.t.Fatalf("client %d: transaction %d acknowledged with commit=%v, but marker has commit=%v, written=%v", c.index, txn, commit, got, ended)
+					w.t.Fatalf("client %d: transaction %d acknowledged with commit=%v, but marker has commit=%v, written=%v",
+						c.index, txn, commit, got, ended)
 				}
 			})
 			if !w.acceptsResponse(c, previous) {

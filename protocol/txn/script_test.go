@@ -147,10 +147,13 @@ func (s *script) step(t *testing.T, d *datadriven.TestData) {
 		if a.number("version", 2) == 1 {
 			version = 0
 		}
-		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, producer, epoch, version, a.topics(), 0}, func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
+		s.coordinator.AddPartitions(s.now, AddPartitionsRequest{id, producer, epoch, version, a.topics(), 0},
+			func(err *kerr.Error) { s.printf("add %s", errorName(err)) })
 	case "verify":
 		topic := a.topics()[0]
-		s.coordinator.JoinPartition(s.now, JoinRequest{id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0}, func(err *kerr.Error) { s.printf("verify %s", errorName(err)) })
+		s.coordinator.JoinPartition(s.now, JoinRequest{
+			id, producer, epoch, topic.Name, topic.Partitions[0], true, 0, 0,
+		}, func(err *kerr.Error) { s.printf("verify %s", errorName(err)) })
 	case "commit", "abort":
 		s.end(id, producer, epoch, d.Cmd == "commit", int16(a.number("version", 5)))
 	case "marked":
@@ -196,7 +199,8 @@ func (s *script) runControlCommand(a args, id string) {
 		s.coordinator.ApplyRetention(s.now)
 	case "describe":
 		d := s.coordinator.Describe(id)
-		s.printf("%s %s by %d/%d since %d: %v", errorCodeName(d.ErrorCode), d.State, d.ProducerID, d.ProducerEpoch, d.StartTimestamp, d.Topics)
+		s.printf("%s %s by %d/%d since %d: %v", errorCodeName(d.ErrorCode), d.State, d.ProducerID, d.ProducerEpoch,
+			d.StartTimestamp, d.Topics)
 	case "list":
 		f := Filter{MinDurationMS: a.number("longer", 0)}
 		if states := a.text("states", ""); states != "" {
@@ -218,7 +222,8 @@ func (s *script) runControlCommand(a args, id string) {
 
 func (s *script) init(id string, producer int64, epoch int16, timeout int32, version int16) {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = version, &id, timeout, producer, epoch
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch =
+		version, &id, timeout, producer, epoch
 	s.coordinator.InitProducerID(s.now, r, func(r kmsg.Response) {
 		out := r.(*kmsg.InitProducerIDResponse)
 		s.printf("%s is %s %d/%d", id, errorCodeName(out.ErrorCode), out.ProducerID, out.ProducerEpoch)
@@ -268,7 +273,8 @@ func (s *script) flushWrites() {
 	}
 	for _, e := range s.coordinator.TakePendingMarkers() {
 		s.markers = append(s.markers, e)
-		s.printf("markers for %s: commit=%v of %d/%d, version %d, cause %d: %v", e.TransactionalID, e.Commit, e.ProducerID, e.ProducerEpoch, e.Version, e.Cause, e.Topics)
+		s.printf("markers for %s: commit=%v of %d/%d, version %d, cause %d: %v",
+			e.TransactionalID, e.Commit, e.ProducerID, e.ProducerEpoch, e.Version, e.Cause, e.Topics)
 	}
 }
 
@@ -288,7 +294,10 @@ func (s *script) finishWrites(err *protocol.Error) {
 }
 
 // restart discards pending writes and loads a new coordinator from the log.
-func (s *script) restart() { s.pendingWrites = nil; s.reload(kerr.NotCoordinator) }
+func (s *script) restart() {
+	s.pendingWrites = nil
+	s.reload(kerr.NotCoordinator)
+}
 
 func (s *script) reload(cause *kerr.Error) {
 	s.coordinator.Abandon(cause)
@@ -347,17 +356,20 @@ func (c *Coordinator) checkInvariants() error {
 			open++
 		}
 		if (c.open[id] == t) == t.isIdle() || t.state == ongoing && t.deadline == 0 || t.isIdle() && t.deadline != 0 {
-			return fmt.Errorf("%s is inconsistent: state %s, deadline %d, open %v", id, t.state, t.deadline, c.open[id] == t)
+			return fmt.Errorf("%s is inconsistent: state %s, deadline %d, open %v",
+				id, t.state, t.deadline, c.open[id] == t)
 		}
 		if t.heapIndex != None && c.deadlines[t.heapIndex] != t || (t.heapIndex == None) != (t.deadline == 0) {
 			return fmt.Errorf("%s has an incorrect deadline heap index", id)
 		}
 	}
 	if evictable := c.unused.Len() + c.idle.Len(); evictable != len(c.transactions)-open {
-		return fmt.Errorf("eviction lists contain %d IDs, but %d of %d IDs have an open transaction", evictable, open, len(c.transactions))
+		return fmt.Errorf("eviction lists contain %d IDs, but %d of %d IDs have an open transaction",
+			evictable, open, len(c.transactions))
 	}
 	if open != len(c.open) || sum != c.memory.Used() {
-		return fmt.Errorf("got %d open transactions, want %d; got %d bytes charged, want %d", len(c.open), open, c.memory.Used(), sum)
+		return fmt.Errorf("got %d open transactions, want %d; got %d bytes charged, want %d",
+			len(c.open), open, c.memory.Used(), sum)
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ func (e *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
 	if epoch == None || epoch != e.lastProducerEpoch {
 		return false
 	}
-	return producer == e.producerID && epoch+1 == e.epoch || producer == e.prevProducerID && epoch >= maxProducerEpoch && e.epoch == 0
+	return producer == e.producerID && epoch+1 == e.epoch ||
+		producer == e.prevProducerID && epoch >= maxProducerEpoch && e.epoch == 0
 }
 
 // prepareAddPartitions returns metadata with topics added, starting a transaction if necessary. It
@@ -149,7 +150,9 @@ func normalizeTopics(topics []Topic) []Topic {
 
 // hasPartition reports whether a partition is in the transaction.
 func (e *txnMetadata) hasPartition(topic string, partition int32) bool {
-	i, found := slices.BinarySearchFunc(e.topics, topic, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
+	i, found := slices.BinarySearchFunc(e.topics, topic, func(t Topic, name string) int {
+		return strings.Compare(t.Name, name)
+	})
 	if !found {
 		return false
 	}

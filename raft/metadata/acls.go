@@ -50,8 +50,10 @@ func (a ACL) CheckSize() *protocol.Error {
 // compare orders ACLs by resource first, so that each resource's ACLs are adjacent.
 func (a ACL) compare(b ACL) int {
 	return cmp.Or(
-		cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host),
-		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Unknown, b.Unknown))
+		cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern),
+		cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Host, b.Host),
+		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Permission, b.Permission),
+		cmp.Compare(a.Unknown, b.Unknown))
 }
 
 // All returns all ACLs in sorted order. a may be nil.
@@ -88,7 +90,8 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 		}
 	}
 	for principal, list := range changed {
-		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.ByPrincipal[principal], list), func(acl ACL) bool { return removedSet[acl] }))
+		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.ByPrincipal[principal], list),
+			func(acl ACL) bool { return removedSet[acl] }))
 	}
 	if next.Count == 0 {
 		return nil
@@ -141,13 +144,15 @@ func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	for _, acl := range c.ACLs {
 		if n := acl.nameBytes(); n > MaxACLBytes {
-			return protocol.Errorf(kerr.PolicyViolation, "ACL names total %d bytes, exceeding the maximum of %d", n, MaxACLBytes)
+			return protocol.Errorf(kerr.PolicyViolation, "ACL names total %d bytes, exceeding the maximum of %d",
+				n, MaxACLBytes)
 		}
 	}
 	next := i.ACLs.withChanges(c.ACLs, nil)
 	if next != nil && (next.Count > MaxACLs || next.bytes > maxTotalACLBytes) {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d ACLs totaling %d bytes; the maximum is %d ACLs and %d "+
-			"bytes. Use prefixed patterns or User:* to reduce the count",
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster would have %d ACLs totaling %d bytes; the maximum is %d ACLs and %d "+
+				"bytes. Use prefixed patterns or User:* to reduce the count",
 			next.Count, next.bytes, MaxACLs, maxTotalACLBytes)
 	}
 	i.ACLs = next

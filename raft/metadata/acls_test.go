@@ -23,7 +23,9 @@ func newExtendedFixture(t *testing.T) *fixture {
 	t.Cleanup(func() { Features = now })
 	Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: LevelExtended}}
 	h := newLevel2Fixture(t, 1)
-	h.mustApply(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}}})
+	h.mustApply(Command{
+		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended}}},
+	})
 	return h
 }
 
@@ -44,7 +46,8 @@ func TestACLs(t *testing.T) {
 		t.Error("unchanged ACL slice was copied")
 	}
 	restored := NewMachine()
-	if err := restored.Restore(checkGolden(t, "snapshot-acls", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+	if err := restored.Restore(checkGolden(t, "snapshot-acls", h.m.Snapshot())); err != nil ||
+		!restored.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %+v (%v)", restored.Image().ACLs, err)
 	}
 	h.mustApply(Command{DeleteACLs: &DeleteACLs{[]ACL{a, c, newACL("none", "User:z")}}})
@@ -61,7 +64,8 @@ func TestACLs(t *testing.T) {
 func TestACLsRequireFeatureLevel(t *testing.T) {
 	h := newLevel2Fixture(t, 1)
 	for _, c := range []Command{{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}, {DeleteACLs: &DeleteACLs{}}} {
-		if err := h.mustReject(c); !errors.Is(err, kerr.UnsupportedVersion) || !strings.Contains(err.Detail, "troupe.version=3") {
+		if err := h.mustReject(c); !errors.Is(err, kerr.UnsupportedVersion) ||
+			!strings.Contains(err.Detail, "troupe.version=3") {
 			t.Errorf("%v", err)
 		}
 	}
@@ -69,7 +73,9 @@ func TestACLsRequireFeatureLevel(t *testing.T) {
 
 func TestACLsAreBounded(t *testing.T) {
 	h := newExtendedFixture(t)
-	if err := h.mustReject(Command{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x"), newACL(strings.Repeat("n", MaxACLBytes), "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
+	if err := h.mustReject(Command{
+		CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x"), newACL(strings.Repeat("n", MaxACLBytes), "User:x")}},
+	}); !errors.Is(err, kerr.PolicyViolation) {
 		t.Error(err)
 	}
 	many := func(n, bytes int) []ACL {
@@ -82,7 +88,8 @@ func TestACLsAreBounded(t *testing.T) {
 	all := many(MaxACLs, 8)
 	h.mustApply(Command{CreateACLs: &CreateACLs{all}})
 	h.mustApply(Command{CreateACLs: &CreateACLs{all[:2]}})
-	if err := h.mustReject(Command{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}); !errors.Is(err, kerr.PolicyViolation) {
+	if err := h.mustReject(Command{CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x")}}}); !errors.Is(err,
+		kerr.PolicyViolation) {
 		t.Error(err)
 	}
 	h.mustApply(Command{DeleteACLs: &DeleteACLs{all}})
@@ -97,7 +104,8 @@ func TestACLsAreBounded(t *testing.T) {
 func TestRandomACLs(t *testing.T) {
 	h := newExtendedFixture(t)
 	some := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) ACL {
-		return newACL(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"), rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))
+		return newACL(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"),
+			rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
 		model := map[ACL]bool{}
@@ -120,7 +128,8 @@ func TestRandomACLs(t *testing.T) {
 				t.Fatal("previous image was mutated")
 			}
 			got := h.m.Image().ACLs
-			if all := got.All(); len(all) != len(model) || got != nil && got.Count != len(model) || slices.ContainsFunc(all, func(a ACL) bool { return !model[a] }) {
+			if all := got.All(); len(all) != len(model) || got != nil && got.Count != len(model) ||
+				slices.ContainsFunc(all, func(a ACL) bool { return !model[a] }) {
 				t.Fatalf("%+v, want %v", all, model)
 			}
 		}

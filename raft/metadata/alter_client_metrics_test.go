@@ -21,13 +21,15 @@ func TestAlterClientMetrics(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 	restored := NewMachine()
-	if err := restored.Restore(checkGolden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+	if err := restored.Restore(checkGolden(t, "snapshot-client-metrics", h.m.Snapshot())); err != nil ||
+		!restored.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %v (%v)", restored.Image().ClientMetrics, err)
 	}
 	for n := 1; n < maxClientMetrics; n++ {
 		h.mustApply(alter(fmt.Sprint("s", n), map[string]*string{"metrics": value("*")}))
 	}
-	if err := h.mustReject(alter("more", map[string]*string{"metrics": value("*")})); !errors.Is(err, kerr.PolicyViolation) {
+	if err := h.mustReject(alter("more", map[string]*string{"metrics": value("*")})); !errors.Is(err,
+		kerr.PolicyViolation) {
 		t.Error(err)
 	}
 	h.mustReject(alter("", map[string]*string{"metrics": value("*")}))

@@ -17,8 +17,10 @@ func TestAlterGroupConfigs(t *testing.T) {
 		want   map[string]string
 	}{
 		{AlterGroup{Group: "g", Set: map[string]*string{session: value("50000")}}, map[string]string{session: "50000"}},
-		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("6000")}}, map[string]string{session: "50000", heartbeat: "6000"}},
-		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("7000")}, Replace: true}, map[string]string{heartbeat: "7000"}},
+		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("6000")}},
+			map[string]string{session: "50000", heartbeat: "6000"}},
+		{AlterGroup{Group: "g", Set: map[string]*string{heartbeat: value("7000")}, Replace: true},
+			map[string]string{heartbeat: "7000"}},
 	} {
 		h.mustApply(Command{AlterGroup: &step.change})
 		if got := h.m.Image().GroupConfigs["g"]; !maps.Equal(got, step.want) {
@@ -26,13 +28,17 @@ func TestAlterGroupConfigs(t *testing.T) {
 		}
 	}
 	restored := NewMachine()
-	if err := restored.Restore(checkGolden(t, "snapshot-groups", h.m.Snapshot())); err != nil || !restored.Image().Equal(h.m.Image()) {
+	if err := restored.Restore(checkGolden(t, "snapshot-groups", h.m.Snapshot())); err != nil ||
+		!restored.Image().Equal(h.m.Image()) {
 		t.Errorf("restored as %v (%v)", restored.Image().GroupConfigs, err)
 	}
-	if h.mustApply(Command{AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{heartbeat: nil}}}).GroupConfigs != nil {
+	if h.mustApply(Command{
+		AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{heartbeat: nil}},
+	}).GroupConfigs != nil {
 		t.Error("GroupConfigs is non-nil after deleting all configs")
 	}
-	if err := newLevel2Fixture(t, 1).mustReject(Command{AlterGroup: &AlterGroup{Group: "g"}}); !errors.Is(err, kerr.UnsupportedVersion) {
+	if err := newLevel2Fixture(t, 1).mustReject(Command{AlterGroup: &AlterGroup{Group: "g"}}); !errors.Is(err,
+		kerr.UnsupportedVersion) {
 		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 }

@@ -90,7 +90,8 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	case t == nil:
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "the topic was deleted")
 	case len(t.Partitions) != c.From || len(c.Placement) == 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, but the request expected %d", t.Name, len(t.Partitions), c.From)
+		return protocol.Errorf(kerr.InvalidPartitions, "topic %q has %d partitions, but the request expected %d",
+			t.Name, len(t.Partitions), c.From)
 	}
 	if i.validatesOnApply() {
 		if err := i.ValidatePlacement(c.Placement, len(c.Placement[0])); err != nil {
@@ -107,14 +108,23 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int) *protocol.Error {
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	for _, nodes := range placement {
-		p := &Partition{Topic: t.Name, TopicID: t.ID, Index: int32(len(t.Partitions)), RaftGroup: i.NextRaftGroup, Version: i.Index}
+		p := &Partition{
+			Topic:     t.Name,
+			TopicID:   t.ID,
+			Index:     int32(len(t.Partitions)),
+			RaftGroup: i.NextRaftGroup,
+			Version:   i.Index,
+		}
 		i.NextRaftGroup++
 		for at, n := range nodes {
 			node := i.Nodes[n]
 			if node == nil || slices.Contains(nodes[:at], n) {
-				return protocol.Errorf(kerr.InvalidReplicaAssignment, "partition %d is assigned to node %d, which is unregistered or listed twice", p.Index, n)
+				return protocol.Errorf(kerr.InvalidReplicaAssignment,
+					"partition %d is assigned to node %d, which is unregistered or listed twice", p.Index, n)
 			}
-			p.Replicas = append(p.Replicas, Replica{ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Bootstrap: true})
+			p.Replicas = append(p.Replicas, Replica{
+				ID: i.NextReplica, Node: n, Incarnation: node.Incarnation, Bootstrap: true,
+			})
 			p.InitialReplicas = append(p.InitialReplicas, i.NextReplica)
 			i.NextReplica++
 		}

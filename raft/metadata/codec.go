@@ -26,7 +26,9 @@ func (c *Command) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("metadata: encode a command: %w", err)
 	}
 	if len(body) >= MaxCommandBytes {
-		return nil, protocol.Errorf(kerr.PolicyViolation, "metadata change is %d bytes, exceeding the maximum of %d: split it into smaller requests", len(body), MaxCommandBytes)
+		return nil, protocol.Errorf(kerr.PolicyViolation,
+			"metadata change is %d bytes, exceeding the maximum of %d: split it into smaller requests",
+			len(body), MaxCommandBytes)
 	}
 	return append([]byte{commandVersion}, body...), nil
 }

@@ -19,7 +19,8 @@ func TestMachineRejectsNewerFormats(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := h.m.Restore(append([]byte{snapshotVersion + 1}, before[1:]...)); err == nil || !strings.Contains(err.Error(), "upgrade this node") {
+	if err := h.m.Restore(append([]byte{snapshotVersion + 1}, before[1:]...)); err == nil ||
+		!strings.Contains(err.Error(), "upgrade this node") {
 		t.Errorf("a newer snapshot: %v", err)
 	}
 	if after := string(h.m.Snapshot()); after != before {

@@ -107,7 +107,9 @@ func BarrierCommand() Command { return Command{AllocateProducerIDs: &AllocatePro
 // SkipIDsCommand returns the first command after a forced recovery of the metadata Raft group. It
 // skips more IDs than the lost entries could have allocated, and must precede any new allocation.
 func SkipIDsCommand() Command {
-	return Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24}}
+	return Command{
+		AllocateProducerIDs: &AllocateProducerIDs{Count: 1 << 32, SkipRaftGroups: 1 << 20, SkipReplicas: 1 << 24},
+	}
 }
 
 // AlterReplicas sets the target placement of a Raft group. Retained replicas keep their IDs, new

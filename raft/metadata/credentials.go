@@ -80,7 +80,8 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 		next[CredentialKey{set.User, set.Mechanism}] = set
 	}
 	if len(next) > MaxCredentials {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d user credentials; the maximum is %d", len(next), MaxCredentials)
+		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d user credentials; the maximum is %d",
+			len(next), MaxCredentials)
 	}
 	if len(next) == 0 {
 		next = nil
@@ -114,7 +115,8 @@ func (c *Credential) Check() *protocol.Error {
 	case c.Mechanism != sasl.ScramSHA256 && c.Mechanism != sasl.ScramSHA512:
 		return protocol.Errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	case c.User == "" || len(c.User) > MaxUserBytes:
-		return protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty, nor have more than %d bytes", MaxUserBytes)
+		return protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty, nor have more than %d bytes",
+			MaxUserBytes)
 	case c.Iterations < sasl.MinIterations:
 		return protocol.Errorf(kerr.UnacceptableCredential, "Too few iterations")
 	case c.Iterations > sasl.MaxIterations:

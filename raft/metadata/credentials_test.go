@@ -11,7 +11,14 @@ import (
 
 func newCredential(user string, iterations int) Credential {
 	c := sasl.ScramSHA256.NewCredential(make([]byte, 32), []byte("salt"), iterations)
-	return Credential{User: user, Mechanism: sasl.ScramSHA256, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}
+	return Credential{
+		User:       user,
+		Mechanism:  sasl.ScramSHA256,
+		Salt:       c.Salt,
+		StoredKey:  c.StoredKey,
+		ServerKey:  c.ServerKey,
+		Iterations: c.Iterations,
+	}
 }
 
 // Credentials can be set and deleted and survive a snapshot. Invalid credentials and commands below
@@ -38,38 +45,61 @@ func TestCredentials(t *testing.T) {
 	if err := alter(AlterCredentials{Set: []Credential{newCredential("a", 4096)}}); err != kerr.UnsupportedVersion {
 		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
-	if err := apply(Command{FormCluster: &FormCluster{ClusterID: "id", Levels: map[string]int16{ClusterVersion: LevelExtended}}}); err != nil {
+	if err := apply(Command{
+		FormCluster: &FormCluster{ClusterID: "id", Levels: map[string]int16{ClusterVersion: LevelExtended}},
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("a", 4096)}, Bootstrap: true}); err != kerr.InvalidRequest || m.Image().HadUsers() {
+	if err := alter(AlterCredentials{
+		Set: []Credential{newCredential("a", 4096)}, Bootstrap: true,
+	}); err != kerr.InvalidRequest || m.Image().HadUsers() {
 		t.Errorf("without a secret: %v", err)
 	}
 	secret := []byte("that nobody knows")
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("b", 5000), newCredential("a", 4096)}, Bootstrap: true, Secret: secret}); err != nil {
+	if err := alter(AlterCredentials{
+		Set:       []Credential{newCredential("b", 5000), newCredential("a", 4096)},
+		Bootstrap: true,
+		Secret:    secret,
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("c", 4096)}, Bootstrap: true}); err != nil || len(m.Image().Credentials) != 2 {
+	if err := alter(AlterCredentials{Set: []Credential{newCredential("c", 4096)}, Bootstrap: true}); err != nil ||
+		len(m.Image().Credentials) != 2 {
 		t.Errorf("second bootstrap was not a no-op: %v, %v", err, m.Image().Credentials)
 	}
 	restored := NewMachine()
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) || !bytes.Equal(restored.Snapshot(), m.Snapshot()) {
+	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) ||
+		!bytes.Equal(restored.Snapshot(), m.Snapshot()) {
 		t.Errorf("snapshot did not restore the credentials: %v", err)
 	}
-	for _, invalid := range []Credential{newCredential("", 4096), newCredential("x", 4095), newCredential("x", 16385), {User: "x", Mechanism: 2, Salt: []byte("s"), Iterations: 4096}} {
+	for _, invalid := range []Credential{
+		newCredential("", 4096), newCredential("x", 4095), newCredential("x", 16385),
+		{User: "x", Mechanism: 2, Salt: []byte("s"), Iterations: 4096},
+	} {
 		if err := alter(AlterCredentials{Set: []Credential{invalid}}); err != kerr.UnacceptableCredential {
 			t.Errorf("%+v: %v", invalid, err)
 		}
 	}
-	if err := alter(AlterCredentials{Delete: []CredentialKey{{"a", sasl.ScramSHA256}, {"b", sasl.ScramSHA256}, {"b", sasl.ScramSHA512}}}); err != nil || m.Image().Credentials != nil {
+	if err := alter(AlterCredentials{
+		Delete: []CredentialKey{{"a", sasl.ScramSHA256}, {"b", sasl.ScramSHA256}, {"b", sasl.ScramSHA512}},
+	}); err != nil || m.Image().Credentials != nil {
 		t.Errorf("%v, %v", err, m.Image().Credentials)
 	}
-	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().HadUsers() || !bytes.Equal(restored.Image().UserSecret, secret) {
+	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().HadUsers() ||
+		!bytes.Equal(restored.Image().UserSecret, secret) {
 		t.Errorf("snapshot lost UserSecret after all users were deleted: %v", err)
 	}
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("a", 4096)}, Bootstrap: true, Secret: []byte("another that nobody knows")}); err != nil || m.Image().Credentials != nil {
+	if err := alter(AlterCredentials{
+		Set:       []Credential{newCredential("a", 4096)},
+		Bootstrap: true,
+		Secret:    []byte("another that nobody knows"),
+	}); err != nil || m.Image().Credentials != nil {
 		t.Errorf("deleted bootstrap users were recreated: %v, %v", err, m.Image().Credentials)
 	}
-	if err := alter(AlterCredentials{Set: []Credential{newCredential("a", 4096)}, Secret: []byte("another that nobody knows")}); err != nil || !bytes.Equal(m.Image().UserSecret, secret) {
+	if err := alter(AlterCredentials{
+		Set:    []Credential{newCredential("a", 4096)},
+		Secret: []byte("another that nobody knows"),
+	}); err != nil || !bytes.Equal(m.Image().UserSecret, secret) {
 		t.Errorf("the secret has changed: %v", err)
 	}
 }

@@ -54,7 +54,8 @@ func (i *Image) atLevel5() bool { return i.Feature(ClusterVersion) >= Level5 }
 // CheckCommandSupported returns an error if c requires a higher feature level. Call it before
 // proposing: older versions stop on an unknown command type, even if the command would be rejected.
 func (i *Image) CheckCommandSupported(c *Command) *protocol.Error {
-	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil || c.AlterGroup != nil || c.AlterTokens != nil {
+	if c.CreateACLs != nil || c.DeleteACLs != nil || c.AlterClientQuotas != nil || c.AlterCredentials != nil ||
+		c.AlterGroup != nil || c.AlterTokens != nil {
 		if err := i.RequireExtended("ACLs, quotas, users, delegation tokens and group configs"); err != nil {
 			return err
 		}
@@ -76,8 +77,9 @@ func (i *Image) requireLevel(level int16, feature string) *protocol.Error {
 	if current >= level {
 		return nil
 	}
-	return protocol.Errorf(kerr.UnsupportedVersion, "%s need %s %d, but the cluster is at level %d: upgrade every node, then raise the "+
-		"level (kafka-features.sh upgrade --feature %s=%d)",
+	return protocol.Errorf(kerr.UnsupportedVersion,
+		"%s need %s %d, but the cluster is at level %d: upgrade every node, then raise the "+
+			"level (kafka-features.sh upgrade --feature %s=%d)",
 		feature, ClusterVersion, level, current, ClusterVersion, level)
 }
 
@@ -142,8 +144,9 @@ func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 	for _, name := range i.FeaturesInUse() {
 		level, levels := i.Feature(name), n.supportedLevels(name)
 		if level < levels.Min || level > levels.Max {
-			return protocol.Errorf(kerr.UnsupportedVersion, "the cluster is at %s %d, but node %d (version %s) supports %d to %d: start it with a "+
-				"build that supports %d", name, level, n.ID, n.Version, levels.Min, levels.Max, level)
+			return protocol.Errorf(kerr.UnsupportedVersion,
+				"the cluster is at %s %d, but node %d (version %s) supports %d to %d: start it with a "+
+					"build that supports %d", name, level, n.ID, n.Version, levels.Min, levels.Max, level)
 		}
 	}
 	return nil
@@ -194,8 +197,9 @@ func (upgradeRequiredError) Is(target error) bool { return target == ErrUpgradeR
 
 func errUnsupportedLevel(feature string, level int16) error {
 	levels := Features[feature]
-	return upgradeRequiredError(fmt.Sprintf("metadata: the cluster is at %s %d, but this build supports %d to %d: start this node "+
-		"with a build that supports %d", feature, level, levels.Min, levels.Max, level))
+	return upgradeRequiredError(
+		fmt.Sprintf("metadata: the cluster is at %s %d, but this build supports %d to %d: start this node "+
+			"with a build that supports %d", feature, level, levels.Min, levels.Max, level))
 }
 
 // UpdateFeatures atomically sets cluster feature levels.
@@ -240,21 +244,26 @@ func (i *Image) ValidateFeatureUpdates(c *UpdateFeatures) *protocol.Error {
 func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 	current := i.Feature(u.Name)
 	if _, known := Features[u.Name]; !known && current == 0 {
-		return protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s: no such feature; supported features are %v",
+		return protocol.Errorf(kerr.InvalidUpdateVersion,
+			"Invalid update version %d for feature %s: no such feature; supported features are %v",
 			u.Level, u.Name, slices.Sorted(maps.Keys(Features)))
 	}
 	if u.Level < current && !u.Downgrade {
-		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s is at level %d: lowering it to %d requires an explicit downgrade", u.Name, current, u.Level)
+		return protocol.Errorf(kerr.FeatureUpdateFailed,
+			"%s is at level %d: lowering it to %d requires an explicit downgrade", u.Name, current, u.Level)
 	}
 	if u.Name == ClusterVersion && u.Level < current && current >= LevelExtended {
 		// Even deleted objects remain in the logs until they are trimmed.
-		return protocol.Errorf(kerr.FeatureUpdateFailed, "%s cannot be downgraded from %d to %d: a level %d build cannot read newer log "+
-			"entries (since level 3: ACLs, users, tokens, quotas, groups and transactions)", u.Name, current, u.Level, u.Level)
+		return protocol.Errorf(kerr.FeatureUpdateFailed,
+			"%s cannot be downgraded from %d to %d: a level %d build cannot read newer log "+
+				"entries (since level 3: ACLs, users, tokens, quotas, groups and transactions)", u.Name, current,
+			u.Level, u.Level)
 	}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		n := i.Nodes[id]
 		if levels := n.supportedLevels(u.Name); u.Level < levels.Min || u.Level > levels.Max {
-			return protocol.Errorf(kerr.FeatureUpdateFailed, "node %d (version %s) supports %s from %d to %d, not %d: upgrade every node first",
+			return protocol.Errorf(kerr.FeatureUpdateFailed,
+				"node %d (version %s) supports %s from %d to %d, not %d: upgrade every node first",
 				id, n.Version, u.Name, levels.Min, levels.Max, u.Level)
 		}
 	}

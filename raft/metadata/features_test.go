@@ -63,7 +63,8 @@ func TestUpdateFeaturesRequiresSupportOnAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if restored.Image().Feature(ClusterVersion) != 2 || restored.Image().LevelsAt != m.Image().LevelsAt {
-		t.Errorf("snapshot restored incorrect level %d or LevelsAt %d", restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
+		t.Errorf("snapshot restored incorrect level %d or LevelsAt %d",
+			restored.Image().Feature(ClusterVersion), restored.Image().LevelsAt)
 	}
 	set("", FeatureUpdate{Name: ClusterVersion, Level: 1, Downgrade: true})
 }
@@ -75,7 +76,11 @@ func TestDowngradeFromLevelExtendedRejected(t *testing.T) {
 	acls := []ACL{newACL("a", "User:p")}
 	h.mustApply(Command{CreateACLs: &CreateACLs{acls}})
 	h.mustApply(Command{DeleteACLs: &DeleteACLs{acls}})
-	downgrade := Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}}}}
+	downgrade := Command{
+		UpdateFeatures: &UpdateFeatures{
+			[]FeatureUpdate{{Name: ClusterVersion, Level: LevelExtended - 1, Downgrade: true}},
+		},
+	}
 	if err := h.mustReject(downgrade); err.Kafka != kerr.FeatureUpdateFailed {
 		t.Error(err)
 	}
@@ -85,10 +90,16 @@ func TestRegisterRejectsIncompatibleNode(t *testing.T) {
 	m := newMixedVersionMachine()
 	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: 2}}}})
 	old := Node{ID: 3, Incarnation: 3, Version: "v1"}
-	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil || !strings.Contains(r.Err.Error(), "is at troupe.version 2, but node 3 (version v1) supports 1 to 1") {
+	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: old}}); r.Err == nil ||
+		!strings.Contains(r.Err.Error(), "is at troupe.version 2, but node 3 (version v1) supports 1 to 1") {
 		t.Errorf("register old node: got %v, want an unsupported level error", r.Err)
 	}
-	future := Node{ID: 3, Incarnation: 3, Version: "v9", Features: map[string]LevelRange{ClusterVersion: {Min: 3, Max: 9}}}
+	future := Node{
+		ID:          3,
+		Incarnation: 3,
+		Version:     "v9",
+		Features:    map[string]LevelRange{ClusterVersion: {Min: 3, Max: 9}},
+	}
 	if r := applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node: future}}); r.Err == nil {
 		t.Error("node whose minimum level exceeds the cluster level was registered")
 	}
@@ -106,14 +117,18 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 		m := NewMachine()
 		m.image = m.image.cloneAt(7)
 		m.image.ClusterID = "c"
-		m.image.Nodes = map[NodeID]*Node{1: {ID: 1, Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 99}, "more": {Min: 1, Max: 1}}}}
+		m.image.Nodes = map[NodeID]*Node{
+			1: {ID: 1, Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 99}, "more": {Min: 1, Max: 1}}},
+		}
 		return m
 	}
 	for name, c := range map[string]Command{
 		"a level":   {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel + 1}}}},
 		"a feature": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}},
 		"initial level": {FormCluster: &FormCluster{
-			ClusterID: "d", InitialNodes: map[NodeID]uint64{1: 101}, Levels: map[string]int16{ClusterVersion: maxLevel + 1},
+			ClusterID:    "d",
+			InitialNodes: map[NodeID]uint64{1: 101},
+			Levels:       map[string]int16{ClusterVersion: maxLevel + 1},
 		}},
 	} {
 		m := newer()
@@ -125,12 +140,15 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, err := m.Apply(8, 1, data); err == nil || !strings.Contains(err.Error(), "start this node with a build that supports") || m.Image() != before {
+		if r, err := m.Apply(8, 1, data); err == nil ||
+			!strings.Contains(err.Error(), "start this node with a build that supports") || m.Image() != before {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
 	m := newer()
-	applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel}}}})
+	applyCommand(t, m, Command{
+		UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: ClusterVersion, Level: maxLevel}}},
+	})
 	snapshot := m.Snapshot()
 	m.image.Levels = map[string]int16{ClusterVersion: maxLevel + 1}
 	unsupported, fresh := m.Snapshot(), NewMachine()
@@ -145,7 +163,9 @@ func TestMachineStopsAtUnsupportedLevel(t *testing.T) {
 // An update that no node supports is rejected without stopping the state machine.
 func TestUpdateFeaturesRejectsUnknownFeature(t *testing.T) {
 	m := newMixedVersionMachine()
-	if r := applyCommand(t, m, Command{UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}}}); r.Err == nil {
+	if r := applyCommand(t, m, Command{
+		UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{Name: "more", Level: 1}}},
+	}); r.Err == nil {
 		t.Error("unknown feature was accepted")
 	}
 }

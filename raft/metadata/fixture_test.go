@@ -37,7 +37,9 @@ func newFixture(t testing.TB, n int) *fixture {
 func initialIncarnation(n NodeID) uint64 { return uint64(n) * 100 }
 
 func registerCommand(n NodeID, incarnation uint64) Command {
-	return Command{RegisterNode: &RegisterNode{Node{ID: n, Incarnation: incarnation, Control: fmt.Sprintf("host%d:9093", n)}}}
+	return Command{
+		RegisterNode: &RegisterNode{Node{ID: n, Incarnation: incarnation, Control: fmt.Sprintf("host%d:9093", n)}},
+	}
 }
 
 // apply encodes and applies a command.
@@ -84,13 +86,17 @@ func (h *fixture) partition() *Partition { return h.m.Image().Partition("t", 0) 
 func (h *fixture) reportMembers(index uint64, voters, learners []storage.ReplicaID) *Partition {
 	h.t.Helper()
 	p := h.partition()
-	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}}})
+	h.mustApply(Command{
+		ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version, index, voters, learners}}},
+	})
 	return h.partition()
 }
 
 func (h *fixture) reassign(nodes ...NodeID) *Partition {
 	h.t.Helper()
-	h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(nodes...)}})
+	h.mustApply(Command{
+		AlterReplicas: &AlterReplicas{RaftGroup: h.partition().RaftGroup, Targets: voterTargets(nodes...)},
+	})
 	return h.partition()
 }
 

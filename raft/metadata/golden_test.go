@@ -19,39 +19,180 @@ var update = flag.Bool("update", false, "rewrite the golden files; use only to a
 func sampleCommands() map[string]Command {
 	value, topic, node := "1000", TopicID{1, 2}, NodeID(2)
 	return map[string]Command{
-		"FormCluster": {FormCluster: &FormCluster{ClusterID: "id", InitialNodes: map[NodeID]uint64{1: 100, 2: 200}, Levels: map[string]int16{ClusterVersion: 2}}},
-		"RegisterNode": {RegisterNode: &RegisterNode{Node{ID: 1, Incarnation: 1 << 63, Rack: "r", Listeners: []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}},
-			Control: "h:9093", Bulk: "h:9095", Version: "v1", Features: map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}}, State: Maintenance}}},
-		"CreateTopic":               {CreateTopic: &CreateTopic{Name: "t", ID: topic, Internal: true, Placement: [][]NodeID{{1, 2}, {2, 1}}, TargetVoters: 3, Configs: map[string]string{"retention.ms": "1"}}},
-		"DeleteTopic":               {DeleteTopic: &DeleteTopic{topic}},
-		"CreatePartitions":          {CreatePartitions: &CreatePartitions{ID: topic, From: 2, Placement: [][]NodeID{{1}}, TargetVoters: 3}},
-		"AlterConfigs":              {AlterConfigs: &AlterConfigs{Topic: &topic, Set: map[string]*string{"retention.ms": &value, "gone": nil}, Replace: true}},
-		"AlterConfigsOnBasis":       {AlterConfigs: &AlterConfigs{Topic: &topic, Set: map[string]*string{"x": &value}, Precondition: ConfigPrecondition{"x": new(string), "y": nil}}},
-		"AlterClientMetricsOnBasis": {AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: map[string]*string{"metrics": &value}, Precondition: ConfigPrecondition{"metrics": nil}}},
-		"AlterNodeConfigs":          {AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"x": &value}}},
-		"AllocateProducerIDs":       {AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}},
-		"Skip":                      SkipIDsCommand(),
-		"AlterReplicas":             {AlterReplicas: &AlterReplicas{RaftGroup: 300, ExpectedReplicas: []storage.ReplicaID{1 << 32}, Targets: []Target{{1, Voter}, {2, Reader}}, TargetVoters: 1}},
-		"SettleMembers":             {ReportMembership: &ReportMembership{[]MembershipReport{{RaftGroup: 300, Version: 4, Index: 5, Voters: []storage.ReplicaID{1}, Learners: []storage.ReplicaID{2}}}}},
-		"ReplaceReplica":            {ReplaceReplica: &ReplaceReplica{300, 7}},
-		"RestNode":                  {SetMaintenance: &SetMaintenance{1, true}},
-		"DrainNode":                 {DrainNode: &DrainNode{1, true}},
-		"ReplaceNode":               {ReplaceNode: &ReplaceNode{1, 100}},
-		"RemoveNode":                {RemoveNode: &RemoveNode{1}},
-		"UpdateFeatures":            {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{ClusterVersion, 2, true}}}},
-		"RecordRecovery":            {RecordRecovery: &RecordRecovery{Recovery{At: 1, Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: 300, Name: "t-0", Node: 1, HighWatermark: 9}}, Gone: []string{"u-0"}}}},
-		"CreateACLs":                {CreateACLs: &CreateACLs{[]ACL{{Kind: 2, Pattern: 4, Name: "n", Principal: "User:p", Host: "10.0.0.0/8", Operation: 3, Permission: 2}}}},
-		"AlterClientQuotas":         {AlterClientQuotas: &AlterClientQuotas{[]QuotaChange{{Entity: QuotaEntity{User: "u", ClientID: DefaultEntity, IP: "10.0.0.1"}, Set: map[string]*float64{"producer_byte_rate": new(float64), "consumer_byte_rate": nil}}}}},
+		"FormCluster": {
+			FormCluster: &FormCluster{
+				ClusterID:    "id",
+				InitialNodes: map[NodeID]uint64{1: 100, 2: 200},
+				Levels:       map[string]int16{ClusterVersion: 2},
+			},
+		},
+		"RegisterNode": {RegisterNode: &RegisterNode{Node{
+			ID:          1,
+			Incarnation: 1 << 63,
+			Rack:        "r",
+			Listeners:   []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}},
+			Control:     "h:9093",
+			Bulk:        "h:9095",
+			Version:     "v1",
+			Features:    map[string]LevelRange{ClusterVersion: {Min: 1, Max: 2}},
+			State:       Maintenance,
+		}}},
+		"CreateTopic": {
+			CreateTopic: &CreateTopic{
+				Name:         "t",
+				ID:           topic,
+				Internal:     true,
+				Placement:    [][]NodeID{{1, 2}, {2, 1}},
+				TargetVoters: 3,
+				Configs:      map[string]string{"retention.ms": "1"},
+			},
+		},
+		"DeleteTopic": {DeleteTopic: &DeleteTopic{topic}},
+		"CreatePartitions": {
+			CreatePartitions: &CreatePartitions{ID: topic, From: 2, Placement: [][]NodeID{{1}}, TargetVoters: 3},
+		},
+		"AlterConfigs": {
+			AlterConfigs: &AlterConfigs{
+				Topic:   &topic,
+				Set:     map[string]*string{"retention.ms": &value, "gone": nil},
+				Replace: true,
+			},
+		},
+		"AlterConfigsOnBasis": {
+			AlterConfigs: &AlterConfigs{
+				Topic:        &topic,
+				Set:          map[string]*string{"x": &value},
+				Precondition: ConfigPrecondition{"x": new(string), "y": nil},
+			},
+		},
+		"AlterClientMetricsOnBasis": {
+			AlterClientMetrics: &AlterClientMetrics{
+				Name:         "s",
+				Set:          map[string]*string{"metrics": &value},
+				Precondition: ConfigPrecondition{"metrics": nil},
+			},
+		},
+		"AlterNodeConfigs":    {AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"x": &value}}},
+		"AllocateProducerIDs": {AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}},
+		"Skip":                SkipIDsCommand(),
+		"AlterReplicas": {
+			AlterReplicas: &AlterReplicas{
+				RaftGroup:        300,
+				ExpectedReplicas: []storage.ReplicaID{1 << 32},
+				Targets:          []Target{{1, Voter}, {2, Reader}},
+				TargetVoters:     1,
+			},
+		},
+		"SettleMembers": {
+			ReportMembership: &ReportMembership{
+				[]MembershipReport{
+					{
+						RaftGroup: 300,
+						Version:   4,
+						Index:     5,
+						Voters:    []storage.ReplicaID{1},
+						Learners:  []storage.ReplicaID{2},
+					},
+				},
+			},
+		},
+		"ReplaceReplica": {ReplaceReplica: &ReplaceReplica{300, 7}},
+		"RestNode":       {SetMaintenance: &SetMaintenance{1, true}},
+		"DrainNode":      {DrainNode: &DrainNode{1, true}},
+		"ReplaceNode":    {ReplaceNode: &ReplaceNode{1, 100}},
+		"RemoveNode":     {RemoveNode: &RemoveNode{1}},
+		"UpdateFeatures": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{ClusterVersion, 2, true}}}},
+		"RecordRecovery": {
+			RecordRecovery: &RecordRecovery{
+				Recovery{
+					At:         1,
+					Lost:       []NodeID{2},
+					RaftGroups: []RecoveredRaftGroup{{RaftGroup: 300, Name: "t-0", Node: 1, HighWatermark: 9}},
+					Gone:       []string{"u-0"},
+				},
+			},
+		},
+		"CreateACLs": {
+			CreateACLs: &CreateACLs{
+				[]ACL{
+					{
+						Kind:       2,
+						Pattern:    4,
+						Name:       "n",
+						Principal:  "User:p",
+						Host:       "10.0.0.0/8",
+						Operation:  3,
+						Permission: 2,
+					},
+				},
+			},
+		},
+		"AlterClientQuotas": {
+			AlterClientQuotas: &AlterClientQuotas{
+				[]QuotaChange{
+					{
+						Entity: QuotaEntity{User: "u", ClientID: DefaultEntity, IP: "10.0.0.1"},
+						Set:    map[string]*float64{"producer_byte_rate": new(float64), "consumer_byte_rate": nil},
+					},
+				},
+			},
+		},
 		"AlterCredentials": {AlterCredentials: &AlterCredentials{
-			Set:    []Credential{{User: "u", Mechanism: sasl.ScramSHA512, Salt: []byte("salt"), StoredKey: []byte("stored"), ServerKey: []byte("server"), Iterations: 4096}},
+			Set: []Credential{
+				{
+					User:       "u",
+					Mechanism:  sasl.ScramSHA512,
+					Salt:       []byte("salt"),
+					StoredKey:  []byte("stored"),
+					ServerKey:  []byte("server"),
+					Iterations: 4096,
+				},
+			},
 			Delete: []CredentialKey{{"v", sasl.ScramSHA256}}, Bootstrap: true, Secret: []byte("sixteen bytes do"),
 		}},
-		"DeleteACLs": {DeleteACLs: &DeleteACLs{[]ACL{{Kind: 2, Pattern: 4, Name: "n", Principal: "User:p", Host: "10.0.0.0/8", Operation: 3, Permission: 2}}}},
+		"DeleteACLs": {
+			DeleteACLs: &DeleteACLs{
+				[]ACL{
+					{
+						Kind:       2,
+						Pattern:    4,
+						Name:       "n",
+						Principal:  "User:p",
+						Host:       "10.0.0.0/8",
+						Operation:  3,
+						Permission: 2,
+					},
+				},
+			},
+		},
 		"AlterTokens": {AlterTokens: &AlterTokens{
-			Create: []Token{{ID: "i", Owner: "User:o", Requester: "User:r", Renewers: []string{"User:n"}, Issued: 1, Expires: 2, MaxExpiry: 3}}, Expire: map[string]int64{"j": 4}, Delete: []string{"k"}, Before: 5,
+			Create: []Token{
+				{
+					ID:        "i",
+					Owner:     "User:o",
+					Requester: "User:r",
+					Renewers:  []string{"User:n"},
+					Issued:    1,
+					Expires:   2,
+					MaxExpiry: 3,
+				},
+			},
+			Expire: map[string]int64{"j": 4},
+			Delete: []string{"k"},
+			Before: 5,
 		}},
-		"AlterClientMetrics": {AlterClientMetrics: &AlterClientMetrics{Name: "s", Set: map[string]*string{"metrics": new(string)}, Replace: true}},
-		"AlterGroup":         {AlterGroup: &AlterGroup{Group: "g", Set: map[string]*string{"consumer.session.timeout.ms": new(string)}, Replace: true}},
+		"AlterClientMetrics": {
+			AlterClientMetrics: &AlterClientMetrics{
+				Name: "s", Set: map[string]*string{"metrics": new(string)}, Replace: true,
+			},
+		},
+		"AlterGroup": {
+			AlterGroup: &AlterGroup{
+				Group:   "g",
+				Set:     map[string]*string{"consumer.session.timeout.ms": new(string)},
+				Replace: true,
+			},
+		},
 	}
 }
 

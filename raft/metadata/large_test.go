@@ -13,7 +13,9 @@ import (
 // Encode never returns a command above the storage entry limit.
 func TestEncodeRejectsOversizedCommand(t *testing.T) {
 	command := func(n int) *Command {
-		return &Command{CreateTopic: &CreateTopic{Name: "t", Configs: map[string]string{"retention.ms": strings.Repeat("1", n)}}}
+		return &Command{
+			CreateTopic: &CreateTopic{Name: "t", Configs: map[string]string{"retention.ms": strings.Repeat("1", n)}},
+		}
 	}
 	if b, err := command(MaxCommandBytes - 1000).Encode(); err != nil || len(b) > storage.MaxEntryBytes {
 		t.Errorf("%d bytes: %v", len(b), err)

@@ -85,15 +85,32 @@ func (i *Image) cloneAt(index uint64) *Image {
 func (m *Machine) Snapshot() []byte {
 	i := m.image
 	s := snapshot{
-		Index: i.Index, ClusterID: i.ClusterID, Meta: i.Meta, RetiredIncarnations: i.RetiredIncarnations, NodeConfigs: i.NodeConfigs,
-		NextRaftGroup: uint64(i.NextRaftGroup), NextReplica: uint64(i.NextReplica), NextProducerID: i.NextProducerID,
-		Levels: i.Levels, LevelsAt: i.LevelsAt, Recoveries: i.Recoveries, ACLs: i.ACLs.All(), Quotas: i.Quotas.All(), Credentials: i.sortedCredentials(), UserSecret: i.UserSecret, GroupConfigs: i.GroupConfigs,
-		Tokens: i.sortedTokens(), ClientMetrics: i.ClientMetrics, Unknown: i.Unknown,
+		Index:               i.Index,
+		ClusterID:           i.ClusterID,
+		Meta:                i.Meta,
+		RetiredIncarnations: i.RetiredIncarnations,
+		NodeConfigs:         i.NodeConfigs,
+		NextRaftGroup:       uint64(i.NextRaftGroup),
+		NextReplica:         uint64(i.NextReplica),
+		NextProducerID:      i.NextProducerID,
+		Levels:              i.Levels,
+		LevelsAt:            i.LevelsAt,
+		Recoveries:          i.Recoveries,
+		ACLs:                i.ACLs.All(),
+		Quotas:              i.Quotas.All(),
+		Credentials:         i.sortedCredentials(),
+		UserSecret:          i.UserSecret,
+		GroupConfigs:        i.GroupConfigs,
+		Tokens:              i.sortedTokens(),
+		ClientMetrics:       i.ClientMetrics,
+		Unknown:             i.Unknown,
 	}
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
 		s.Nodes = append(s.Nodes, i.Nodes[n])
 	}
-	s.Topics = slices.SortedFunc(maps.Values(i.Topics), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	s.Topics = slices.SortedFunc(maps.Values(i.Topics), func(a, b *Topic) int {
+		return strings.Compare(a.Name, b.Name)
+	})
 	body, err := Marshal(s)
 	if err != nil {
 		panic(fmt.Sprintf("metadata: encode image: %v", err)) // unreachable for plain values
@@ -125,7 +142,8 @@ func (m *Machine) Restore(b []byte) error {
 func (s *snapshot) toImage(l LocalConfig) *Image {
 	i := emptyImage(l)
 	i.Index, i.ClusterID = s.Index, s.ClusterID
-	i.NextRaftGroup, i.NextReplica, i.NextProducerID = storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
+	i.NextRaftGroup, i.NextReplica, i.NextProducerID =
+		storage.RaftGroupID(s.NextRaftGroup), storage.ReplicaID(s.NextReplica), s.NextProducerID
 	i.Meta, i.Levels, i.LevelsAt, i.Recoveries, i.Unknown = s.Meta, s.Levels, s.LevelsAt, s.Recoveries, s.Unknown
 	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), newQuotas(s.Quotas)
 	for _, c := range s.Credentials {

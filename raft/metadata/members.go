@@ -34,7 +34,9 @@ func (c *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition no longer exists")
 	}
 	if c.ExpectedReplicas != nil && !slices.Equal(c.ExpectedReplicas, replicaIDs(before.Replicas)) {
-		return protocol.Errorf(kerr.InvalidRequest, "the replicas of %s-%d were changed concurrently: refresh the assignment and retry", before.Topic, before.Index)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"the replicas of %s-%d were changed concurrently: refresh the assignment and retry",
+			before.Topic, before.Index)
 	}
 	if err := c.validateTargets(i, before); err != nil {
 		return err
@@ -92,9 +94,11 @@ func (c *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error 
 	case voters == 0:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "at least one replica must be a voter")
 	case c.Targets[0].Role != Voter:
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the first replica is the preferred leader: it must be a voter")
+		return protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"the first replica is the preferred leader: it must be a voter")
 	case p.RaftGroup == MetaRaftGroup && !slices.Equal(sortedNodes(c.Targets), sortedNodes(targetsOf(p))):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the metadata Raft group must have a replica on every node")
+		return protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"the metadata Raft group must have a replica on every node")
 	}
 	return nil
 }
@@ -180,7 +184,9 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 // enforces this on apply, except for leaving replicas below Level4, where the proposer must check:
 // older versions skip the check, and images must not diverge.
 func (i *Image) CheckReplaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
-	if slices.ContainsFunc(p.Members(), func(o Replica) bool { return o.ID != r && o.Role == Voter && !o.Pending && !i.IsReplicaLost(o) }) {
+	if slices.ContainsFunc(p.Members(), func(o Replica) bool {
+		return o.ID != r && o.Role == Voter && !o.Pending && !i.IsReplicaLost(o)
+	}) {
 		return nil
 	}
 	return protocol.Errorf(kerr.KafkaStorageError, "cannot replace replica %d: it has the only copy of the log", r)

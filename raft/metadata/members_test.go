@@ -36,7 +36,9 @@ func TestStaleMembershipReportIgnored(t *testing.T) {
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("stale report replaced replica %d with %d", all[2], got[2])
 	}
-	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}}})
+	h.mustApply(Command{
+		ReportMembership: &ReportMembership{[]MembershipReport{{p.RaftGroup, p.Version + 7, 40, all[:2], nil}}},
+	})
 	if got := replicaIDs(h.partition().Replicas); got[2] != all[2] {
 		t.Fatalf("report for another version replaced replica %d with %d", all[2], got[2])
 	}
@@ -78,7 +80,8 @@ func TestReplaceReplicaAllocatesNewID(t *testing.T) {
 	if _, ok := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup]; !ok {
 		t.Fatal("node 2 has no replica")
 	}
-	if got := h.m.Image().ReplicasOnNode(2, initialIncarnation(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
+	if got := h.m.Image().ReplicasOnNode(2,
+		initialIncarnation(2))[p.RaftGroup].Replica.ID; got != after.Replicas[1].ID {
 		t.Fatalf("got replica %d on node 2, want %d", got, after.Replicas[1].ID)
 	}
 }
@@ -101,7 +104,8 @@ func TestCheckReplaceableDuringReassignment(t *testing.T) {
 	p := h.reassign(2)
 	h.expectReplicas("2? | 1")
 	old, next := p.Leaving[0].ID, p.Replicas[0].ID
-	if err := h.m.Image().CheckReplaceable(p, old); err == nil || !strings.Contains(err.Error(), "only copy of the log") {
+	if err := h.m.Image().CheckReplaceable(p, old); err == nil ||
+		!strings.Contains(err.Error(), "only copy of the log") {
 		t.Errorf("last copy: got %v, want a rejection", err)
 	}
 	if err := h.m.Image().CheckReplaceable(p, next); err != nil {
@@ -134,8 +138,17 @@ func TestReplaceReplicaRejectsLeavingLastCopy(t *testing.T) {
 func TestRecoveryResetsReportedIndex(t *testing.T) {
 	h := newLevel4Fixture(t, 3)
 	p := h.reportMembers(1000, replicaIDs(h.reassign(1, 2, 3).Replicas[:2]), nil)
-	late := MembershipReport{RaftGroup: p.RaftGroup, Version: p.Version, Index: 2000, Voters: replicaIDs(p.Replicas)[:1]}
-	h.mustApply(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}}}})
+	late := MembershipReport{
+		RaftGroup: p.RaftGroup,
+		Version:   p.Version,
+		Index:     2000,
+		Voters:    replicaIDs(p.Replicas)[:1],
+	}
+	h.mustApply(Command{
+		RecordRecovery: &RecordRecovery{
+			Recovery{Lost: []NodeID{2}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: p.RaftGroup, Node: 1}}},
+		},
+	})
 	before := formatReplicas(h.partition())
 	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{late}}})
 	if got := formatReplicas(h.partition()); got != before {
@@ -149,7 +162,12 @@ func TestRecoveryResetsReportedIndex(t *testing.T) {
 func TestReadersNeverCountAsVoters(t *testing.T) {
 	h := newFixture(t, 3)
 	raftGroup := h.partition().RaftGroup
-	h.mustApply(Command{AlterReplicas: &AlterReplicas{RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}}}})
+	h.mustApply(Command{
+		AlterReplicas: &AlterReplicas{
+			RaftGroup: raftGroup,
+			Targets:   []Target{{Node: 1}, {Node: 2}, {Node: 3, Role: Reader}},
+		},
+	})
 	h.expectReplicas("1 2 3r?")
 	p := h.partition()
 	h.reportMembers(20, replicaIDs(p.Replicas), nil) // still a voter
@@ -172,10 +190,17 @@ func TestAlterReplicasRejectsInvalidTargets(t *testing.T) {
 		"invalid role":               {RaftGroup: raftGroup, Targets: []Target{{Node: 1}, {Node: 2, Role: 7}}},
 		"draining node":              {RaftGroup: raftGroup, Targets: voterTargets(1, 4)},
 		"unknown Raft group":         {RaftGroup: 99, Targets: voterTargets(1)},
-		"stale expected replicas":    {RaftGroup: raftGroup, ExpectedReplicas: []storage.ReplicaID{1, 2, 3}, Targets: voterTargets(1, 2)},
-		"metadata not on all nodes":  {RaftGroup: MetaRaftGroup, Targets: voterTargets(1, 2)},
+		"stale expected replicas": {
+			RaftGroup:        raftGroup,
+			ExpectedReplicas: []storage.ReplicaID{1, 2, 3},
+			Targets:          voterTargets(1, 2),
+		},
+		"metadata not on all nodes": {RaftGroup: MetaRaftGroup, Targets: voterTargets(1, 2)},
 	} {
-		t.Run(name, func(t *testing.T) { h.t = t; h.mustReject(Command{AlterReplicas: &c}) })
+		t.Run(name, func(t *testing.T) {
+			h.t = t
+			h.mustReject(Command{AlterReplicas: &c})
+		})
 	}
 }
 

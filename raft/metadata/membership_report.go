@@ -20,5 +20,7 @@ func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) 
 			return true
 		}
 	}
-	return slices.ContainsFunc(p.Leaving, func(r Replica) bool { return !slices.Contains(voters, r.ID) && !slices.Contains(learners, r.ID) })
+	return slices.ContainsFunc(p.Leaving, func(r Replica) bool {
+		return !slices.Contains(voters, r.ID) && !slices.Contains(learners, r.ID)
+	})
 }

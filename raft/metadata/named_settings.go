@@ -69,8 +69,9 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	all := withAlteredConfigs(i.GroupConfigs, c.Group, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxGroupsWithConfigs {
-		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d groups with config overrides is reached: use the broker "+
-			"group.consumer.* settings instead", len(i.GroupConfigs))
+		return protocol.Errorf(kerr.PolicyViolation,
+			"the maximum of %d groups with config overrides is reached: use the broker "+
+				"group.consumer.* settings instead", len(i.GroupConfigs))
 	}
 	i.GroupConfigs = all
 	i.groupValues = i.groupValues.with(c.Group, configdef.Group, all[c.Group])
@@ -79,7 +80,9 @@ func (c *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 
 // withAlteredConfigs returns a copy of before with c applied to the named resource. It omits a
 // resource with no configs and returns nil if none remain.
-func withAlteredConfigs(before map[string]map[string]string, name string, c *AlterConfigs) map[string]map[string]string {
+func withAlteredConfigs(
+	before map[string]map[string]string, name string, c *AlterConfigs,
+) map[string]map[string]string {
 	after := c.mergeConfigs(before[name])
 	all := maps.Clone(before)
 	if delete(all, name); len(after) > 0 {
@@ -116,7 +119,9 @@ func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	all := withAlteredConfigs(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxClientMetrics {
-		return protocol.Errorf(kerr.PolicyViolation, "the maximum of %d client metrics subscriptions is reached: delete a subscription first", len(i.ClientMetrics))
+		return protocol.Errorf(kerr.PolicyViolation,
+			"the maximum of %d client metrics subscriptions is reached: delete a subscription first",
+			len(i.ClientMetrics))
 	}
 	i.ClientMetrics = all
 	return nil

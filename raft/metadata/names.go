@@ -19,11 +19,14 @@ func ValidateTopicName(name string) *protocol.Error {
 	case name == "." || name == "..":
 		return protocol.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' is not allowed", name)
 	case len(name) > maxTopicName:
-		return protocol.Errorf(kerr.InvalidTopicException, "Topic name is invalid: the length of '%s' is longer than the max allowed length %d", name, maxTopicName)
+		return protocol.Errorf(kerr.InvalidTopicException,
+			"Topic name is invalid: the length of '%s' is longer than the max allowed length %d", name, maxTopicName)
 	}
 	for _, c := range []byte(name) {
 		if !isLegalTopicChar(c) {
-			return protocol.Errorf(kerr.InvalidTopicException, "Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
+			return protocol.Errorf(kerr.InvalidTopicException,
+				"Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'",
+				name)
 		}
 	}
 	return nil
@@ -45,7 +48,8 @@ func checkEncodedSize(subject string, maxBytes int, names ...string) *protocol.E
 		}
 	}
 	if n > maxBytes {
-		return protocol.Errorf(kerr.PolicyViolation, "The names in %s exceed %d bytes when encoded as JSON", subject, maxBytes)
+		return protocol.Errorf(kerr.PolicyViolation, "The names in %s exceed %d bytes when encoded as JSON",
+			subject, maxBytes)
 	}
 	return nil
 }

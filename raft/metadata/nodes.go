@@ -34,17 +34,21 @@ func (c *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 	switch {
 	case i.IsRetired(node.ID, node.Incarnation):
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
-			"node %d with this data directory was removed from the cluster or declared lost, and cannot come back under its old identity: empty the directory, then join again", node.ID)
+			"node %d with this data directory was removed from the cluster or declared lost, and cannot come back under its old identity: empty the directory, then join again",
+			node.ID)
 	case existing != nil && existing.State == Replacing:
 		node.State = Active
-	case existing != nil && existing.Incarnation != node.Incarnation && existing.State == Draining && i.IsRetired(existing.ID, existing.Incarnation):
-		return protocol.Errorf(kerr.DuplicateBrokerRegistration, "node %d is being decommissioned and its disk was declared lost: start this node with "+
-			"a different ID or, to replace the lost node, cancel the decommission first (troupe "+
-			"cluster decommission %d --cancel)", node.ID, node.ID)
+	case existing != nil && existing.Incarnation != node.Incarnation && existing.State == Draining &&
+		i.IsRetired(existing.ID, existing.Incarnation):
+		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
+			"node %d is being decommissioned and its disk was declared lost: start this node with "+
+				"a different ID or, to replace the lost node, cancel the decommission first (troupe "+
+				"cluster decommission %d --cancel)", node.ID, node.ID)
 	case existing != nil && existing.Incarnation != node.Incarnation:
-		return protocol.Errorf(kerr.DuplicateBrokerRegistration, "node id %d is taken by a node with another data directory: start this node with its "+
-			"original data or a different ID or, if the disk is lost, declare the loss first "+
-			"(troupe cluster replace %d)", node.ID, node.ID)
+		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
+			"node id %d is taken by a node with another data directory: start this node with its "+
+				"original data or a different ID or, if the disk is lost, declare the loss first "+
+				"(troupe cluster replace %d)", node.ID, node.ID)
 	case existing != nil:
 		node.State = existing.State
 	default:
@@ -149,13 +153,15 @@ func (i *Image) checkCapacityWithout(n NodeID) *protocol.Error {
 		}
 	}
 	if eligible == 0 {
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot decommission node %d: no other node can host its replicas; add a node first", n)
+		return protocol.Errorf(kerr.InvalidReplicationFactor,
+			"cannot decommission node %d: no other node can host its replicas; add a node first", n)
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
 		for _, p := range i.Topics[name].Partitions {
 			if len(p.Replicas) > eligible {
-				return protocol.Errorf(kerr.InvalidReplicationFactor, "topic %q has %d replicas per partition, but removing node %d leaves only %d nodes: "+
-					"add a node first, or lower the topic's replication factor", name, len(p.Replicas), n, eligible)
+				return protocol.Errorf(kerr.InvalidReplicationFactor,
+					"topic %q has %d replicas per partition, but removing node %d leaves only %d nodes: "+
+						"add a node first, or lower the topic's replication factor", name, len(p.Replicas), n, eligible)
 			}
 		}
 	}
@@ -170,9 +176,11 @@ func (c *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
 	case node.State == Replacing:
 		return nil
 	case c.Incarnation != 0 && c.Incarnation != node.Incarnation:
-		return protocol.Errorf(kerr.InvalidRequest, "node %d has registered with another data directory: check its status before declaring it lost", c.Node)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"node %d has registered with another data directory: check its status before declaring it lost", c.Node)
 	case len(i.Nodes) == 1:
-		return protocol.Errorf(kerr.InvalidRequest, "cannot replace node %d: it is the only node, so no other copy of its data exists", c.Node)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"cannot replace node %d: it is the only node, so no other copy of its data exists", c.Node)
 	}
 	staysDraining := i.validatesOnApply() && node.State == Draining
 	if staysDraining && i.IsRetired(c.Node, node.Incarnation) {

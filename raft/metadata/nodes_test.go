@@ -17,7 +17,8 @@ func TestFormClusterVoterCount(t *testing.T) {
 			}
 		}
 		if got != want || len(h.m.Image().Meta.Replicas) != initialNodes {
-			t.Errorf("%d initial nodes: got %d voters among %d metadata replicas, want %d", initialNodes, got, len(h.m.Image().Meta.Replicas), want)
+			t.Errorf("%d initial nodes: got %d voters among %d metadata replicas, want %d",
+				initialNodes, got, len(h.m.Image().Meta.Replicas), want)
 		}
 	}
 }
@@ -38,7 +39,9 @@ func TestRegisterAssignsMetadataReplica(t *testing.T) {
 // new disk.
 func TestRegisterReplacesUnregisteredBootstrapNode(t *testing.T) {
 	m := NewMachine()
-	applyCommand(t, m, Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 101, 2: 102, 3: 103}}})
+	applyCommand(t, m, Command{
+		FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 101, 2: 102, 3: 103}},
+	})
 	for id := range NodeID(2) {
 		applyCommand(t, m, Command{RegisterNode: &RegisterNode{Node{ID: id + 1, Incarnation: uint64(101 + id)}}})
 	}
@@ -80,12 +83,14 @@ func TestDecommission(t *testing.T) {
 	h.reassign(1, 2, 3)
 	h.reportMembers(20, replicaIDs(h.partition().Replicas), nil)
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
-	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(), "still has replicas") {
+	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(),
+		"still has replicas") {
 		t.Fatal(err)
 	}
 	p := h.reassign(1, 2, 4)
 	h.reportMembers(25, replicaIDs(p.Replicas), nil)
-	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(), "votes in the metadata") {
+	if err := h.mustReject(Command{RemoveNode: &RemoveNode{Node: 3}}); !strings.Contains(err.Error(),
+		"votes in the metadata") {
 		t.Fatal(err)
 	}
 	targets := []Target{{Node: 1}, {Node: 2}, {Node: 4}, {Node: 3, Role: Reader}}
@@ -95,7 +100,8 @@ func TestDecommission(t *testing.T) {
 	if i.Nodes[3] != nil || formatReplicas(i.Meta) != "1 2 4 | 3" {
 		t.Fatalf("after the removal node 3 is %v, the metadata %q", i.Nodes[3], formatReplicas(i.Meta))
 	}
-	if err := h.mustReject(registerCommand(3, initialIncarnation(3))); !strings.Contains(err.Error(), "cannot come back") {
+	if err := h.mustReject(registerCommand(3, initialIncarnation(3))); !strings.Contains(err.Error(),
+		"cannot come back") {
 		t.Fatal(err)
 	}
 	h.mustApply(registerCommand(3, 999)) // a new incarnation may reuse the ID
@@ -103,16 +109,22 @@ func TestDecommission(t *testing.T) {
 
 func (h *fixture) reportMetaMembers(index uint64, voters, learners []storage.ReplicaID) {
 	h.t.Helper()
-	h.mustApply(Command{ReportMembership: &ReportMembership{[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}}}})
+	h.mustApply(Command{
+		ReportMembership: &ReportMembership{
+			[]MembershipReport{{MetaRaftGroup, h.m.Image().Meta.Version, index, voters, learners}},
+		},
+	})
 }
 
 func TestDrainRequiresEnoughNodes(t *testing.T) {
 	h := newFixture(t, 3)
-	if err := h.mustReject(Command{DrainNode: &DrainNode{Node: 2}}); !strings.Contains(err.Error(), `topic "t" has 3 replicas`) {
+	if err := h.mustReject(Command{DrainNode: &DrainNode{Node: 2}}); !strings.Contains(err.Error(),
+		`topic "t" has 3 replicas`) {
 		t.Fatal(err)
 	}
 	alone := newFixture(t, 1)
-	if err := alone.mustReject(Command{DrainNode: &DrainNode{Node: 1}}); !strings.Contains(err.Error(), "no other node") {
+	if err := alone.mustReject(Command{DrainNode: &DrainNode{Node: 1}}); !strings.Contains(err.Error(),
+		"no other node") {
 		t.Fatal(err)
 	}
 	h.mustApply(registerCommand(4, 400))
@@ -137,7 +149,8 @@ func TestReplaceNodeAllowsNewIncarnation(t *testing.T) {
 		t.Fatalf("got node 2 state %s, want active", i.Nodes[2].State)
 	}
 	if formatReplicas(i.Meta) != "1 2? 3 | 2!" || i.Meta.Replicas[1].ID == old.ID || i.Meta.Replicas[1].Role != Voter {
-		t.Fatalf("unexpected metadata replicas %q: %+v replaced by %+v", formatReplicas(i.Meta), old, i.Meta.Replicas[1])
+		t.Fatalf("unexpected metadata replicas %q: %+v replaced by %+v",
+			formatReplicas(i.Meta), old, i.Meta.Replicas[1])
 	}
 	if !i.IsReplicaLost(h.partition().Replicas[1]) || len(i.ReplicasOnNode(2, 222)) != 0 {
 		t.Fatal("replica on the old disk is not reported as lost")
@@ -162,7 +175,8 @@ func TestDrainLostNode(t *testing.T) {
 func TestNodeCommandsRejectInvalidNodes(t *testing.T) {
 	h := newFixture(t, 1)
 	for _, c := range []Command{
-		{SetMaintenance: &SetMaintenance{Node: 9}}, {DrainNode: &DrainNode{Node: 9}}, {ReplaceNode: &ReplaceNode{Node: 9}}, {RemoveNode: &RemoveNode{Node: 9}},
+		{SetMaintenance: &SetMaintenance{Node: 9}}, {DrainNode: &DrainNode{Node: 9}},
+		{ReplaceNode: &ReplaceNode{Node: 9}}, {RemoveNode: &RemoveNode{Node: 9}},
 		{ReplaceNode: &ReplaceNode{Node: 1}}, {RemoveNode: &RemoveNode{Node: 1}},
 	} {
 		h.mustReject(c)

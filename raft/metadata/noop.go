@@ -15,10 +15,12 @@ func (c *Command) IsNoop(i *Image) bool {
 		return c.AlterConfigs.isNoop(i)
 	case c.AlterGroup != nil:
 		before := i.GroupConfigs[c.AlterGroup.Group]
-		return maps.Equal(before, (&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).mergeConfigs(before))
+		return maps.Equal(before,
+			(&AlterConfigs{Set: c.AlterGroup.Set, Replace: c.AlterGroup.Replace}).mergeConfigs(before))
 	case c.AlterClientMetrics != nil:
 		before := i.ClientMetrics[c.AlterClientMetrics.Name]
-		return maps.Equal(before, (&AlterConfigs{Set: c.AlterClientMetrics.Set, Replace: c.AlterClientMetrics.Replace}).mergeConfigs(before))
+		return maps.Equal(before,
+			(&AlterConfigs{Set: c.AlterClientMetrics.Set, Replace: c.AlterClientMetrics.Replace}).mergeConfigs(before))
 	}
 	return false
 }

@@ -33,9 +33,12 @@ func TestConfigPreconditionEnforcedFromLevel5(t *testing.T) {
 			for actual := range values {
 				for expected := range values {
 					h.mustApply(alter(map[string]*string{"x": values[actual]}, nil))
-					err := h.apply(alter(map[string]*string{"y": new("b")}, ConfigPrecondition{"x": values[expected]})).Err
-					if want := level == Level5 && actual != expected; (err != nil) != want || want && !errors.Is(err, ErrConfigConflict) {
-						t.Errorf("%s at level %d, value %d, precondition %d: unexpected result %v", resource, level, actual, expected, err)
+					err := h.apply(alter(map[string]*string{"y": new("b")},
+						ConfigPrecondition{"x": values[expected]})).Err
+					if want := level == Level5 && actual != expected; (err != nil) != want ||
+						want && !errors.Is(err, ErrConfigConflict) {
+						t.Errorf("%s at level %d, value %d, precondition %d: unexpected result %v",
+							resource, level, actual, expected, err)
 					}
 				}
 			}

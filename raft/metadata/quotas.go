@@ -44,7 +44,8 @@ type Quotas struct {
 }
 
 func (e QuotaEntity) compare(o QuotaEntity) int {
-	return cmp.Or(cmp.Compare(e.User, o.User), cmp.Compare(e.ClientID, o.ClientID), cmp.Compare(e.IP, o.IP), cmp.Compare(e.Unknown, o.Unknown))
+	return cmp.Or(cmp.Compare(e.User, o.User), cmp.Compare(e.ClientID, o.ClientID), cmp.Compare(e.IP, o.IP),
+		cmp.Compare(e.Unknown, o.Unknown))
 }
 
 // CheckSize returns an error if the entity's encoded names exceed maxQuotaNamesBytes.
@@ -93,13 +94,15 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	for _, e := range c.Entries {
 		if n := len(e.Entity.User) + len(e.Entity.ClientID) + len(e.Entity.IP); n > maxQuotaNamesBytes {
-			return protocol.Errorf(kerr.PolicyViolation, "Quota entity names total %d bytes, exceeding the maximum of %d", n, maxQuotaNamesBytes)
+			return protocol.Errorf(kerr.PolicyViolation,
+				"Quota entity names total %d bytes, exceeding the maximum of %d", n, maxQuotaNamesBytes)
 		}
 		next.applyChange(e)
 	}
 	if len(next.ByEntity) > MaxQuotas {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d quota entities; the maximum is %d. Use default user or "+
-			"client ID quotas instead", len(next.ByEntity), MaxQuotas)
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster would have %d quota entities; the maximum is %d. Use default user or "+
+				"client ID quotas instead", len(next.ByEntity), MaxQuotas)
 	}
 	if i.Quotas = next; len(next.ByEntity) == 0 {
 		i.Quotas = nil

@@ -35,7 +35,13 @@ type clusterModel struct {
 }
 
 func newClusterModel(t *rapid.T) *clusterModel {
-	w := &clusterModel{t: t, m: NewMachine(), memberships: map[storage.RaftGroupID]*MembershipReport{}, owners: map[storage.ReplicaID]string{}, incarnations: map[NodeID]uint64{}}
+	w := &clusterModel{
+		t:            t,
+		m:            NewMachine(),
+		memberships:  map[storage.RaftGroupID]*MembershipReport{},
+		owners:       map[storage.ReplicaID]string{},
+		incarnations: map[NodeID]uint64{},
+	}
 	initialNodes := map[NodeID]uint64{}
 	for n := range NodeID(3) {
 		w.incarnations[n], initialNodes[n] = uint64(n)+1, uint64(n)+1
@@ -63,7 +69,13 @@ func (w *clusterModel) step() {
 		w.apply(registerThisBuild(n, max(w.incarnations[n], uint64(n)+1)))
 	case 1:
 		w.topics++
-		w.apply(Command{CreateTopic: &CreateTopic{Name: fmt.Sprint("t", w.topics), ID: TopicID{byte(w.topics)}, Placement: [][]NodeID{w.drawNodes("placement")}}})
+		w.apply(Command{
+			CreateTopic: &CreateTopic{
+				Name:      fmt.Sprint("t", w.topics),
+				ID:        TopicID{byte(w.topics)},
+				Placement: [][]NodeID{w.drawNodes("placement")},
+			},
+		})
 	case 2, 3, 4:
 		targets := voterTargets(w.drawNodes("targets")...)
 		for at := range targets {
@@ -87,7 +99,8 @@ func (w *clusterModel) step() {
 }
 
 func (w *clusterModel) drawNodes(label string) []NodeID {
-	return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(0, 6), func(n int) NodeID { return NodeID(n) }), 1, 4, rapid.ID).Draw(w.t, label)
+	return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(0, 6), func(n int) NodeID { return NodeID(n) }), 1, 4,
+		rapid.ID).Draw(w.t, label)
 }
 
 func (w *clusterModel) drawRaftGroup() storage.RaftGroupID {
@@ -200,7 +213,8 @@ func (w *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
 	seen := map[storage.ReplicaID]bool{}
 	for _, r := range p.Members() {
 		owner := fmt.Sprint(p.RaftGroup, r.Node, r.Incarnation)
-		if seen[r.ID] || w.owners[r.ID] != "" && w.owners[r.ID] != owner || r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
+		if seen[r.ID] || w.owners[r.ID] != "" && w.owners[r.ID] != owner ||
+			r.ID >= i.NextReplica && p.RaftGroup != MetaRaftGroup {
 			w.t.Fatalf("after %s replica id %d is used twice: %+v", last, r.ID, p.Members())
 		}
 		seen[r.ID], w.owners[r.ID] = true, owner
@@ -209,7 +223,8 @@ func (w *clusterModel) checkPartition(i *Image, p *Partition, last []byte) {
 		return
 	}
 	for _, r := range p.Replicas {
-		if !slices.Contains(w.memberships[p.RaftGroup].Voters, r.ID) && !slices.Contains(w.memberships[p.RaftGroup].Learners, r.ID) {
+		if !slices.Contains(w.memberships[p.RaftGroup].Voters, r.ID) &&
+			!slices.Contains(w.memberships[p.RaftGroup].Learners, r.ID) {
 			w.t.Fatalf("after %s: replica %d is neither pending nor a member", last, r.ID)
 		}
 	}

@@ -36,7 +36,9 @@ func (p *Partition) Reassignment() Reassignment {
 // isReplacingVoterOn reports whether a voter that had joined on n is leaving. A new replica on n
 // then repairs lost data and is not a reassignment.
 func (p *Partition) isReplacingVoterOn(n NodeID) bool {
-	return slices.ContainsFunc(p.Leaving, func(r Replica) bool { return r.Node == n && r.Role == Voter && r.hasJoined() })
+	return slices.ContainsFunc(p.Leaving, func(r Replica) bool {
+		return r.Node == n && r.Role == Voter && r.hasJoined()
+	})
 }
 
 // hasJoined reports whether the replica was observed as a member in its role.

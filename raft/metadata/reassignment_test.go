@@ -26,7 +26,9 @@ func newReassignmentMachine(t *testing.T) *Machine {
 func alterReplicas(t *testing.T, m *Machine, targets []Target) *Partition {
 	t.Helper()
 	p := m.Image().Partition("t", 0)
-	if r := applyCommand(t, m, Command{AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets}}); r.Err != nil {
+	if r := applyCommand(t, m, Command{
+		AlterReplicas: &AlterReplicas{RaftGroup: p.RaftGroup, Targets: targets},
+	}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	return m.Image().Partition("t", 0)
@@ -81,7 +83,9 @@ func TestReassignmentCancelPreservesReplicationFactor(t *testing.T) {
 	} {
 		m := newReassignmentMachine(t)
 		p := alterReplicas(t, m, m.Image().Partition("t", 0).TargetsForVoters([]NodeID{1, 2, 4}))
-		if r := applyCommand(t, m, Command{ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID}}); r.Err != nil {
+		if r := applyCommand(t, m, Command{
+			ReplaceReplica: &ReplaceReplica{RaftGroup: p.RaftGroup, Replica: lose(p).ID},
+		}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		p = m.Image().Partition("t", 0)

@@ -70,9 +70,11 @@ func (i *Image) CheckNodeEligible(n NodeID) *protocol.Error {
 	case node == nil:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is not in the cluster", n)
 	case !node.AcceptsReplicas():
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is %s and cannot accept new replicas", n, node.State)
+		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d is %s and cannot accept new replicas",
+			n, node.State)
 	case i.IsRetired(n, node.Incarnation):
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "node %d has lost its disk and cannot accept new replicas", n)
+		return protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"node %d has lost its disk and cannot accept new replicas", n)
 	}
 	return nil
 }

@@ -43,7 +43,9 @@ func (t *Token) Involves(principal string) bool {
 
 // InvolvesAny is like Involves for a set of principals. Its cost is independent of the set size.
 func (t *Token) InvolvesAny(principals map[string]bool) bool {
-	return principals[t.Requester] || principals[t.Owner] || slices.ContainsFunc(t.Renewers, func(name string) bool { return principals[name] })
+	return principals[t.Requester] || principals[t.Owner] || slices.ContainsFunc(t.Renewers, func(name string) bool {
+		return principals[name]
+	})
 }
 
 // CanBeRenewedBy reports whether the principal may renew or expire the token.
@@ -80,7 +82,9 @@ func (c *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 	if next == nil {
 		next = make(map[string]Token)
 	}
-	maps.DeleteFunc(next, func(id string, t Token) bool { return !t.IsValidAt(c.Before) || slices.Contains(c.Delete, id) })
+	maps.DeleteFunc(next, func(id string, t Token) bool {
+		return !t.IsValidAt(c.Before) || slices.Contains(c.Delete, id)
+	})
 	for id, at := range c.Expire {
 		t, ok := next[id]
 		if !ok {
@@ -112,10 +116,12 @@ func checkTokenLimits(all map[string]Token, t Token) *protocol.Error {
 	}
 	switch {
 	case t.ID == "" || len(t.ID) > maxTokenIDBytes || t.nameBytes() > maxTokenBytes:
-		return protocol.Errorf(kerr.PolicyViolation, "Token principal names total %d bytes, exceeding the maximum of %d", t.nameBytes(), maxTokenBytes)
+		return protocol.Errorf(kerr.PolicyViolation,
+			"Token principal names total %d bytes, exceeding the maximum of %d", t.nameBytes(), maxTokenBytes)
 	case len(all) > MaxTokens || requesterCount > maxTokensPerRequester:
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d delegation tokens, %d of them requested by %s; the maximum "+
-			"is %d in total and %d per requester. Expire unused tokens first",
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster would have %d delegation tokens, %d of them requested by %s; the maximum "+
+				"is %d in total and %d per requester. Expire unused tokens first",
 			len(all), requesterCount, t.Requester, MaxTokens, maxTokensPerRequester)
 	}
 	return nil

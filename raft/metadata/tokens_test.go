@@ -10,23 +10,34 @@ import (
 )
 
 func newToken(id string, expires int64) Token {
-	return Token{ID: id, Owner: "User:a", Requester: "User:b", Renewers: []string{"User:c"}, Expires: expires, MaxExpiry: 1000}
+	return Token{
+		ID:        id,
+		Owner:     "User:a",
+		Requester: "User:b",
+		Renewers:  []string{"User:c"},
+		Expires:   expires,
+		MaxExpiry: 1000,
+	}
 }
 
 // Tokens can be created, renewed and deleted, survive a snapshot and require LevelExtended. A
 // delayed renewal does not restore a deleted token.
 func TestTokens(t *testing.T) {
-	if err := newFixture(t, 1).mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{newToken("x", 10)}}}); err.Kafka != kerr.UnsupportedVersion {
+	if err := newFixture(t, 1).mustReject(Command{
+		AlterTokens: &AlterTokens{Create: []Token{newToken("x", 10)}},
+	}); err.Kafka != kerr.UnsupportedVersion {
 		t.Errorf("got %v, want UNSUPPORTED_VERSION", err)
 	}
 	h := newExtendedFixture(t)
 	alter := func(c AlterTokens) map[string]Token { return h.mustApply(Command{AlterTokens: &c}).Tokens }
 	alter(AlterTokens{Create: []Token{newToken("x", 10), newToken("y", 20), newToken("z", 30)}})
-	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 || got["y"].Expires != 5 {
+	if got := alter(AlterTokens{Expire: map[string]int64{"x": 2000, "y": 5}}); got["x"].Expires != 1000 ||
+		got["y"].Expires != 5 {
 		t.Errorf("unexpected expiry after renewal: %+v", got)
 	}
 	restored := NewMachine()
-	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(h.m.Image()) || !bytes.Equal(restored.Snapshot(), h.m.Snapshot()) {
+	if err := restored.Restore(h.m.Snapshot()); err != nil || !restored.Image().Equal(h.m.Image()) ||
+		!bytes.Equal(restored.Snapshot(), h.m.Snapshot()) {
 		t.Errorf("snapshot did not restore the tokens: %v", err)
 	}
 	if got := alter(AlterTokens{Before: 5}); len(got) != 3 {
@@ -35,12 +46,16 @@ func TestTokens(t *testing.T) {
 	if got := alter(AlterTokens{Before: 6, Delete: []string{"z", "nothing"}}); len(got) != 1 || got["x"].ID != "x" {
 		t.Errorf("%+v", got)
 	}
-	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}}}); err.Kafka != kerr.DelegationTokenNotFound {
+	if err := h.mustReject(Command{
+		AlterTokens: &AlterTokens{Expire: map[string]int64{"x": 7, "y": 7}},
+	}); err.Kafka != kerr.DelegationTokenNotFound {
 		t.Error(err)
 	}
 	long := newToken("l", 10)
 	long.Renewers = []string{strings.Repeat("x", maxTokenBytes)}
-	if err := h.mustReject(Command{AlterTokens: &AlterTokens{Create: []Token{long}}}); err.Kafka != kerr.PolicyViolation {
+	if err := h.mustReject(Command{
+		AlterTokens: &AlterTokens{Create: []Token{long}},
+	}); err.Kafka != kerr.PolicyViolation {
 		t.Error(err)
 	}
 	if got := alter(AlterTokens{Before: 2000}); got != nil {
@@ -73,7 +88,8 @@ func TestTokensAreBounded(t *testing.T) {
 func TestTokenInvolvesAny(t *testing.T) {
 	tok := newToken("x", 10)
 	for _, name := range []string{"User:a", "User:b", "User:c", "User:d"} {
-		if got := tok.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != tok.Involves(name) || got != (name != "User:d") {
+		if got := tok.InvolvesAny(map[string]bool{name: true, "User:e": true}); got != tok.Involves(name) ||
+			got != (name != "User:d") {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

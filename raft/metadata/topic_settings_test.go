@@ -26,7 +26,14 @@ func newSettingsMachine(t *testing.T, static map[string]string) (m *Machine, do 
 		do(Command{RegisterNode: &RegisterNode{Node: Node{ID: id + 1, Incarnation: uint64(id) + 1}}})
 	}
 	do(Command{CreateTopic: &CreateTopic{Name: "plain", ID: TopicID{1}, Placement: [][]NodeID{{1}}}})
-	do(Command{CreateTopic: &CreateTopic{Name: "own", ID: TopicID{2}, Placement: [][]NodeID{{1}}, Configs: map[string]string{"max.message.bytes": "100"}}})
+	do(Command{
+		CreateTopic: &CreateTopic{
+			Name:      "own",
+			ID:        TopicID{2},
+			Placement: [][]NodeID{{1}},
+			Configs:   map[string]string{"max.message.bytes": "100"},
+		},
+	})
 	return m, do
 }
 
@@ -94,10 +101,19 @@ func TestTopicSettingsReusedAfterPartitionChange(t *testing.T) {
 // Config strings are parsed into the corresponding fields.
 func TestTopicSettingsParsing(t *testing.T) {
 	got := *(&Topic{Configs: map[string]string{
-		"compression.type": "zstd", "message.timestamp.type": "LogAppendTime", "min.insync.replicas": "2", "cleanup.policy": "compact,delete",
-		"message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": " 6", "max.message.bytes": "2147483647",
+		"compression.type": "zstd", "message.timestamp.type": "LogAppendTime", "min.insync.replicas": "2",
+		"cleanup.policy":                  "compact,delete",
+		"message.timestamp.before.max.ms": "5", "message.timestamp.after.max.ms": " 6",
+		"max.message.bytes": "2147483647",
 	}}).Settings()
-	want := TopicSettings{MaxMessageBytes: 33_554_408, MinInSync: 2, AppendTime: true, BeforeMS: 5, AfterMS: 6, Codec: 4}
+	want := TopicSettings{
+		MaxMessageBytes: 33_554_408,
+		MinInSync:       2,
+		AppendTime:      true,
+		BeforeMS:        5,
+		AfterMS:         6,
+		Codec:           4,
+	}
 	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -79,9 +79,21 @@ func newPopulatedFixture(t *testing.T) *fixture {
 	c.RegisterNode.Node.Listeners = []Listener{{Name: "PLAINTEXT", Host: "h", Port: 9092}}
 	h.mustApply(c)
 	h.reassign(1, 2, 5)
-	h.mustApply(Command{AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}}})
-	h.mustApply(Command{AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"replica.selector.class": &value}}})
-	h.mustApply(Command{RecordRecovery: &RecordRecovery{Recovery{Lost: []NodeID{4}, RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}}, Gone: []string{"x-0"}}}})
+	h.mustApply(Command{
+		AlterConfigs: &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"retention.ms": &value}},
+	})
+	h.mustApply(Command{
+		AlterConfigs: &AlterConfigs{Node: &node, Set: map[string]*string{"replica.selector.class": &value}},
+	})
+	h.mustApply(Command{
+		RecordRecovery: &RecordRecovery{
+			Recovery{
+				Lost:       []NodeID{4},
+				RaftGroups: []RecoveredRaftGroup{{RaftGroup: 256, Name: "t-0", Node: 1}},
+				Gone:       []string{"x-0"},
+			},
+		},
+	})
 	return h
 }
 
@@ -121,8 +133,10 @@ func TestUnknownFieldsPreservedInSnapshot(t *testing.T) {
 		h.mustApply(c)
 	}
 	i := h.m.Image()
-	preserved := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown, i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
-		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown, i.Recoveries[0].RaftGroups[0].Unknown}
+	preserved := []Unknown{i.Unknown, i.Nodes[2].Unknown, i.Nodes[5].Listeners[0].Unknown,
+		i.Nodes[5].Features[ClusterVersion].Unknown, i.Topics["t"].Unknown,
+		i.Partition("t", 0).Unknown, i.Partition("t", 0).Replicas[0].Unknown, i.Recoveries[0].Unknown,
+		i.Recoveries[0].RaftGroups[0].Unknown}
 	for at, u := range preserved {
 		if !strings.Contains(string(u), "Tomorrow") {
 			t.Errorf("value %d lost its unknown fields: %q", at, u)
@@ -158,11 +172,13 @@ func TestUnknownFieldsPreservedInCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.index++
-	if _, err := h.m.Apply(h.index, 1, append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)); err != nil {
+	if _, err := h.m.Apply(h.index,
+		1, append([]byte{commandVersion}, addUnknownFields(data[1:], reflect.TypeFor[Command]())...)); err != nil {
 		t.Fatal(err)
 	}
 	n := h.m.Image().Nodes[2]
-	if !strings.Contains(string(n.Unknown), "Tomorrow") || !strings.Contains(string(n.Features[ClusterVersion].Unknown), "Tomorrow") {
+	if !strings.Contains(string(n.Unknown), "Tomorrow") ||
+		!strings.Contains(string(n.Features[ClusterVersion].Unknown), "Tomorrow") {
 		t.Errorf("%+v", n)
 	}
 	// A registration after a downgrade replaces the node's unknown fields.
@@ -184,7 +200,8 @@ func TestUnknownFieldsPreservedInRPCTypes(t *testing.T) {
 		t.Fatal(m, err)
 	}
 	out, err := Marshal(m)
-	if err != nil || !strings.Contains(string(out), `"Zone":"z"`) || !strings.Contains(string(out), `"Zone":"y"`) || !strings.Contains(string(out), `"TLS":true`) {
+	if err != nil || !strings.Contains(string(out), `"Zone":"z"`) || !strings.Contains(string(out), `"Zone":"y"`) ||
+		!strings.Contains(string(out), `"TLS":true`) {
 		t.Errorf("%s, %v", out, err)
 	}
 	for _, bad := range []string{``, `{`, `[]`, `{"Node":{"ID":"x"}}`, `{"Node":{}}{}`} {

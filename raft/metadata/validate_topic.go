@@ -22,7 +22,8 @@ func (i *Image) ValidateCreateTopic(c *CreateTopic) *protocol.Error {
 		return err
 	}
 	if len(c.Placement) == 0 {
-		return protocol.Errorf(kerr.InvalidPartitions, "Number of partitions must be larger than 0, or -1 to use the default value.")
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"Number of partitions must be larger than 0, or -1 to use the default value.")
 	}
 	return i.ValidatePlacement(c.Placement, len(c.Placement[0]))
 }
@@ -46,22 +47,26 @@ func (i *Image) CheckNewTopicName(name string, internal bool) *protocol.Error {
 func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.Error {
 	for _, nodes := range placement {
 		if len(nodes) == 0 {
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
+			return protocol.Errorf(kerr.InvalidReplicaAssignment,
+				"The manual partition assignment includes an empty replica list.")
 		}
 		for at, n := range nodes {
 			switch {
 			case i.Nodes[n] == nil:
-				return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", n)
+				return protocol.Errorf(kerr.InvalidReplicaAssignment,
+					"The manual partition assignment includes broker %d, but no such broker is registered.", n)
 			case slices.Contains(nodes[:at], n):
-				return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", n)
+				return protocol.Errorf(kerr.InvalidReplicaAssignment,
+					"The manual partition assignment includes the broker %d more than once.", n)
 			}
 			if err := i.CheckNodeEligible(n); err != nil {
 				return err
 			}
 		}
 		if len(nodes) != replicas {
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), but this is not "+
-				"consistent with previous partitions, which have %d replica(s).", len(nodes), replicas)
+			return protocol.Errorf(kerr.InvalidReplicaAssignment,
+				"The manual partition assignment includes a partition with %d replica(s), but this is not "+
+					"consistent with previous partitions, which have %d replica(s).", len(nodes), replicas)
 		}
 	}
 	return nil

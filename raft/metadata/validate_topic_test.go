@@ -13,7 +13,9 @@ func newLevel2Fixture(t *testing.T, n int) *fixture {
 	for id := range h.m.Image().Nodes {
 		h.mustApply(registerThisBuild(id, initialIncarnation(id)))
 	}
-	h.mustApply(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: levelValidateOnApply}}}})
+	h.mustApply(Command{
+		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: levelValidateOnApply}}},
+	})
 	return h
 }
 
@@ -35,7 +37,9 @@ func newFixtureWithMaxLevel(t *testing.T, n int, maxLevel int16) *fixture {
 		c.RegisterNode.Node.Features = map[string]LevelRange{ClusterVersion: {Min: 1, Max: maxLevel}}
 		h.mustApply(c)
 	}
-	h.mustApply(Command{UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Level4}}}})
+	h.mustApply(Command{
+		UpdateFeatures: &UpdateFeatures{Updates: []FeatureUpdate{{Name: ClusterVersion, Level: Level4}}},
+	})
 	return h
 }
 
@@ -55,9 +59,15 @@ func TestPlacementRejectsIneligibleNodes(t *testing.T) {
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 3}})
 	for _, node := range []NodeID{3, 4, 5} {
 		for name, c := range map[string]Command{
-			"a topic":        createTopicCommand("v", 7, []NodeID{node}),
-			"partitions":     {CreatePartitions: &CreatePartitions{ID: TopicID{9}, From: 1, Placement: [][]NodeID{{1, node}}}},
-			"reassignment":   {AlterReplicas: &AlterReplicas{RaftGroup: h.m.Image().Partition("u", 0).RaftGroup, Targets: voterTargets(1, node)}},
+			"a topic": createTopicCommand("v", 7, []NodeID{node}),
+			"partitions": {
+				CreatePartitions: &CreatePartitions{ID: TopicID{9}, From: 1, Placement: [][]NodeID{{1, node}}},
+			},
+			"reassignment": {
+				AlterReplicas: &AlterReplicas{
+					RaftGroup: h.m.Image().Partition("u", 0).RaftGroup, Targets: voterTargets(1, node),
+				},
+			},
 			"duplicate node": createTopicCommand("v", 7, []NodeID{1, 1}),
 		} {
 			if err := h.mustReject(c); err.Kafka != kerr.InvalidReplicaAssignment {
@@ -72,7 +82,8 @@ func TestTopicNameCollision(t *testing.T) {
 	h := newLevel2Fixture(t, 3)
 	h.mustApply(createTopicCommand("a.b_c", 2, []NodeID{1}))
 	for _, name := range []string{"a_b_c", "a.b.c", "a_b.c"} {
-		if err := h.mustReject(createTopicCommand(name, 3, []NodeID{1})); err.Kafka != kerr.InvalidTopicException || !strings.Contains(err.Detail, "Topic '"+name+"' collides with existing topic: a.b_c") {
+		if err := h.mustReject(createTopicCommand(name, 3, []NodeID{1})); err.Kafka != kerr.InvalidTopicException ||
+			!strings.Contains(err.Detail, "Topic '"+name+"' collides with existing topic: a.b_c") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -80,7 +91,9 @@ func TestTopicNameCollision(t *testing.T) {
 		h.mustApply(createTopicCommand(name, byte(10+at), []NodeID{1}))
 	}
 	h.mustApply(createTopicCommand("..consumer_offsets", 20, []NodeID{1}))
-	h.mustApply(Command{CreateTopic: &CreateTopic{Name: ConsumerOffsets, ID: TopicID{21}, Internal: true, Placement: [][]NodeID{{1}}}})
+	h.mustApply(Command{
+		CreateTopic: &CreateTopic{Name: ConsumerOffsets, ID: TopicID{21}, Internal: true, Placement: [][]NodeID{{1}}},
+	})
 }
 
 // At level 1, apply must skip the checks that older versions lack, or images would diverge.
@@ -92,7 +105,8 @@ func TestLevel1SkipsValidationOnApply(t *testing.T) {
 	h.mustApply(createTopicCommand("c", 4, []NodeID{3}))
 	before := h.m.Image()
 	h.mustApply(SkipIDsCommand())
-	if after := h.m.Image(); after.NextRaftGroup != before.NextRaftGroup || after.NextReplica != before.NextReplica || after.NextProducerID == before.NextProducerID {
+	if after := h.m.Image(); after.NextRaftGroup != before.NextRaftGroup || after.NextReplica != before.NextReplica ||
+		after.NextProducerID == before.NextProducerID {
 		t.Errorf("%+v", after)
 	}
 }
@@ -100,7 +114,13 @@ func TestLevel1SkipsValidationOnApply(t *testing.T) {
 // A new cluster starts at the latest level and rejects level 1 nodes.
 func TestFormClusterUsesLatestLevel(t *testing.T) {
 	h := &fixture{t: t, m: NewMachine()}
-	h.mustApply(Command{FormCluster: &FormCluster{ClusterID: "c", InitialNodes: map[NodeID]uint64{1: 100, 2: 200}, Levels: LatestLevels()}})
+	h.mustApply(Command{
+		FormCluster: &FormCluster{
+			ClusterID:    "c",
+			InitialNodes: map[NodeID]uint64{1: 100, 2: 200},
+			Levels:       LatestLevels(),
+		},
+	})
 	if !h.m.Image().validatesOnApply() {
 		t.Errorf("levels %v", h.m.Image().Levels)
 	}
@@ -129,9 +149,11 @@ func TestSkipIDsPreventsReuseAfterRecovery(t *testing.T) {
 	ids := survivor.apply(Command{AllocateProducerIDs: &AllocateProducerIDs{Count: 1000}})
 	survivor.mustApply(createTopicCommand("new", 9, []NodeID{1, 2}))
 	p := survivor.m.Image().Partition("new", 0)
-	if p.RaftGroup < lost.NextRaftGroup || p.Replicas[0].ID < lost.NextReplica || ids.FirstProducerID < lost.NextProducerID {
+	if p.RaftGroup < lost.NextRaftGroup || p.Replicas[0].ID < lost.NextReplica ||
+		ids.FirstProducerID < lost.NextProducerID {
 		t.Errorf("IDs reused (minimum in parentheses): Raft group %d (%d), replica %d (%d), producer %d (%d)",
-			p.RaftGroup, lost.NextRaftGroup, p.Replicas[0].ID, lost.NextReplica, ids.FirstProducerID, lost.NextProducerID)
+			p.RaftGroup, lost.NextRaftGroup, p.Replicas[0].ID, lost.NextReplica, ids.FirstProducerID,
+			lost.NextProducerID)
 	}
 }
 
@@ -146,8 +168,10 @@ func TestDecommissionContinuesAfterDiskLoss(t *testing.T) {
 	} {
 		h.mustApply(Command{DrainNode: &DrainNode{Node: 4}})
 		h.mustApply(lost)
-		if n := h.m.Image().Nodes[4]; n.State != Draining || !h.m.Image().IsRetired(4, n.Incarnation) || len(h.m.Image().RetiredIncarnations[4]) != 1 {
-			t.Errorf("%s: got node 4 state %s and retired incarnations %v, want draining and one incarnation", name, n.State, h.m.Image().RetiredIncarnations)
+		if n := h.m.Image().Nodes[4]; n.State != Draining || !h.m.Image().IsRetired(4, n.Incarnation) ||
+			len(h.m.Image().RetiredIncarnations[4]) != 1 {
+			t.Errorf("%s: got node 4 state %s and retired incarnations %v, want draining and one incarnation",
+				name, n.State, h.m.Image().RetiredIncarnations)
 		}
 	}
 }
@@ -161,11 +185,14 @@ func TestRegisterDrainingNodeSuggestsCancel(t *testing.T) {
 	h.mustApply(Command{ReplaceNode: &ReplaceNode{Node: 4}})
 	rejoined := *h.m.Image().Nodes[4]
 	rejoined.Incarnation += 1000
-	if err := h.mustReject(Command{RegisterNode: &RegisterNode{Node: rejoined}}); err == nil || !strings.Contains(err.Detail, "--cancel") {
+	if err := h.mustReject(Command{RegisterNode: &RegisterNode{Node: rejoined}}); err == nil ||
+		!strings.Contains(err.Detail, "--cancel") {
 		t.Errorf("got %v, want an error mentioning --cancel", err)
 	}
 	h.mustApply(Command{DrainNode: &DrainNode{Node: 4, Cancel: true}})
-	if n := h.mustApply(Command{RegisterNode: &RegisterNode{Node: rejoined}}).Nodes[4]; n.Incarnation != rejoined.Incarnation || n.State != Active {
+	if n := h.mustApply(Command{
+		RegisterNode: &RegisterNode{Node: rejoined},
+	}).Nodes[4]; n.Incarnation != rejoined.Incarnation || n.State != Active {
 		t.Errorf("got %+v, want an active node with the new incarnation", n)
 	}
 }

@@ -92,10 +92,14 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 		if e.header.First {
 			c.pending = pendingCompaction{term: e.term}
 		}
-		if n := len(c.pending.retained); c.pending.term != e.term || n > 0 && c.pending.retained[n-1].Base >= e.header.BaseOffset {
-			return fmt.Errorf("partition: retained entry %d at offset %d does not continue the pending compaction", e.index, e.header.BaseOffset)
+		if n := len(c.pending.retained); c.pending.term != e.term ||
+			n > 0 && c.pending.retained[n-1].Base >= e.header.BaseOffset {
+			return fmt.Errorf("partition: retained entry %d at offset %d does not continue the pending compaction",
+				e.index, e.header.BaseOffset)
 		}
-		c.pending.retained = append(c.pending.retained, RetainedEntry{e.header.BaseOffset, e.index, int64(len(e.data) - HeaderBytes)})
+		c.pending.retained = append(c.pending.retained, RetainedEntry{
+			e.header.BaseOffset, e.index, int64(len(e.data) - HeaderBytes),
+		})
 		return nil
 	}
 	end, err := parseCompactionEnd(e.header, e.data)

@@ -11,7 +11,15 @@ import (
 )
 
 // eagerPolicy compacts all eligible records immediately.
-var eagerPolicy = Policy{Compact: true, SegmentBytes: 0, SegmentMS: -1, MaxLagMS: -1, RetentionMS: -1, RetentionBytes: -1, TombstoneMS: 1000}
+var eagerPolicy = Policy{
+	Compact:        true,
+	SegmentBytes:   0,
+	SegmentMS:      -1,
+	MaxLagMS:       -1,
+	RetentionMS:    -1,
+	RetentionBytes: -1,
+	TombstoneMS:    1000,
+}
 
 // visibleBatches returns the batches that a consumer reads from the log start.
 func (s *singleReplica) visibleBatches() (all []batch.Batch) {
@@ -188,7 +196,8 @@ func checkCompacted(t *rapid.T, s *singleReplica, written map[int64]batch.Record
 			continue // the batch straddles the log start
 		}
 		want := written[r.Offset]
-		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) || r.Timestamp != want.Timestamp {
+		if r.Offset <= last || !bytes.Equal(r.Key, want.Key) || !bytes.Equal(r.Value, want.Value) ||
+			r.Timestamp != want.Timestamp {
 			t.Fatalf("got record %+v after offset %d, want %+v", r, last, want)
 		}
 		last, seen[r.Offset] = r.Offset, true
@@ -275,7 +284,8 @@ func TestCompactionOfIdleLogReclaimsOldOutput(t *testing.T) {
 		s.stageEntries(s.compact(c, 100))
 		for range 2 { // Check before and after a restart.
 			if first := s.p.CompactedRange().Retained[0].Index; s.p.Reclaimable() != first-1 {
-				t.Fatalf("compaction %d: got reclaimable index %d, want the index before %d", pass+1, s.p.Reclaimable(), first)
+				t.Fatalf("compaction %d: got reclaimable index %d, want the index before %d",
+					pass+1, s.p.Reclaimable(), first)
 			}
 			s.restart()
 		}

@@ -68,7 +68,8 @@ func (l *txnLogModel) check(t *rapid.T, s *singleReplica, now int64) {
 	for offset, r := range l.written {
 		wanted := offset >= s.p.compaction.Upto || latest[string(r.Key)] == offset && (r.Value != nil || offset >= due)
 		if offset >= s.p.Start() && offset < stable && l.isCommitted(offset) && wanted && !seen[offset] {
-			t.Fatalf("committed offset %d is missing; compacted to %d, last stable offset %d", offset, s.p.compaction.Upto, stable)
+			t.Fatalf("committed offset %d is missing; compacted to %d, last stable offset %d",
+				offset, s.p.compaction.Upto, stable)
 		}
 	}
 	checkMarkersRetained(t, s, raw)
@@ -98,7 +99,10 @@ func checkMarkersRetained(t *rapid.T, s *singleReplica, raw []batch.Batch) {
 // stable offset, and retains markers while their transactions have records.
 func TestCompactionWithTransactions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := newSingleReplica(t, Limits{Aborted: 1 + uniformByte.Draw(t, "aborted")/64, Keys: 1 + uniformByte.Draw(t, "keys")/16})
+		s := newSingleReplica(t, Limits{
+			Aborted: 1 + uniformByte.Draw(t, "aborted")/64,
+			Keys:    1 + uniformByte.Draw(t, "keys")/16,
+		})
 		s.p.segments.targetBytes = 300
 		l := &txnLogModel{map[int64]batch.Record{}, map[int64]*bool{}, map[int64]*bool{}}
 		now := int64(1000)
@@ -158,7 +162,8 @@ func TestCompactionWithManyAbortedTransactions(t *testing.T) {
 		t.Fatalf("setup failed: plan %+v", c)
 	}
 	w := NewCompactor(c, 1<<20)
-	if to, aborts, err := w.scanAbortedRange(s.iterateBatches, c.Dirty, c.Upto); err != nil || len(aborts) > keys || to == c.Upto {
+	if to, aborts, err := w.scanAbortedRange(s.iterateBatches, c.Dirty, c.Upto); err != nil || len(aborts) > keys ||
+		to == c.Upto {
 		t.Errorf("scan was not bounded: %d transactions up to offset %d: %v", len(aborts), to, err)
 	}
 	s.stageEntries(s.compact(c, 1<<20))

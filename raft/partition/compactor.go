@@ -47,8 +47,17 @@ type Compactor struct {
 // NewCompactor returns a Compactor that produces entries of about entryBytes.
 func NewCompactor(c CompactionPlan, entryBytes int) *Compactor {
 	return &Compactor{
-		CompactionPlan: c, limit: entryBytes, offsets: newOffsetMap(c.Keys), superseded: sparseBitset{}, unreadable: map[int64]bool{},
-		trackedAborts: newAbortedIndex(c.aborted), scannedAborts: sparseBitset{}, txnRetained: make(map[int64]bool), first: true, base: c.Start, largest: -1,
+		CompactionPlan: c,
+		limit:          entryBytes,
+		offsets:        newOffsetMap(c.Keys),
+		superseded:     sparseBitset{},
+		unreadable:     map[int64]bool{},
+		trackedAborts:  newAbortedIndex(c.aborted),
+		scannedAborts:  sparseBitset{},
+		txnRetained:    make(map[int64]bool),
+		first:          true,
+		base:           c.Start,
+		largest:        -1,
 	}
 }
 
@@ -316,7 +325,13 @@ func (s *Compactor) shouldRetain(r batch.RecordInfo, n int64) bool {
 // finishEntry completes and returns the open entry.
 func (s *Compactor) finishEntry() []byte {
 	entry := s.open
-	Header{Kind: KindRetained, First: s.first, Batches: s.batches, BaseOffset: s.base, MaxTimestamp: s.largest}.encodeTo(entry)
+	Header{
+		Kind:         KindRetained,
+		First:        s.first,
+		Batches:      s.batches,
+		BaseOffset:   s.base,
+		MaxTimestamp: s.largest,
+	}.encodeTo(entry)
 	s.first, s.base, s.open, s.batches = false, s.next, nil, 0
 	s.entries++
 	return entry

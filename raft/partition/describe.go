@@ -22,7 +22,9 @@ func (p *Partition) ProducerStates() []ProducerState {
 	all := make([]ProducerState, 0, len(p.producers))
 	for id, known := range p.producers {
 		newest := known.lastBatch()
-		all = append(all, ProducerState{id, known.epoch, newest.last, newest.time, known.txnStart, known.coordinatorEpoch})
+		all = append(all, ProducerState{
+			id, known.epoch, newest.last, newest.time, known.txnStart, known.coordinatorEpoch,
+		})
 	}
 	slices.SortFunc(all, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
 	return all

@@ -48,12 +48,14 @@ func (w *simGroup) checkEpochs(h *simReplica) {
 			want = end
 		}
 		if got, at := epochEnd(epoch); got != epoch || at != want {
-			w.t.Fatalf("epoch %d ends at (%d, %d), want (%d, %d): log [%d, %d), epochs %v", epoch, got, at, epoch, want, h.p.Start(), end, h.p.Epochs())
+			w.t.Fatalf("epoch %d ends at (%d, %d), want (%d, %d): log [%d, %d), epochs %v",
+				epoch, got, at, epoch, want, h.p.Start(), end, h.p.Epochs())
 		}
 	}
 	for epoch := int32(0); epoch < current; epoch++ {
 		if got, at := epochEnd(epoch); got > epoch || got < 0 || at > end {
-			w.t.Fatalf("epoch %d: invalid result (%d, %d) for current epoch %d and log end %d", epoch, got, at, current, end)
+			w.t.Fatalf("epoch %d: invalid result (%d, %d) for current epoch %d and log end %d",
+				epoch, got, at, current, end)
 		}
 	}
 	for _, epoch := range []int32{-1, current + 1, current + 100} {
@@ -111,7 +113,8 @@ func TestEpochEnd(t *testing.T) {
 		{requested: 10, current: 9, epochs: nil, epoch: -1, offset: -1},    //
 	} {
 		if epoch, offset := EpochEnd(c.epochs, c.requested, c.current, 200); epoch != c.epoch || offset != c.offset {
-			t.Errorf("epoch %d at epoch %d of %v: (%d, %d), want (%d, %d)", c.requested, c.current, c.epochs, epoch, offset, c.epoch, c.offset)
+			t.Errorf("epoch %d at epoch %d of %v: (%d, %d), want (%d, %d)",
+				c.requested, c.current, c.epochs, epoch, offset, c.epoch, c.offset)
 		}
 	}
 }

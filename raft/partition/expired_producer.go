@@ -32,7 +32,8 @@ func (f expiredProducer) containsBatch(b batch.Batch) bool {
 	if b.ProducerEpoch() != f.epoch || b.BaseSequence() < 0 {
 		return false
 	}
-	return f.containsSequence(b.BaseSequence()) && f.distanceFromLast(b.BaseSequence()) >= f.distanceFromLast(b.LastSequence())
+	return f.containsSequence(b.BaseSequence()) &&
+		f.distanceFromLast(b.BaseSequence()) >= f.distanceFromLast(b.LastSequence())
 }
 
 // containsSequence reports whether the sequence number is known to be in the log.
@@ -52,7 +53,8 @@ func (f expiredProducer) duplicateResult(b batch.Batch, o StageOptions) (Staged,
 	if b.BaseSequence() == f.newest.first && b.LastSequence() == f.newest.last {
 		return f.newest.duplicateResult(o), nil
 	}
-	return Staged{}, protocol.Errorf(kerr.DuplicateSequenceNumber, "producer %d sent duplicate sequence %d, which is already in the log", b.ProducerID(), b.BaseSequence())
+	return Staged{}, protocol.Errorf(kerr.DuplicateSequenceNumber,
+		"producer %d sent duplicate sequence %d, which is already in the log", b.ProducerID(), b.BaseSequence())
 }
 
 // expireProducer moves an idle producer to the expired set.
@@ -75,7 +77,9 @@ func (p *Partition) limitExpiredProducers() {
 	for id, f := range p.expired {
 		all = append(all, candidate{f.idleSince, id})
 	}
-	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(cmp.Compare(a.since, b.since), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.since, b.since), cmp.Compare(a.id, b.id))
+	})
 	for _, s := range all[:surplus] {
 		delete(p.expired, s.id)
 	}

@@ -35,7 +35,8 @@ func TestStageRejectsInvalidBatches(t *testing.T) {
 		"control without producer":       {withAttributes(newBatch(), 0x30), kerr.InvalidTxnState},
 		"non-marker control batch":       {control, kerr.InvalidRecord},
 		"oversized batch":                {huge, kerr.MessageTooLarge},
-		"oversized request":              {bytes.Repeat(batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes/2)}}), 2), kerr.MessageTooLarge},
+		"oversized request": {bytes.Repeat(
+			batch.Build([]batch.Record{{Value: make([]byte, MaxBatchBytes/2)}}), 2), kerr.MessageTooLarge},
 		"plain then transactional batch": {append(newBatch(), transactional...), kerr.InvalidRecord},
 		"nothing":                        {nil, kerr.InvalidRecord},
 	} {
@@ -77,7 +78,8 @@ func TestCompactorRetainsUnreadableBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := []batch.Batch{
-		keyed(0, "a", "old"), keyed(1, "b", "kept"), newUnreadableBatch(2, []byte("no gzip")), newUnreadableBatch(3, append(half.Payload(), "and more"...)), keyed(4, "a", "new"),
+		keyed(0, "a", "old"), keyed(1, "b", "kept"), newUnreadableBatch(2, []byte("no gzip")),
+		newUnreadableBatch(3, append(half.Payload(), "and more"...)), keyed(4, "a", "new"),
 	}
 	s := NewCompactor(CompactionPlan{Upto: 5, Tombstones: -1}, 1<<20)
 	for _, b := range all {
@@ -95,7 +97,8 @@ func TestCompactorRetainsUnreadableBatches(t *testing.T) {
 		b, after, _ := batch.Next(rest)
 		retained, rest = append(retained, b.BaseOffset()), after
 	}
-	if want := []int64{1, 2, 3, 4}; len(retained) != len(want) || retained[0] != 1 || retained[1] != 2 || retained[2] != 3 || retained[3] != 4 {
+	if want := []int64{1, 2, 3, 4}; len(retained) != len(want) || retained[0] != 1 || retained[1] != 2 ||
+		retained[2] != 3 || retained[3] != 4 {
 		t.Fatalf("got retained offsets %v, want %v", retained, want)
 	}
 }

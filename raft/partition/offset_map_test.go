@@ -37,7 +37,8 @@ func TestCompactionWithMoreKeysThanLimit(t *testing.T) {
 			}
 		}
 		if retained := s.p.bytesAfter(segment{next: s.p.start}); i*perBatch > 2*keys && retained > 4*live {
-			t.Fatalf("retained %d bytes after %d records, want at most 4x the %d live bytes", retained, (i+1)*perBatch, live)
+			t.Fatalf("retained %d bytes after %d records, want at most 4x the %d live bytes",
+				retained, (i+1)*perBatch, live)
 		}
 	}
 	if written > 2*produced {

@@ -58,7 +58,11 @@ type appliedState struct {
 }
 
 func emptyState() appliedState {
-	return appliedState{maxTime: -1, producers: map[int64]*producer{}, segments: segmentIndex{targetBytes: minSegmentBytes}}
+	return appliedState{
+		maxTime:   -1,
+		producers: map[int64]*producer{},
+		segments:  segmentIndex{targetBytes: minSegmentBytes},
+	}
 }
 
 // Epoch is the start offset of a leader epoch.
@@ -166,10 +170,12 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 		return e, nil
 	}
 	if h.BaseOffset != e.next {
-		return e, fmt.Errorf("partition: entry %d has base offset %d, expected log end offset %d", index, h.BaseOffset, e.next)
+		return e, fmt.Errorf("partition: entry %d has base offset %d, expected log end offset %d",
+			index, h.BaseOffset, e.next)
 	}
 	if h.MaxTimestamp < e.maxTime {
-		return e, fmt.Errorf("partition: entry %d lowers the maximum timestamp from %d to %d", index, e.maxTime, h.MaxTimestamp)
+		return e, fmt.Errorf("partition: entry %d lowers the maximum timestamp from %d to %d",
+			index, e.maxTime, h.MaxTimestamp)
 	}
 	e.hasRecords, e.maxTime = true, h.MaxTimestamp
 	e.next, err = h.forEachBatch(data, func(batch.Batch) {})

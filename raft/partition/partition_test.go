@@ -13,7 +13,9 @@ import (
 func TestStagePacksRequestsUpToEntryLimit(t *testing.T) {
 	s := newSingleReplica(t, Limits{EntryBytes: 400})
 	var want [][]byte
-	for i, b := range []batchSpec{plainBatch("a"), plainBatch("b"), {producer: -1, padding: 1000}, plainBatch("c"), plainBatch("d")} {
+	for i, b := range []batchSpec{
+		plainBatch("a"), plainBatch("b"), {producer: -1, padding: 1000}, plainBatch("c"), plainBatch("d"),
+	} {
 		at := s.stage(b)
 		if at.BaseOffset != int64(i) || at.EndOffset != int64(i+1) || at.LogAppendTime != -1 {
 			t.Fatalf("request %d is staged at %+v", i, at)
@@ -45,7 +47,8 @@ func TestParseHeader(t *testing.T) {
 	s.stage(batchSpec{producer: -1, time: 400})
 	s.stage(batchSpec{producer: -1, time: 450})
 	h, ok, err := ParseHeader(s.p.TakeStagedEntries()[0])
-	if want := (Header{Kind: KindRecords, Batches: 2, BaseOffset: 3, MaxTimestamp: 500}); err != nil || !ok || h != want {
+	if want := (Header{Kind: KindRecords, Batches: 2, BaseOffset: 3, MaxTimestamp: 500}); err != nil ||
+		!ok || h != want {
 		t.Fatalf("%+v %v %v, want %+v", h, ok, err, want)
 	}
 	for _, bad := range [][]byte{{1}, make([]byte, HeaderBytes), append([]byte{KindRecords, 9}, make([]byte, 30)...)} {
@@ -68,7 +71,8 @@ func TestStageSetsLogAppendTime(t *testing.T) {
 	s.propose()
 	s.apply()
 	stored, _, _ := batch.Next(Payload(s.log[1]))
-	if _, err := batch.Check(stored); err != nil || stored.MaxTimestamp() != 9000 || !stored.AppendTime() || s.p.MaxTimestamp() != 9000 {
+	if _, err := batch.Check(stored); err != nil || stored.MaxTimestamp() != 9000 || !stored.AppendTime() ||
+		s.p.MaxTimestamp() != 9000 {
 		t.Fatalf("stored with time %d: %v", stored.MaxTimestamp(), err)
 	}
 	again, err := s.p.Stage(batchSpec{producer: 7, time: 5}.batch(), StageOptions{AppendTime: 9999})
@@ -159,7 +163,8 @@ func TestUnstageResetsToLogEnd(t *testing.T) {
 
 func TestStageRequiresLeader(t *testing.T) {
 	p := New(Limits{})
-	if _, err := p.Stage(plainBatch("x").batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.NotLeaderForPartition {
+	if _, err := p.Stage(plainBatch("x").batch(), StageOptions{AppendTime: -1}); err == nil ||
+		err.Kafka != kerr.NotLeaderForPartition {
 		t.Errorf("Stage: %v", err)
 	}
 	if _, _, err := p.StageTrim(0); err == nil || err.Kafka != kerr.NotLeaderForPartition {

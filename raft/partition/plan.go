@@ -59,14 +59,22 @@ type CompactionPlan struct {
 // than clean bytes if available, regardless of the key count.
 func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bool) {
 	c := CompactionPlan{
-		Start: p.start, Dirty: max(p.compaction.Upto, p.start), Upto: p.compaction.Upto, Time: now,
-		Tombstones: p.compaction.tombstoneHorizon(now, policy.TombstoneMS), Bytes: p.compaction.retainedBytesFrom(p.start), index: p.compaction.Index, originalBytes: p.compaction.originalBytes,
-		aborted: p.transactions.aborted, Keys: p.limits.Keys,
+		Start:         p.start,
+		Dirty:         max(p.compaction.Upto, p.start),
+		Upto:          p.compaction.Upto,
+		Time:          now,
+		Tombstones:    p.compaction.tombstoneHorizon(now, policy.TombstoneMS),
+		Bytes:         p.compaction.retainedBytesFrom(p.start),
+		index:         p.compaction.Index,
+		originalBytes: p.compaction.originalBytes,
+		aborted:       p.transactions.aborted,
+		Keys:          p.limits.Keys,
 	}
 	if !policy.Compact {
 		return c, false
 	}
-	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo && c.Tombstones == p.compaction.Upto
+	due := p.compaction.tombstones > 0 && c.Tombstones > p.compaction.tombstonesPurgedTo &&
+		c.Tombstones == p.compaction.Upto
 	end, first, ok := p.findCompactionEnd(policy, now)
 	if !ok {
 		return c, due
@@ -75,7 +83,8 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 	if !policy.exceedsDirtyRatio(clean, dirty) && !isOlderThan(first, now, policy.MaxLagMS) {
 		return c, due
 	}
-	c.Upto, c.Bytes, c.index, c.originalBytes, c.AbortedFrom = end.next, clean+dirty, end.index, end.bytes, p.transactions.abortedFrom
+	c.Upto, c.Bytes, c.index, c.originalBytes, c.AbortedFrom =
+		end.next, clean+dirty, end.index, end.bytes, p.transactions.abortedFrom
 	return c, true
 }
 
@@ -86,7 +95,8 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 	// enough reports whether the plan is large enough without the segment ending at next.
 	enough := func(next int64) bool {
 		dirty := end.bytes - p.compaction.originalBytes
-		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean && policy.exceedsDirtyRatio(clean, dirty)
+		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean &&
+			policy.exceedsDirtyRatio(clean, dirty)
 	}
 	include := func(m segment) bool {
 		if m.next <= p.compaction.Upto {
@@ -106,7 +116,8 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 			return end, first, ok
 		}
 	}
-	rolled := p.segments.activeBytes >= policy.SegmentBytes || isOlderThan(p.segments.activeTimes.first, now, min(policy.SegmentMS, policy.MaxLagMS))
+	rolled := p.segments.activeBytes >= policy.SegmentBytes ||
+		isOlderThan(p.segments.activeTimes.first, now, min(policy.SegmentMS, policy.MaxLagMS))
 	if p.segments.activeBytes > 0 && rolled {
 		include(p.segments.activeSegment(p.next))
 	}

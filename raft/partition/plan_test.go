@@ -18,12 +18,22 @@ func newSegmentedReplica(t *testing.T) *singleReplica {
 		if i == 10 {
 			s.p.segments.targetBytes = 1 << 20
 		}
-		s.commitBatch(batch.Build([]batch.Record{{Timestamp: int64(i+1) * 100, Key: fmt.Append(nil, "k", i), Value: make([]byte, 100)}}))
+		s.commitBatch(batch.Build([]batch.Record{
+			{Timestamp: int64(i+1) * 100, Key: fmt.Append(nil, "k", i), Value: make([]byte, 100)},
+		}))
 	}
 	return s
 }
 
-var basePolicy = Policy{RetentionMS: -1, RetentionBytes: -1, SegmentMS: 7 * 24 * 3600 * 1000, SegmentBytes: 1 << 30, MaxLagMS: math.MaxInt64, DirtyRatio: 0.5, TombstoneMS: 86400_000}
+var basePolicy = Policy{
+	RetentionMS:    -1,
+	RetentionBytes: -1,
+	SegmentMS:      7 * 24 * 3600 * 1000,
+	SegmentBytes:   1 << 30,
+	MaxLagMS:       math.MaxInt64,
+	DirtyRatio:     0.5,
+	TombstoneMS:    86400_000,
+}
 
 func TestRetentionStartOffset(t *testing.T) {
 	size := newSegmentedReplica(t).p.segments.bytes / 11
@@ -99,7 +109,13 @@ func TestPlanCompaction(t *testing.T) {
 		{name: "active segment rolled by maximum lag", set: func(p *Policy) { p.MaxLagMS = 50 }, now: 1200, want: 11},
 		{name: "below dirty ratio", set: func(p *Policy) { p.MinLagMS = 500 }, now: 1000, clean: 8, want: -1},
 		{name: "above dirty ratio", set: func(p *Policy) { p.DirtyRatio = 0.1 }, clean: 8, want: 10},
-		{name: "maximum lag overrides dirty ratio", set: func(p *Policy) { p.MaxLagMS = 700 }, now: 1700, clean: 8, want: 10},
+		{
+			name:  "maximum lag overrides dirty ratio",
+			set:   func(p *Policy) { p.MaxLagMS = 700 },
+			now:   1700,
+			clean: 8,
+			want:  10,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSegmentedReplica(t)
@@ -168,7 +184,9 @@ func TestTombstonesOfAnIdleLogAreDueTogether(t *testing.T) {
 		return ok
 	}
 	for i := range int64(10) {
-		s.commitBatch(batch.Build([]batch.Record{{Key: fmt.Append(nil, "k", i)}, {Key: []byte("a"), Value: []byte("v")}}))
+		s.commitBatch(batch.Build([]batch.Record{
+			{Key: fmt.Append(nil, "k", i)}, {Key: []byte("a"), Value: []byte("v")},
+		}))
 		if !clean(100 * i) {
 			t.Fatal("no compaction due")
 		}
@@ -218,7 +236,9 @@ func TestCompactedSegmentCountIsBounded(t *testing.T) {
 	s := newSingleReplica(t, Limits{})
 	s.p.segments.targetBytes = minSegmentBytes
 	for i := range 300 {
-		s.commitBatch(batch.Build([]batch.Record{{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)}}))
+		s.commitBatch(batch.Build([]batch.Record{
+			{Timestamp: int64(i), Key: fmt.Append(nil, i%7), Value: make([]byte, 32<<10)},
+		}))
 		if i%20 == 19 {
 			c, ok := s.p.PlanCompaction(eagerPolicy, int64(i))
 			if !ok {
@@ -227,8 +247,10 @@ func TestCompactedSegmentCountIsBounded(t *testing.T) {
 			s.stageEntries(s.compact(c, 1<<20))
 		}
 	}
-	if n := len(s.p.segments.closed); n > maxCompactedSegments+2 || s.p.segments.targetBytes != minSegmentBytes || len(s.p.compaction.passes) > maxCompactionPasses {
-		t.Fatalf("state grew to %d segments of %d bytes and %d passes", n, s.p.segments.targetBytes, len(s.p.compaction.passes))
+	if n := len(s.p.segments.closed); n > maxCompactedSegments+2 || s.p.segments.targetBytes != minSegmentBytes ||
+		len(s.p.compaction.passes) > maxCompactionPasses {
+		t.Fatalf("state grew to %d segments of %d bytes and %d passes",
+			n, s.p.segments.targetBytes, len(s.p.compaction.passes))
 	}
 	if got := s.p.compaction.retainedBytesFrom(0); got > 8*(33<<10) {
 		t.Fatalf("retained %d bytes, too many for seven keys", got)
@@ -237,8 +259,10 @@ func TestCompactedSegmentCountIsBounded(t *testing.T) {
 
 func TestPolicyOf(t *testing.T) {
 	set := map[string]string{
-		"cleanup.policy": "compact, delete", "retention.ms": "5", "retention.bytes": "6", "segment.ms": "7", "segment.bytes": "8",
-		"min.compaction.lag.ms": "9", "max.compaction.lag.ms": "10", "delete.retention.ms": "11", "min.cleanable.dirty.ratio": "0.25",
+		"cleanup.policy": "compact, delete", "retention.ms": "5", "retention.bytes": "6", "segment.ms": "7",
+		"segment.bytes":         "8",
+		"min.compaction.lag.ms": "9", "max.compaction.lag.ms": "10", "delete.retention.ms": "11",
+		"min.cleanable.dirty.ratio": "0.25",
 	}
 	values := configdef.StoredValues(configdef.Topic, set)
 	got := PolicyOf(func(name string) configdef.Value { return values[name] })

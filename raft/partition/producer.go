@@ -43,7 +43,12 @@ func (p *producer) withBatch(b batch.Batch, logTime int64) *producer {
 	if b.Control() && !p.hasSequences() && p.openTxnStart() != noTransaction {
 		return nil
 	}
-	next := &producer{epoch: b.ProducerEpoch(), coordinatorEpoch: -1, activity: min(logTime, idleTimeBase-1), txnStart: noTransaction}
+	next := &producer{
+		epoch:            b.ProducerEpoch(),
+		coordinatorEpoch: -1,
+		activity:         min(logTime, idleTimeBase-1),
+		txnStart:         noTransaction,
+	}
 	if p != nil {
 		next.coordinatorEpoch, next.txnStart = p.coordinatorEpoch, p.txnStart
 		if p.epoch == next.epoch {
@@ -144,15 +149,19 @@ func (p *producer) validateBatch(b batch.Batch) *protocol.Error {
 	last := p.lastBatch().last
 	switch {
 	case epoch < p.epoch:
-		return protocol.Errorf(kerr.InvalidProducerEpoch, "producer %d sent epoch %d after epoch %d", id, epoch, p.epoch)
+		return protocol.Errorf(kerr.InvalidProducerEpoch, "producer %d sent epoch %d after epoch %d",
+			id, epoch, p.epoch)
 	case p.txnStart != noTransaction && !b.Transactional():
-		return protocol.Errorf(kerr.InvalidTxnState, "producer %d has an open transaction, and this batch is not part of it", id)
+		return protocol.Errorf(kerr.InvalidTxnState,
+			"producer %d has an open transaction, and this batch is not part of it", id)
 	case p.txnStart != noTransaction && epoch > p.epoch:
-		return protocol.Errorf(kerr.ConcurrentTransactions, "producer %d still has an open transaction of epoch %d on this partition", id, p.epoch)
+		return protocol.Errorf(kerr.ConcurrentTransactions,
+			"producer %d still has an open transaction of epoch %d on this partition", id, p.epoch)
 	case first < 0: // Coordinator batches have no sequence numbers.
 		return nil
 	case epoch > p.epoch && first != 0:
-		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began epoch %d with sequence %d", id, epoch, first)
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began epoch %d with sequence %d",
+			id, epoch, first)
 	case epoch == p.epoch && first != nextSequence(last):
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d after %d", id, first, last)
 	}

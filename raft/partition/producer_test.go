@@ -18,20 +18,31 @@ func TestProducerSequences(t *testing.T) {
 	}{
 		"an unknown producer begins anywhere": {nil, batchSpec{producer: id, seq: 41}, nil, 0},
 		"next sequence":                       {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 3}, nil, 0},
-		"a gap":                               {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 4}, kerr.OutOfOrderSequenceNumber, 0},
-		"suffix of last batch":                {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 2}, kerr.OutOfOrderSequenceNumber, 0},
-		"superset of last batch":              {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 0, records: 4}, kerr.OutOfOrderSequenceNumber, 0},
-		"duplicate of last batch":             {[]batchSpec{{seq: 0}, {seq: 1, records: 2}}, batchSpec{seq: 1, records: 2}, nil, 2},
-		"duplicate of fifth-last batch":       {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}}, batchSpec{seq: 1}, nil, 2},
-		"duplicate of sixth-last batch":       {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}}, batchSpec{seq: 0}, kerr.OutOfOrderSequenceNumber, 0},
-		"an older epoch":                      {[]batchSpec{{epoch: 2}}, batchSpec{epoch: 1, seq: 1}, kerr.InvalidProducerEpoch, 0},
-		"a newer epoch begins at 0":           {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
-		"new epoch with nonzero sequence":     {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 2}, kerr.OutOfOrderSequenceNumber, 0},
-		"new epoch reuses a sequence":         {[]batchSpec{{seq: 0}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
-		"sequence wraparound":                 {[]batchSpec{{seq: math.MaxInt32}}, batchSpec{seq: 0}, nil, 0},
-		"wraparound within a batch":           {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}}, batchSpec{seq: 2}, nil, 0},
-		"duplicate in new epoch":              {[]batchSpec{{seq: 5}, {epoch: 1, seq: 0}}, batchSpec{epoch: 1, seq: 0}, nil, 2},
-		"duplicate across wraparound":         {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}}, batchSpec{seq: math.MaxInt32 - 1, records: 4}, nil, 1},
+		"a gap": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 4},
+			kerr.OutOfOrderSequenceNumber, 0},
+		"suffix of last batch": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 2},
+			kerr.OutOfOrderSequenceNumber, 0},
+		"superset of last batch": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 0, records: 4},
+			kerr.OutOfOrderSequenceNumber, 0},
+		"duplicate of last batch": {[]batchSpec{{seq: 0}, {seq: 1, records: 2}},
+			batchSpec{seq: 1, records: 2}, nil, 2},
+		"duplicate of fifth-last batch": {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
+			batchSpec{seq: 1}, nil, 2},
+		"duplicate of sixth-last batch": {[]batchSpec{{seq: 0}, {seq: 1}, {seq: 2}, {seq: 3}, {seq: 4}, {seq: 5}},
+			batchSpec{seq: 0}, kerr.OutOfOrderSequenceNumber, 0},
+		"an older epoch": {[]batchSpec{{epoch: 2}}, batchSpec{epoch: 1, seq: 1},
+			kerr.InvalidProducerEpoch, 0},
+		"a newer epoch begins at 0": {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
+		"new epoch with nonzero sequence": {[]batchSpec{{seq: 0}, {seq: 1}}, batchSpec{epoch: 1, seq: 2},
+			kerr.OutOfOrderSequenceNumber, 0},
+		"new epoch reuses a sequence": {[]batchSpec{{seq: 0}}, batchSpec{epoch: 1, seq: 0}, nil, 0},
+		"sequence wraparound":         {[]batchSpec{{seq: math.MaxInt32}}, batchSpec{seq: 0}, nil, 0},
+		"wraparound within a batch": {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
+			batchSpec{seq: 2}, nil, 0},
+		"duplicate in new epoch": {[]batchSpec{{seq: 5}, {epoch: 1, seq: 0}},
+			batchSpec{epoch: 1, seq: 0}, nil, 2},
+		"duplicate across wraparound": {[]batchSpec{{seq: math.MaxInt32 - 1, records: 4}},
+			batchSpec{seq: math.MaxInt32 - 1, records: 4}, nil, 1},
 	} {
 		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 			s := newSingleReplica(t, Limits{})
@@ -50,7 +61,8 @@ func TestProducerSequences(t *testing.T) {
 			case test.want != nil:
 			case err != nil:
 				t.Errorf("%s, %s: %v", name, phase, err)
-			case test.duplicateOf > 0 && (at.BaseOffset != test.duplicateOf || at.EndOffset != test.duplicateOf+int64(max(test.send.records, 1))):
+			case test.duplicateOf > 0 && (at.BaseOffset != test.duplicateOf ||
+				at.EndOffset != test.duplicateOf+int64(max(test.send.records, 1))):
 				t.Errorf("%s, %s: got %+v, want original offset %d", name, phase, at, test.duplicateOf)
 			case test.duplicateOf > 0 && s.p.staged.next != end:
 				t.Errorf("%s, %s: duplicate was appended", name, phase)
@@ -234,7 +246,8 @@ func TestProducerExpirationShortensNearLimit(t *testing.T) {
 	if accepted := addProducers(1000, 2*limit); accepted != limit-161 {
 		t.Fatalf("accepted %d producers, want 95", accepted)
 	}
-	if advance(minute); s.p.producers[99] != nil || s.p.producers[100] == nil || s.p.producers[1000] == nil || s.p.Producers() != limit-100 {
+	if advance(minute); s.p.producers[99] != nil || s.p.producers[100] == nil || s.p.producers[1000] == nil ||
+		s.p.Producers() != limit-100 {
 		t.Fatalf("got %d producers, want only the oldest 100 expired", s.p.Producers())
 	}
 	again, err := s.p.Stage(batchSpec{producer: 99}.batch(), o)
@@ -283,7 +296,8 @@ func TestExpiredProducerDuplicateDetection(t *testing.T) {
 		before := len(s.p.Snapshot())
 		s.advanceClock(2000, 100)
 		if s.p.Producers() != limit || len(s.p.Snapshot()) >= before {
-			t.Fatalf("producer did not expire: %d producers, snapshot of %d bytes, previously %d", s.p.Producers(), len(s.p.Snapshot()), before)
+			t.Fatalf("producer did not expire: %d producers, snapshot of %d bytes, previously %d",
+				s.p.Producers(), len(s.p.Snapshot()), before)
 		}
 		test.send.producer = 7
 		at, err := s.p.Stage(test.send.batch(), StageOptions{AppendTime: -1, MaxProducers: limit})

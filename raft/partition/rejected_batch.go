@@ -79,7 +79,9 @@ func (p *Partition) clearRejected(id int64) {
 // fail indefinitely. Call it periodically on the leader. now may be local time, because this state
 // is not replicated.
 func (p *Partition) ExpireRejectedBatches(now int64) {
-	p.rejected = slices.DeleteFunc(p.rejected, func(t RejectedBatch) bool { return t.since > 0 && now-t.since > minProducerExpirationMS })
+	p.rejected = slices.DeleteFunc(p.rejected, func(t RejectedBatch) bool {
+		return t.since > 0 && now-t.since > minProducerExpirationMS
+	})
 	for at := range p.rejected {
 		if t := &p.rejected[at]; t.since == 0 {
 			t.since = now
@@ -90,7 +92,9 @@ func (p *Partition) ExpireRejectedBatches(now int64) {
 // rejectUnstaged records rejections, in staging order, for staged batches that did not reach the
 // log.
 func (p *Partition) rejectUnstaged(discarded map[int64]stagedProducer) {
-	for _, id := range slices.SortedFunc(maps.Keys(discarded), func(a, b int64) int { return cmp.Compare(discarded[a].next, discarded[b].next) }) {
+	for _, id := range slices.SortedFunc(maps.Keys(discarded), func(a, b int64) int {
+		return cmp.Compare(discarded[a].next, discarded[b].next)
+	}) {
 		if known := discarded[id].producer; known.hasSequences() {
 			p.ExpectRetry(RejectedBatch{id: id, epoch: known.epoch, first: known.recent[0].first})
 		}
@@ -104,5 +108,7 @@ func (p *Partition) checkRetryOrder(b batch.Batch) *protocol.Error {
 	if at < 0 || p.rejected[at].epoch != b.ProducerEpoch() || b.BaseSequence() <= p.rejected[at].first {
 		return nil
 	}
-	return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d sent sequence %d before retrying rejected sequence %d", b.ProducerID(), b.BaseSequence(), p.rejected[at].first)
+	return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
+		"producer %d sent sequence %d before retrying rejected sequence %d",
+		b.ProducerID(), b.BaseSequence(), p.rejected[at].first)
 }

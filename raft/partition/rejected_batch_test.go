@@ -14,18 +14,32 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 	for name, reject := range map[string]func(*singleReplica){
 		"producer limit": func(s *singleReplica) {
 			s.stage(batchSpec{producer: 1})
-			if _, err := s.p.Stage(first.batch(), StageOptions{AppendTime: -1, MaxProducers: 1}); err != ErrTooManyProducers {
+			if _, err := s.p.Stage(first.batch(),
+				StageOptions{AppendTime: -1, MaxProducers: 1}); err != ErrTooManyProducers {
 				t.Fatalf("got %v, want ErrTooManyProducers", err)
 			}
 		},
-		"rejected by replica":   func(s *singleReplica) { s.p.RecordRejection(first.batch()) },
-		"proposal dropped":      func(s *singleReplica) { s.stage(first); s.stage(second); s.p.TakeStagedEntries(); s.p.Unstage() },
-		"leader change":         func(s *singleReplica) { s.stage(first); s.p.BecomeFollower(); s.becomeLeader(2) },
-		"both batches rejected": func(s *singleReplica) { s.p.RecordRejection(first.batch()); s.p.RecordRejection(second.batch()) },
+		"rejected by replica": func(s *singleReplica) { s.p.RecordRejection(first.batch()) },
+		"proposal dropped": func(s *singleReplica) {
+			s.stage(first)
+			s.stage(second)
+			s.p.TakeStagedEntries()
+			s.p.Unstage()
+		},
+		"leader change": func(s *singleReplica) {
+			s.stage(first)
+			s.p.BecomeFollower()
+			s.becomeLeader(2)
+		},
+		"both batches rejected": func(s *singleReplica) {
+			s.p.RecordRejection(first.batch())
+			s.p.RecordRejection(second.batch())
+		},
 	} {
 		s := newSingleReplica(t, Limits{})
 		reject(s)
-		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil || err.Kafka != kerr.OutOfOrderSequenceNumber {
+		if _, err := s.p.Stage(second.batch(), StageOptions{AppendTime: -1}); err == nil ||
+			err.Kafka != kerr.OutOfOrderSequenceNumber {
 			t.Errorf("%s: got %v for the second batch, want OUT_OF_ORDER_SEQUENCE_NUMBER", name, err)
 		}
 		at := s.stage(first)

@@ -41,7 +41,8 @@ func TestSegmentsStaySmallRelativeToLog(t *testing.T) {
 	checkSizes := func(t *testing.T, h *segmentModel) {
 		t.Helper()
 		if gap, all := h.largestSegment(); gap > all/50 {
-			t.Errorf("got a %d MiB segment in a %d MiB log of %d segments, want at most 1/50 of the log", gap>>20, all>>20, len(h.closed))
+			t.Errorf("got a %d MiB segment in a %d MiB log of %d segments, want at most 1/50 of the log",
+				gap>>20, all>>20, len(h.closed))
 		}
 	}
 	t.Run("small entries after a trim", func(t *testing.T) {
@@ -53,7 +54,9 @@ func TestSegmentsStaySmallRelativeToLog(t *testing.T) {
 	})
 	t.Run("fluctuating size", func(t *testing.T) {
 		h := &segmentModel{segmentIndex: segmentIndex{targetBytes: minSegmentBytes}}
-		for _, size := range []int64{20 << 30, 17 << 30, 14 << 30, 11 << 30, 8 << 30, 4 << 30, 6 << 30, 5 << 30, 1 << 30, 30 << 30} {
+		for _, size := range []int64{
+			20 << 30, 17 << 30, 14 << 30, 11 << 30, 8 << 30, 4 << 30, 6 << 30, 5 << 30, 1 << 30, 30 << 30,
+		} {
 			for range 3 * size >> 26 {
 				h.write(64, 1<<20)
 				h.retainBytes(size)

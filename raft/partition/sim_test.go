@@ -188,7 +188,13 @@ func (w *simGroup) produce(c *client, l *simReplica) {
 		n := 1 + w.drawInt(3, "records")
 		value := fmt.Sprintf("%d/%d/%d", c.id, c.epoch, c.next)
 		c.sent = append(c.sent, &request{sent: batchSpec{
-			producer: c.id, epoch: c.epoch, seq: c.next, records: n, time: int64(len(c.sent)), value: value, transactional: c.version > 0,
+			producer:      c.id,
+			epoch:         c.epoch,
+			seq:           c.next,
+			records:       n,
+			time:          int64(len(c.sent)),
+			value:         value,
+			transactional: c.version > 0,
 		}})
 		c.next += int32(n)
 	}

@@ -36,7 +36,12 @@ func (w *simGroup) endTransaction(c *client) (busy bool) {
 	if c.version == 0 || c.ending != nil || !began || c.unacknowledged() > 0 || w.drawInt(3, "end") > 0 && !w.healing {
 		return c.ending != nil
 	}
-	m := &batch.Marker{ProducerID: c.id, ProducerEpoch: c.epoch, CoordinatorEpoch: int32(len(c.sent) / 8), Commit: w.drawInt(2, "commit") > 0}
+	m := &batch.Marker{
+		ProducerID:       c.id,
+		ProducerEpoch:    c.epoch,
+		CoordinatorEpoch: int32(len(c.sent) / 8),
+		Commit:           w.drawInt(2, "commit") > 0,
+	}
 	if c.version == txnVersion2 {
 		m.ProducerEpoch++
 	}
@@ -175,7 +180,8 @@ func (w *simGroup) checkTransactions(h *simReplica) {
 			}
 			last := r.at + int64(r.sent.records) - 1
 			if want := visible && last >= from && r.at < to && from < to; seen[r.at] != want {
-				w.t.Fatalf("visibility of %q at offset %d in [%d, %d): got %v, want %v", r.sent.value, r.at, from, to, seen[r.at], want)
+				w.t.Fatalf("visibility of %q at offset %d in [%d, %d): got %v, want %v",
+					r.sent.value, r.at, from, to, seen[r.at], want)
 			}
 		}
 	}

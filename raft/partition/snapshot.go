@@ -127,14 +127,16 @@ func (m *segmentIndex) write(w *varintWriter) {
 	for _, at := range m.closed {
 		w.put(int64(at.index), at.next, at.bytes, at.first, at.largest)
 	}
-	w.put(m.targetBytes, m.bytes, m.activeBytes, m.activeTimes.first, m.activeTimes.largest, int64(m.lastRecordsIndex), int64(m.reclaimable))
+	w.put(m.targetBytes, m.bytes, m.activeBytes, m.activeTimes.first, m.activeTimes.largest, int64(m.lastRecordsIndex),
+		int64(m.reclaimable))
 }
 
 func readSegmentIndex(r *varintReader) (m segmentIndex) {
 	for n := r.readCount(); n > 0; n-- {
 		m.closed = append(m.closed, segment{uint64(r.next()), r.next(), r.next(), segmentTimes{r.next(), r.next()}})
 	}
-	m.targetBytes, m.bytes, m.activeBytes, m.activeTimes = r.next(), r.next(), r.next(), segmentTimes{r.next(), r.next()}
+	m.targetBytes, m.bytes, m.activeBytes, m.activeTimes =
+		r.next(), r.next(), r.next(), segmentTimes{r.next(), r.next()}
 	m.lastRecordsIndex, m.reclaimable = uint64(r.next()), uint64(r.next())
 	return m
 }
@@ -155,7 +157,8 @@ func (c *compactionState) write(w *varintWriter) {
 }
 
 func readCompactionState(r *varintReader) (c compactionState) {
-	c.Upto, c.Index, c.originalBytes, c.tombstones, c.tombstonesPurgedTo = r.next(), uint64(r.next()), r.next(), r.next(), r.next()
+	c.Upto, c.Index, c.originalBytes, c.tombstones, c.tombstonesPurgedTo =
+		r.next(), uint64(r.next()), r.next(), r.next(), r.next()
 	c.Retained = readRetained(r)
 	for n := r.readCount(); n > 0; n-- {
 		c.passes = append(c.passes, compactionPass{r.next(), r.next()})

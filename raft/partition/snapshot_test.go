@@ -30,11 +30,13 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if !bytes.Equal(p.Snapshot(), want) {
 		t.Fatal("snapshot changed in a round trip")
 	}
-	if p.HighWatermark() != 13 || p.Start() != 5 || p.End() != 13 || p.MaxTimestamp() != 11000 || p.Reclaimable() != s.p.Reclaimable() {
+	if p.HighWatermark() != 13 || p.Start() != 5 || p.End() != 13 || p.MaxTimestamp() != 11000 ||
+		p.Reclaimable() != s.p.Reclaimable() {
 		t.Fatalf("[%d, %d), end %d, time %d", p.Start(), p.HighWatermark(), p.End(), p.MaxTimestamp())
 	}
 	for _, empty := range [][]byte{nil, {}} {
-		if err := p.Restore(empty); err != nil || p.HighWatermark() != 0 || p.End() != 0 || !bytes.Equal(p.Snapshot(), New(Limits{}).Snapshot()) {
+		if err := p.Restore(empty); err != nil || p.HighWatermark() != 0 || p.End() != 0 ||
+			!bytes.Equal(p.Snapshot(), New(Limits{}).Snapshot()) {
 			t.Fatalf("empty snapshot did not restore the initial state: %v", err)
 		}
 	}

@@ -54,8 +54,9 @@ const MaxProducers = 1 << 16
 
 // ErrTooManyProducers is the retriable error for a new producer at the producer limit. Evicting
 // another producer immediately could break its duplicate detection. See ProducerExpiration.
-var ErrTooManyProducers = protocol.Errorf(kerr.KafkaStorageError, "the partition has reached its limit of idempotent producers: retry after an existing "+
-	"producer has been idle for several minutes")
+var ErrTooManyProducers = protocol.Errorf(kerr.KafkaStorageError,
+	"the partition has reached its limit of idempotent producers: retry after an existing "+
+		"producer has been idle for several minutes")
 
 // effectiveProducerLimit applies the default and cap to StageOptions.MaxProducers.
 func effectiveProducerLimit(limit int) int {
@@ -149,7 +150,8 @@ func (p *Partition) producer(id int64) *producer {
 }
 
 // errNotLeader is returned by leader-only operations on a non-leader.
-var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition, "this replica is not the partition leader: refresh metadata and retry")
+var errNotLeader = protocol.Errorf(kerr.NotLeaderForPartition,
+	"this replica is not the partition leader: refresh metadata and retry")
 
 // Stage assigns offsets and the leader epoch to one request's validated, concatenated batches,
 // modifying them in place, and copies them into the entry under construction. For a duplicate
@@ -194,13 +196,15 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 	case b.Control():
 		m, ok := b.Marker()
 		if !ok {
-			return protocol.Errorf(kerr.InvalidRecord, "control batch of producer %d is not a transaction marker", b.ProducerID())
+			return protocol.Errorf(kerr.InvalidRecord, "control batch of producer %d is not a transaction marker",
+				b.ProducerID())
 		}
 		return known.validateMarker(m, 0)
 	case known != nil:
 		return known.validateBatch(b)
 	case o.RequireSequenceZero && b.BaseSequence() > 0:
-		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d", b.ProducerID(), b.BaseSequence())
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d began a transaction with sequence %d",
+			b.ProducerID(), b.BaseSequence())
 	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
 		p.RecordRejection(b)
 		return ErrTooManyProducers
@@ -246,7 +250,8 @@ func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions
 // idempotent producer may send only one batch, so that a request cannot be a partial duplicate.
 func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
 	if len(batches) > MaxBatchBytes {
-		return 0, protocol.Errorf(kerr.MessageTooLarge, "record batches of %d bytes exceed the maximum of %d", len(batches), MaxBatchBytes)
+		return 0, protocol.Errorf(kerr.MessageTooLarge, "record batches of %d bytes exceed the maximum of %d",
+			len(batches), MaxBatchBytes)
 	}
 	idempotent := false
 	for rest := batches; len(rest) > 0; n++ {
@@ -333,7 +338,8 @@ func (p *Partition) StageTrim(offset int64) (start int64, done bool, err *protoc
 		offset = p.next
 	}
 	if offset < 0 || offset > p.next {
-		return 0, false, protocol.Errorf(kerr.OffsetOutOfRange, "cannot trim the log to offset %d: must be between 0 and the high watermark %d", offset, p.next)
+		return 0, false, protocol.Errorf(kerr.OffsetOutOfRange,
+			"cannot trim the log to offset %d: must be between 0 and the high watermark %d", offset, p.next)
 	}
 	if offset <= p.start {
 		return p.start, true, nil

@@ -22,7 +22,9 @@ const txnVersion2 = 2
 //
 // INVALID_PRODUCER_EPOCH and TRANSACTION_COORDINATOR_FENCED mean that the marker is stale and its
 // transaction has already ended.
-func (p *Partition) StageMarker(m batch.Marker, version int8, limit int, now int64) (endOffset int64, _ *protocol.Error) {
+func (p *Partition) StageMarker(
+	m batch.Marker, version int8, limit int, now int64,
+) (endOffset int64, _ *protocol.Error) {
 	if p.staged == nil {
 		return 0, errNotLeader
 	}
@@ -52,11 +54,14 @@ func (p *producer) validateMarker(m batch.Marker, version int8) *protocol.Error 
 	case p == nil:
 		return nil
 	case m.CoordinatorEpoch < p.coordinatorEpoch:
-		return protocol.Errorf(kerr.TransactionCoordinatorFenced, "marker has coordinator epoch %d, older than the current epoch %d", m.CoordinatorEpoch, p.coordinatorEpoch)
+		return protocol.Errorf(kerr.TransactionCoordinatorFenced,
+			"marker has coordinator epoch %d, older than the current epoch %d", m.CoordinatorEpoch, p.coordinatorEpoch)
 	case m.ProducerEpoch < p.epoch:
-		return protocol.Errorf(kerr.InvalidProducerEpoch, "marker has epoch %d for producer %d, whose current epoch is %d", m.ProducerEpoch, m.ProducerID, p.epoch)
+		return protocol.Errorf(kerr.InvalidProducerEpoch,
+			"marker has epoch %d for producer %d, whose current epoch is %d", m.ProducerEpoch, m.ProducerID, p.epoch)
 	case version >= txnVersion2 && m.ProducerEpoch == p.epoch && p.txnStart != noTransaction:
-		return protocol.Errorf(kerr.InvalidProducerEpoch, "stale marker: producer %d has already started its next transaction with epoch %d", m.ProducerID, p.epoch)
+		return protocol.Errorf(kerr.InvalidProducerEpoch,
+			"stale marker: producer %d has already started its next transaction with epoch %d", m.ProducerID, p.epoch)
 	}
 	return nil
 }

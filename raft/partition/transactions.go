@@ -65,7 +65,9 @@ func (t *txnState) applyBatch(before, after *producer, b batch.Batch) {
 	case oldStart == noTransaction:
 		t.open = append(t.open, openTxn{newStart, b.ProducerID()})
 	default:
-		at, _ := slices.BinarySearchFunc(t.open, oldStart, func(o openTxn, first int64) int { return cmp.Compare(o.first, first) })
+		at, _ := slices.BinarySearchFunc(t.open, oldStart, func(o openTxn, first int64) int {
+			return cmp.Compare(o.first, first)
+		})
 		t.open = slices.Delete(t.open, at, at+1)
 		if m, _ := b.Marker(); !m.Commit {
 			t.abort(Aborted{ProducerID: b.ProducerID(), First: oldStart, Last: b.LastOffset()})
@@ -129,6 +131,8 @@ func newAbortedIndex(aborted []Aborted) abortedIndex {
 // contains reports whether b belongs to an aborted transaction.
 func (f abortedIndex) contains(b batch.Batch) bool {
 	id, at := b.ProducerID(), b.BaseOffset()
-	i := sort.Search(len(f), func(i int) bool { return f[i].ProducerID > id || f[i].ProducerID == id && f[i].Last >= at })
+	i := sort.Search(len(f), func(i int) bool {
+		return f[i].ProducerID > id || f[i].ProducerID == id && f[i].Last >= at
+	})
 	return b.Transactional() && i < len(f) && f[i].ProducerID == id && f[i].First <= at
 }

@@ -19,7 +19,9 @@ func txnBatch(producer int64, epoch int16, seq int32) batchSpec {
 // endTxn stages and applies a commit or abort marker.
 func (s *singleReplica) endTxn(producer int64, epoch int16, commit bool) (until int64) {
 	s.t.Helper()
-	until, err := s.p.StageMarker(batch.Marker{ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit}, 0, 0, 10)
+	until, err := s.p.StageMarker(batch.Marker{
+		ProducerID: producer, ProducerEpoch: epoch, CoordinatorEpoch: 4, Commit: commit,
+	}, 0, 0, 10)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -69,15 +71,21 @@ func TestStageMarkerRejectsStaleMarkers(t *testing.T) {
 		version int8
 		want    *kerr.Error
 	}{
-		"unknown producer":                  {nil, batch.Marker{}, 2, nil},
-		"same epoch":                        {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"bumped epoch":                      {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"duplicate":                         {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
-		"duplicate during next transaction": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4), txnBatch(id, 4, 0)}, batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
-		"old producer epoch":                {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0, kerr.InvalidProducerEpoch},
-		"old coordinator epoch":             {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)}, batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
-		"same coordinator epoch":            {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
-		"non-transactional producer":        {[]batchSpec{{producer: id, epoch: 3}}, batch.Marker{ProducerEpoch: 3}, 2, nil},
+		"unknown producer": {nil, batch.Marker{}, 2, nil},
+		"same epoch":       {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"bumped epoch":     {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"duplicate": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4)},
+			batch.Marker{ProducerEpoch: 4}, 2, nil},
+		"duplicate during next transaction": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 4), txnBatch(id, 4, 0)},
+			batch.Marker{ProducerEpoch: 4}, 2, kerr.InvalidProducerEpoch},
+		"old producer epoch": {[]batchSpec{txnBatch(id, 3, 0)}, batch.Marker{ProducerEpoch: 2}, 0,
+			kerr.InvalidProducerEpoch},
+		"old coordinator epoch": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)},
+			batch.Marker{ProducerEpoch: 3, CoordinatorEpoch: -1}, 0, kerr.TransactionCoordinatorFenced},
+		"same coordinator epoch": {[]batchSpec{txnBatch(id, 3, 0), abortMarker(id, 3), txnBatch(id, 3, 1)},
+			batch.Marker{ProducerEpoch: 3}, 0, nil},
+		"non-transactional producer": {[]batchSpec{{producer: id, epoch: 3}},
+			batch.Marker{ProducerEpoch: 3}, 2, nil},
 	} {
 		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 			s := newSingleReplica(t, Limits{})
@@ -129,7 +137,8 @@ func TestStageMarkerForExpiringProducer(t *testing.T) {
 	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1}, 2, 0, 0); err == nil {
 		t.Fatal("marker with an old coordinator epoch was accepted")
 	}
-	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5}, 2, 0, 0); err != nil {
+	if _, err := s.p.StageMarker(batch.Marker{ProducerID: 7, ProducerEpoch: 1, CoordinatorEpoch: 5}, 2,
+		0, 0); err != nil {
 		t.Fatal(err)
 	}
 	s.propose()
@@ -152,8 +161,10 @@ func TestStageMarkerFencesOldCoordinator(t *testing.T) {
 	first := mark(6, false)
 	s.commit(txnBatch(7, 0, 0))
 	late := mark(5, false)
-	if next := mark(6, true); first != nil || late == nil || next != nil || len(s.p.Aborted()) > 0 || s.p.OpenTransactions() > 0 {
-		t.Fatalf("got marker errors %v, %v, %v and aborts %+v; want only the second marker rejected", first, late, next, s.p.Aborted())
+	if next := mark(6, true); first != nil || late == nil || next != nil || len(s.p.Aborted()) > 0 ||
+		s.p.OpenTransactions() > 0 {
+		t.Fatalf("got marker errors %v, %v, %v and aborts %+v; want only the second marker rejected",
+			first, late, next, s.p.Aborted())
 	}
 }
 
@@ -203,22 +214,36 @@ func TestTransactionalBatchValidation(t *testing.T) {
 		want   *kerr.Error
 		begins bool
 	}{
-		"first batch":                                   {nil, txnBatch(id, 0, 0), nil, true},
-		"second batch":                                  {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 1), nil, false},
-		"duplicate":                                     {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 0), nil, false},
-		"duplicate after marker":                        {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)}, txnBatch(id, 0, 0), nil, false},
-		"next transaction, same epoch":                  {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)}, txnBatch(id, 0, 1), nil, true},
-		"next transaction, new epoch":                   {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)}, txnBatch(id, 1, 0), nil, true},
-		"new epoch with nonzero sequence":               {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)}, txnBatch(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
-		"delayed batch of ended transaction":            {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 1)}, txnBatch(id, 0, 1), kerr.InvalidProducerEpoch, false},
-		"non-transactional during transaction":          {[]batchSpec{txnBatch(id, 0, 0)}, batchSpec{producer: id, seq: 1}, kerr.InvalidTxnState, false},
-		"next transaction before marker":                {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 0), kerr.ConcurrentTransactions, true},
-		"next transaction's second batch before marker": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 1), kerr.ConcurrentTransactions, false},
-		"coordinator batch":                             {[]batchSpec{txnBatch(id, 0, -1)}, txnBatch(id, 0, -1), nil, false},
-		"coordinator batch in next epoch":               {[]batchSpec{txnBatch(id, 0, -1), abortMarker(id, 1)}, txnBatch(id, 1, -1), nil, true},
-		"coordinator marker":                            {[]batchSpec{txnBatch(id, 0, -1)}, abortMarker(id, 0), nil, false},
-		"stale coordinator marker":                      {[]batchSpec{txnBatch(id, 1, -1)}, abortMarker(id, 0), kerr.InvalidProducerEpoch, false},
-		"coordinator marker for unknown producer":       {nil, abortMarker(id, 0), nil, false},
+		"first batch": {nil, txnBatch(id, 0, 0), nil, true},
+		"second batch": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 1),
+			nil, false},
+		"duplicate": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 0, 0),
+			nil, false},
+		"duplicate after marker": {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)},
+			txnBatch(id, 0, 0), nil, false},
+		"next transaction, same epoch": {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 0)},
+			txnBatch(id, 0, 1), nil, true},
+		"next transaction, new epoch": {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)},
+			txnBatch(id, 1, 0), nil, true},
+		"new epoch with nonzero sequence": {[]batchSpec{txnBatch(id, 0, 5), abortMarker(id, 1)},
+			txnBatch(id, 1, 6), kerr.OutOfOrderSequenceNumber, false},
+		"delayed batch of ended transaction": {[]batchSpec{txnBatch(id, 0, 0), abortMarker(id, 1)},
+			txnBatch(id, 0, 1), kerr.InvalidProducerEpoch, false},
+		"non-transactional during transaction": {[]batchSpec{txnBatch(id, 0, 0)},
+			batchSpec{producer: id, seq: 1}, kerr.InvalidTxnState, false},
+		"next transaction before marker": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 0),
+			kerr.ConcurrentTransactions, true},
+		"next transaction's second batch before marker": {[]batchSpec{txnBatch(id, 0, 0)}, txnBatch(id, 1, 1),
+			kerr.ConcurrentTransactions, false},
+		"coordinator batch": {[]batchSpec{txnBatch(id, 0, -1)}, txnBatch(id, 0, -1),
+			nil, false},
+		"coordinator batch in next epoch": {[]batchSpec{txnBatch(id, 0, -1), abortMarker(id, 1)},
+			txnBatch(id, 1, -1), nil, true},
+		"coordinator marker": {[]batchSpec{txnBatch(id, 0, -1)}, abortMarker(id, 0),
+			nil, false},
+		"stale coordinator marker": {[]batchSpec{txnBatch(id, 1, -1)}, abortMarker(id, 0),
+			kerr.InvalidProducerEpoch, false},
+		"coordinator marker for unknown producer": {nil, abortMarker(id, 0), nil, false},
 	} {
 		for _, phase := range []string{"staged", "in the log", "committed", "restored"} {
 			s := newSingleReplica(t, Limits{})

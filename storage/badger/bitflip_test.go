@@ -38,7 +38,9 @@ func TestBitFlipIsDetectedOrHarmless(t *testing.T) {
 		dir   string
 		kinds []string
 	}{
-		{"closed", closedStore(t), []string{"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName}},
+		{"closed", closedStore(t), []string{
+			"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName,
+		}},
 		{"killed", killedStore(t), []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
 	} {
 		original := snapshotDir(t, c.dir)
@@ -105,7 +107,8 @@ func killedStore(t *testing.T) string {
 		}
 	}
 	second := append(bytes.Clone(data[:logHeaderBytes]), bytes.TrimRight(data[at:], "\x00")...)
-	if err := errors.Join(os.WriteFile(first, data[:at], 0o600), os.WriteFile(filepath.Join(dir, "00002.mem"), append(second, 0, 0, 0, 0), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(first, data[:at], 0o600),
+		os.WriteFile(filepath.Join(dir, "00002.mem"), append(second, 0, 0, 0, 0), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	f, _, err := openFloor(dir)
@@ -183,7 +186,8 @@ func (i dirSnapshot) flipRandomBit(t *testing.T, dir, kind string, random *rand.
 func detectionOutcome(t *testing.T, dir, want string) (outcome string) {
 	t.Helper()
 	s, err := Open(testOptions(t, dir))
-	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) && errors.Is(err, storage.ErrCorrupt) {
+	if unreadable := (*storage.UnreadableError)(nil); errors.As(err, &unreadable) &&
+		errors.Is(err, storage.ErrCorrupt) {
 		if strings.Contains(want, "node 3") && (!unreadable.HasNode || unreadable.Node.Incarnation != 77) {
 			t.Errorf("error lacks the node identity: %+v", unreadable)
 		}
@@ -346,7 +350,8 @@ func TestQuarantine(t *testing.T) {
 		t.Fatal(err)
 	}
 	var unreadable *storage.UnreadableError
-	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.HasNode || unreadable.Node.NodeID != 3 {
+	if _, err := Open(testOptions(t, dir)); !errors.As(err, &unreadable) || !unreadable.HasNode ||
+		unreadable.Node.NodeID != 3 {
 		t.Fatalf("Open with corrupt table = %v, want UnreadableError for node 3", err)
 	}
 	begin := storage.Node{NodeID: 3, Incarnation: 78, RetiredIncarnation: 77}
@@ -365,7 +370,8 @@ func TestQuarantine(t *testing.T) {
 	if err != nil || n.Incarnation != 78 || n.RetiredIncarnation != 77 {
 		t.Fatalf("unexpected node record in replacement store: %+v, %v", n, err)
 	}
-	if e := s.QuarantinedStores(); len(e) != 1 || e[0].Dir != where || !strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
+	if e := s.QuarantinedStores(); len(e) != 1 || e[0].Dir != where ||
+		!strings.Contains(e[0].Cause, filepath.Base(table)) || e[0].Bytes == 0 || e[0].At.IsZero() {
 		t.Fatalf("unexpected quarantined stores: %+v", e)
 	}
 	n.Run.Number = 1
@@ -407,13 +413,22 @@ func TestIdentityFileTracksNodeRecord(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer mustClose(t, s)
-	n := storage.Node{NodeID: 3, Incarnation: 77, Run: storage.Run{Number: 1, ID: 5}, Peers: map[storage.NodeID]storage.Run{1: {Number: 1}}}
+	n := storage.Node{
+		NodeID:      3,
+		Incarnation: 77,
+		Run:         storage.Run{Number: 1, ID: 5},
+		Peers:       map[storage.NodeID]storage.Run{1: {Number: 1}},
+	}
 	for i, c := range []struct {
 		change  func()
 		written bool
 	}{
-		{func() {}, true}, {func() { n.Run.DurableVersion = 9; n.Peers[1] = storage.Run{Number: 1, DurableVersion: 99} }, false},
-		{func() { n.BootstrapMembers = map[storage.NodeID]uint64{3: 77} }, true}, {func() { n.Peers[1] = storage.Run{Number: 2} }, true}, {func() { n.Run.Number = 2 }, true},
+		{func() {}, true}, {func() {
+			n.Run.DurableVersion = 9
+			n.Peers[1] = storage.Run{Number: 1, DurableVersion: 99}
+		}, false},
+		{func() { n.BootstrapMembers = map[storage.NodeID]uint64{3: 77} }, true},
+		{func() { n.Peers[1] = storage.Run{Number: 2} }, true}, {func() { n.Run.Number = 2 }, true},
 	} {
 		c.change()
 		before, _ := readIdentity(dir)

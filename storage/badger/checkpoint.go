@@ -37,7 +37,8 @@ func encodeCheckpoint(c *storage.Checkpoint) ([][]byte, error) {
 }
 
 func decodeCheckpoint(body []byte) (*storage.Checkpoint, error) {
-	if len(body) < checkpointHeaderBytes || uint64(len(body)) < checkpointHeaderBytes+uint64(binary.BigEndian.Uint32(body[16:])) {
+	if len(body) < checkpointHeaderBytes ||
+		uint64(len(body)) < checkpointHeaderBytes+uint64(binary.BigEndian.Uint32(body[16:])) {
 		return nil, fmt.Errorf("%w: checkpoint is truncated at %d bytes", storage.ErrCorrupt, len(body))
 	}
 	n := checkpointHeaderBytes + int(binary.BigEndian.Uint32(body[16:]))

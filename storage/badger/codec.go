@@ -145,7 +145,8 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 		body = append(body[:len(body):len(body)], make([]byte, 8*recordWords-len(body))...)
 	}
 	if len(body) != 8*recordWords {
-		return h, fmt.Errorf("%w: replica record has unexpected length %d; it may have been written by a newer version", storage.ErrCorrupt, len(body))
+		return h, fmt.Errorf("%w: replica record has unexpected length %d; it may have been written by a newer version",
+			storage.ErrCorrupt, len(body))
 	}
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
 	h.Known = true

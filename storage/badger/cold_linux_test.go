@@ -60,7 +60,8 @@ func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n i
 	}
 	defer unix.Munmap(mapped)
 	pages := make([]byte, (len(mapped)+4095)>>12)
-	if _, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0]))); err != 0 {
+	if _, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
+		uintptr(unsafe.Pointer(&pages[0]))); err != 0 {
 		t.Fatal(err)
 	}
 	for _, resident := range pages {
@@ -83,7 +84,12 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 		t.Fatalf("%d pages resident after eviction, want at most 100", n)
 	}
 	err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-		r := &entryReader{txn: txn, state: h.State, log: files.NewValueLogReader(s.options.Dir), maps: files.NewMmapReader(s.db, new(files.ResidencySampler))}
+		r := &entryReader{
+			txn:   txn,
+			state: h.State,
+			log:   files.NewValueLogReader(s.options.Dir),
+			maps:  files.NewMmapReader(s.db, new(files.ResidencySampler)),
+		}
 		defer r.log.Close()
 		found, err := r.locateRange(11, 1011, 1<<30)
 		if len(found) != 1000 {
@@ -94,7 +100,8 @@ func TestSmallEntriesAreReadWithoutFaults(t *testing.T) {
 	if n := cachedPages(t, path); err != nil || n < 1000 {
 		t.Errorf("%d pages resident before the read, want at least 1000: %v", n, err)
 	}
-	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 || !allHaveData(entries, l.data) {
+	if entries, err := s.Entries(1, 11, 1011, 1<<30); err != nil || len(entries) != 1000 ||
+		!allHaveData(entries, l.data) {
 		t.Errorf("%d entries, %v", len(entries), err)
 	}
 }
@@ -132,7 +139,8 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 				return err
 			}
 			p, _ := compat.ValuePointerOf(item)
-			resident += cachedPagesInRange(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)), int64(p.Offset), int(p.Length))
+			resident += cachedPagesInRange(t, filepath.Join(s.options.Dir, fmt.Sprintf("%06d.vlog", p.File)),
+				int64(p.Offset), int(p.Length))
 			all += int(p.Offset&4095+p.Length+4095) >> 12
 		}
 		return nil
@@ -149,7 +157,8 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
 	const size, each = 100_001, 3
-	leader, follower, other := newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
+	leader, follower, other :=
+		newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
 	const early, writes = 20, 20 + files.MaxCachedColdBytes/(2*each*size) + 5
@@ -166,7 +175,8 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 		t.Errorf("only %.2f of a follower's newest entries are cached", fraction)
 	}
 	for _, l := range []*logGenerator{leader, follower} {
-		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each || !allHaveData(got, l.data) {
+		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each ||
+			!allHaveData(got, l.data) {
 			t.Errorf("replica %d has %d entries, %v", l.state.Replica, len(got), err)
 		}
 	}

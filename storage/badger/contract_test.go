@@ -23,7 +23,12 @@ func TestMain(m *testing.M) {
 
 // testOptions returns options with small files and a Fatal handler that fails the test.
 func testOptions(t testing.TB, dir string) Options {
-	return Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) }, ValueLogBytes: minValueLogBytes}
+	return Options{
+		Dir:           dir,
+		Logger:        slog.New(slog.DiscardHandler),
+		Fatal:         func(err error) { t.Errorf("fatal: %v", err) },
+		ValueLogBytes: minValueLogBytes,
+	}
 }
 
 func TestContract(t *testing.T) {

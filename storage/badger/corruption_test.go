@@ -25,8 +25,18 @@ func populatedDir(t *testing.T) string {
 	for r := storage.ReplicaID(1); r <= 3; r++ {
 		p := storage.Position{Index: 10, Term: 5}
 		a := storage.Append{
-			State:      storage.State{RaftGroup: 7, Replica: r, Term: 5, Start: p, Last: storage.Position{Index: 50, Term: 5}},
-			Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{1}}, Machine: make([]byte, 3000)},
+			State: storage.State{
+				RaftGroup: 7,
+				Replica:   r,
+				Term:      5,
+				Start:     p,
+				Last:      storage.Position{Index: 50, Term: 5},
+			},
+			Checkpoint: &storage.Checkpoint{
+				Position: p,
+				Conf:     &raftpb.ConfState{Voters: []uint64{1}},
+				Machine:  make([]byte, 3000),
+			},
 		}
 		for i := uint64(11); i <= 50; i++ {
 			e := crashEntry(r, i)
@@ -70,7 +80,8 @@ func updateRawDB(t *testing.T, dir string, f func(*badger.Txn) error) {
 	}
 	version := db.MaxVersion()
 	txn := db.NewTransactionAt(version, true)
-	if err := errors.Join(f(txn), txn.Set(versionKey, []byte{1}), txn.CommitAt(version+1, nil), db.Close()); err != nil {
+	if err := errors.Join(f(txn), txn.Set(versionKey, []byte{1}), txn.CommitAt(version+1, nil),
+		db.Close()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -82,19 +93,26 @@ func TestCorruptionMakesOnlyAffectedReplicaSuspect(t *testing.T) {
 		corrupt func(*badger.Txn) error
 		reason  string
 	}{
-		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 30)) }, "entry 30 is missing"},
-		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 11)) }, "entry 11 is missing"},
-		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 50)) }, "ends at 49"},
-		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) }, "replica record is missing"},
-		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) }, "replica record:"},
+		{"an entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 30)) },
+			"entry 30 is missing"},
+		{"the first entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 11)) },
+			"entry 11 is missing"},
+		{"the last entry is missing", func(txn *badger.Txn) error { return txn.Delete(entryKey(2, 0, 50)) },
+			"ends at 49"},
+		{"the record is missing", func(txn *badger.Txn) error { return txn.Delete(replicaKey('H', 2)) },
+			"replica record is missing"},
+		{"the record is torn", func(txn *badger.Txn) error { return txn.Set(replicaKey('H', 2), []byte("torn")) },
+			"replica record:"},
 		{"record of another replica", func(txn *badger.Txn) error {
-			return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
+			return txn.Set(replicaKey('H', 2),
+				encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: storage.State{Replica: 3}}}))
 		}, "belongs to replica 3"},
 		{"an older record", func(txn *badger.Txn) error {
 			return txn.Set(entryKey(2, 0, 51), encodeEntry(make([]byte, 4<<10), crashEntry(2, 51)))
 		}, "newer than the replica record"},
 		{"the checkpoint is missing", func(txn *badger.Txn) error { return txn.Delete(chunkKey(2, 0)) }, "checkpoint:"},
-		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) }, "checkpoint:"},
+		{"the checkpoint is torn", func(txn *badger.Txn) error { return txn.Set(chunkKey(2, 0), []byte("torn")) },
+			"checkpoint:"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := populatedDir(t)
@@ -110,7 +128,8 @@ func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 	t.Helper()
 	s := mustOpen(t, dir)
 	suspect := s.SuspectReplicas()
-	if err := suspect[2]; len(suspect) != 1 || !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), reason) {
+	if err := suspect[2]; len(suspect) != 1 || !errors.Is(err, storage.ErrCorrupt) ||
+		!strings.Contains(err.Error(), reason) {
 		t.Fatalf("suspect: %v, want replica 2 and %q", suspect, reason)
 	}
 	if states, _ := s.Replicas(); len(states) != 2 || states[0].Replica != 1 || states[1].Replica != 3 {
@@ -172,18 +191,28 @@ func countEntryKeys(t *testing.T, s *Store, r storage.ReplicaID) (n int) {
 func TestResurrectedKeysAreDeletedAgain(t *testing.T) {
 	dir := populatedDir(t)
 	s := mustOpen(t, dir)
-	state := storage.State{RaftGroup: 7, Replica: 2, Term: 5, Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 40, Term: 5}}
+	state := storage.State{
+		RaftGroup: 7,
+		Replica:   2,
+		Term:      5,
+		Start:     storage.Position{Index: 20, Term: 5},
+		Last:      storage.Position{Index: 40, Term: 5},
+	}
 	at := storage.Position{Index: 30, Term: 5}
-	if err := s.Write([]storage.Append{{State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}}}}); err != nil {
+	if err := s.Write([]storage.Append{
+		{State: state, Checkpoint: &storage.Checkpoint{Position: at, Conf: &raftpb.ConfState{}}},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, s)
 	// Write the record last, so that the keys have older versions.
 	updateRawDB(t, dir, func(txn *badger.Txn) error {
-		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))), txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
+		return errors.Join(txn.Set(entryKey(2, 0, 15), encodeEntry(make([]byte, 4<<10), crashEntry(2, 15))),
+			txn.Set(entryKey(2, 0, 45), encodeEntry(make([]byte, 4<<10), crashEntry(2, 45))))
 	})
 	updateRawDB(t, dir, func(txn *badger.Txn) error {
-		return txn.Set(replicaKey('H', 2), encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
+		return txn.Set(replicaKey('H', 2),
+			encodeRecord(replicaRecord{ReplicaStatus: storage.ReplicaStatus{State: state, Checkpoint: at}, chunks: 1}))
 	})
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
@@ -228,7 +257,8 @@ func TestMissingValueLog(t *testing.T) {
 	s = mustOpen(t, dir)
 	defer mustClose(t, s)
 	for r := storage.ReplicaID(1); r <= 3; r++ {
-		if err := s.SuspectReplicas()[r]; !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "is missing") {
+		if err := s.SuspectReplicas()[r]; !errors.Is(err, storage.ErrCorrupt) ||
+			!strings.Contains(err.Error(), "is missing") {
 			t.Errorf("replica %d: %v, want suspect", r, err)
 		}
 	}
@@ -238,7 +268,9 @@ func TestMissingValueLog(t *testing.T) {
 func rotateValueLog(t *testing.T, dir string) {
 	t.Helper()
 	for i := uint16(0); files.Newest(dir, "*.vlog") == valueLogFile(t, dir); i++ {
-		updateRawDB(t, dir, func(txn *badger.Txn) error { return txn.Set([]byte{'P', byte(i >> 8), byte(i)}, make([]byte, 32<<20)) })
+		updateRawDB(t, dir, func(txn *badger.Txn) error {
+			return txn.Set([]byte{'P', byte(i >> 8), byte(i)}, make([]byte, 32<<20))
+		})
 	}
 }
 
@@ -347,7 +379,9 @@ func TestLostHistory(t *testing.T) {
 			t.Fatalf("round %d: suspect %v, want all three", round, suspect)
 		}
 		p := storage.Position{Index: 10, Term: 5}
-		fresh := storage.Append{State: storage.State{RaftGroup: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p}}
+		fresh := storage.Append{
+			State: storage.State{RaftGroup: 8, Replica: 10 + storage.ReplicaID(round), Start: p, Last: p},
+		}
 		if err := s.Write([]storage.Append{fresh}); err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,12 @@ func crashEntry(r storage.ReplicaID, index uint64) *raftpb.Entry {
 // writeUntilKilled appends to all replicas in a loop and prints the last acknowledged index after
 // each write.
 func writeUntilKilled(dir string) {
-	s, err := Open(Options{Dir: dir, Logger: slog.Default(), Fatal: func(err error) { panic(err) }, ValueLogBytes: minValueLogBytes})
+	s, err := Open(Options{
+		Dir:           dir,
+		Logger:        slog.Default(),
+		Fatal:         func(err error) { panic(err) },
+		ValueLogBytes: minValueLogBytes,
+	})
 	if err != nil {
 		fmt.Println("open:", err)
 		os.Exit(1)
@@ -149,7 +154,8 @@ func checkAcked(t *testing.T, s *Store, acked uint64) {
 	}
 	for _, state := range states {
 		if state.Last.Index < acked || state.Last.Index != states[0].Last.Index {
-			t.Fatalf("replica %d ends at %d, want at least %d and equal to the first replica's %d", state.Replica, state.Last.Index, acked, states[0].Last.Index)
+			t.Fatalf("replica %d ends at %d, want at least %d and equal to the first replica's %d",
+				state.Replica, state.Last.Index, acked, states[0].Last.Index)
 		}
 		got, err := s.Entries(state.Replica, state.Start.Index+1, state.Last.Index+1, 1<<62)
 		if err != nil {

@@ -113,7 +113,8 @@ func TestManifestWriteFailureIsFatal(t *testing.T) {
 	if fatal > 0 || l.err() != nil {
 		t.Fatal("Fatal was called for a retryable compaction failure")
 	}
-	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v", 1, errors.New("sync /data/store/MANIFEST: input/output error"), "{}")
+	l.Warningf("[Compactor: %d] LOG Compact FAILED with error: %+v: %+v",
+		1, errors.New("sync /data/store/MANIFEST: input/output error"), "{}")
 	if fatal != 1 || l.err() == nil {
 		t.Fatal("Fatal was not called")
 	}
@@ -193,7 +194,8 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 	go func() { // write to Badger directly, because the store rejects new writes
 		for n := uint64(1); ; n++ {
 			txn := s.db.NewTransactionAt(n, true)
-			if err := errors.Join(addPadding(txn, padReclaimKeys), txn.CommitAt(s.version+n, nil), failure()); err != nil {
+			if err := errors.Join(addPadding(txn, padReclaimKeys), txn.CommitAt(s.version+n, nil),
+				failure()); err != nil {
 				ended <- err
 				return
 			}
@@ -283,7 +285,9 @@ func TestManyReplicas(t *testing.T) {
 		var group []storage.Append
 		for ; r <= replicas && len(group) < 300; r++ {
 			a := newLogGenerator(r, 100, 100).nextAppend(5)
-			a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r)}}}
+			a.Checkpoint = &storage.Checkpoint{
+				Position: a.State.Start, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r)}},
+			}
 			group = append(group, a)
 		}
 		mustWrite(t, s, group...)

@@ -28,7 +28,8 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 			b[at+bit/8] ^= 1 << (bit % 8)
 			r, err := readFloor(strings.NewReader(string(b)))
 			closed := at != closedSlot
-			if want := (floorState{known: true, number: 3, slotCorrupt: closed, closed: closed}); err != nil || r != want {
+			if want := (floorState{known: true, number: 3, slotCorrupt: closed, closed: closed}); err != nil ||
+				r != want {
 				t.Fatalf("bit %d of the slot at %d: %+v, want %+v (%v)", bit, at, r, want, err)
 			}
 		}
@@ -44,7 +45,8 @@ func TestFloorSurvivesBitFlip(t *testing.T) {
 		}
 		s := mustOpen(t, dir)
 		if len(s.SuspectReplicas()) > 0 || len(s.Repairs()) != 1 || s.Floor() < 3 {
-			t.Errorf("corrupt slot at %d: suspect %v, repairs %v, floor %d", at, s.SuspectReplicas(), s.Repairs(), s.Floor())
+			t.Errorf("corrupt slot at %d: suspect %v, repairs %v, floor %d",
+				at, s.SuspectReplicas(), s.Repairs(), s.Floor())
 		}
 		mustWrite(t, s, newLogGenerator(storage.ReplicaID(10+at), 8, 100).nextAppend(1))
 		mustClose(t, s)
@@ -71,7 +73,8 @@ func TestFloorCompatibleWithSingleSlotFormat(t *testing.T) {
 		t.Fatalf("an older build would read %x (%v)", now[:slotSize], err)
 	}
 	putSlot(now, s.version+5) // an older build updates only the first slot
-	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 || r.slotCorrupt || r.closed {
+	if r, err := readFloor(strings.NewReader(string(now))); err != nil || r.number != s.version+5 ||
+		r.slotCorrupt || r.closed {
 		t.Errorf("unexpected floor after a single-slot update: %+v, %v", r, err)
 	}
 	putSlot(older, 99)

@@ -28,7 +28,8 @@ func TestOpenRejectsNewerFormat(t *testing.T) {
 	}
 	set(maxFormat + 1)
 	for range 2 {
-		if _, err := Open(testOptions(t, dir)); err == nil || !strings.Contains(err.Error(), "has format 3, written by a newer build") {
+		if _, err := Open(testOptions(t, dir)); err == nil ||
+			!strings.Contains(err.Error(), "has format 3, written by a newer build") {
 			t.Fatalf("a store of format %d: %v", maxFormat+1, err)
 		}
 	}
@@ -89,7 +90,8 @@ func TestFormatRaisedForExtendedCluster(t *testing.T) {
 			return err
 		})
 		file, bad := os.ReadFile(filepath.Join(s.options.Dir, identityName))
-		if want := formatOf(n); err != nil || bad != nil || int(inStore) != want || !strings.Contains(string(file), fmt.Sprintf(`"Format":%d`, want)) {
+		if want := formatOf(n); err != nil || bad != nil || int(inStore) != want ||
+			!strings.Contains(string(file), fmt.Sprintf(`"Format":%d`, want)) {
 			t.Errorf("extended %v: format %d, %v; %s, %v", extended, inStore, err, file, bad)
 		}
 	}

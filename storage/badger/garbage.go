@@ -102,7 +102,9 @@ const maxDeletesPerTxn = 2000
 // deleteGarbage adds up to n deletions to txn and returns their estimated size. after holds the
 // records updated by the current Write. Keys that a log has reused since they were queued are
 // skipped.
-func (s *Store) deleteGarbage(txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, n int) (bytes int64, err error) {
+func (s *Store) deleteGarbage(
+	txn *badger.Txn, after map[storage.ReplicaID]replicaRecord, n int,
+) (bytes int64, err error) {
 	g, deleted := &s.garbage, 0
 	for scanned := 0; scanned < 4*maxDeletesPerTxn && deleted < n && len(g.list) > 0; scanned++ {
 		d := &g.list[0]
@@ -125,7 +127,9 @@ func (s *Store) deleteGarbage(txn *badger.Txn, after map[storage.ReplicaID]repli
 }
 
 // isLiveEntry reports whether an entry is in use once the updates in after are applied.
-func (s *Store) isLiveEntry(r storage.ReplicaID, generation uint32, index uint64, after map[storage.ReplicaID]replicaRecord) bool {
+func (s *Store) isLiveEntry(
+	r storage.ReplicaID, generation uint32, index uint64, after map[storage.ReplicaID]replicaRecord,
+) bool {
 	h, ok := after[r]
 	if !ok {
 		h = s.records[r] // no lock needed: only the writer modifies records

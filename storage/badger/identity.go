@@ -32,7 +32,8 @@ func writeIdentity(dir string, n storage.Node, format int) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(dir, identityName), sealValue(append(newValueBuffer(len(body)), body...))); err != nil {
+	if err := replaceFile(filepath.Join(dir, identityName),
+		sealValue(append(newValueBuffer(len(body)), body...))); err != nil {
 		return fmt.Errorf("storage/badger: write %s: %w", identityName, err)
 	}
 	return nil
@@ -132,12 +133,14 @@ func (s *Store) repairIdentityFile() error {
 	s.walActive = fileErr != nil || stored.Format == walFormat // until SetWALActive
 	switch {
 	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
-		s.repairs = append(s.repairs, fmt.Sprintf("node record was corrupt and was recovered from %s: %v", identityName, err))
+		s.repairs = append(s.repairs,
+			fmt.Sprintf("node record was corrupt and was recovered from %s: %v", identityName, err))
 		return nil // the node will rewrite the record
 	case err != nil:
 		return nil // no record yet
 	case errors.Is(fileErr, storage.ErrCorrupt):
-		s.repairs = append(s.repairs, fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
+		s.repairs = append(s.repairs,
+			fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
 	case fileErr == nil:
 		s.identityNode, s.identityFormat = withoutVersions(stored.Node), stored.Format
 	}

@@ -43,7 +43,14 @@ func Inspect(dir string, wal WAL) (*Store, error) {
 }
 
 func inspect(dir, shadow string, wal WAL) (*Store, error) {
-	o := Options{Dir: shadow, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {}, readOnly: true, Advise: AdviseOff, WAL: wal}
+	o := Options{
+		Dir:      shadow,
+		Logger:   slog.New(slog.DiscardHandler),
+		Fatal:    func(error) {},
+		readOnly: true,
+		Advise:   AdviseOff,
+		WAL:      wal,
+	}
 	o.setDefaults()
 	if _, err := readIdentity(dir); errors.Is(err, errNewerFormat) {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
@@ -73,7 +80,8 @@ func (o *Options) openShadow(dir string) (*Store, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) && files.Newest(o.Dir, "*") == "" {
+	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) &&
+		files.Newest(o.Dir, "*") == "" {
 		// Badger cannot open an empty directory read-only, so create an empty store
 		o.readOnly = false
 	}

@@ -99,7 +99,9 @@ func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
 		dir   string
 		kinds []string
 	}{
-		{"closed", closedStore(t), []string{"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName}},
+		{"closed", closedStore(t), []string{
+			"*.vlog", "*.sst", "MANIFEST", "DISCARD", "KEYREGISTRY", floorName, identityName,
+		}},
 		{"killed", killedStore(t), []string{"00001.mem", "00002.mem", "MANIFEST", "000001.vlog"}},
 	} {
 		original := snapshotDir(t, c.dir)
@@ -113,7 +115,8 @@ func TestInspectDoesNotModifyCorruptStore(t *testing.T) {
 				t.Errorf("%s: flipped %s: Open returned %v, Inspect found %q", c.name, where, err, contents)
 			}
 			if err == nil {
-				if now := describeContents(t, s); suspect == 0 && len(s.SuspectReplicas()) == 0 && now != contents && contents != want {
+				if now := describeContents(t, s); suspect == 0 && len(s.SuspectReplicas()) == 0 && now != contents &&
+					contents != want {
 					t.Errorf("%s: %s was flipped: Open finds %s, Inspect %s", c.name, where, now, contents)
 				}
 				mustClose(t, s)

@@ -41,8 +41,12 @@ func (s *Store) load() error {
 			return err
 		}
 		l := &loader{
-			Store: s, txn: txn, files: logs,
-			versions: make(map[storage.ReplicaID]uint64), next: make(map[storage.ReplicaID]uint64), nextStaged: make(map[storage.ReplicaID]uint64),
+			Store:      s,
+			txn:        txn,
+			files:      logs,
+			versions:   make(map[storage.ReplicaID]uint64),
+			next:       make(map[storage.ReplicaID]uint64),
+			nextStaged: make(map[storage.ReplicaID]uint64),
 		}
 		l.scanPrefix('X', l.loadTombstone)
 		l.scanPrefix('H', l.loadRecord)
@@ -166,7 +170,8 @@ func (l *loader) loadEntry(item *badger.Item) {
 		h = l.records[r]
 	}
 	if h.Known && item.Version() > l.versions[r] {
-		l.markSuspect(r, fmt.Errorf("%w: entry %d is newer than the replica record: recent writes were lost", storage.ErrCorrupt, index))
+		l.markSuspect(r, fmt.Errorf("%w: entry %d is newer than the replica record: recent writes were lost",
+			storage.ErrCorrupt, index))
 	}
 	switch live := l.Store.isLiveEntry(r, generation, index, nil); {
 	case live && generation == h.State.Generation:
@@ -175,7 +180,8 @@ func (l *loader) loadEntry(item *badger.Item) {
 		l.sizes.forReplica(r, h.State.Generation).next.add(index, dataBytes(item))
 		l.checkSequence(l.nextStaged, r, index)
 	case l.records[r].Suspect:
-		l.garbage.quarantined[r] = appendRange(l.garbage.quarantined[r], keyRange{r, generation, index, index + 1, dataBytes(item)})
+		l.garbage.quarantined[r] = appendRange(l.garbage.quarantined[r],
+			keyRange{r, generation, index, index + 1, dataBytes(item)})
 	default: // trimmed or truncated, and not deleted yet
 		l.garbage.add(keyRange{r, generation, index, index + 1, dataBytes(item)})
 	}
@@ -208,7 +214,8 @@ func (l *loader) checkLiveEntry(item *badger.Item, s storage.State, index uint64
 	case err != nil:
 		l.markSuspect(s.Replica, fmt.Errorf("entry %d: %w", index, err))
 	case index == s.Last.Index && e.GetTerm() != s.Last.Term:
-		l.markSuspect(s.Replica, fmt.Errorf("%w: entry %d has term %d, expected %d", storage.ErrCorrupt, index, e.GetTerm(), s.Last.Term))
+		l.markSuspect(s.Replica,
+			fmt.Errorf("%w: entry %d has term %d, expected %d", storage.ErrCorrupt, index, e.GetTerm(), s.Last.Term))
 	}
 }
 
@@ -231,10 +238,12 @@ func (l *loader) finish() {
 			continue
 		}
 		if next := l.next[r]; next <= h.State.Last.Index {
-			l.markSuspect(r, fmt.Errorf("%w: log ends at %d, expected %d", storage.ErrCorrupt, next-1, h.State.Last.Index))
+			l.markSuspect(r,
+				fmt.Errorf("%w: log ends at %d, expected %d", storage.ErrCorrupt, next-1, h.State.Last.Index))
 		}
 		if next := l.nextStaged[r]; next <= h.State.Next.Last.Index {
-			l.markSuspect(r, fmt.Errorf("%w: next-generation log ends at %d, expected %d", storage.ErrCorrupt, next-1, h.State.Next.Last.Index))
+			l.markSuspect(r, fmt.Errorf("%w: next-generation log ends at %d, expected %d",
+				storage.ErrCorrupt, next-1, h.State.Next.Last.Index))
 		}
 		if _, err := readCheckpoint(l.txn, h); err != nil && !errors.Is(err, storage.ErrNotFound) {
 			l.markSuspect(r, fmt.Errorf("checkpoint: %w", err))

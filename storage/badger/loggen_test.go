@@ -18,7 +18,11 @@ type logGenerator struct {
 
 func newLogGenerator(r storage.ReplicaID, keep uint64, size int) *logGenerator {
 	p := storage.Position{Index: 10, Term: 5}
-	return &logGenerator{state: storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p}, retainEntries: keep, data: make([]byte, size)}
+	return &logGenerator{
+		state:         storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p},
+		retainEntries: keep,
+		data:          make([]byte, size),
+	}
 }
 
 func (l *logGenerator) nextAppend(n int) storage.Append {

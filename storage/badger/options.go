@@ -89,7 +89,8 @@ func (o *Options) validate() error {
 	}
 	rejectIf(o.Dir == "", "Options.Dir is required")
 	rejectIf(o.Fatal == nil, "Options.Fatal is required to handle write failures")
-	rejectIf(o.MemTableBytes < minMemTableBytes, "Options.MemTableBytes is %d: at least %d are needed for the largest Write", o.MemTableBytes, minMemTableBytes)
+	rejectIf(o.MemTableBytes < minMemTableBytes,
+		"Options.MemTableBytes is %d: at least %d are needed for the largest Write", o.MemTableBytes, minMemTableBytes)
 	rejectIf(o.ValueLogBytes < minValueLogBytes || o.ValueLogBytes > maxValueLogBytes,
 		"Options.ValueLogBytes is %d: must be between %d and %d", o.ValueLogBytes, minValueLogBytes, maxValueLogBytes)
 	return errors.Join(errs...)
@@ -107,7 +108,8 @@ const (
 	deleteBytes       = 48 // per deletion
 
 	_ = uint(maxBadgerTxnKeys - storage.MaxKeys - maxDeletesPerTxn - maxTruncateKeys - padWriteKeys - 100)
-	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - (maxDeletesPerTxn+maxTruncateKeys)*deleteBytes - padWriteKeys*padBytes - 10_000)
+	_ = uint(maxBadgerTxnBytes - storage.MaxBytes - (maxDeletesPerTxn+
+		maxTruncateKeys)*deleteBytes - padWriteKeys*padBytes - 10_000)
 	_ = uint(maxBadgerTxnBytes - maxDeletesPerTxn*deleteBytes - padReclaimKeys*padBytes - 10_000)
 )
 

@@ -67,7 +67,8 @@ func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err err
 // corruptFileErrorf returns the ErrCorrupt error for a file whose corruption makes the store
 // unreadable.
 func corruptFileErrorf(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s is corrupt (%s); the store is unreadable", storage.ErrCorrupt, file, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s is corrupt (%s); the store is unreadable",
+		storage.ErrCorrupt, file, fmt.Sprintf(format, args...))
 }
 
 // fileReadError classifies a file read failure as transient or as corruption.
@@ -157,7 +158,8 @@ func checkMemTables(dir string, flushed uint64) error {
 			continue
 		}
 		if known := l.lost && i == 0; l.prevVersion > last && !known {
-			return corruptFileErrorf(filepath.Base(f), "preceding transactions %d to %d are missing", last+1, l.prevVersion)
+			return corruptFileErrorf(filepath.Base(f), "preceding transactions %d to %d are missing",
+				last+1, l.prevVersion)
 		}
 		last = max(last, l.to)
 	}
@@ -223,7 +225,8 @@ func readLogEntry(r *bytes.Reader, data []byte) (meta byte, key, value []byte, o
 	klen, err3 := binary.ReadUvarint(r)
 	vlen, err4 := binary.ReadUvarint(r)
 	_, err5 := binary.ReadUvarint(r)
-	if errors.Join(err, err2, err3, err4, err5) != nil || klen == 0 || klen > maxKeyBytes || klen+vlen+crc32.Size > uint64(r.Len()) {
+	if errors.Join(err, err2, err3, err4, err5) != nil || klen == 0 || klen > maxKeyBytes ||
+		klen+vlen+crc32.Size > uint64(r.Len()) {
 		return 0, nil, nil, false
 	}
 	body := len(data) - r.Len()

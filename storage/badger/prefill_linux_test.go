@@ -76,7 +76,8 @@ func TestPrefilledLogsReadBack(t *testing.T) {
 			}
 		}
 	}
-	if states, err := s.Replicas(); err != nil || len(states) != 1 || states[0].Last != (storage.Position{Index: 10 + uint64(total), Term: 5}) {
+	if states, err := s.Replicas(); err != nil || len(states) != 1 ||
+		states[0].Last != (storage.Position{Index: 10 + uint64(total), Term: 5}) {
 		t.Fatalf("%+v, %v", states, err)
 	}
 }

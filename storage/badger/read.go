@@ -33,7 +33,8 @@ func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaReco
 			return err
 		}
 		readErr := s.view(version, func(txn *badger.Txn) error { return f(txn, h) })
-		if !errors.Is(readErr, storage.ErrCorrupt) || try == maxReadAttempts || try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO) {
+		if !errors.Is(readErr, storage.ErrCorrupt) || try == maxReadAttempts ||
+			try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO) {
 			return readErr
 		}
 		before := version
@@ -81,15 +82,24 @@ func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb
 }
 
 // EntriesWithAlloc implements storage.AllocReader.
-func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) (entries []*raftpb.Entry, err error) {
+func (s *Store) EntriesWithAlloc(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
+) (entries []*raftpb.Entry, err error) {
 	err = s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
 		start, last := h.State.Start.Index, h.State.Last.Index
 		if lo <= start || hi > last+1 || lo >= hi {
-			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, r, start, last, storage.ErrOutOfRange)
+			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
+				lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
 		l := files.NewValueLogReader(s.options.Dir)
 		defer l.Close()
-		reads := &entryReader{txn: txn, state: h.State, log: l, maps: files.NewMmapReader(s.db, &s.residency), alloc: alloc}
+		reads := &entryReader{
+			txn:   txn,
+			state: h.State,
+			log:   l,
+			maps:  files.NewMmapReader(s.db, &s.residency),
+			alloc: alloc,
+		}
 		var err error
 		entries, err = reads.readRange(lo, hi, maxBytes)
 		return err

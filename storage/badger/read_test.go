@@ -31,7 +31,10 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 		mustWrite(t, s, l.nextAppend(1))
 	}
 	allocated := 0
-	alloc := func(n int) []byte { allocated += n; return bytes.Repeat([]byte{0xee}, n) }
+	alloc := func(n int) []byte {
+		allocated += n
+		return bytes.Repeat([]byte{0xee}, n)
+	}
 	end := l.state.Last.Index + 1
 	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, alloc)
 	if err != nil || len(entries) != len(sizes) {
@@ -76,7 +79,13 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 	mustWrite(t, s, l.nextAppend(3))
 	for name, dir := range map[string]string{"no file": t.TempDir(), "another file": zeroedValueLogDir(t)} {
 		err := s.readReplica(1, func(txn *badger.Txn, h replicaRecord) error {
-			r := &entryReader{txn: txn, state: h.State, log: files.NewValueLogReader(dir), maps: files.NewMmapReader(s.db, new(files.ResidencySampler)), alloc: func(n int) []byte { return make([]byte, n) }}
+			r := &entryReader{
+				txn:   txn,
+				state: h.State,
+				log:   files.NewValueLogReader(dir),
+				maps:  files.NewMmapReader(s.db, new(files.ResidencySampler)),
+				alloc: func(n int) []byte { return make([]byte, n) },
+			}
 			defer r.log.Close()
 			entries, err := r.readRange(11, 14, 1<<20)
 			if len(entries) != 3 || !allHaveData(entries, l.data) {
@@ -95,7 +104,8 @@ func TestDirectReadFallsBackToBadger(t *testing.T) {
 func TestUnreadableSectorIsCorruption(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	defer mustClose(t, s)
-	intact, small, large := newLogGenerator(1, 1<<40, 2<<10), newLogGenerator(2, 1<<40, 2<<10), newLogGenerator(3, 1<<40, minLargeValueBytes)
+	intact, small, large := newLogGenerator(1, 1<<40, 2<<10), newLogGenerator(2, 1<<40, 2<<10),
+		newLogGenerator(3, 1<<40, minLargeValueBytes)
 	a := small.nextAppend(10)
 	a.Checkpoint = &storage.Checkpoint{Position: a.State.Start, Conf: &raftpb.ConfState{}, Machine: make([]byte, 2<<10)}
 	// Values within a write are unordered, so truncate inside a separate, unused value.

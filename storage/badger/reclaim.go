@@ -109,7 +109,8 @@ func (s *Store) Reclaim() (more bool, err error) {
 	if !s.hasPendingCleanup() {
 		return false, s.floor.sync()
 	}
-	err = s.commit(func(txn *badger.Txn) error { return s.addCleanup(txn, nil, maxDeletesPerTxn, padReclaimKeys) }, func() {})
+	err = s.commit(func(txn *badger.Txn) error { return s.addCleanup(txn, nil, maxDeletesPerTxn, padReclaimKeys) },
+		func() {})
 	if err != nil {
 		return false, err
 	}

@@ -32,7 +32,8 @@ func TestSpaceReclaimedWhenIdle(t *testing.T) {
 	full := s.Usage()
 	reclaimUntilFileCount(t, s, 2)
 	now := s.Usage()
-	if freed := full.Disk - now.Disk; int64(now.Reclaimed) < freed*9/10 || int64(now.Reclaimed) > freed*11/10 || full.Reclaimed != 0 {
+	if freed := full.Disk - now.Disk; int64(now.Reclaimed) < freed*9/10 || int64(now.Reclaimed) > freed*11/10 ||
+		full.Reclaimed != 0 {
 		t.Errorf("Usage reports %d MiB reclaimed, but %d MiB were freed", now.Reclaimed>>20, freed>>20)
 	}
 	t.Logf("reclaimed %d of %d MiB; %d MiB freed on disk", now.Reclaimed>>20, full.Disk>>20, (full.Disk-now.Disk)>>20)
@@ -56,7 +57,8 @@ func reclaimUntilFileCount(t *testing.T, s *Store, want int) {
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("timed out with %d value log files: %v", len(files.ValueLogs(s.options.Dir)), files.ValueLogs(s.options.Dir))
+			t.Fatalf("timed out with %d value log files: %v",
+				len(files.ValueLogs(s.options.Dir)), files.ValueLogs(s.options.Dir))
 		case <-poll.C:
 		}
 	}

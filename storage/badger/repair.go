@@ -87,7 +87,8 @@ func repairLogHeaders(dir string) (repairs []string, err error) {
 				return nil, err
 			}
 			if m {
-				repairs = append(repairs, filepath.Base(path)+" had a corrupt header and was repaired without data loss")
+				repairs = append(repairs,
+					filepath.Base(path)+" had a corrupt header and was repaired without data loss")
 			}
 		}
 	}
@@ -172,7 +173,9 @@ func repairDiscardStats(dir string) (repairs []string, err error) {
 		}
 		corrected = true
 		if dead > 2*maxValueLogBytes || file > math.MaxUint32 {
-			repairs = append(repairs, fmt.Sprintf("%s had an invalid hint of %d dead bytes for file %d and was corrected", discardName, dead, file))
+			repairs = append(repairs,
+				fmt.Sprintf("%s had an invalid hint of %d dead bytes for file %d and was corrected",
+					discardName, dead, file))
 		}
 	}
 	if !corrected {

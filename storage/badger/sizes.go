@@ -51,7 +51,8 @@ func (l *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
 	}
 	w = l.forReplica(r, h.State.Generation)
 	w.log.trim(h.State.Start.Index)
-	w.counted = w.log.bytesBetween(h.State.Start.Index, h.State.Last.Index) + w.next.bytesBetween(h.State.Next.Start.Index, h.State.Next.Last.Index) + w.checkpoint
+	w.counted = w.log.bytesBetween(h.State.Start.Index, h.State.Last.Index) +
+		w.next.bytesBetween(h.State.Next.Start.Index, h.State.Next.Last.Index) + w.checkpoint
 	l.total += w.counted
 }
 

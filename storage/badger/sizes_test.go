@@ -48,7 +48,8 @@ func TestSizeIndexAccuracy(t *testing.T) {
 				tolerance = max(minSampleSpacing, peak/(maxSizeSamples/2)) + largest
 			}
 			if off < -tolerance-1 || off > tolerance+1 || len(s.samples) > maxSizeSamples {
-				t.Fatalf("estimate is off by %d of %d bytes, want at most %d; %d samples", off, want, tolerance, len(s.samples))
+				t.Fatalf("estimate is off by %d of %d bytes, want at most %d; %d samples",
+					off, want, tolerance, len(s.samples))
 			}
 		}
 	})

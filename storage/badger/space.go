@@ -30,7 +30,8 @@ func (o *Options) dropBallast() error {
 	case err != nil:
 		return fmt.Errorf("storage/badger: delete ballast file: %w", err)
 	}
-	o.Logger.Warn("deleted ballast file to free space for opening the store", "free_before", free, "free", files.DiskSpace(o.Dir).Free)
+	o.Logger.Warn("deleted ballast file to free space for opening the store",
+		"free_before", free, "free", files.DiskSpace(o.Dir).Free)
 	return nil
 }
 

@@ -85,7 +85,8 @@ func Open(o Options) (*Store, error) {
 	s, err := o.open()
 	if errors.Is(err, storage.ErrCorrupt) {
 		node, identityErr := readIdentity(o.Dir)
-		return nil, fmt.Errorf("storage/badger: open: %w", &storage.UnreadableError{Dir: o.Dir, HasNode: identityErr == nil, Node: node, Cause: err})
+		return nil, fmt.Errorf("storage/badger: open: %w",
+			&storage.UnreadableError{Dir: o.Dir, HasNode: identityErr == nil, Node: node, Cause: err})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
@@ -128,7 +129,8 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 		return nil, recorded, err
 	}
 	if !recorded.closed {
-		if err := errors.Join(f.file.Close(), files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
+		if err := errors.Join(f.file.Close(),
+			files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
 			return nil, recorded, err
 		}
 		if f, recorded, err = openFloor(o.Dir); err != nil {
@@ -159,7 +161,15 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		log.tableWatcher.Stop()
 		return nil, err
 	}
-	s := &Store{options: *o, log: log, db: db, version: db.MaxVersion(), repairs: repairs, floor: f, maxCreatedReplica: recorded.maxCreatedReplica}
+	s := &Store{
+		options:           *o,
+		log:               log,
+		db:                db,
+		version:           db.MaxVersion(),
+		repairs:           repairs,
+		floor:             f,
+		maxCreatedReplica: recorded.maxCreatedReplica,
+	}
 	log.beforeRewrite = s.abortUnsafeRewrite
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)

@@ -43,7 +43,9 @@ func readFile(path string) ([]byte, error) {
 // classifyReadError wraps err with errTransient if it was caused by resource exhaustion, an
 // interrupt or missing permissions.
 func classifyReadError(err error) error {
-	for _, errno := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EACCES, syscall.EPERM} {
+	for _, errno := range []error{
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EACCES, syscall.EPERM,
+	} {
 		if errors.Is(err, errno) {
 			return fmt.Errorf("%w: %w", errTransient, err)
 		}
@@ -85,7 +87,8 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 		if errors.Is(checkErr, errTransient) {
 			continue
 		}
-		if checkErr != nil && slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
+		if checkErr != nil &&
+			slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
 			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%v", checkErr))
 		}
 		bytes += int64(t.OnDiskSize)

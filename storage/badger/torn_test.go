@@ -96,7 +96,8 @@ func (w writeCapture) tornDir(t *testing.T, kind string, stale func(block int) b
 			}
 		}
 		used := bytes.TrimRight(b, "\x00") // keep the file sparse
-		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), used, 0o600), os.Truncate(filepath.Join(dir, name), int64(len(b)))); err != nil {
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, name), used, 0o600),
+			os.Truncate(filepath.Join(dir, name), int64(len(b)))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -112,7 +113,9 @@ func TestTornWriteIsAtomic(t *testing.T) {
 	w := captureWrite(t)
 	applied, dropped := 0, 0
 	for block := range 4 {
-		for _, stale := range []func(int) bool{func(b int) bool { return b >= block }, func(b int) bool { return b == block }} {
+		for _, stale := range []func(int) bool{
+			func(b int) bool { return b >= block }, func(b int) bool { return b == block },
+		} {
 			s := mustOpen(t, w.tornDir(t, ".mem", stale))
 			if bad := s.SuspectReplicas(); len(bad) > 0 {
 				t.Fatalf("block %d: suspect: %v", block, bad)
@@ -149,7 +152,8 @@ func TestTornValueIsDetected(t *testing.T) {
 		for _, state := range states {
 			at := int(state.Replica) - 1
 			if state != w.statesBefore[at] && state != w.statesAfter[at] {
-				t.Fatalf("replica %d: %+v, which is neither %+v nor %+v", state.Replica, state, w.statesBefore[at], w.statesAfter[at])
+				t.Fatalf("replica %d: %+v, which is neither %+v nor %+v",
+					state.Replica, state, w.statesBefore[at], w.statesAfter[at])
 			}
 		}
 		if len(states)+len(bad) != len(w.statesBefore) {

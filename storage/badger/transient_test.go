@@ -42,7 +42,8 @@ func TestDescriptorExhaustionIsNotCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	withoutDescriptors(t, func() {
-		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}); err == nil || errors.Is(err, storage.ErrCorrupt) {
+		if _, err := checkTables(dir, []uint64{uint64(files.Number(table))}); err == nil ||
+			errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("checkTables = %v, want a transient error", err)
 		}
 		if _, err := readIdentity(dir); !errors.Is(err, errTransient) {

@@ -41,7 +41,8 @@ type unsafeRewriteError struct {
 }
 
 func (u unsafeRewriteError) Error() string {
-	return fmt.Sprintf("value log file %06d is corrupt at byte %d and cannot be reclaimed: %d later bytes are in use", u.file, u.from, u.live)
+	return fmt.Sprintf("value log file %06d is corrupt at byte %d and cannot be reclaimed: %d later bytes are in use",
+		u.file, u.from, u.live)
 }
 
 // rewriteValueLog runs Badger's GC on the file with the most dead bytes. It converts a deliberate

@@ -20,7 +20,8 @@ func TestGCPreservesLiveValuesAfterCorruption(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	defer func() { mustClose(t, s) }()
-	dead, live, next := newLogGenerator(1, 1<<40, 256<<10), newLogGenerator(2, 1<<40, 64<<10), newLogGenerator(3, 1<<40, 256<<10)
+	dead, live, next :=
+		newLogGenerator(1, 1<<40, 256<<10), newLogGenerator(2, 1<<40, 64<<10), newLogGenerator(3, 1<<40, 256<<10)
 	for i := range live.data {
 		live.data[i] = byte(i)
 	}

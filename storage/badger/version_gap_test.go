@@ -79,7 +79,8 @@ func TestOpenRejectsUnrecordedVersionGap(t *testing.T) {
 	if err == nil {
 		mustClose(t, s)
 	}
-	if unreadable := (*storage.UnreadableError)(nil); !errors.As(err, &unreadable) || !strings.Contains(err.Error(), "preceding transactions") {
+	if unreadable := (*storage.UnreadableError)(nil); !errors.As(err, &unreadable) ||
+		!strings.Contains(err.Error(), "preceding transactions") {
 		t.Fatalf("Open = %v, want a missing-transactions error", err)
 	}
 }
@@ -98,7 +99,9 @@ func TestMaxCreatedReplicaSurvivesLostWrites(t *testing.T) {
 	s = mustOpen(t, older)
 	defer mustClose(t, s)
 	states, err := s.Replicas()
-	if bad := s.SuspectReplicas(); err != nil || len(states) > 0 || len(bad) != 3 || bad[9] != nil || s.MaxCreatedReplica() != 9 {
-		t.Fatalf("got replicas %v, suspect %v, MaxCreatedReplica %d (%v); want none, 3 suspect and 9", states, bad, s.MaxCreatedReplica(), err)
+	if bad := s.SuspectReplicas(); err != nil || len(states) > 0 || len(bad) != 3 || bad[9] != nil ||
+		s.MaxCreatedReplica() != 9 {
+		t.Fatalf("got replicas %v, suspect %v, MaxCreatedReplica %d (%v); want none, 3 suspect and 9",
+			states, bad, s.MaxCreatedReplica(), err)
 	}
 }

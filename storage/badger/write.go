@@ -69,7 +69,9 @@ func (s *Store) write(number uint64, appends []storage.Append, n *storage.Node) 
 
 // planAppends validates all appends before any is applied. It also returns the resulting records
 // and the total cost.
-func (s *Store) planAppends(appends []storage.Append) (_ []plannedAppend, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
+func (s *Store) planAppends(
+	appends []storage.Append,
+) (_ []plannedAppend, _ map[storage.ReplicaID]replicaRecord, cost storage.Cost, _ error) {
 	steps := make([]plannedAppend, len(appends))
 	after := make(map[storage.ReplicaID]replicaRecord, len(appends))
 	for i := range appends {
@@ -81,15 +83,17 @@ func (s *Store) planAppends(appends []storage.Append) (_ []plannedAppend, _ map[
 		}
 		p, err := planAppend(a, before)
 		if err != nil {
-			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
+			return nil, nil, cost, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w",
+				r, a.State.RaftGroup, err)
 		}
 		steps[i], after[r] = p, p.after
 		cost = cost.Plus(a.Cost())
 	}
 	if !cost.Fits() {
-		return nil, nil, cost, fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
-			"limits of %d keys and %d bytes",
-			storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
+		return nil, nil, cost,
+			fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
+				"limits of %d keys and %d bytes",
+				storage.ErrInvalidAppend, cost.Keys, cost.Bytes, storage.MaxKeys, storage.MaxBytes)
 	}
 	return steps, after, cost, nil
 }

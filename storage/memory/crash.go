@@ -73,7 +73,8 @@ func (s *Store) CrashWithTornWrite(n int) (torn []storage.ReplicaID) {
 	s.pending = nil
 	s.openLocked()
 	for id, r := range s.durable.replicas {
-		if slices.ContainsFunc(append(slices.Clone(r.entries), r.next...), func(it *storedEntry) bool { return half[it] }) {
+		if slices.ContainsFunc(append(slices.Clone(r.entries), r.next...),
+			func(it *storedEntry) bool { return half[it] }) {
 			torn = append(torn, id)
 		}
 	}

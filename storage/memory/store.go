@@ -175,7 +175,9 @@ func (s *Store) planChanges(appends []storage.Append) ([]change, error) {
 		changes = append(changes, newChange(a, after))
 	}
 	if !cost.Fits() {
-		return nil, fmt.Errorf("storage/memory: %w: write of %d keys and %d inline bytes exceeds the transaction limits", storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
+		return nil, fmt.Errorf(
+			"storage/memory: %w: write of %d keys and %d inline bytes exceeds the transaction limits",
+			storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
 	}
 	return changes, nil
 }
@@ -207,7 +209,8 @@ func (s *Store) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftp
 	}
 	start, last := r.status.State.Start.Index, r.status.State.Last.Index
 	if lo <= start || hi > last+1 || lo >= hi {
-		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, id, start, last, storage.ErrOutOfRange)
+		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
+			lo, hi, id, start, last, storage.ErrOutOfRange)
 	}
 	var entries []*raftpb.Entry
 	var bytes uint64

@@ -46,7 +46,10 @@ func bootstrapReplica(t *testing.T, s *Store, r storage.ReplicaID) storage.State
 	t.Helper()
 	p := storage.Position{Index: 10, Term: 5}
 	state := storage.State{RaftGroup: 1, Replica: r, Start: p, Last: p}
-	mustWrite(t, s, storage.Append{State: state, Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{}}})
+	mustWrite(t, s, storage.Append{
+		State:      state,
+		Checkpoint: &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{}},
+	})
 	return state
 }
 
@@ -61,7 +64,9 @@ func appendN(s storage.State, n int) storage.Append {
 	a := storage.Append{State: s}
 	for range n {
 		a.State.Last.Index++
-		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term), Data: []byte("x")})
+		a.Entries = append(a.Entries, &raftpb.Entry{
+			Index: new(a.State.Last.Index), Term: new(a.State.Last.Term), Data: []byte("x"),
+		})
 	}
 	return a
 }
@@ -167,7 +172,8 @@ func TestVerifyReportsEveryCorruptEntry(t *testing.T) {
 		s.CorruptEntry(1, i)
 	}
 	var got *storage.ReplicaReport
-	if err := storage.Verify(t.Context(), s, func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) }); err != nil {
+	if err := storage.Verify(t.Context(), s,
+		func(v storage.VerifyProgress) { got = cmp.Or(v.Report, got) }); err != nil {
 		t.Fatal(err)
 	}
 	if len(got.Corruptions) != 4 || got.Bytes != 196 || !strings.Contains(got.Corruptions[2], "entry 100 ") {

@@ -64,7 +64,9 @@ func TestVerifyIgnoresTransientCorruption(t *testing.T) {
 
 func newSixEntryStore(t *testing.T) *Store {
 	t.Helper()
-	a := storage.Append{State: storage.State{RaftGroup: 7, Replica: 1, Term: 1, Last: storage.Position{Index: 6, Term: 1}}}
+	a := storage.Append{
+		State: storage.State{RaftGroup: 7, Replica: 1, Term: 1, Last: storage.Position{Index: 6, Term: 1}},
+	}
 	for index := range uint64(6) {
 		a.Entries = append(a.Entries, &raftpb.Entry{Index: new(index + 1), Term: new(uint64(1)), Data: []byte("x")})
 	}

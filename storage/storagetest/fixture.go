@@ -86,7 +86,8 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 		f.Fatalf("entries of replica %d: %v", r, err)
 	}
 	alloc := func(n int) []byte { return make([]byte, n) }
-	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62, alloc); err == nil {
+	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
+		alloc); err == nil {
 		err = compareEntries(got, want)
 	}
 	if err != nil {
@@ -115,8 +116,10 @@ func compareEntries(got, want []*raftpb.Entry) error {
 	}
 	for i := range got {
 		g, w := got[i], want[i]
-		if g.GetIndex() != w.GetIndex() || g.GetTerm() != w.GetTerm() || g.GetType() != w.GetType() || !bytes.Equal(g.Data, w.Data) {
-			return fmt.Errorf("%d/%d of type %v and %d bytes, want %d/%d of type %v and %d bytes", g.GetIndex(), g.GetTerm(), g.GetType(),
+		if g.GetIndex() != w.GetIndex() || g.GetTerm() != w.GetTerm() || g.GetType() != w.GetType() ||
+			!bytes.Equal(g.Data, w.Data) {
+			return fmt.Errorf("%d/%d of type %v and %d bytes, want %d/%d of type %v and %d bytes",
+				g.GetIndex(), g.GetTerm(), g.GetType(),
 				len(g.Data), w.GetIndex(), w.GetTerm(), w.GetType(), len(w.Data))
 		}
 	}
@@ -130,7 +133,14 @@ var bootstrapPosition = storage.Position{Index: 10, Term: 5}
 
 func bootstrapAppend(r storage.ReplicaID) storage.Append {
 	return storage.Append{
-		State: storage.State{RaftGroup: raftGroup, Replica: r, Term: 5, Commit: 10, Start: bootstrapPosition, Last: bootstrapPosition},
+		State: storage.State{
+			RaftGroup: raftGroup,
+			Replica:   r,
+			Term:      5,
+			Commit:    10,
+			Start:     bootstrapPosition,
+			Last:      bootstrapPosition,
+		},
 		Checkpoint: &storage.Checkpoint{
 			Position: bootstrapPosition,
 			Conf:     &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},
@@ -142,7 +152,12 @@ func bootstrapAppend(r storage.ReplicaID) storage.Append {
 func makeEntries(lo, hi, term uint64, size int) []*raftpb.Entry {
 	var entries []*raftpb.Entry
 	for i := lo; i < hi; i++ {
-		entries = append(entries, &raftpb.Entry{Index: new(i), Term: new(term), Type: raftpb.EntryNormal.Enum(), Data: entryData(i, term, size)})
+		entries = append(entries, &raftpb.Entry{
+			Index: new(i),
+			Term:  new(term),
+			Type:  raftpb.EntryNormal.Enum(),
+			Data:  entryData(i, term, size),
+		})
 	}
 	return entries
 }

@@ -16,11 +16,13 @@ func testInvalidAppends(t *testing.T, open Opener) {
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
 	for name, change := range map[string]func(*storage.Append){
-		"no Raft group":            func(c *storage.Append) { c.State.RaftGroup = 0 },
-		"no replica":               func(c *storage.Append) { c.State.Replica = 0 },
-		"different Raft group":     func(c *storage.Append) { c.State.RaftGroup++ },
-		"a hole":                   func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
-		"a hole inside":            func(c *storage.Append) { c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...) },
+		"no Raft group":        func(c *storage.Append) { c.State.RaftGroup = 0 },
+		"no replica":           func(c *storage.Append) { c.State.Replica = 0 },
+		"different Raft group": func(c *storage.Append) { c.State.RaftGroup++ },
+		"a hole":               func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
+		"a hole inside": func(c *storage.Append) {
+			c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...)
+		},
 		"another end":              func(c *storage.Append) { c.State.Last.Index++ },
 		"another end term":         func(c *storage.Append) { c.State.Last.Term++ },
 		"extended without entries": func(c *storage.Append) { c.Entries = nil },
@@ -28,7 +30,9 @@ func testInvalidAppends(t *testing.T, open Opener) {
 		"start backwards":          func(c *storage.Append) { c.State.Start.Index-- },
 		"checkpoint above":         func(c *storage.Append) { c.Checkpoint = checkpointAt(50, 5, nil) },
 		"checkpoint below":         func(c *storage.Append) { c.Checkpoint = checkpointAt(9, 5, nil) },
-		"no members":               func(c *storage.Append) { c.Checkpoint = &storage.Checkpoint{Position: b.State.Last} },
+		"no members": func(c *storage.Append) {
+			c.Checkpoint = &storage.Checkpoint{Position: b.State.Last}
+		},
 		"trimmed checkpoint": func(c *storage.Append) {
 			*c = storage.Append{State: b.State}
 			c.State.Start = storage.Position{Index: 25, Term: 5}
@@ -95,7 +99,9 @@ func testLargestWrite(t *testing.T, open Opener) {
 	if err := compareEntries(got, large.Entries); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Write([]storage.Append{appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...)}); !errors.Is(err, storage.ErrInvalidAppend) {
+	if err := f.Write([]storage.Append{
+		appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...),
+	}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("an entry beyond the bound: %v, want ErrInvalidAppend", err)
 	}
 }

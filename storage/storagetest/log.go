@@ -17,7 +17,12 @@ func testNode(t *testing.T, open Opener) {
 	}
 	for _, n := range []storage.Node{
 		{NodeID: 3, Incarnation: 1 << 63},
-		{NodeID: 3, Incarnation: 1 << 63, ClusterID: "c", BootstrapMembers: map[storage.NodeID]uint64{1: 11, 3: 1 << 63}},
+		{
+			NodeID:           3,
+			Incarnation:      1 << 63,
+			ClusterID:        "c",
+			BootstrapMembers: map[storage.NodeID]uint64{1: 11, 3: 1 << 63},
+		},
 	} {
 		if err := f.WriteNode(n); err != nil {
 			t.Fatal(err)
@@ -38,7 +43,8 @@ func testBootstrapAppendRead(t *testing.T, open Opener) {
 	f.checkDurable(1, a.State, nil)
 
 	// Cover different entry types, and empty, inline and value log entries.
-	entries := slices.Concat(makeEntries(11, 12, 6, 0), makeEntries(12, 20, 6, 100), makeEntries(20, 24, 6, 5000), makeEntries(24, 25, 6, 8<<20))
+	entries := slices.Concat(makeEntries(11, 12, 6, 0), makeEntries(12, 20, 6, 100), makeEntries(20, 24, 6, 5000),
+		makeEntries(24, 25, 6, 8<<20))
 	entries[3].Type = raftpb.EntryConfChangeV2.Enum()
 	b := appendAfter(a.State, entries...)
 	b.State.Vote, b.State.Commit = 2, 17
@@ -60,7 +66,8 @@ func testMaxBytes(t *testing.T, open Opener) {
 		lo, hi, maxBytes uint64
 		want             int
 	}{
-		{11, 31, 0, 1}, {11, 31, 99, 1}, {11, 31, 100, 1}, {11, 31, 199, 1}, {11, 31, 200, 2}, {11, 31, 2000, 20}, {11, 31, 1 << 62, 20},
+		{11, 31, 0, 1}, {11, 31, 99, 1}, {11, 31, 100, 1}, {11, 31, 199, 1}, {11, 31, 200, 2}, {11, 31, 2000, 20},
+		{11, 31, 1 << 62, 20},
 		{11, 14, 1 << 62, 3}, {30, 31, 0, 1}, {25, 30, 350, 3},
 	} {
 		got, err := f.Entries(1, c.lo, c.hi, c.maxBytes)

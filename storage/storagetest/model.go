@@ -80,7 +80,9 @@ func (m *model) pickReplica(t *rapid.T) *modelReplica {
 
 // queueAppend adds an append with the replica's current state to the pending write.
 func (m *model) queueAppend(r *modelReplica, entries []*raftpb.Entry, c *storage.Checkpoint) {
-	m.group = append(m.group, storage.Append{State: r.state, Entries: entries, Checkpoint: c, Cold: len(m.group)%2 == 0})
+	m.group = append(m.group, storage.Append{
+		State: r.state, Entries: entries, Checkpoint: c, Cold: len(m.group)%2 == 0,
+	})
 }
 
 // put makes entries part of the model's log.
@@ -212,7 +214,9 @@ func (m *model) ActivateStaged(t *rapid.T) {
 // Remove removes a replica.
 func (m *model) Remove(t *rapid.T) {
 	r := m.pickReplica(t)
-	m.group = append(m.group, storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: r.state.Replica}, Remove: true})
+	m.group = append(m.group, storage.Append{
+		State: storage.State{RaftGroup: raftGroup, Replica: r.state.Replica}, Remove: true,
+	})
 	*r = modelReplica{removed: true}
 }
 

@@ -74,7 +74,8 @@ func testNextGenerationAbandoned(t *testing.T, open Opener) {
 
 	three := stageAppend(log.State, storage.Position{Index: 40, Term: 5}, makeEntries(41, 90, 6, 1500)...)
 	f.write(three)
-	replacement := activateAppend(three.State, storage.Position{Index: 30, Term: 5}, storage.Position{Index: 45, Term: 7})
+	replacement := activateAppend(three.State, storage.Position{Index: 30, Term: 5},
+		storage.Position{Index: 45, Term: 7})
 	replacement.Entries = makeEntries(31, 46, 7, 1500)
 	f.write(replacement)
 	f.checkDurable(1, replacement.State, replacement.Entries)
@@ -107,7 +108,8 @@ func testInvalidNextGeneration(t *testing.T, open Opener) {
 		"current beyond its end":         activateAppend(one.State, start, at(45, 5)),
 		"current from before its start":  activateAppend(one.State, at(19, 4), at(39, 5)),
 		"current with another last term": activateAppend(one.State, start, at(39, 6)),
-		"current two generations on":     activateAppend(activateAppend(one.State, start, at(39, 5)).State, at(20, 4), at(39, 5)),
+		"current two generations on": activateAppend(activateAppend(one.State, start, at(39, 5)).State,
+			at(20, 4), at(39, 5)),
 		"filled while it becomes current": func() storage.Append {
 			c := activateAppend(one.State, start, at(39, 5))
 			c.State.Next, c.NextEntries = one.State.Next, one.NextEntries

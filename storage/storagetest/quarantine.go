@@ -18,7 +18,8 @@ func testQuarantine(t *testing.T, open Opener) {
 	f.write(bad)
 	f.write(bad) // idempotent
 	for range 2 {
-		if err := f.SuspectReplicas()[1]; len(f.SuspectReplicas()) != 1 || !errors.Is(err, storage.ErrQuarantined) || !errors.Is(err, storage.ErrCorrupt) {
+		if err := f.SuspectReplicas()[1]; len(f.SuspectReplicas()) != 1 || !errors.Is(err, storage.ErrQuarantined) ||
+			!errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("suspect: %v, want replica 1", f.SuspectReplicas())
 		}
 		if all, err := f.Replicas(); err != nil || len(all) != 1 || all[0].Replica != 2 {
@@ -27,7 +28,8 @@ func testQuarantine(t *testing.T, open Opener) {
 		if _, err := f.Entries(1, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("read quarantined replica = %v, want ErrCorrupt", err)
 		}
-		if err := f.Write([]storage.Append{appendAfter(b.State, makeEntries(21, 22, 5, 1)...)}); !errors.Is(err, storage.ErrCorrupt) {
+		if err := f.Write([]storage.Append{appendAfter(b.State, makeEntries(21, 22, 5, 1)...)}); !errors.Is(err,
+			storage.ErrCorrupt) {
 			t.Fatalf("write to quarantined replica = %v, want ErrCorrupt", err)
 		}
 		if err := f.Close(); err != nil {
@@ -39,7 +41,9 @@ func testQuarantine(t *testing.T, open Opener) {
 	f.checkRemoved(1)
 	f.reopen()
 	f.checkRemoved(1)
-	if err := f.Write([]storage.Append{{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true}}); !errors.Is(err, storage.ErrInvalidAppend) {
+	if err := f.Write([]storage.Append{
+		{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true},
+	}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("quarantine unknown replica = %v, want ErrInvalidAppend", err)
 	}
 }

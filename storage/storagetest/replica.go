@@ -15,8 +15,13 @@ import (
 func checkpointAt(index, term uint64, machine []byte) *storage.Checkpoint {
 	return &storage.Checkpoint{
 		Position: storage.Position{Index: index, Term: term},
-		Conf:     &raftpb.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}, AutoLeave: new(true)},
-		Machine:  machine,
+		Conf: &raftpb.ConfState{
+			Voters:         []uint64{1, 2},
+			VotersOutgoing: []uint64{1, 2, 3},
+			LearnersNext:   []uint64{3},
+			AutoLeave:      new(true),
+		},
+		Machine: machine,
 	}
 }
 
@@ -86,7 +91,8 @@ func (f *fixture) checkCheckpoint(r storage.ReplicaID, want *storage.Checkpoint)
 		f.Fatal(err)
 	}
 	if got.Position != want.Position || !proto.Equal(got.Conf, want.Conf) || !bytes.Equal(got.Machine, want.Machine) {
-		f.Fatalf("checkpoint %v %v with %d bytes, want %v %v with %d", got.Position, got.Conf, len(got.Machine), want.Position, want.Conf, len(want.Machine))
+		f.Fatalf("checkpoint %v %v with %d bytes, want %v %v with %d",
+			got.Position, got.Conf, len(got.Machine), want.Position, want.Conf, len(want.Machine))
 	}
 }
 
@@ -115,7 +121,8 @@ func testRemove(t *testing.T, open Opener) {
 	if err := f.Write([]storage.Append{bootstrapAppend(9)}); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("write to replica removed before creation = %v, want ErrRemoved", err)
 	}
-	if err := f.Write([]storage.Append{{State: other.State, Remove: true}, other}); !errors.Is(err, storage.ErrRemoved) {
+	if err := f.Write([]storage.Append{{State: other.State, Remove: true}, other}); !errors.Is(err,
+		storage.ErrRemoved) {
 		t.Fatalf("append after removal in the same Write = %v, want ErrRemoved", err)
 	}
 	f.checkReplica(2, c.State, c.Entries)

@@ -40,7 +40,10 @@ func testUsage(t *testing.T, open Opener) {
 	checkLive("another checkpoint", 10*5000+5*800+40_000)
 
 	e := storage.Append{State: d.State, NextEntries: makeEntries(21, 61, 7, 4000)}
-	e.State.Next = storage.LogRange{Start: storage.Position{Index: 20, Term: 5}, Last: storage.Position{Index: 60, Term: 7}}
+	e.State.Next = storage.LogRange{
+		Start: storage.Position{Index: 20, Term: 5},
+		Last:  storage.Position{Index: 60, Term: 7},
+	}
 	f.write(e)
 	checkLive("next generation staged", 10*5000+5*800+40_000+40*4000)
 	g := storage.Append{State: d.State, Checkpoint: checkpointAt(60, 7, nil)}

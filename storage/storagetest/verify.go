@@ -45,7 +45,8 @@ func testVerify(t *testing.T, open Opener) {
 // checkReports checks the reports of an intact, an empty and a quarantined replica.
 func checkReports(t *testing.T, got map[storage.ReplicaID]storage.ReplicaReport) {
 	t.Helper()
-	if p := got[1]; !p.IsIntact() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 || p.Bytes != 790*5000 || p.Checkpoint != 400 {
+	if p := got[1]; !p.IsIntact() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 ||
+		p.Bytes != 790*5000 || p.Checkpoint != 400 {
 		t.Errorf("replica 1: %+v", p)
 	}
 	if p := got[2]; !p.IsIntact() || p.First != 11 || p.Last != 10 || p.Checkpoint != 10 {

@@ -84,7 +84,12 @@ func appendEntryCopies(entries, src []*raftpb.Entry, lo, hi uint64, budget *int6
 			return entries
 		}
 		kind := e.GetType()
-		entries = append(entries, &raftpb.Entry{Type: &kind, Index: new(e.GetIndex()), Term: new(e.GetTerm()), Data: bytes.Clone(e.Data)})
+		entries = append(entries, &raftpb.Entry{
+			Type:  &kind,
+			Index: new(e.GetIndex()),
+			Term:  new(e.GetTerm()),
+			Data:  bytes.Clone(e.Data),
+		})
 	}
 	return entries
 }

@@ -183,7 +183,12 @@ func (r *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 		}
 		kind := raftpb.EntryType(r.b[0])
 		r.b = r.b[1:]
-		all[i] = &raftpb.Entry{Type: &kind, Index: new(last - uint64(n-1-i)), Term: new(r.readUvarint()), Data: r.readBytes()}
+		all[i] = &raftpb.Entry{
+			Type:  &kind,
+			Index: new(last - uint64(n-1-i)),
+			Term:  new(r.readUvarint()),
+			Data:  r.readBytes(),
+		}
 	}
 	return all
 }

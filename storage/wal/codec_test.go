@@ -13,8 +13,18 @@ import (
 
 func sampleBatch() writeBatch {
 	s := storage.State{
-		RaftGroup: 1, Replica: 2, Generation: 3, Term: 4, Vote: 5, Commit: 6, Start: storage.Position{Index: 7, Term: 1}, Last: storage.Position{Index: 301, Term: 4},
-		Next: storage.LogRange{Start: storage.Position{Index: 8, Term: 2}, Last: storage.Position{Index: 9, Term: 2}},
+		RaftGroup:  1,
+		Replica:    2,
+		Generation: 3,
+		Term:       4,
+		Vote:       5,
+		Commit:     6,
+		Start:      storage.Position{Index: 7, Term: 1},
+		Last:       storage.Position{Index: 301, Term: 4},
+		Next: storage.LogRange{
+			Start: storage.Position{Index: 8, Term: 2},
+			Last:  storage.Position{Index: 9, Term: 2},
+		},
 	}
 	return writeBatch{
 		node: &storage.Node{ClusterID: "c", NodeID: 3, Incarnation: 9},
@@ -23,7 +33,14 @@ func sampleBatch() writeBatch {
 				{Type: raftpb.EntryNormal.Enum(), Index: new(uint64(300)), Term: new(uint64(3)), Data: []byte("ab")},
 				{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(uint64(301)), Term: new(uint64(4))},
 			}},
-			{State: s, Checkpoint: &storage.Checkpoint{Position: storage.Position{Index: 300, Term: 3}, Conf: &raftpb.ConfState{Voters: []uint64{1}}, Machine: []byte("m")}},
+			{
+				State: s,
+				Checkpoint: &storage.Checkpoint{
+					Position: storage.Position{Index: 300, Term: 3},
+					Conf:     &raftpb.ConfState{Voters: []uint64{1}},
+					Machine:  []byte("m"),
+				},
+			},
 		},
 	}
 }
@@ -43,7 +60,8 @@ func TestGoldenBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) || len(got.appends[0].Entries) != 2 {
+	if !reflect.DeepEqual(got.node, w.node) || !reflect.DeepEqual(got.appends[0].State, w.appends[0].State) ||
+		len(got.appends[0].Entries) != 2 {
 		t.Errorf("decoded %+v, want %+v", got, w)
 	}
 	again, err := got.encode(nil)

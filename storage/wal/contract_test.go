@@ -23,7 +23,12 @@ func TestMain(m *testing.M) {
 }
 
 func testOptions(t testing.TB, dir string) badger.Options {
-	return badger.Options{Dir: dir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) }, ValueLogBytes: 64 << 20}
+	return badger.Options{
+		Dir:           dir,
+		Logger:        slog.New(slog.DiscardHandler),
+		Fatal:         func(err error) { t.Errorf("fatal: %v", err) },
+		ValueLogBytes: 64 << 20,
+	}
 }
 
 func TestContract(t *testing.T) {

@@ -145,10 +145,12 @@ func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 		}
 		flushedIndex := s.base.ReplicaStatus(1).State.Last.Index
 		if buffered := 10+uint64(writes) > flushedIndex; buffered != (writes > 0) {
-			t.Errorf("%d writes: Badger is at index %d, want the latest small writes to be buffered", writes, flushedIndex)
+			t.Errorf("%d writes: Badger is at index %d, want the latest small writes to be buffered",
+				writes, flushedIndex)
 		}
 		want := slices.Repeat([]uint64{10 + uint64(writes)}, replicas)
-		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 3000); !slices.Equal(lastIndexes, want) || suspect > 0 {
+		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 3000); !slices.Equal(lastIndexes, want) ||
+			suspect > 0 {
 			t.Errorf("%d writes: the logs end at %v, want %v; %d are suspect", writes, lastIndexes, want, suspect)
 		}
 	}
@@ -180,7 +182,8 @@ func TestRoutingBySize(t *testing.T) {
 			t.Errorf("%+v: got buffered = %v", c, buffered)
 		}
 		want := []uint64{states[0].Last.Index, 10, 10}
-		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), c.size); !slices.Equal(lastIndexes, want) || suspect > 0 {
+		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), c.size); !slices.Equal(lastIndexes, want) ||
+			suspect > 0 {
 			t.Errorf("%+v: the logs end at %v, want %v; %d are suspect", c, lastIndexes, want, suspect)
 		}
 	}
@@ -239,7 +242,8 @@ func TestReplayTwoAppendsToOneReplica(t *testing.T) {
 	if err := s.Write(both); err != nil {
 		t.Fatal(err)
 	}
-	if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 50); !slices.Equal(lastIndexes, []uint64{12, 10, 10}) || suspect > 0 {
+	if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 50); !slices.Equal(lastIndexes,
+		[]uint64{12, 10, 10}) || suspect > 0 {
 		t.Errorf("the logs end at %v; %d are suspect", lastIndexes, suspect)
 	}
 }
@@ -265,7 +269,8 @@ func TestTornRecordIsAtomic(t *testing.T) {
 		if block < end {
 			copy(after[block:block+blockBytes], before[block:])
 		}
-		if err := errors.Join(os.WriteFile(filepath.Join(dir, filepath.Base(file)), after, 0o600), os.WriteFile(filepath.Join(dir, "FLOOR"), low, 0o600)); err != nil {
+		if err := errors.Join(os.WriteFile(filepath.Join(dir, filepath.Base(file)), after, 0o600),
+			os.WriteFile(filepath.Join(dir, "FLOOR"), low, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		want := slices.Repeat([]uint64{11}, replicas)
@@ -374,7 +379,10 @@ func TestReclaimFlushesBufferedTrim(t *testing.T) {
 		appendToAll(t, s, states, 2000)
 	}
 	states[0].Start = storage.Position{Index: 13, Term: 5}
-	a := storage.Append{State: states[0], Checkpoint: &storage.Checkpoint{Position: states[0].Start, Conf: &raftpb.ConfState{Voters: []uint64{1}}}}
+	a := storage.Append{
+		State:      states[0],
+		Checkpoint: &storage.Checkpoint{Position: states[0].Start, Conf: &raftpb.ConfState{Voters: []uint64{1}}},
+	}
 	if err := s.Write([]storage.Append{a}); err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,8 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 				done++
 				applyStep(t, model, done)
 				if err := compareStores(s, model); err != nil {
-					t.Fatalf("round %d: the store is neither at step %d: %v\nnor at step %d: %v", round, acked, before, done, err)
+					t.Fatalf("round %d: the store is neither at step %d: %v\nnor at step %d: %v",
+						round, acked, before, done, err)
 				}
 			} else if before != nil {
 				t.Fatalf("round %d: Inspect matches step %d, but Open does not: %v", round, done, before)
@@ -182,14 +183,19 @@ func randomStep(model *memory.Store, step uint64) func(storage.Store) error {
 }
 
 // randomAppend returns an append for the replica in slot, which gets a new ID after each removal.
-func randomAppend(model *memory.Store, states []storage.State, slot storage.ReplicaID, step uint64, random *rand.Rand) storage.Append {
+func randomAppend(
+	model *memory.Store, states []storage.State, slot storage.ReplicaID, step uint64, random *rand.Rand,
+) storage.Append {
 	at := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica%4 == slot%4 })
 	if at < 0 {
 		for model.IsRemoved(slot) {
 			slot += 4
 		}
 		p := storage.Position{Index: 10, Term: step}
-		return storage.Append{State: storage.State{RaftGroup: 9, Replica: slot, Term: step, Start: p, Last: p}, Checkpoint: checkpoint(p, 0)}
+		return storage.Append{
+			State:      storage.State{RaftGroup: 9, Replica: slot, Term: step, Start: p, Last: p},
+			Checkpoint: checkpoint(p, 0),
+		}
 	}
 	state := states[at]
 	c, _ := model.Checkpoint(state.Replica)
@@ -241,7 +247,11 @@ func randomAppend(model *memory.Store, states []storage.State, slot storage.Repl
 }
 
 func checkpoint(p storage.Position, size int) *storage.Checkpoint {
-	return &storage.Checkpoint{Position: p, Conf: &raftpb.ConfState{Voters: []uint64{1, p.Index}}, Machine: make([]byte, size)}
+	return &storage.Checkpoint{
+		Position: p,
+		Conf:     &raftpb.ConfState{Voters: []uint64{1, p.Index}},
+		Machine:  make([]byte, size),
+	}
 }
 
 // compareStores returns an error that describes the first difference between s and model.

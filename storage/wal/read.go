@@ -64,7 +64,9 @@ func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb
 }
 
 // EntriesWithAlloc implements storage.AllocReader.
-func (s *Store) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(int) []byte) ([]*raftpb.Entry, error) {
+func (s *Store) EntriesWithAlloc(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(int) []byte,
+) ([]*raftpb.Entry, error) {
 	read := readRequest{s.base, r, lo, hi, maxBytes, alloc}
 	for range maxReadAttempts {
 		v := s.snapshotBuffers(r)
@@ -126,7 +128,8 @@ func (v *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 		state = v.state[1].State
 	}
 	if lo <= state.Start.Index || hi > state.Last.Index+1 || lo >= hi {
-		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w", lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
+		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
+			lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
 	}
 	from := [2]uint64{hi, hi} // first index served by each buffer
 	for i := range v.state {

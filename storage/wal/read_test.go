@@ -33,7 +33,12 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 			if i == last && write%9 == 8 {
 				size = bypassBytes
 			}
-			a.Entries = append(a.Entries, &raftpb.Entry{Index: new(i), Term: new(5 + write), Type: raftpb.EntryNormal.Enum(), Data: make([]byte, size)})
+			a.Entries = append(a.Entries, &raftpb.Entry{
+				Index: new(i),
+				Term:  new(5 + write),
+				Type:  raftpb.EntryNormal.Enum(),
+				Data:  make([]byte, size),
+			})
 		}
 		a.State.Last = storage.Position{Index: last, Term: 5 + write}
 		return s.Write([]storage.Append{a})
@@ -59,7 +64,8 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 				now := got[len(got)-1].GetTerm() - 5
 				for _, e := range got {
 					if is := e.GetTerm() - 5; is != lastWriterOf(e.GetIndex(), now) {
-						t.Errorf("inconsistent read: entry %d is from write %d, but the last entry is from write %d", e.GetIndex(), is, now)
+						t.Errorf("inconsistent read: entry %d is from write %d, but the last entry is from write %d",
+							e.GetIndex(), is, now)
 						return
 					}
 				}

@@ -46,14 +46,16 @@ func newAppendEffect(before storage.ReplicaStatus, a *storage.Append) (appendEff
 
 // removesEntries reports whether a removes or replaces existing entries.
 func removesEntries(before storage.State, a *storage.Append) bool {
-	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start || a.State.Last.Index < before.Last.Index ||
+	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start ||
+		a.State.Last.Index < before.Last.Index ||
 		len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
 }
 
 // routeWrite reports whether w goes to the WAL and, if so, validates it and returns its effects.
 // The Badger store validates all other writes.
 func (s *Store) routeWrite(w writeBatch) (effects []appendEffect, useWAL bool, err error) {
-	if s.segments == nil || w.isLarge() || w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node)) {
+	if s.segments == nil || w.isLarge() ||
+		w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node)) {
 		return nil, false, nil
 	}
 	return s.planAppends(w.appends)
@@ -75,7 +77,8 @@ func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, e
 			return nil, false, nil
 		}
 		if effects[i], err = newAppendEffect(before, a); err != nil {
-			return nil, false, fmt.Errorf("storage/wal: replica %d of Raft group %d: %w", a.State.Replica, a.State.RaftGroup, err)
+			return nil, false, fmt.Errorf("storage/wal: replica %d of Raft group %d: %w",
+				a.State.Replica, a.State.RaftGroup, err)
 		}
 	}
 	return effects, true, nil

@@ -68,7 +68,8 @@ func readSegments(dir string) (salt uint64, all []record, err error) {
 // saltOf returns the salt in a segment header, or 0 if the header is invalid.
 func saltOf(b []byte) uint64 {
 	n := len(magic)
-	if len(b) < n+12 || string(b[:n]) != magic || crc32.Checksum(b[:n+8], castagnoli) != binary.LittleEndian.Uint32(b[n+8:]) {
+	if len(b) < n+12 || string(b[:n]) != magic ||
+		crc32.Checksum(b[:n+8], castagnoli) != binary.LittleEndian.Uint32(b[n+8:]) {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(b[n:])

@@ -75,7 +75,8 @@ func Open(o badger.Options) (*Store, error) {
 	}
 	// A failure to record that the WAL is disabled is harmless, and expected on a full disk.
 	if err := base.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
-		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(), base.Close())
+		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(),
+			base.Close())
 	}
 	return s, nil
 }
@@ -144,7 +145,8 @@ func (s *Store) write(w writeBatch) error {
 // latchError returns err, and blocks further writes if the failed write's outcome is unknown. The
 // next write would reuse its sequence number, and recovery would replay only one of the two.
 func (s *Store) latchError(err error) error {
-	if err != nil && !errors.Is(err, storage.ErrInvalidAppend) && !errors.Is(err, storage.ErrRemoved) && !errors.Is(err, storage.ErrCorrupt) {
+	if err != nil && !errors.Is(err, storage.ErrInvalidAppend) && !errors.Is(err, storage.ErrRemoved) &&
+		!errors.Is(err, storage.ErrCorrupt) {
 		s.writeErr = err
 	}
 	return err

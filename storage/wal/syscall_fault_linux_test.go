@@ -87,7 +87,12 @@ func faultChildMain(dir string) {
 const corruptPrefix = "corrupt: "
 
 func openInChild(dir string, exitOnError func(error)) *Store {
-	s, err := Open(badger.Options{Dir: dir, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Fatal: exitOnError, ValueLogBytes: 64 << 20})
+	s, err := Open(badger.Options{
+		Dir:           dir,
+		Logger:        slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Fatal:         exitOnError,
+		ValueLogBytes: 64 << 20,
+	})
 	if errors.Is(err, storage.ErrCorrupt) {
 		fmt.Printf("%s%q\n", corruptPrefix, err)
 	}
@@ -119,7 +124,9 @@ func heavyStep(model *memory.Store, step uint64) func(storage.Store) error {
 		size, n = 1<<20, 8
 	}
 	state := states[int(step)%len(states)]
-	a := storage.Append{Checkpoint: &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{Voters: []uint64{step}}}}
+	a := storage.Append{
+		Checkpoint: &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{Voters: []uint64{step}}},
+	}
 	state.Start = state.Last
 	for range n {
 		state.Last = storage.Position{Index: state.Last.Index + 1, Term: step}
@@ -185,7 +192,8 @@ func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childR
 	r := childResult{acked: done, counts: map[string]int{}}
 	var stderr strings.Builder
 	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), failDirEnv+"="+dir, killStepEnv+"="+strconv.FormatUint(done, 10), failUntilEnv+"="+strconv.FormatUint(until, 10))
+	child.Env = append(os.Environ(), failDirEnv+"="+dir, killStepEnv+"="+strconv.FormatUint(done, 10),
+		failUntilEnv+"="+strconv.FormatUint(until, 10))
 	child.Stderr = &stderr
 	out, err := child.StdoutPipe()
 	if err != nil {
@@ -350,7 +358,8 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 			t.Run(f.String()+"_and_"+second.String(), func(t *testing.T) {
 				t.Parallel()
 				dir := copyDir(t, left)
-				if r := runFaultChild(t, dir, acked, acked, second); r.hung || len(r.corruptions) > 0 && !strings.HasPrefix(second.kind, "read ") {
+				if r := runFaultChild(t, dir, acked, acked, second); r.hung ||
+					len(r.corruptions) > 0 && !strings.HasPrefix(second.kind, "read ") {
 					t.Errorf("hung: %v; corruption: %v", r.hung, r.corruptions)
 				}
 				if err := verifyAcked(t, dir, acked); err != nil {
@@ -371,7 +380,9 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := storage.Position{Index: 10, Term: 5}
-	a := storage.Append{State: storage.State{RaftGroup: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}}}
+	a := storage.Append{
+		State: storage.State{RaftGroup: 9, Replica: 1, Term: 5, Start: at, Last: storage.Position{Index: 11, Term: 5}},
+	}
 	a.Entries = []*raftpb.Entry{lastEntry(a.State, 100_000)}
 	if err := errors.Join(s.WriteNode(storage.Node{NodeID: 3}), s.Write([]storage.Append{a}), s.Close()); err != nil {
 		t.Fatal(err)
@@ -387,7 +398,8 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 		{fault{kind: "read N.vlog", number: 1, errno: unix.EIO}, true, true}, {},
 	} {
 		r := runFaultChild(t, dir, 1, 1, c.fault)
-		if ended := strings.Contains(r.stderr, "ended:"); r.hung || ended != c.exits || (len(r.corruptions) > 0) != c.corrupt {
+		if ended := strings.Contains(r.stderr, "ended:"); r.hung || ended != c.exits ||
+			(len(r.corruptions) > 0) != c.corrupt {
 			t.Errorf("%v: hung: %v, corruption: %v\n%s", c.fault, r.hung, r.corruptions, r.stderr)
 		}
 	}

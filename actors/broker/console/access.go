@@ -53,7 +53,9 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 
 // matchesSearch reports whether any of the texts contains the search string, ignoring case.
 func (p *accessView) matchesSearch(texts ...string) bool {
-	return slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), strings.ToLower(p.Find)) })
+	return slices.ContainsFunc(texts, func(s string) bool {
+		return strings.Contains(strings.ToLower(s), strings.ToLower(p.Find))
+	})
 }
 
 func (p *accessView) addUsers(ctx context.Context, client *userClient) error {
@@ -76,7 +78,8 @@ func (p *accessView) addUsers(ctx context.Context, client *userClient) error {
 }
 
 func (p *accessView) listACLs(ctx context.Context, client *userClient) (rows []aclRow, err error) {
-	filter := kadm.NewACLs().AnyResource().Operations(kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
+	filter := kadm.NewACLs().AnyResource().Operations(
+		kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
 	all, err := client.DescribeACLs(ctx, filter)
 	seen := map[aclRow]bool{} // an ACL can match several of the request's filters
 	for _, found := range all {
@@ -85,8 +88,13 @@ func (p *accessView) listACLs(ctx context.Context, client *userClient) (rows []a
 		}
 		for _, a := range found.Described {
 			row := aclRow{
-				Principal: a.Principal, Host: a.Host, Permission: strings.ToLower(a.Permission.String()), Operation: strings.ToLower(a.Operation.String()),
-				Resource: strings.ToLower(a.Type.String()), Name: a.Name, Pattern: strings.ToLower(a.Pattern.String()),
+				Principal:  a.Principal,
+				Host:       a.Host,
+				Permission: strings.ToLower(a.Permission.String()),
+				Operation:  strings.ToLower(a.Operation.String()),
+				Resource:   strings.ToLower(a.Type.String()),
+				Name:       a.Name,
+				Pattern:    strings.ToLower(a.Pattern.String()),
 			}
 			if !seen[row] && p.matchesSearch(a.Principal, a.Name) {
 				seen[row], rows = true, append(rows, row)

@@ -100,7 +100,8 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 			p.Issues.add(cause)
 		}
 	}
-	p.Moving, p.Planned, p.BytesLeft, p.Rate = status.Moving, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
+	p.Moving, p.Planned, p.BytesLeft, p.Rate =
+		status.Moving, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
 	if len(p.Moving) > maxMovesShown {
 		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
 	}
@@ -109,9 +110,13 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 
 // problemLabels maps problem kinds to display text.
 var problemLabels = map[health.Kind]string{
-	health.NoCluster: "no cluster", health.Leaderless: "leaderless", health.OutOfService: "with a replica out of service", health.NodeDown: "down",
-	health.NodeUnresponsive: "unresponsive", health.Waiting: "stalled", health.UnderReplicated: "under-replicated", health.Lagging: "with a lagging replica",
-	health.StoreQuarantined: "store quarantined", health.NotActive: "not active", health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor", health.Moving: "reassigning",
+	health.NoCluster: "no cluster", health.Leaderless: "leaderless",
+	health.OutOfService: "with a replica out of service", health.NodeDown: "down",
+	health.NodeUnresponsive: "unresponsive", health.Waiting: "stalled", health.UnderReplicated: "under-replicated",
+	health.Lagging:          "with a lagging replica",
+	health.StoreQuarantined: "store quarantined", health.NotActive: "not active",
+	health.ConsumersBlocked: "blocked by an open transaction", health.TooFewReplicas: "below the replication factor",
+	health.Moving: "reassigning",
 }
 
 func problemLabel(k health.Kind) string { return cmp.Or(problemLabels[k], string(k)) }

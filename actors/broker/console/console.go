@@ -90,7 +90,13 @@ func New(o Options) *Console {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
-	c := &Console{options: o, mux: http.NewServeMux(), readSlots: make(chan struct{}, maxConcurrentReads), decompressSlots: make(chan struct{}, 1), sessions: map[sessionKey]*session{}}
+	c := &Console{
+		options:         o,
+		mux:             http.NewServeMux(),
+		readSlots:       make(chan struct{}, maxConcurrentReads),
+		decompressSlots: make(chan struct{}, 1),
+		sessions:        map[sessionKey]*session{},
+	}
 	rand.Read(c.secret[:]) // never fails
 	c.registerRoutes()
 	return c

@@ -66,7 +66,8 @@ func checkContentSecurityPolicy(t *testing.T, path, page string) {
 	if found := inlineCodePattern.FindString(page); found != "" {
 		t.Errorf("%s has %q inline", path, found)
 	}
-	if n := strings.Count(strings.ToLower(page), "<script"); n != 1 || !strings.Contains(page, `<script src="/console/script.js" defer></script>`) {
+	if n := strings.Count(strings.ToLower(page), "<script"); n != 1 ||
+		!strings.Contains(page, `<script src="/console/script.js" defer></script>`) {
 		t.Errorf("%s has %d scripts, want only script.js", path, n)
 	}
 }
@@ -74,20 +75,40 @@ func checkContentSecurityPolicy(t *testing.T, path, page string) {
 // A failed node appears as one root cause with its effects, and untrusted names are escaped.
 func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 	injection := `<script>alert(1)</script>`
-	h := health.Cluster{ClusterID: "c", MetaLeader: 1, Nodes: []health.Node{{ID: 1, Up: true, Kafka: injection}, {ID: 3, Rack: `"><img src=x onerror=alert(1)>`}}}
+	h := health.Cluster{
+		ClusterID:  "c",
+		MetaLeader: 1,
+		Nodes:      []health.Node{{ID: 1, Up: true, Kafka: injection}, {ID: 3, Rack: `"><img src=x onerror=alert(1)>`}},
+	}
 	h.Problems = []health.Problem{{Kind: health.NodeDown, Node: 3, Reason: "node is unreachable"}}
 	for range 100 {
-		h.Problems = append(h.Problems, health.Problem{Kind: health.UnderReplicated, Node: -1, Partition: "orders-1", Reason: injection, CausedBy: []metadata.NodeID{3}})
+		h.Problems = append(h.Problems, health.Problem{
+			Kind:      health.UnderReplicated,
+			Node:      -1,
+			Partition: "orders-1",
+			Reason:    injection,
+			CausedBy:  []metadata.NodeID{3},
+		})
 	}
-	h.Problems = append(h.Problems, health.Problem{Kind: health.Leaderless, Node: -1, Partition: "lost-0", Reason: "all replicas are down"})
-	moving := []supervisor.MoveStatus{{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: injection}}
+	h.Problems = append(h.Problems, health.Problem{
+		Kind:      health.Leaderless,
+		Node:      -1,
+		Partition: "lost-0",
+		Reason:    "all replicas are down",
+	})
+	moving := []supervisor.MoveStatus{
+		{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: injection},
+	}
 	c := New(Options{Node: fakeNode{health: h, status: node.ClusterStatus{Status: supervisor.Status{Moving: moving}}}})
 	defer c.Close()
 	code, page := getPage(t, c, Path)
 	if code != http.StatusOK {
 		t.Fatal(code, page)
 	}
-	for _, want := range []string{"2\u00a0problems", "100\u00a0partitions under-replicated", "and 60 more", "lost-0", "50 %", "3.0 MiB", "&lt;script&gt;"} {
+	for _, want := range []string{
+		"2\u00a0problems", "100\u00a0partitions under-replicated", "and 60 more", "lost-0", "50 %", "3.0 MiB",
+		"&lt;script&gt;",
+	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("page does not contain %q", want)
 		}
@@ -101,7 +122,12 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 func TestClusterPageTruncatesProblems(t *testing.T) {
 	h := health.Cluster{MetaLeader: 1}
 	for i := range 10_000 {
-		h.Problems = append(h.Problems, health.Problem{Kind: health.Leaderless, Node: -1, Partition: fmt.Sprint("t-", i), Reason: "all replicas are down"})
+		h.Problems = append(h.Problems, health.Problem{
+			Kind:      health.Leaderless,
+			Node:      -1,
+			Partition: fmt.Sprint("t-", i),
+			Reason:    "all replicas are down",
+		})
 	}
 	c := New(Options{Node: fakeNode{health: h}})
 	defer c.Close()
@@ -120,10 +146,12 @@ func TestClusterPageTruncatesProblems(t *testing.T) {
 func TestPagesReportErrors(t *testing.T) {
 	c := New(Options{Node: fakeNode{err: errors.New("the metadata has no leader")}})
 	defer c.Close()
-	if code, page := getPage(t, c, Path); code != http.StatusOK || !strings.Contains(page, "the metadata has no leader") {
+	if code, page := getPage(t, c, Path); code != http.StatusOK ||
+		!strings.Contains(page, "the metadata has no leader") {
 		t.Errorf("%d: %s", code, page)
 	}
-	if code, page := getPage(t, c, Path+"nothing"); code != http.StatusNotFound || !strings.Contains(page, "page not found") {
+	if code, page := getPage(t, c, Path+"nothing"); code != http.StatusNotFound ||
+		!strings.Contains(page, "page not found") {
 		t.Errorf("%d: %s", code, page)
 	}
 }
@@ -139,9 +167,11 @@ func TestLargeOffsets(t *testing.T) {
 		"messages": &messagesView{Topic: "t", Rows: []*message{m}, Next: "?on=0-9223372036854775806"},
 	} {
 		w := httptest.NewRecorder()
-		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, name, &pageData{Title: "t", Body: body})
+		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, name,
+			&pageData{Title: "t", Body: body})
 		page := w.Body.String()
-		if checkContentSecurityPolicy(t, name, page); w.Code != http.StatusOK || !strings.Contains(page, "9223372036854775806") {
+		if checkContentSecurityPolicy(t, name, page); w.Code != http.StatusOK ||
+			!strings.Contains(page, "9223372036854775806") {
 			t.Errorf("%s: %d %s", name, w.Code, page)
 		}
 	}
@@ -157,7 +187,8 @@ func TestGroupPageLagTrend(t *testing.T) {
 			g.Trend = append(g.Trend, lagtrend.Point{At: 1_000_000 + 10_000*i, Records: lag(i)})
 		}
 		w := httptest.NewRecorder()
-		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK, "group", &pageData{Title: "g", Body: &groupView{group: g}})
+		c.renderPage(w, httptest.NewRequest(http.MethodGet, Path, nil), http.StatusOK,
+			"group", &pageData{Title: "g", Body: &groupView{group: g}})
 		checkContentSecurityPolicy(t, "group", w.Body.String())
 		return w.Body.String()
 	}
@@ -165,8 +196,13 @@ func TestGroupPageLagTrend(t *testing.T) {
 		page string
 		want []string
 	}{
-		{page(func(i int64) int64 { return 500 * i }), []string{"trend for 3 min 10 s", "growing</span> <small>by 50 per second", `points="0.0,23.0 `, ` 120.0,1.0"`, "peak 9\u202f500"}},
-		{page(func(i int64) int64 { return 10_000 - 500*i }), []string{"shrinking</span>", "estimated catch-up time", "<dd>10 s</dd>"}},
+		{page(func(i int64) int64 { return 500 * i }), []string{
+			"trend for 3 min 10 s", "growing</span> <small>by 50 per second", `points="0.0,23.0 `, ` 120.0,1.0"`,
+			"peak 9\u202f500",
+		}},
+		{page(func(i int64) int64 { return 10_000 - 500*i }), []string{
+			"shrinking</span>", "estimated catch-up time", "<dd>10 s</dd>",
+		}},
 		{page(func(int64) int64 { return 7 }), []string{"steady"}},
 	} {
 		for _, want := range tc.want {
@@ -179,8 +215,10 @@ func TestGroupPageLagTrend(t *testing.T) {
 
 func TestNumberFormatting(t *testing.T) {
 	for got, want := range map[string]string{
-		formatCount(int64(9007199254740993)): "9\u202f007\u202f199\u202f254\u202f740\u202f993", formatCount(999): "999", formatCount(-1000): "-1\u202f000",
-		formatBytes(-1): "–", formatBytes(0): "0 B", formatBytes(1536): "1.5 KiB", formatBytes(5 << 40): "5.0 TiB", pluralize(1, "node"): "1\u00a0node", pluralize(2, "node"): "2\u00a0nodes",
+		formatCount(int64(9007199254740993)): "9\u202f007\u202f199\u202f254\u202f740\u202f993", formatCount(999): "999",
+		formatCount(-1000): "-1\u202f000",
+		formatBytes(-1):    "–", formatBytes(0): "0 B", formatBytes(1536): "1.5 KiB", formatBytes(5 << 40): "5.0 TiB",
+		pluralize(1, "node"): "1\u00a0node", pluralize(2, "node"): "2\u00a0nodes",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -209,7 +247,9 @@ func TestRedriveStopsBeforePageTimeout(t *testing.T) {
 	defer cancel()
 	selected, pageEnds := parseSelectedRows([]string{"0-4", "0-3", "0-4"}), map[int32]int64{0: 9, 1: 5}
 	out, err := c.runRedriveSync(ctx, &userClient{}, redrive.Request{Spans: selected})
-	if remaining := rewindToUnprocessed(selected, out.Next, pageEnds); err != context.DeadlineExceeded || remaining != 2 || encodeCursor(pageEnds) != "0-3_1-5" {
-		t.Errorf("got error %v, %d remaining and cursor %s, want DeadlineExceeded, 2 and 0-3_1-5", err, remaining, encodeCursor(pageEnds))
+	if remaining := rewindToUnprocessed(selected, out.Next, pageEnds); err != context.DeadlineExceeded ||
+		remaining != 2 || encodeCursor(pageEnds) != "0-3_1-5" {
+		t.Errorf("got error %v, %d remaining and cursor %s, want DeadlineExceeded, 2 and 0-3_1-5",
+			err, remaining, encodeCursor(pageEnds))
 	}
 }

@@ -61,10 +61,18 @@ type displayOptions struct {
 }
 
 func (s displayOptions) newMessage(r batch.Record) *message {
-	m := &message{Offset: r.Offset, Time: time.UnixMilli(r.Timestamp), Key: formatContent(r.Key, s.maxKeyBytes, s.format), Value: formatContent(r.Value, s.maxValueBytes, s.format)}
+	m := &message{
+		Offset: r.Offset,
+		Time:   time.UnixMilli(r.Timestamp),
+		Key:    formatContent(r.Key, s.maxKeyBytes, s.format),
+		Value:  formatContent(r.Value, s.maxValueBytes, s.format),
+	}
 	for _, h := range r.Headers {
 		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
-		m.Headers = append(m.Headers, header{escapeControlChars(h.Key[:min(len(h.Key), s.maxKeyBytes)], false), formatContent(h.Value, s.maxKeyBytes, s.format)})
+		m.Headers = append(m.Headers, header{
+			escapeControlChars(h.Key[:min(len(h.Key), s.maxKeyBytes)], false),
+			formatContent(h.Value, s.maxKeyBytes, s.format),
+		})
 	}
 	return m
 }

@@ -60,7 +60,12 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	if err != nil {
 		return nil, err
 	}
-	p := &deadLettersView{Name: r.FormValue("name"), Find: r.FormValue("find"), IncludeRedriven: r.FormValue("old") != "", Cursor: r.FormValue("on")}
+	p := &deadLettersView{
+		Name:            r.FormValue("name"),
+		Find:            r.FormValue("find"),
+		IncludeRedriven: r.FormValue("old") != "",
+		Cursor:          r.FormValue("on"),
+	}
 	p.Written, _ = strconv.Atoi(r.FormValue("written"))
 	p.Missing, _ = strconv.Atoi(r.FormValue("gone"))
 	p.Remaining, _ = strconv.Atoi(r.FormValue("left"))
@@ -81,7 +86,8 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 // lookupDeadLetterTopic returns the group's configured dead-letter topic, or "" if it has none.
 func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string) (string, error) {
 	r, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
+	resource.ResourceType, resource.ResourceName, resource.ConfigNames =
+		kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
 	r.Resources = append(r.Resources, resource)
 	resp, err := r.RequestWith(ctx, client.raw)
 	if err != nil {
@@ -100,7 +106,9 @@ func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string
 
 // openCursors returns a cursor per partition at the first record to list. If progressErr is not
 // nil, the redrive offsets were unavailable and the cursors may include redriven records.
-func (p *deadLettersView) openCursors(ctx context.Context, client *userClient, d kadm.TopicDetail) (all []*cursor, progressErr, err error) {
+func (p *deadLettersView) openCursors(
+	ctx context.Context, client *userClient, d kadm.TopicDetail,
+) (all []*cursor, progressErr, err error) {
 	from := &messagesView{messageQuery: messageQuery{From: "start", query: url.Values{"on": {p.Cursor}}}}
 	if all, err = from.openCursors(ctx, client, d); err != nil || p.Cursor != "" || p.IncludeRedriven {
 		return all, nil, err
@@ -115,7 +123,9 @@ func (p *deadLettersView) openCursors(ctx context.Context, client *userClient, d
 }
 
 // loadDeadLetters reads one page of dead-letter records, oldest first.
-func (c *Console) loadDeadLetters(ctx context.Context, client *userClient, d kadm.TopicDetail, v *pageData, p *deadLettersView) error {
+func (c *Console) loadDeadLetters(
+	ctx context.Context, client *userClient, d kadm.TopicDetail, v *pageData, p *deadLettersView,
+) error {
 	cursors, progressErr, err := p.openCursors(ctx, client, d)
 	if err != nil {
 		return err
@@ -148,7 +158,9 @@ func (c *Console) loadDeadLetters(ctx context.Context, client *userClient, d kad
 
 // matchesRecord reports whether r is a dead-letter record of this group that matches the search.
 func (p *deadLettersView) matchesRecord(r batch.Record) bool {
-	sameGroup := slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return h.Key == deadletter.HeaderGroup && string(h.Value) == p.Name })
+	sameGroup := slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
+		return h.Key == deadletter.HeaderGroup && string(h.Value) == p.Name
+	})
 	found := (&messageQuery{Find: p.Find}).recordFilter()
 	return sameGroup && (found == nil || found(r))
 }
@@ -181,17 +193,24 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	if err != nil {
 		return "", err
 	}
-	p := &deadLettersView{Name: r.PostFormValue("name"), Find: r.PostFormValue("find"), IncludeRedriven: r.PostFormValue("old") != "", Cursor: r.PostFormValue("on")}
+	p := &deadLettersView{
+		Name:            r.PostFormValue("name"),
+		Find:            r.PostFormValue("find"),
+		IncludeRedriven: r.PostFormValue("old") != "",
+		Cursor:          r.PostFormValue("on"),
+	}
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil {
 		return "", err
 	}
 	rows := r.PostForm["row"]
 	if p.DeadLetterTopic == "" || len(rows) == 0 || len(rows) > maxDeadLettersShown {
-		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d", maxDeadLettersShown, len(rows)))
+		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d",
+			maxDeadLettersShown, len(rows)))
 	}
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
 	request := redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Spans: selected}
-	if request.CommitProgress = p.canCommitProgress() && r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.CommitProgress {
+	if request.CommitProgress = p.canCommitProgress() &&
+		r.PostFormValue("listed") == strconv.Itoa(len(rows)); request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
 	out, redriveErr := c.runRedriveSync(ctx, client, request)
@@ -200,7 +219,12 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		redriveErr = nil // the page reports the remaining count
 	}
 	_, missing := out.Total()
-	to := url.Values{"name": {p.Name}, "written": {fmt.Sprint(out.Written)}, "gone": {fmt.Sprint(missing)}, "left": {fmt.Sprint(remaining)}}
+	to := url.Values{
+		"name":    {p.Name},
+		"written": {fmt.Sprint(out.Written)},
+		"gone":    {fmt.Sprint(missing)},
+		"left":    {fmt.Sprint(remaining)},
+	}
 	if !request.CommitProgress || redriveErr != nil {
 		// Without committed progress, only the cursor prevents redriven records from being selected
 		// again. Set it for both the redirect and the redisplayed form.

@@ -12,15 +12,22 @@ import (
 
 // templateFuncs are the functions available to the console templates.
 var templateFuncs = template.FuncMap{
-	"duration": formatDuration, "timeLag": formatTimeLag, "printable": func(s string) string { return escapeControlChars(s, false) },
+	"duration": formatDuration, "timeLag": formatTimeLag, "printable": func(s string) string {
+		return escapeControlChars(s, false)
+	},
 	"spark": sparklinePoints, "peak": peakLag, "seriesDuration": formatSeriesDuration,
 	"trend": lagtrend.Series.Trend, "harmless": health.Problem.Harmless, "isZeroTime": time.Time.IsZero,
-	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets, "preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
+	"offsets": hasLogStats.offsetCount, "unstableOffsets": hasLogStats.unstableOffsets,
+	"preview": content.oneLinePreview, "isDeadLetter": (*messageView).isDeadLetter,
 	"countOrDash": formatCountOrDash, "rate": formatRate, "role": formatRole, "kind": problemLabel,
 	"sections": func() []section { return sections },
-	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string { return formatDuration(time.Duration(ms) * time.Millisecond) },
-	"join": func(all []string) string { return strings.Join(all, ", ") }, "plural": pluralize, "percent": func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) },
-	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") }, "seconds": func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
+	"bytes":    formatBytes, "count": formatCount, "since": formatAge, "ms": func(ms int64) string {
+		return formatDuration(time.Duration(ms) * time.Millisecond)
+	},
+	"join": func(all []string) string { return strings.Join(all, ", ") }, "plural": pluralize,
+	"percent":   func(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) },
+	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
+	"seconds":   func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
 }
 
 // section is an entry in the navigation bar.

@@ -29,7 +29,10 @@ func (c *Console) computeHMAC(texts ...string) []byte {
 
 // formHandler returns a POST handler that checks the CSRF token, calls submit and redirects to the
 // returned location. If submit fails, it renders the form again with the entered values.
-func (c *Console) formHandler(name string, form func(context.Context, *http.Request) (*pageData, error), submit func(context.Context, *http.Request) (location string, err error)) http.HandlerFunc {
+func (c *Console) formHandler(
+	name string, form func(context.Context, *http.Request) (*pageData, error),
+	submit func(context.Context, *http.Request) (location string, err error),
+) http.HandlerFunc {
 	var crossOrigin http.CrossOriginProtection
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
@@ -39,8 +42,12 @@ func (c *Console) formHandler(name string, form func(context.Context, *http.Requ
 			c.renderError(w, r, badInput(err.Error()))
 			return
 		}
-		if err := crossOrigin.Check(r); err != nil || !hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
-			c.renderError(w, r, httpError{http.StatusForbidden, "form was submitted from another site or loaded before the node restarted; reload the page"})
+		if err := crossOrigin.Check(r); err != nil ||
+			!hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
+			c.renderError(w, r, httpError{
+				http.StatusForbidden,
+				"form was submitted from another site or loaded before the node restarted; reload the page",
+			})
 			return
 		}
 		location, submitErr := submit(ctx, r)
@@ -72,7 +79,8 @@ func parsePairs(field, text, separator string) (pairs [][2]string, err error) {
 		}
 		name, value, ok := strings.Cut(line, separator)
 		if name = strings.TrimSpace(name); !ok || name == "" {
-			return nil, badInput(field + " must be lines of the form name" + separator + "value: " + strconv.Quote(line) + " is invalid")
+			return nil, badInput(field + " must be lines of the form name" + separator + "value: " +
+				strconv.Quote(line) + " is invalid")
 		}
 		if len(pairs) == maxFormPairs {
 			return nil, badInput(fmt.Sprintf("form exceeds the maximum of %d %s", maxFormPairs, field))

@@ -16,7 +16,9 @@ const shareKind = "share"
 // describeGroups fills in the state and members of the groups. Each group type has its own API,
 // which does not find other types, so it tries the APIs in sequence.
 func describeGroups(ctx context.Context, client *userClient, all []*group) {
-	for _, describeType := range []func(context.Context, *userClient, []*group) []*group{describeClassicGroups, describeConsumerGroups, describeShareGroups, describeStreamsGroups} {
+	for _, describeType := range []func(context.Context, *userClient, []*group) []*group{
+		describeClassicGroups, describeConsumerGroups, describeShareGroups, describeStreamsGroups,
+	} {
 		if len(all) == 0 {
 			return // an empty request would describe all groups
 		}
@@ -45,7 +47,12 @@ func describeClassicGroups(ctx context.Context, client *userClient, all []*group
 					owned.Add(t.Topic, t.Partitions...)
 				}
 			}
-			g.addMember(member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: *cmp.Or(m.InstanceID, new(string))}, owned)
+			g.addMember(member{
+				ID:       m.MemberID,
+				Client:   m.ClientID,
+				Host:     m.ClientHost,
+				Instance: *cmp.Or(m.InstanceID, new(string)),
+			}, owned)
 		}
 	}
 	return remaining
@@ -62,7 +69,12 @@ func describeConsumerGroups(ctx context.Context, client *userClient, all []*grou
 		}
 		g.setDescription("consumer", d.State, d.AssignorName, d.Coordinator.NodeID)
 		for _, m := range d.Members {
-			g.addMember(member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: *cmp.Or(m.InstanceID, new(string))}, m.Assignment)
+			g.addMember(member{
+				ID:       m.MemberID,
+				Client:   m.ClientID,
+				Host:     m.ClientHost,
+				Instance: *cmp.Or(m.InstanceID, new(string)),
+			}, m.Assignment)
 		}
 	}
 	return remaining
@@ -117,7 +129,12 @@ func describeStreamsGroups(ctx context.Context, client *userClient, all []*group
 		for i := range d.Members {
 			m, reads := &d.Members[i], kadm.TopicsSet{}
 			topology.ForEachAssignedSource(d, m, reads.Add)
-			g.addMember(member{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Instance: *cmp.Or(m.InstanceID, new(string))}, reads)
+			g.addMember(member{
+				ID:       m.MemberID,
+				Client:   m.ClientID,
+				Host:     m.ClientHost,
+				Instance: *cmp.Or(m.InstanceID, new(string)),
+			}, reads)
 		}
 	}
 	return remaining
@@ -178,7 +195,10 @@ func fetchCommittedOffsets(ctx context.Context, client *userClient, all []*group
 		}
 		result := kadm.FetchOffsetsResponse{Group: name, Fetched: kadm.OffsetResponses{}, Err: d.Err}
 		d.Offsets.Each(func(o kadm.ShareOffset) {
-			result.Fetched.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}, Err: o.Err})
+			result.Fetched.Add(kadm.OffsetResponse{
+				Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset},
+				Err:    o.Err,
+			})
 		})
 		found[name] = result
 	}

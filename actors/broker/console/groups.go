@@ -65,7 +65,13 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	var all []*group
 	for _, g := range listed.Sorted() {
 		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(p.Find)) {
-			all = append(all, &group{Name: g.Group, State: g.State, Kind: g.ProtocolType, Coordinator: g.Coordinator, Lag: -1})
+			all = append(all, &group{
+				Name:        g.Group,
+				State:       g.State,
+				Kind:        g.ProtocolType,
+				Coordinator: g.Coordinator,
+				Lag:         -1,
+			})
 		}
 	}
 	p.pager, p.Rows = paginate(r, all)
@@ -100,7 +106,9 @@ func loadOffsetLag(ctx context.Context, client *userClient, all []*group) error 
 		})
 		for p, offset := range offsets {
 			topics[p.Topic] = true
-			g.Partitions = append(g.Partitions, groupPartition{topicPartition: p, Committed: offset, Owner: g.owners[p], Lag: -1, TimeLag: -1})
+			g.Partitions = append(g.Partitions, groupPartition{
+				topicPartition: p, Committed: offset, Owner: g.owners[p], Lag: -1, TimeLag: -1,
+			})
 		}
 		slices.SortFunc(g.Partitions, func(a, b groupPartition) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -144,7 +152,8 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 		}
 		key, isNew := lagtrend.NewGroup(g.Name, measured), false
 		if g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag); isNew {
-			uncached[g.Coordinator], keys[g.Coordinator] = append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
+			uncached[g.Coordinator], keys[g.Coordinator] =
+				append(uncached[g.Coordinator], g), append(keys[g.Coordinator], key)
 		}
 	}
 	for node, groups := range uncached {
@@ -228,8 +237,13 @@ func (c *Console) loadTimeLag(ctx context.Context, client *userClient, all []gro
 		var targets []*groupPartition
 		for i := range all {
 			p := &all[i]
-			if part, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 && part.Leader >= 0 {
-				cur := &cursor{PartitionDetail: part, logStats: logStats{Start: p.Start, Stable: -1, End: p.End}, next: max(p.Committed, p.Start)}
+			if part, ok := topics[topic].Partitions[p.Partition]; ok && p.Topic == topic && p.Lag > 0 &&
+				part.Leader >= 0 {
+				cur := &cursor{
+					PartitionDetail: part,
+					logStats:        logStats{Start: p.Start, Stable: -1, End: p.End},
+					next:            max(p.Committed, p.Start),
+				}
 				cursors, targets = append(cursors, cur), append(targets, p)
 			}
 		}

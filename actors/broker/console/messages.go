@@ -54,7 +54,9 @@ type messageQuery struct {
 type choice struct{ Name, Title string }
 
 // messageStartChoices lists the start positions of a messages page.
-var messageStartChoices = []choice{{"newest", "newest"}, {"start", "oldest"}, {"time", "timestamp"}, {"offset", "offset"}}
+var messageStartChoices = []choice{
+	{"newest", "newest"}, {"start", "oldest"}, {"time", "timestamp"}, {"offset", "offset"},
+}
 
 // partitionURL returns the same query restricted to one partition.
 func (a messageQuery) partitionURL(partition string) string {
@@ -71,8 +73,14 @@ var messageCounts = []int{20, 50, 200}
 
 func parseMessageQuery(r *http.Request) messageQuery {
 	a := messageQuery{
-		Partition: r.FormValue("partition"), From: cmp.Or(r.FormValue("from"), "newest"), At: strings.TrimSpace(r.FormValue("at")),
-		Key: r.FormValue("key"), Find: r.FormValue("find"), Format: r.FormValue("as"), Live: r.FormValue("live") != "", query: r.URL.Query(),
+		Partition: r.FormValue("partition"),
+		From:      cmp.Or(r.FormValue("from"), "newest"),
+		At:        strings.TrimSpace(r.FormValue("at")),
+		Key:       r.FormValue("key"),
+		Find:      r.FormValue("find"),
+		Format:    r.FormValue("as"),
+		Live:      r.FormValue("live") != "",
+		query:     r.URL.Query(),
 	}
 	if a.Count, _ = strconv.Atoi(r.FormValue("count")); !slices.Contains(messageCounts, a.Count) {
 		a.Count = messageCounts[1]
@@ -91,7 +99,9 @@ func (a *messageQuery) recordFilter() func(batch.Record) bool {
 			return false
 		}
 		return a.Find == "" || bytes.Contains(r.Value, find) || bytes.Contains(r.Key, find) ||
-			slices.ContainsFunc(r.Headers, func(h batch.Header) bool { return strings.Contains(h.Key, a.Find) || bytes.Contains(h.Value, find) })
+			slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
+				return strings.Contains(h.Key, a.Find) || bytes.Contains(h.Value, find)
+			})
 	}
 }
 
@@ -100,7 +110,10 @@ func parseTimeInput(s string, now time.Time) (time.Time, bool) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return now.Add(-d.Abs()), true
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {
+	for _, layout := range []string{
+		time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04",
+		time.DateOnly,
+	} {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, true
 		}
@@ -117,7 +130,13 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if err != nil {
 		return nil, err
 	}
-	p := &messagesView{Topic: d.Topic, Partitions: d.Partitions.Numbers(), messageQuery: parseMessageQuery(r), Counts: messageCounts, StartChoices: messageStartChoices}
+	p := &messagesView{
+		Topic:        d.Topic,
+		Partitions:   d.Partitions.Numbers(),
+		messageQuery: parseMessageQuery(r),
+		Counts:       messageCounts,
+		StartChoices: messageStartChoices,
+	}
 	slices.Sort(p.Partitions)
 	v := &pageData{Title: "Messages in " + d.Topic, Section: "topics", Body: p}
 	if p.Live && p.From == "newest" {
@@ -134,7 +153,8 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	defer release()
 	from := time.Now()
 	reader := c.newRecordReader(client, d)
-	reader.backward, reader.matches, reader.display = p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
+	reader.backward, reader.matches, reader.display =
+		p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
 	p.Rows = reader.readMerged(ctx, cursors, p.Count)
 	release()
 	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
@@ -165,7 +185,9 @@ var errLeaderUnavailable = errors.New("partition leader is unavailable; try agai
 
 // openCursors returns a positioned cursor for each selected partition. The cursor of an unavailable
 // partition has errLeaderUnavailable and must not be treated as empty.
-func (p *messagesView) openCursors(ctx context.Context, client *userClient, d kadm.TopicDetail) (cursors []*cursor, err error) {
+func (p *messagesView) openCursors(
+	ctx context.Context, client *userClient, d kadm.TopicDetail,
+) (cursors []*cursor, err error) {
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	if err != nil && len(offsets.ends) == 0 {
 		return nil, err
@@ -183,7 +205,11 @@ func (p *messagesView) openCursors(ctx context.Context, client *userClient, d ka
 		if resumeOffsets != nil && !resuming {
 			continue
 		}
-		c := &cursor{PartitionDetail: partition, logStats: offsets.statsFor(topicPartition{d.Topic, partition.Partition}), step: 1}
+		c := &cursor{
+			PartitionDetail: partition,
+			logStats:        offsets.statsFor(topicPartition{d.Topic, partition.Partition}),
+			step:            1,
+		}
 		if cursors = append(cursors, c); partition.Leader < 0 || c.Start < 0 || c.End < 0 {
 			c.err = errLeaderUnavailable
 			continue
@@ -197,7 +223,9 @@ func (p *messagesView) openCursors(ctx context.Context, client *userClient, d ka
 }
 
 // startOffsetFunc returns a function that computes the query's start offset in a partition.
-func (p *messagesView) startOffsetFunc(ctx context.Context, client *userClient, topic string) (startOffset func(log logStats, partition int32) int64, err error) {
+func (p *messagesView) startOffsetFunc(
+	ctx context.Context, client *userClient, topic string,
+) (startOffset func(log logStats, partition int32) int64, err error) {
 	switch p.From {
 	case "newest":
 		return func(e logStats, _ int32) int64 { return e.End }, nil
@@ -212,7 +240,8 @@ func (p *messagesView) startOffsetFunc(ctx context.Context, client *userClient, 
 	case "time":
 		timestamp, ok := parseTimeInput(p.At, time.Now())
 		if !ok {
-			return nil, badInput("invalid start time " + strconv.Quote(p.At) + ": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
+			return nil, badInput("invalid start time " + strconv.Quote(p.At) +
+				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
 		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), topic)
 		if err != nil && len(found) == 0 {
@@ -291,7 +320,9 @@ func cursorAt(
 // readMessage reads the record that the request path identifies. It returns a not-found error only
 // if the record is absent, never because its partition is unavailable: a missing source record is
 // treated as permanently lost.
-func (c *Console) readMessage(ctx context.Context, r *http.Request, s displayOptions, matches func(batch.Record) bool) (*messageView, error) {
+func (c *Console) readMessage(
+	ctx context.Context, r *http.Request, s displayOptions, matches func(batch.Record) bool,
+) (*messageView, error) {
 	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
@@ -314,16 +345,24 @@ func (c *Console) readMessage(ctx context.Context, r *http.Request, s displayOpt
 	}
 	defer release()
 	reader := c.newRecordReader(client, d)
-	reader.display, reader.matches = s, func(x batch.Record) bool { return x.Offset == offset && (matches == nil || matches(x)) }
+	reader.display, reader.matches = s, func(x batch.Record) bool {
+		return x.Offset == offset && (matches == nil || matches(x))
+	}
 	if cur.next == offset && offset < cur.End {
 		if reader.advanceCursors(ctx, []*cursor{cur}); cur.err != nil {
 			return nil, cur.err
 		}
 		if cur.labelUnstableRecords(cur.buffered); len(cur.buffered) > 0 {
-			return &messageView{Topic: d.Topic, message: cur.buffered[0], Before: max(offset-1, cur.Start), After: min(offset+1, cur.End-1)}, nil
+			return &messageView{
+				Topic:   d.Topic,
+				message: cur.buffered[0],
+				Before:  max(offset-1, cur.Start),
+				After:   min(offset+1, cur.End-1),
+			}, nil
 		}
 	}
-	return nil, notFound("no record at offset " + strconv.FormatInt(offset, 10) + ": it was deleted, has not been written yet, or is a transaction marker")
+	return nil, notFound("no record at offset " + strconv.FormatInt(offset, 10) +
+		": it was deleted, has not been written yet, or is a transaction marker")
 }
 
 func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -331,7 +370,11 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 	if err != nil {
 		return nil, err
 	}
-	v := &pageData{Title: p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10), Section: "topics", Body: p}
+	v := &pageData{
+		Title:   p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10),
+		Section: "topics",
+		Body:    p,
+	}
 	c.decodeMessages(ctx, v, p.message)
 	return v, nil
 }
@@ -358,6 +401,7 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Disposition", `attachment; filename="`+part+"-"+r.PathValue("partition")+"-"+r.PathValue("offset")+`"`)
+	w.Header().Set("Content-Disposition", `attachment; filename="`+part+"-"+r.PathValue("partition")+"-"+
+		r.PathValue("offset")+`"`)
 	_, _ = w.Write(data) // fails only if the client disconnected
 }

@@ -29,7 +29,10 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 	if err != nil {
 		return nil, err
 	}
-	p := produceForm{d.Topic, d.Partitions.Numbers(), r.FormValue("partition"), r.FormValue("key"), r.FormValue("value"), r.FormValue("headers"), r.FormValue("null") != ""}
+	p := produceForm{
+		d.Topic, d.Partitions.Numbers(), r.FormValue("partition"), r.FormValue("key"), r.FormValue("value"),
+		r.FormValue("headers"), r.FormValue("null") != "",
+	}
 	slices.Sort(p.Partitions)
 	return &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}, nil
 }

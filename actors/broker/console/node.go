@@ -45,7 +45,11 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 	if index < 0 {
 		return nil, notFound("unknown node " + strconv.Quote(r.PathValue("node")))
 	}
-	p := &nodeView{Node: h.Nodes[index], IsLocal: h.Nodes[index].ID == c.options.Node.Self(), LeadersOnly: r.FormValue("leads") != ""}
+	p := &nodeView{
+		Node:        h.Nodes[index],
+		IsLocal:     h.Nodes[index].ID == c.options.Node.Self(),
+		LeadersOnly: r.FormValue("leads") != "",
+	}
 	v := &pageData{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, RefreshSeconds: 5}
 	for _, x := range h.Problems {
 		if x.Node != p.ID && !slices.Contains(x.CausedBy, p.ID) {
@@ -74,7 +78,8 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 	var all [2][]partition
 	for _, t := range topics {
 		for i := range t.Partitions { // already sorted by the broker
-			if part := &t.Partitions[i]; part.Leader == int32(p.ID) || !p.LeadersOnly && slices.Contains(part.Replicas, int32(p.ID)) {
+			if part := &t.Partitions[i]; part.Leader == int32(p.ID) ||
+				!p.LeadersOnly && slices.Contains(part.Replicas, int32(p.ID)) {
 				all[boolToInt(t.IsInternal)] = append(all[boolToInt(t.IsInternal)], partition{t, part})
 			}
 		}
@@ -82,7 +87,14 @@ func (p *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 	var shown []partition
 	p.pager, shown = paginate(r, append(all[0], all[1]...))
 	for _, part := range shown {
-		d := kadm.PartitionDetail{Topic: *part.topic.Topic, Partition: part.Partition, Leader: part.Leader, LeaderEpoch: part.LeaderEpoch, Replicas: part.Replicas, ISR: part.ISR}
+		d := kadm.PartitionDetail{
+			Topic:       *part.topic.Topic,
+			Partition:   part.Partition,
+			Leader:      part.Leader,
+			LeaderEpoch: part.LeaderEpoch,
+			Replicas:    part.Replicas,
+			ISR:         part.ISR,
+		}
 		p.Rows = append(p.Rows, partitionRowOf(d, logStats{Size: -1}))
 	}
 }
@@ -102,7 +114,9 @@ func (p *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 	}
 	v.addWarning("cannot load node settings", err)
 	for _, r := range configs {
-		for _, s := range convertSettings(r.Configs, func(s kmsg.ConfigSource) bool { return s != kmsg.ConfigSourceDefaultConfig }) {
+		for _, s := range convertSettings(r.Configs, func(s kmsg.ConfigSource) bool {
+			return s != kmsg.ConfigSourceDefaultConfig
+		}) {
 			if s.Set {
 				p.Settings = append(p.Settings, s)
 			}

@@ -52,7 +52,8 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 	}
 	windowStart := time.Now().Add(-rateWindow).UnixMilli()
 	err = runConcurrently(
-		list(&l.starts, client.ListStartOffsets), list(&l.ends, client.ListEndOffsets), list(&l.stable, client.ListCommittedOffsets),
+		list(&l.starts, client.ListStartOffsets), list(&l.ends, client.ListEndOffsets),
+		list(&l.stable, client.ListCommittedOffsets),
 		list(&l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 			return client.ListOffsetsAfterMilli(ctx, windowStart, topics...)
 		}),
@@ -71,7 +72,9 @@ func ignorePartialFailure(err error, results int) error {
 	return err
 }
 
-func fetchPartitionSizes(ctx context.Context, client *userClient, partitions kadm.TopicsSet) (map[topicPartition]int64, error) {
+func fetchPartitionSizes(
+	ctx context.Context, client *userClient, partitions kadm.TopicsSet,
+) (map[topicPartition]int64, error) {
 	dirs, err := client.DescribeAllLogDirs(ctx, partitions)
 	sizes := map[topicPartition]int64{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
@@ -99,7 +102,13 @@ type logStats struct {
 }
 
 func (l *logOffsets) statsFor(p topicPartition) logStats {
-	e := logStats{Start: offsetAt(l.starts, p), Stable: offsetAt(l.stable, p), End: offsetAt(l.ends, p), Rate: -1, Size: -1}
+	e := logStats{
+		Start:  offsetAt(l.starts, p),
+		Stable: offsetAt(l.stable, p),
+		End:    offsetAt(l.ends, p),
+		Rate:   -1,
+		Size:   -1,
+	}
 	if size, ok := l.sizes[p]; ok {
 		e.Size = size
 	}

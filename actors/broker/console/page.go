@@ -87,7 +87,8 @@ func parsePages() map[string]*template.Template {
 	for _, f := range names {
 		name, page := strings.CutSuffix(f.Name(), ".html")
 		if page && name != "frame" && name != "parts" {
-			all[name] = template.Must(template.New("frame.html").Funcs(templateFuncs).ParseFS(files, "pages/frame.html", "pages/parts.html", path.Join("pages", f.Name())))
+			all[name] = template.Must(template.New("frame.html").Funcs(templateFuncs).ParseFS(files,
+				"pages/frame.html", "pages/parts.html", path.Join("pages", f.Name())))
 		}
 	}
 	return all
@@ -95,7 +96,9 @@ func parsePages() map[string]*template.Template {
 
 // pageHandler returns a handler that calls load and renders the named template. The name is also
 // the default navigation section.
-func (c *Console) pageHandler(name string, load func(context.Context, *http.Request) (*pageData, error)) http.HandlerFunc {
+func (c *Console) pageHandler(
+	name string, load func(context.Context, *http.Request) (*pageData, error),
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
@@ -109,7 +112,10 @@ func (c *Console) pageHandler(name string, load func(context.Context, *http.Requ
 }
 
 // authorizationErrors lists the Kafka errors that map to 403 Forbidden.
-var authorizationErrors = []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
+var authorizationErrors = []error{
+	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+	kerr.TransactionalIDAuthorizationFailed,
+}
 
 // httpStatusOf returns the HTTP status code for err.
 func httpStatusOf(err error) int {
@@ -145,7 +151,8 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	}
 	v.Token = c.csrfToken(r)
 	v.CanLogIn = c.options.SASLListener != nil
-	v.Node, v.Version, v.RenderedAt = int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
+	v.Node, v.Version, v.RenderedAt =
+		int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
 	var b bytes.Buffer
 	if err := templates()[name].Execute(&b, v); err != nil {
 		c.options.Logger.Error("failed to render console page", "page", name, "error", err)

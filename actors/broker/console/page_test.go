@@ -23,7 +23,12 @@ func TestTemplatesTypeCheck(t *testing.T) {
 		if !known {
 			t.Errorf("template %s is missing from pageBodies", name)
 		}
-		if err := (templatetest.Page{Template: page, Functions: templateFuncs, Data: reflect.TypeFor[*pageData](), Any: reflect.TypeOf(body)}).Check(); err != nil {
+		if err := (templatetest.Page{
+			Template:  page,
+			Functions: templateFuncs,
+			Data:      reflect.TypeFor[*pageData](),
+			Any:       reflect.TypeOf(body),
+		}).Check(); err != nil {
 			t.Errorf("%s:\n%v", name, err)
 		}
 	}

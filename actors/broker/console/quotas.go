@@ -93,14 +93,17 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 func (p *quotasView) addThrottled(ctx context.Context, source Node) error {
 	all, err := source.Throttled(ctx)
 	for _, t := range all {
-		if !strings.Contains(strings.ToLower(t.Entity.User+" "+t.Entity.ClientID+" "+t.Entity.IP), strings.ToLower(p.Find)) {
+		if !strings.Contains(strings.ToLower(t.Entity.User+" "+t.Entity.ClientID+" "+t.Entity.IP),
+			strings.ToLower(p.Find)) {
 			continue
 		}
 		if len(p.Throttled) == maxThrottledShown {
 			p.Omitted++
 			continue
 		}
-		p.Throttled = append(p.Throttled, throttledRow{t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit})})
+		p.Throttled = append(p.Throttled, throttledRow{
+			t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit}),
+		})
 	}
 	return err
 }

@@ -47,7 +47,12 @@ type recordReader struct {
 
 // newRecordReader returns a reader whose deadline is maxScanDuration from now.
 func (c *Console) newRecordReader(client *userClient, d kadm.TopicDetail) *recordReader {
-	return &recordReader{raw: client.raw, id: d.ID, decompressSlots: c.decompressSlots, deadline: time.Now().Add(maxScanDuration)}
+	return &recordReader{
+		raw:             client.raw,
+		id:              d.ID,
+		decompressSlots: c.decompressSlots,
+		deadline:        time.Now().Add(maxScanDuration),
+	}
 }
 
 func (r *recordReader) isBudgetExhausted() bool {
@@ -96,7 +101,9 @@ const maxConcurrentFetches = 8
 // readMerged returns up to maxMessages messages from the cursors, merged by timestamp.
 func (r *recordReader) readMerged(ctx context.Context, cursors []*cursor, maxMessages int) (merged []*message) {
 	for len(merged) < maxMessages {
-		empty := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return len(c.buffered) > 0 || c.isExhausted(r.backward) })
+		empty := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool {
+			return len(c.buffered) > 0 || c.isExhausted(r.backward)
+		})
 		if len(empty) > 0 && !r.isBudgetExhausted() && ctx.Err() == nil {
 			r.advanceCursors(ctx, empty)
 			continue // an empty cursor may yield the next message
@@ -118,7 +125,10 @@ func (r *recordReader) advanceCursors(ctx context.Context, cursors []*cursor) {
 	for chunk := range slices.Chunk(cursors, maxConcurrentFetches) {
 		funcs := make([]func() error, len(chunk))
 		for i, c := range chunk {
-			funcs[i] = func() error { c.err = r.advanceCursor(ctx, c); return nil }
+			funcs[i] = func() error {
+				c.err = r.advanceCursor(ctx, c)
+				return nil
+			}
 		}
 		_ = runConcurrently(funcs...) // errors are stored in the cursors
 	}
@@ -135,7 +145,8 @@ func (r *recordReader) nextInTimeOrder(cursors []*cursor) (first *cursor) {
 			first = c
 			continue
 		}
-		if order := c.buffered[0].Time.Compare(first.buffered[0].Time); order > 0 && r.backward || order < 0 && !r.backward {
+		if order := c.buffered[0].Time.Compare(first.buffered[0].Time); order > 0 && r.backward ||
+			order < 0 && !r.backward {
 			first = c
 		}
 	}
@@ -171,7 +182,9 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 // fetchRange fetches batches starting at offset. It returns the matching records before offset to,
 // and the range [first, next) that the batches cover. A backward scan also includes the first
 // batch's records before offset.
-func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, to int64) (messages []*message, first, next int64, err error) {
+func (r *recordReader) fetchRange(
+	ctx context.Context, c *cursor, offset, to int64,
+) (messages []*message, first, next int64, err error) {
 	request := kmsg.NewPtrFetchRequest()
 	// The records exist, so the leader waits only for fetch memory.
 	request.MaxBytes, request.MaxWaitMillis = 1<<20, fetchMaxWaitMillis
@@ -220,7 +233,9 @@ func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, to int
 
 // sendFetch sends a single-partition Fetch request and converts the response's error codes to an
 // error.
-func (r *recordReader) sendFetch(ctx context.Context, leader int, request *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *recordReader) sendFetch(
+	ctx context.Context, leader int, request *kmsg.FetchRequest,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	resp, err := request.RequestWith(ctx, r.raw.Broker(leader))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -261,7 +276,8 @@ func (r *recordReader) decodeBatch(
 		r.records.Add(1)
 		if x.Offset >= from && (r.matches == nil || r.matches(x)) {
 			m := r.display.newMessage(x)
-			m.Partition, m.Transactional, m.Producer, m.Epoch = c.Partition, b.Transactional(), b.ProducerID(), b.ProducerEpoch()
+			m.Partition, m.Transactional, m.Producer, m.Epoch =
+				c.Partition, b.Transactional(), b.ProducerID(), b.ProducerEpoch()
 			if aborted {
 				m.TxnStatus = TxnAborted
 			}
@@ -270,7 +286,12 @@ func (r *recordReader) decodeBatch(
 		return true
 	})
 	if err != nil {
-		messages = append(messages, &message{Partition: c.Partition, Offset: b.BaseOffset(), Time: time.UnixMilli(b.MaxTimestamp()), Unreadable: err.Error()})
+		messages = append(messages, &message{
+			Partition:  c.Partition,
+			Offset:     b.BaseOffset(),
+			Time:       time.UnixMilli(b.MaxTimestamp()),
+			Unreadable: err.Error(),
+		})
 	}
 	return messages, nil
 }

@@ -86,7 +86,12 @@ func withRecordPath(r *http.Request, topic string, partition int32, offset int64
 // newRedriveClient returns a redrive client. Its timeout exceeds the Kafka client's retry timeout,
 // so that the more specific Kafka error is reported.
 func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
-	return redrive.Client{Kafka: client, Timeout: clientRetryTimeout * 3 / 2, MaxHeaders: 10 * maxHeadersShown, DecompressSlots: c.decompressSlots}
+	return redrive.Client{
+		Kafka:           client,
+		Timeout:         clientRetryTimeout * 3 / 2,
+		MaxHeaders:      10 * maxHeadersShown,
+		DecompressSlots: c.decompressSlots,
+	}
 }
 
 // runRedriveSync runs a redrive within an HTTP request. It stops when one fifth of the page timeout
@@ -105,7 +110,8 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	defer cancel()
 	out, err := c.newRedriveClient(client.raw).Run(ctx, o, nil)
 	if len(out.Failures) > 0 {
-		text := fmt.Sprintf("%s; %s redriven", describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
+		text := fmt.Sprintf("%s; %s redriven",
+			describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
 		return out, httpError{httpStatusOf(out.Failures[0].Err), text}
 	}
 	return out, err
@@ -114,12 +120,15 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 // describeBlockedRedrive explains which dead-letter record blocks its partition's redrive, and why.
 func describeBlockedRedrive(s redrive.Failure) string {
 	if errors.Is(s.Err, redrive.ErrUntrustedTopic) {
-		s.Err = fmt.Errorf("%w (if you trust the record, redrive it from its own page or with troupe group redrive --topic)", s.Err)
+		s.Err = fmt.Errorf(
+			"%w (if you trust the record, redrive it from its own page or with troupe group redrive --topic)", s.Err)
 	}
 	if s.To == "" {
-		return fmt.Sprintf("dead-letter record %s-%d at %d blocks later records: %s", s.Topic, s.Partition, s.Offset, formatError(s.Err))
+		return fmt.Sprintf("dead-letter record %s-%d at %d blocks later records: %s",
+			s.Topic, s.Partition, s.Offset, formatError(s.Err))
 	}
-	return fmt.Sprintf("redrive of dead-letter record %s-%d at %d was rejected by topic %q: %s", s.Topic, s.Partition, s.Offset, s.To, formatError(s.Err))
+	return fmt.Sprintf("redrive of dead-letter record %s-%d at %d was rejected by topic %q: %s",
+		s.Topic, s.Partition, s.Offset, s.To, formatError(s.Err))
 }
 
 // redriveOne redrives a single dead-letter record and returns the path of the new record.
@@ -133,12 +142,18 @@ func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, erro
 		return "", err
 	}
 	// The submit button names the topic, so the user has confirmed it.
-	request := redrive.Request{Group: p.Group, DeadLetterTopic: p.DeadLetterTopic, Spans: []redrive.Span{p.span}, TrustedTopics: []string{p.Topic}}
+	request := redrive.Request{
+		Group:           p.Group,
+		DeadLetterTopic: p.DeadLetterTopic,
+		Spans:           []redrive.Span{p.span},
+		TrustedTopics:   []string{p.Topic},
+	}
 	out, err := c.runRedriveSync(ctx, client, request)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("cannot redrive: the source record no longer exists"))
 	}
-	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(out.Last.Topic), out.Last.Partition, out.Last.Offset), nil
+	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(out.Last.Topic), out.Last.Partition, out.Last.Offset),
+		nil
 }
 
 // redriveJobView is the template data for the bulk redrive form and the progress of the user's
@@ -158,7 +173,8 @@ const defaultRedriveRate, maxRedriveRate, maxSearchBytes = 100, 100_000, 1000
 func parseRedriveJobForm(ctx context.Context, client *userClient, r *http.Request) (p *redriveJobView, err error) {
 	p = &redriveJobView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(defaultRedriveRate))}
 	// Clone the strings so that a job does not retain the whole form body.
-	p.Name, p.Find, p.IncludeRedriven = strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
+	p.Name, p.Find, p.IncludeRedriven =
+		strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err == nil && p.DeadLetterTopic == "" {
 		err = notFound("group has no dead-letter topic")
 	}
@@ -227,10 +243,20 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 
 // buildRequest returns a redrive request that ends at the current end offsets, so that records
 // dead-lettered again during the job are not included.
-func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r *http.Request) (o redrive.Request, err error) {
-	o = redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Matches: textFilter(p.Find), CommitProgress: p.canCommitProgress(), DryRun: r.PostFormValue("do") != "write"}
+func (p *redriveJobView) buildRequest(
+	ctx context.Context, client *userClient, r *http.Request,
+) (o redrive.Request, err error) {
+	o = redrive.Request{
+		Group:           p.Name,
+		DeadLetterTopic: p.DeadLetterTopic,
+		Matches:         textFilter(p.Find),
+		CommitProgress:  p.canCommitProgress(),
+		DryRun:          r.PostFormValue("do") != "write",
+	}
 	if o.Rate, _ = strconv.Atoi(p.Rate); o.Rate < 1 || o.Rate > maxRedriveRate || len(p.Find) > maxSearchBytes {
-		return o, badInput(fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes", maxRedriveRate, maxSearchBytes))
+		return o, badInput(
+			fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes",
+				maxRedriveRate, maxSearchBytes))
 	}
 	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
 	if err != nil {
@@ -238,7 +264,8 @@ func (p *redriveJobView) buildRequest(ctx context.Context, client *userClient, r
 	}
 	cursors, progressErr, err := p.openCursors(ctx, client, d)
 	for _, c := range cursors {
-		o.Spans, err = append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
+		o.Spans, err =
+			append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
 	}
 	return o, cmp.Or(err, progressErr)
 }

@@ -38,8 +38,15 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		return nil, err
 	}
 	g := &group{Name: r.FormValue("name")}
-	p := &resetView{group: g, To: r.FormValue("to"), At: strings.TrimSpace(r.FormValue("at")), Topic: strings.TrimSpace(r.FormValue("topic")),
-		StartChoices: []choice{{"start", "earliest"}, {"newest", "latest"}, {"time", "timestamp"}, {"offset", "offset"}}}
+	p := &resetView{
+		group: g,
+		To:    r.FormValue("to"),
+		At:    strings.TrimSpace(r.FormValue("at")),
+		Topic: strings.TrimSpace(r.FormValue("topic")),
+		StartChoices: []choice{
+			{"start", "earliest"}, {"newest", "latest"}, {"time", "timestamp"}, {"offset", "offset"},
+		},
+	}
 	v := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: p}
 	describeGroups(ctx, client, []*group{g})
 	if err := loadOffsetLag(ctx, client, []*group{g}); err != nil {
@@ -95,14 +102,17 @@ func (p *resetView) targetOffsetFunc(ctx context.Context, client *userClient) (f
 	case "time":
 		timestamp, ok := parseTimeInput(p.At, time.Now())
 		if !ok {
-			return nil, badInput("invalid target time " + strconv.Quote(p.At) + ": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
+			return nil, badInput("invalid target time " + strconv.Quote(p.At) +
+				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
 		topics := map[string]bool{}
 		for _, part := range p.Partitions {
 			topics[part.Topic] = true
 		}
 		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), sortedKeys(topics)...)
-		return func(part groupPartition) int64 { return offsetAt(found, part.topicPartition) }, ignorePartialFailure(err, len(found))
+		return func(part groupPartition) int64 {
+			return offsetAt(found, part.topicPartition)
+		}, ignorePartialFailure(err, len(found))
 	}
 	return nil, badInput("reset target must be start, newest, time or offset")
 }
@@ -123,7 +133,9 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 	case g.err != nil:
 		return "", g.err
 	case len(g.Members) > 0:
-		return "", httpError{http.StatusConflict, "cannot reset offsets while the group has active members; stop them first"}
+		return "", httpError{
+			http.StatusConflict, "cannot reset offsets while the group has active members; stop them first",
+		}
 	}
 	return Path + "group?name=" + url.QueryEscape(g.Name), g.resetOffsets(ctx, client, to)
 }
@@ -131,7 +143,8 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 // parseResetRows parses form rows of the form topic/partition/offset.
 func parseResetRows(rows []string) (kadm.Offsets, error) {
 	if len(rows) == 0 || len(rows) > maxResetPartitions {
-		return nil, badInput(fmt.Sprintf("offset reset must include between 1 and %d partitions; got %d", maxResetPartitions, len(rows)))
+		return nil, badInput(fmt.Sprintf("offset reset must include between 1 and %d partitions; got %d",
+			maxResetPartitions, len(rows)))
 	}
 	to := kadm.Offsets{}
 	for _, row := range rows {

@@ -134,9 +134,15 @@ func (c *Console) checkClusterDescribe(v httpauth.Caller) (denial httpError, hid
 	case c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource):
 		return httpError{}, false
 	case v.Principal == authz.Anonymous:
-		return httpError{http.StatusUnauthorized, "authentication required: viewing cluster status requires the Describe permission on the cluster"}, true
+		return httpError{
+			http.StatusUnauthorized,
+			"authentication required: viewing cluster status requires the Describe permission on the cluster",
+		}, true
 	}
-	return httpError{http.StatusForbidden, v.Principal.String() + " is not authorized to view cluster status: requires the Describe permission on the cluster"}, true
+	return httpError{
+		http.StatusForbidden, v.Principal.String() +
+			" is not authorized to view cluster status: requires the Describe permission on the cluster",
+	}, true
 }
 
 // handleLogin triggers the browser's Basic authentication prompt and redirects after a successful
@@ -197,9 +203,10 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 	if slices.Contains(local, identity.Host) || !rules.GainsAccessVia(identity, local) {
 		return nil
 	}
-	return httpError{http.StatusForbidden, fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+
-		"node's address than from %s; use a Kafka client (troupe consume), or give this user "+
-		"and User:* the same ACLs for both hosts (troupe acl list)", identity.Principal, origin)}
+	return httpError{http.StatusForbidden,
+		fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+
+			"node's address than from %s; use a Kafka client (troupe consume), or give this user "+
+			"and User:* the same ACLs for both hosts (troupe acl list)", identity.Principal, origin)}
 }
 
 // localAddresses returns the possible source addresses of this machine's connections.
@@ -219,23 +226,32 @@ func localAddresses() ([]netip.Addr, error) {
 
 func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*userClient, error) {
 	options := []kgo.Opt{
-		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second), kgo.RetryTimeout(clientRetryTimeout), kgo.RequestRetries(3),
+		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second),
+		kgo.RetryTimeout(clientRetryTimeout), kgo.RequestRetries(3),
 		kgo.RecordPartitioner(newPartitioner()), kgo.RecordDeliveryTimeout(clientRetryTimeout),
 	}
 	name, password, hasPassword := r.BasicAuth()
 	if !hasPassword || caller.IsAdmin {
 		if len(c.options.Brokers) == 0 {
-			return nil, httpError{http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password"}
+			return nil, httpError{
+				http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password",
+			}
 		}
-		return c.getOrCreateSession(r.Context(), sessionKey{}, [][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...))})
+		return c.getOrCreateSession(r.Context(), sessionKey{},
+			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...))})
 	}
 	if c.options.SASLListener == nil {
-		return nil, httpError{http.StatusForbidden, "cannot log in: this node has no SASL listener for password authentication (SASL_SSL)"}
+		return nil, httpError{
+			http.StatusForbidden,
+			"cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
+		}
 	}
 	var candidates [][]kgo.Opt
 	for _, mechanismName := range c.options.SASLListener.Mechanisms {
 		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
-			candidates = append(candidates, append(options[:len(options):len(options)], kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.Dialer(c.options.SASLListener.Dial), kgo.SASL(candidate)))
+			candidates = append(candidates, append(options[:len(options):len(options)],
+				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.Dialer(c.options.SASLListener.Dial),
+				kgo.SASL(candidate)))
 		}
 	}
 	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password)), candidates)
@@ -271,7 +287,8 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 		if err == nil {
 			return c.loadOrStoreSession(key, client)
 		}
-		if client.Close(); !errors.Is(err, kerr.SaslAuthenticationFailed) && !errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		if client.Close(); !errors.Is(err, kerr.SaslAuthenticationFailed) &&
+			!errors.Is(err, kerr.UnsupportedSaslMechanism) {
 			break
 		}
 	}

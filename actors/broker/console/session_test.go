@@ -30,7 +30,8 @@ func TestAuditSkipsHiddenPageSections(t *testing.T) {
 			t.Fatal(err)
 		}
 		g := httpauth.New(httpauth.Options{Audit: log, Access: func() authz.Authorizer { return denyAllAuthorizer{} }})
-		if c.authorize(New(Options{Node: fakeNode{}, Gate: g}), httptest.NewRequest(http.MethodGet, "/console/", nil)) == nil {
+		if c.authorize(New(Options{Node: fakeNode{}, Gate: g}),
+			httptest.NewRequest(http.MethodGet, "/console/", nil)) == nil {
 			t.Errorf("%s was allowed, want denied", name)
 		}
 		if err := log.Close(); err != nil {

@@ -73,7 +73,15 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
-	p := &topicView{ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), topicRow: topicRow{Name: d.Topic, Partitions: len(d.Partitions), Replicas: d.Partitions.NumReplicas(), Internal: d.IsInternal}}
+	p := &topicView{
+		ID: base64.RawURLEncoding.EncodeToString(d.ID[:]),
+		topicRow: topicRow{
+			Name:       d.Topic,
+			Partitions: len(d.Partitions),
+			Replicas:   d.Partitions.NumReplicas(),
+			Internal:   d.IsInternal,
+		},
+	}
 	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	v.addWarning("cannot load some offsets and sizes", err)
@@ -141,7 +149,9 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 		members, err := c.options.Node.Topic(ctx, d.Topic)
 		v.addWarning("cannot load replica status", err)
 		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
-		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool { return x.Partition != name })
+		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x health.Problem) bool {
+			return x.Partition != name
+		})
 	}
 	v.addWarning("cannot list producers", p.addProducers(ctx, client))
 	return v, nil
@@ -158,7 +168,9 @@ func (p *partitionView) addProducers(ctx context.Context, client *userClient) er
 		return err
 	}
 	for _, x := range found.SortedProducers() {
-		p.Producers = append(p.Producers, producerRow{x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset})
+		p.Producers = append(p.Producers, producerRow{
+			x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset,
+		})
 	}
 	slices.SortStableFunc(p.Producers, func(a, b producerRow) int {
 		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))

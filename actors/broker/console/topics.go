@@ -67,14 +67,19 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
-	p := &topicsView{Find: strings.TrimSpace(r.FormValue("find")), Internal: r.FormValue("internal") != "", UnhealthyOnly: r.FormValue("ailing") != ""}
+	p := &topicsView{
+		Find:          strings.TrimSpace(r.FormValue("find")),
+		Internal:      r.FormValue("internal") != "",
+		UnhealthyOnly: r.FormValue("ailing") != "",
+	}
 	all, err := listTopics(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	find := strings.ToLower(p.Find)
 	all = slices.DeleteFunc(all, func(t topicRow) bool {
-		return t.Internal && !p.Internal || p.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0 || !strings.Contains(strings.ToLower(t.Name), find)
+		return t.Internal && !p.Internal || p.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0 ||
+			!strings.Contains(strings.ToLower(t.Name), find)
 	})
 	p.pager, p.Rows = paginate(r, all)
 	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
@@ -117,8 +122,14 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	var all logOffsets
 	set := map[string][]setting{}
 	err := runConcurrently(
-		func() (err error) { all, err = fetchLogOffsets(ctx, client, partitions); return err },
-		func() (err error) { set, err = describeTopicSettings(ctx, client, partitions.Topics()...); return err })
+		func() (err error) {
+			all, err = fetchLogOffsets(ctx, client, partitions)
+			return err
+		},
+		func() (err error) {
+			set, err = describeTopicSettings(ctx, client, partitions.Topics()...)
+			return err
+		})
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
@@ -151,7 +162,9 @@ func describeTopicSettings(ctx context.Context, client *userClient, topics ...st
 			err = r.Err
 			continue
 		}
-		byTopic[r.Name] = convertSettings(r.Configs, func(s kmsg.ConfigSource) bool { return s == kmsg.ConfigSourceDynamicTopicConfig })
+		byTopic[r.Name] = convertSettings(r.Configs, func(s kmsg.ConfigSource) bool {
+			return s == kmsg.ConfigSourceDynamicTopicConfig
+		})
 	}
 	return byTopic, err
 }
@@ -197,7 +210,8 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	partitions, err := strconv.ParseInt(cmp.Or(r.FormValue("partitions"), "-1"), 10, 32)
 	replicas, err2 := strconv.ParseInt(cmp.Or(r.FormValue("replicas"), "-1"), 10, 16)
 	if err != nil || err2 != nil {
-		return "", badInput("partition count and replication factor must be integers, or empty for the cluster defaults")
+		return "", badInput(
+			"partition count and replication factor must be integers, or empty for the cluster defaults")
 	}
 	pairs, err := parsePairs("settings", r.FormValue("settings"), "=")
 	if err != nil {

@@ -61,7 +61,9 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 			p.Open++
 		}
 		if strings.Contains(strings.ToLower(x.TxnID), strings.ToLower(p.Find)) {
-			all = append(all, transactionRow{ID: x.TxnID, State: x.State, Producer: x.ProducerID, Coordinator: x.Coordinator})
+			all = append(all, transactionRow{
+				ID: x.TxnID, State: x.State, Producer: x.ProducerID, Coordinator: x.Coordinator,
+			})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b transactionRow) int {

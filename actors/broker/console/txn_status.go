@@ -58,10 +58,13 @@ func (c *cursor) labelUnstableRecords(messages []*message) {
 		if !m.Transactional {
 			continue
 		}
-		laterMarkers := slices.DeleteFunc(slices.Clone(c.markers), func(e txnMarker) bool { return e.producer != m.Producer || e.offset < m.Offset })
+		laterMarkers := slices.DeleteFunc(slices.Clone(c.markers), func(e txnMarker) bool {
+			return e.producer != m.Producer || e.offset < m.Offset
+		})
 		if len(laterMarkers) == 0 && c.reachedLogEnd {
 			m.TxnStatus = TxnOpen
-		} else if len(laterMarkers) > 0 && !slices.MinFunc(laterMarkers, func(a, b txnMarker) int { return cmp.Compare(a.offset, b.offset) }).commit {
+		} else if len(laterMarkers) > 0 &&
+			!slices.MinFunc(laterMarkers, func(a, b txnMarker) int { return cmp.Compare(a.offset, b.offset) }).commit {
 			m.TxnStatus = TxnAborted
 		}
 	}

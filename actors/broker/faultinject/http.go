@@ -17,7 +17,12 @@ import (
 // authorization.
 func (f *Faults) Handler() http.Handler {
 	m := http.NewServeMux()
-	for path, handle := range map[string]func(*http.Request) error{"/slow": f.handleDelay, "/disk": f.handleDiskFull, "/drop": f.handleDrop, "/cut": f.handleBlockPeers} {
+	for path, handle := range map[string]func(*http.Request) error{
+		"/slow": f.handleDelay,
+		"/disk": f.handleDiskFull,
+		"/drop": f.handleDrop,
+		"/cut":  f.handleBlockPeers,
+	} {
 		m.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := handle(r); err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)

@@ -45,7 +45,8 @@ func (c *peerBlocklist) setPeers(peers []metadata.NodeID) {
 	before := c.blockedPeers()
 	c.peers.Store(&peers)
 	for _, peer := range slices.Concat(before, peers) {
-		if wasBlocked := slices.Contains(before, peer); wasBlocked != c.isBlocked(peer) && c.transport != nil && c.transport.Transport.Up(peer) {
+		if wasBlocked := slices.Contains(before, peer); wasBlocked != c.isBlocked(peer) && c.transport != nil &&
+			c.transport.Transport.Up(peer) {
 			c.transport.receiver.OnPeerStateChange(peer, wasBlocked)
 		}
 	}
@@ -59,7 +60,9 @@ func (c *peerBlocklist) setTransport(l *blockingTransport) {
 }
 
 // wrapTransport returns a transport factory that applies the blocklist.
-func (c *peerBlocklist) wrapTransport(open func(transport.Options) (transport.Transport, error)) func(transport.Options) (transport.Transport, error) {
+func (c *peerBlocklist) wrapTransport(
+	open func(transport.Options) (transport.Transport, error),
+) func(transport.Options) (transport.Transport, error) {
 	return func(o transport.Options) (transport.Transport, error) {
 		inner, err := open(o)
 		if err != nil {

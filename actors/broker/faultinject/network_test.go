@@ -68,7 +68,9 @@ func (h recordingReceiver) Unreachable(storage.RaftGroupID, storage.ReplicaID) {
 // Blocking a peer drops all traffic to it and notifies the node. Other peers are unaffected.
 func TestSetBlockedPeers(t *testing.T) {
 	f, w := &Faults{}, &recordingTransport{}
-	wrapped, err := f.WrapEnv(node.Env{Transport: func(transport.Options) (transport.Transport, error) { return w, nil }}).Transport(transport.Options{})
+	wrapped, err := f.WrapEnv(node.Env{
+		Transport: func(transport.Options) (transport.Transport, error) { return w, nil },
+	}).Transport(transport.Options{})
 	if err == nil {
 		err = wrapped.Start(recordingReceiver{recorder: w})
 	}
@@ -91,7 +93,9 @@ func TestSetBlockedPeers(t *testing.T) {
 		wrapped.RequestChunks(to, nil)
 		_, callErr := wrapped.Call(t.Context(), to, "", nil)
 		_, addrCallErr := wrapped.CallAddress(t.Context(), fmt.Sprint(to), "", nil)
-		if results := []bool{wrapped.Up(to), wrapped.Stats()[to-2].Up, wrapped.SendChunk(to, nil), callErr == nil, addrCallErr == nil}; slices.Contains(results, !up) {
+		if results := []bool{
+			wrapped.Up(to), wrapped.Stats()[to-2].Up, wrapped.SendChunk(to, nil), callErr == nil, addrCallErr == nil,
+		}; slices.Contains(results, !up) {
 			t.Errorf("node %d: %v, want all %v", to, results, up)
 		}
 	}

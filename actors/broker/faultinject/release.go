@@ -22,7 +22,8 @@ type Release struct {
 func ParseRelease(number string) (*Release, error) {
 	r := &Release{kversion.FromString(number)}
 	if r.versions == nil {
-		return nil, fmt.Errorf("unknown Kafka release %q: supported releases are 2.1 to %s", number, strings.TrimPrefix(kversion.VersionStrings()[0], "v"))
+		return nil, fmt.Errorf("unknown Kafka release %q: supported releases are 2.1 to %s",
+			number, strings.TrimPrefix(kversion.VersionStrings()[0], "v"))
 	}
 	for _, a := range handler.APIs() {
 		// Ignore WriteTxnMarkers, an inter-broker API with no supported version before 2.8.
@@ -48,7 +49,9 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 		return response
 	}
 	older := *newer
-	older.ApiKeys = slices.DeleteFunc(slices.Clone(older.ApiKeys), func(k kmsg.ApiVersionsResponseApiKey) bool { return !r.supportsVersion(k.ApiKey, k.MinVersion) })
+	older.ApiKeys = slices.DeleteFunc(slices.Clone(older.ApiKeys), func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return !r.supportsVersion(k.ApiKey, k.MinVersion)
+	})
 	for i := range older.ApiKeys {
 		k := &older.ApiKeys[i]
 		maxVersion, _ := r.versions.LookupMaxKeyVersion(k.ApiKey)

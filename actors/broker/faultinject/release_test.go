@@ -18,7 +18,13 @@ func TestReleases(t *testing.T) {
 		k.ApiKey, k.MinVersion, k.MaxVersion = int16(a.Key), a.Min, a.Max
 		all.ApiKeys = append(all.ApiKeys, k)
 	}
-	for name, wantMax := range map[string]int16{"2.1": 7, "2.1.1": 7, "2.8": 9, "3.9": 11, newest: handler.LookupAPI(kmsg.Produce).Max} {
+	for name, wantMax := range map[string]int16{
+		"2.1":   7,
+		"2.1.1": 7,
+		"2.8":   9,
+		"3.9":   11,
+		newest:  handler.LookupAPI(kmsg.Produce).Max,
+	} {
 		r, err := ParseRelease(name)
 		if err != nil {
 			t.Error(err)
@@ -30,7 +36,8 @@ func TestReleases(t *testing.T) {
 		}
 		for _, k := range resp.ApiKeys {
 			if k.MinVersion > k.MaxVersion || !r.supportsVersion(k.ApiKey, k.MaxVersion) {
-				t.Errorf("%s: %s has unsupported version range %d to %d", name, kmsg.NameForKey(k.ApiKey), k.MinVersion, k.MaxVersion)
+				t.Errorf("%s: %s has unsupported version range %d to %d",
+					name, kmsg.NameForKey(k.ApiKey), k.MinVersion, k.MaxVersion)
 			}
 		}
 	}

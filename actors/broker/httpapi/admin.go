@@ -36,71 +36,85 @@ const adminTimeout = 30 * time.Second
 
 // registerAdminRoutes adds the endpoints for `troupe cluster` and `troupe topic`.
 func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/status", g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Health(ctx), nil })))
-	m.HandleFunc("GET /admin/can-restart", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		id, err := parseNodeParam(r)
-		if err != nil {
-			return nil, err
-		}
-		reasons := n.StopBlockers(ctx, id)
-		return CanRestartResponse{Safe: len(reasons) == 0, Reasons: reasons}, nil
-	})))
-	m.HandleFunc("POST /admin/maintenance", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		id, err := parseNodeParam(r)
-		if err != nil {
-			return nil, err
-		}
-		on, err := strconv.ParseBool(r.FormValue("on"))
-		if err != nil {
-			return nil, badRequest("parameter \"on\" must be true or false")
-		}
-		return struct{}{}, n.SetMaintenance(ctx, id, on)
-	})))
-	m.HandleFunc("GET /admin/recover", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		lost, err := parseNodeIDs(r.FormValue("lost"))
-		if err != nil {
-			return nil, err
-		}
-		return n.PlanRecovery(ctx, lost)
-	})))
-	m.HandleFunc("POST /admin/recover", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		lost, err := parseNodeIDs(r.FormValue("lost"))
-		if err != nil {
-			return nil, err
-		}
-		return n.Recover(ctx, lost, r.FormValue("plan"))
-	})))
+	m.HandleFunc("GET /admin/status",
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
+			return n.Health(ctx), nil
+		})))
+	m.HandleFunc("GET /admin/can-restart",
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+			reasons := n.StopBlockers(ctx, id)
+			return CanRestartResponse{Safe: len(reasons) == 0, Reasons: reasons}, nil
+		})))
+	m.HandleFunc("POST /admin/maintenance",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+			on, err := strconv.ParseBool(r.FormValue("on"))
+			if err != nil {
+				return nil, badRequest("parameter \"on\" must be true or false")
+			}
+			return struct{}{}, n.SetMaintenance(ctx, id, on)
+		})))
+	m.HandleFunc("GET /admin/recover",
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			lost, err := parseNodeIDs(r.FormValue("lost"))
+			if err != nil {
+				return nil, err
+			}
+			return n.PlanRecovery(ctx, lost)
+		})))
+	m.HandleFunc("POST /admin/recover",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			lost, err := parseNodeIDs(r.FormValue("lost"))
+			if err != nil {
+				return nil, err
+			}
+			return n.Recover(ctx, lost, r.FormValue("plan"))
+		})))
 	registerTopicRoutes(m, n, g)
 	registerMembershipRoutes(m, n, g)
 	registerReplacementPlanRoute(m, n, g)
 }
 
 func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/topic", g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) { return n.Topic(ctx, r.FormValue("topic")) })))
-	m.HandleFunc("POST /admin/read-replicas", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		count, err := strconv.Atoi(r.FormValue("count"))
-		if err != nil {
-			return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
-		}
-		return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
-	})))
-	m.HandleFunc("POST /admin/promote", g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-		partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
-		if err != nil {
-			return nil, badRequest("partition is not a number: " + strconv.Quote(r.FormValue("partition")))
-		}
-		id, err := parseNodeParam(r)
-		if err != nil {
-			return nil, err
-		}
-		return struct{}{}, n.Promote(ctx, r.FormValue("topic"), int32(partition), id)
-	})))
+	m.HandleFunc("GET /admin/topic",
+		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			return n.Topic(ctx, r.FormValue("topic"))
+		})))
+	m.HandleFunc("POST /admin/read-replicas",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			count, err := strconv.Atoi(r.FormValue("count"))
+			if err != nil {
+				return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
+			}
+			return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
+		})))
+	m.HandleFunc("POST /admin/promote",
+		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
+			partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
+			if err != nil {
+				return nil, badRequest("partition is not a number: " + strconv.Quote(r.FormValue("partition")))
+			}
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+			return struct{}{}, n.Promote(ctx, r.FormValue("topic"), int32(partition), id)
+		})))
 }
 
 // registerMembershipRoutes adds the endpoints that decommission and replace nodes and report
 // reassignment progress.
 func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/moves", g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
+	m.HandleFunc("GET /admin/moves",
+		g.RequireDescribe(
+			jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) { return n.Cluster(ctx) })))
 	registerCommand := func(path string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
 		m.HandleFunc("POST "+path, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
@@ -132,13 +146,14 @@ func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate
 // registerReplacementPlanRoute adds the endpoint that previews the impact of declaring a node's
 // disk lost.
 func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
-	m.HandleFunc("GET /admin/replace", g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
-		id, err := parseNodeParam(r)
-		if err != nil {
-			return nil, err
-		}
-		return n.PlanReplacement(id)
-	})))
+	m.HandleFunc("GET /admin/replace",
+		g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
+			id, err := parseNodeParam(r)
+			if err != nil {
+				return nil, err
+			}
+			return n.PlanReplacement(id)
+		})))
 }
 
 // CanRestartResponse is the response body of /admin/can-restart.

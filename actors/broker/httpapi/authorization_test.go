@@ -41,17 +41,24 @@ func sendLocalRequest(h http.Handler, method, path string, headers ...string) *h
 }
 
 func newTestHandler(o *recordingNode, token string) http.Handler {
-	return Handler(Options{Node: o, Metrics: http.NotFoundHandler(), Level: &slog.LevelVar{}, Gate: httpauth.New(httpauth.Options{Token: token})})
+	return Handler(Options{
+		Node:    o,
+		Metrics: http.NotFoundHandler(),
+		Level:   &slog.LevelVar{},
+		Gate:    httpauth.New(httpauth.Options{Token: token}),
+	})
 }
 
 // Every mutating route rejects remote plaintext, cross-site and unauthenticated requests.
 func TestMutatingRoutesRequireAuthorization(t *testing.T) {
 	for path, method := range mutatingRoutes {
 		o := &recordingNode{}
-		if w := sendLocalRequest(newTestHandler(o, ""), method, path, "Sec-Fetch-Site", "cross-site"); w.Code != http.StatusForbidden {
+		if w := sendLocalRequest(newTestHandler(o, ""), method, path,
+			"Sec-Fetch-Site", "cross-site"); w.Code != http.StatusForbidden {
 			t.Errorf("%s: cross-site request got status %d, want 403", path, w.Code)
 		}
-		if w := sendLocalRequest(newTestHandler(o, "secret"), method, path); w.Code != http.StatusUnauthorized || w.Header().Get("WWW-Authenticate") != "Bearer" {
+		if w := sendLocalRequest(newTestHandler(o, "secret"), method, path); w.Code != http.StatusUnauthorized ||
+			w.Header().Get("WWW-Authenticate") != "Bearer" {
 			t.Errorf("%s: request without a token got status %d, want 401 with a Bearer challenge", path, w.Code)
 		}
 		r := httptest.NewRequest(method, path, nil)
@@ -67,15 +74,18 @@ func TestMutatingRoutesRequireAuthorization(t *testing.T) {
 
 func TestAdminToken(t *testing.T) {
 	for header, want := range map[string]int{
-		"Bearer secret": 200, "": 401, "Bearer ": 401, "Bearer secre": 401, "Bearer secrets": 401, "bearer secret": 401, "Basic secret": 401, "secret": 401,
+		"Bearer secret": 200, "": 401, "Bearer ": 401, "Bearer secre": 401, "Bearer secrets": 401, "bearer secret": 401,
+		"Basic secret": 401, "secret": 401,
 	} {
 		o := &recordingNode{}
-		w := sendLocalRequest(newTestHandler(o, "secret"), "POST", "/admin/maintenance?node=3&on=true", "Authorization", header)
+		w := sendLocalRequest(newTestHandler(o, "secret"),
+			"POST", "/admin/maintenance?node=3&on=true", "Authorization", header)
 		if w.Code != want || (len(o.maintenanceCalls) == 1) != (want == 200) {
 			t.Errorf("%q: got status %d, want %d; maintenance calls: %v", header, w.Code, want, o.maintenanceCalls)
 		}
 	}
-	if w := sendLocalRequest(newTestHandler(&recordingNode{}, ""), "POST", "/admin/maintenance?node=3&on=true"); w.Code != 200 {
+	if w := sendLocalRequest(newTestHandler(&recordingNode{}, ""),
+		"POST", "/admin/maintenance?node=3&on=true"); w.Code != 200 {
 		t.Errorf("no token configured: got status %d, want 200", w.Code)
 	}
 	if w := sendLocalRequest(newTestHandler(&recordingNode{}, "secret"), "GET", "/healthz"); w.Code != 200 {

@@ -14,7 +14,8 @@ import (
 func GuardConsole(pages http.Handler, public bool, names []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		checked := r
-		if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "document" {
+		if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" &&
+			r.Header.Get("Sec-Fetch-Dest") == "document" {
 			checked = r.Clone(r.Context())
 			checked.Header.Del("Sec-Fetch-Site")
 		}
@@ -33,7 +34,8 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 			// otherwise the console verifies the credentials
 			if reason = ""; r.Header.Get("Authorization") == "" {
 				w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
-				http.Error(w, "Authentication required. Log in with your Kafka user name and password.", http.StatusUnauthorized)
+				http.Error(w, "Authentication required. Log in with your Kafka user name and password.",
+					http.StatusUnauthorized)
 				return
 			}
 		}

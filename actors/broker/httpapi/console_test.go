@@ -12,9 +12,18 @@ import (
 // The console allows local requests, and remote requests if it is public. It always rejects DNS
 // rebinding and cross-site forms.
 func TestGuardConsole(t *testing.T) {
-	link := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
+	link := map[string]string{
+		"Sec-Fetch-Site": "cross-site",
+		"Sec-Fetch-Mode": "navigate",
+		"Sec-Fetch-Dest": "document",
+	}
 	frame := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "iframe"}
-	form := map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document", "Origin": "http://evil.example"}
+	form := map[string]string{
+		"Sec-Fetch-Site": "cross-site",
+		"Sec-Fetch-Mode": "navigate",
+		"Sec-Fetch-Dest": "document",
+		"Origin":         "http://evil.example",
+	}
 	proxy := map[string]string{"X-Forwarded-For": "192.0.2.1"}
 	proxiedLogin := func(origin string) map[string]string {
 		return map[string]string{"X-Forwarded-For": "192.0.2.1", "Authorization": "Basic YTpi", "Origin": origin}
@@ -24,30 +33,43 @@ func TestGuardConsole(t *testing.T) {
 		headers            map[string]string
 		want, open         int
 	}{
-		"another machine, over TLS":     {"GET", "192.0.2.1:4", "https://broker.example:9094", nil, 401, 200},
-		"authenticated over TLS":        {"GET", "192.0.2.1:4", "https://proxy.example", map[string]string{"Authorization": "Basic YTpi"}, 200, 200},
-		"authenticated cross-site form": {"POST", "192.0.2.1:4", "https://broker.example", map[string]string{"Authorization": "Basic YTpi", "Origin": "http://evil.example"}, 403, 403},
+		"another machine, over TLS": {"GET", "192.0.2.1:4", "https://broker.example:9094", nil, 401, 200},
+		"authenticated over TLS": {"GET", "192.0.2.1:4", "https://proxy.example",
+			map[string]string{"Authorization": "Basic YTpi"}, 200, 200},
+		"authenticated cross-site form": {"POST", "192.0.2.1:4", "https://broker.example",
+			map[string]string{"Authorization": "Basic YTpi", "Origin": "http://evil.example"}, 403, 403},
 		"anonymous via local proxy":     {"GET", "127.0.0.1:4", "localhost:9094", proxy, 403, 200},
 		"anonymous via local TLS proxy": {"GET", "127.0.0.1:4", "https://localhost:9094", proxy, 401, 200},
-		"authenticated via local proxy": {"GET", "127.0.0.1:4", "localhost:9094", map[string]string{"Authorization": "Basic YTpi", "Forwarded": "for=192.0.2.1"}, 200, 200},
-		"same-origin form via proxy":    {"POST", "127.0.0.1:4", "console.example", proxiedLogin("https://console.example"), 200, 200},
-		"cross-site form via proxy":     {"POST", "127.0.0.1:4", "console.example", proxiedLogin("https://evil.example"), 403, 403},
-		"remote plaintext proxy":        {"POST", "192.0.2.1:4", "console.example", proxiedLogin("https://console.example"), 403, 200},
-		"anonymous with proxy host":     {"GET", "127.0.0.1:4", "console.example", proxy, 403, 403},
-		"local browser":                 {"GET", "127.0.0.1:4", "localhost:9094", nil, 200, 200},
-		"a link from another site":      {"GET", "127.0.0.1:4", "localhost:9094", link, 200, 200},
-		"a frame of another site":       {"GET", "127.0.0.1:4", "localhost:9094", frame, 403, 403},
-		"a form of another site":        {"POST", "127.0.0.1:4", "localhost:9094", form, 403, 403},
-		"DNS rebinding":                 {"GET", "127.0.0.1:4", "evil.example:9094", nil, 403, 403},
-		"another machine":               {"GET", "192.0.2.1:4", "192.0.2.9:9094", nil, 403, 200},
-		"another machine, by name":      {"GET", "192.0.2.1:4", "broker.example:9094", nil, 403, 200},
-		"remote same-origin form":       {"POST", "192.0.2.1:4", "broker.example:9094", map[string]string{"Origin": "http://broker.example:9094", "Sec-Fetch-Site": "same-origin"}, 403, 200},
-		"remote cross-site form":        {"POST", "192.0.2.1:4", "broker.example:9094", form, 403, 403},
-		"remote DNS rebinding":          {"GET", "192.0.2.1:4", "evil.example:9094", nil, 403, 403},
+		"authenticated via local proxy": {"GET", "127.0.0.1:4", "localhost:9094",
+			map[string]string{"Authorization": "Basic YTpi", "Forwarded": "for=192.0.2.1"}, 200, 200},
+		"same-origin form via proxy": {"POST", "127.0.0.1:4", "console.example",
+			proxiedLogin("https://console.example"), 200, 200},
+		"cross-site form via proxy": {"POST", "127.0.0.1:4", "console.example",
+			proxiedLogin("https://evil.example"), 403, 403},
+		"remote plaintext proxy": {"POST", "192.0.2.1:4", "console.example",
+			proxiedLogin("https://console.example"), 403, 200},
+		"anonymous with proxy host": {"GET", "127.0.0.1:4", "console.example", proxy, 403, 403},
+		"local browser":             {"GET", "127.0.0.1:4", "localhost:9094", nil, 200, 200},
+		"a link from another site":  {"GET", "127.0.0.1:4", "localhost:9094", link, 200, 200},
+		"a frame of another site":   {"GET", "127.0.0.1:4", "localhost:9094", frame, 403, 403},
+		"a form of another site":    {"POST", "127.0.0.1:4", "localhost:9094", form, 403, 403},
+		"DNS rebinding":             {"GET", "127.0.0.1:4", "evil.example:9094", nil, 403, 403},
+		"another machine":           {"GET", "192.0.2.1:4", "192.0.2.9:9094", nil, 403, 200},
+		"another machine, by name":  {"GET", "192.0.2.1:4", "broker.example:9094", nil, 403, 200},
+		"remote same-origin form": {"POST", "192.0.2.1:4", "broker.example:9094",
+			map[string]string{"Origin": "http://broker.example:9094", "Sec-Fetch-Site": "same-origin"}, 403, 200},
+		"remote cross-site form": {"POST", "192.0.2.1:4", "broker.example:9094", form, 403, 403},
+		"remote DNS rebinding":   {"GET", "192.0.2.1:4", "evil.example:9094", nil, 403, 403},
 	} {
 		for open, want := range map[bool]int{false: c.want, true: c.open} {
-			pages := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "records") })
-			m := Handler(Options{Node: &recordingNode{}, Metrics: http.NotFoundHandler(), Console: GuardConsole(pages, open, []string{"broker.example"})})
+			pages := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				_, _ = io.WriteString(w, "records")
+			})
+			m := Handler(Options{
+				Node:    &recordingNode{},
+				Metrics: http.NotFoundHandler(),
+				Console: GuardConsole(pages, open, []string{"broker.example"}),
+			})
 			r := httptest.NewRequest(c.method, "/console/", nil)
 			host, secure := strings.CutPrefix(c.host, "https://")
 			if r.RemoteAddr, r.Host = c.from, host; secure {

@@ -97,8 +97,12 @@ func Handler(o Options) http.Handler {
 // registerDebugRoutes adds the local-only diagnostic endpoints.
 func registerDebugRoutes(m *http.ServeMux, n Node) {
 	m.HandleFunc("GET /debug/replica", httpauth.RequireLocal(replicaDigestHandler(n)))
-	m.HandleFunc("GET /debug/storage", httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) { ServeVerification(r.Context(), w, n.Store()) }))
-	m.HandleFunc("GET /debug/stages", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, n.Stages()) }))
+	m.HandleFunc("GET /debug/storage", httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) {
+		ServeVerification(r.Context(), w, n.Store())
+	}))
+	m.HandleFunc("GET /debug/stages", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, n.Stages())
+	}))
 	m.HandleFunc("GET /debug/pprof/", httpauth.RequireLocal(pprof.Index))
 	m.HandleFunc("GET /debug/pprof/profile", httpauth.RequireLocal(pprof.Profile))
 	m.HandleFunc("GET /debug/pprof/trace", httpauth.RequireLocal(pprof.Trace))

@@ -24,7 +24,9 @@ import (
 // adminOnlyAuth authenticates admin and guest, and authorizes only admin.
 type adminOnlyAuth struct{ authz.AllowAll }
 
-func (adminOnlyAuth) AuthenticatePassword(_ context.Context, _ netip.Addr, user, password string) (authz.Principal, error) {
+func (adminOnlyAuth) AuthenticatePassword(
+	_ context.Context, _ netip.Addr, user, password string,
+) (authz.Principal, error) {
 	if (user != "admin" && user != "guest") || password != "secret" {
 		return authz.Anonymous, errors.New("wrong user or password")
 	}
@@ -66,9 +68,18 @@ func (v fuzzRequest) sendToNewNode(route string) (r *http.Request, allowed bool)
 	if v.secure {
 		r.TLS = &tls.ConnectionState{}
 	}
-	page, o, w := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), &recordingNode{}, httptest.NewRecorder()
-	g := httpauth.New(httpauth.Options{Token: "operators", Users: adminOnlyAuth{}, Access: func() authz.Authorizer { return adminOnlyAuth{} }})
-	Handler(Options{Node: o, Metrics: page, Level: &slog.LevelVar{}, Gate: g, Console: GuardConsole(page, false, nil)}).ServeHTTP(w, r.Clone(r.Context()))
+	page, o, w :=
+		http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), &recordingNode{}, httptest.NewRecorder()
+	g := httpauth.New(httpauth.Options{Token: "operators", Users: adminOnlyAuth{}, Access: func() authz.Authorizer {
+		return adminOnlyAuth{}
+	}})
+	Handler(Options{
+		Node:    o,
+		Metrics: page,
+		Level:   &slog.LevelVar{},
+		Gate:    g,
+		Console: GuardConsole(page, false, nil),
+	}).ServeHTTP(w, r.Clone(r.Context()))
 	return r, w.Code == http.StatusOK || len(o.maintenanceCalls) > 0
 }
 
@@ -93,13 +104,15 @@ func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
 func hasAdminCredentials(authorization string) bool {
 	scheme, rest, _ := strings.Cut(authorization, " ")
 	pair, err := base64.StdEncoding.DecodeString(rest)
-	return authorization == "Bearer operators" || strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
+	return authorization == "Bearer operators" ||
+		strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
 }
 
 func isSameOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	_, at, _ := strings.Cut(origin, "://")
-	return slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site")) && (origin == "" || strings.EqualFold(at, r.Host))
+	return slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site")) &&
+		(origin == "" || strings.EqualFold(at, r.Host))
 }
 
 func isProxied(r *http.Request) bool {
@@ -126,11 +139,15 @@ func FuzzHead(f *testing.F) {
 		}
 	}
 	for _, head := range []string{
-		local, local + admin, local + "Authorization: Bearer operators", local + "Authorization: Bearer ", local + "Authorization: operators",
-		local + "Authorization: Basic YWRtaW46", local + "Authorization: basic Z3Vlc3Q6c2VjcmV0", local + "Cookie: Authorization=\"Bearer operators\"; user=admin",
-		local + admin + "Origin: http://localhost:9094\r\nSec-Fetch-Site: same-origin", local + admin + "Origin: http://localhost:9094.evil.example",
+		local, local + admin, local + "Authorization: Bearer operators", local + "Authorization: Bearer ",
+		local + "Authorization: operators",
+		local + "Authorization: Basic YWRtaW46", local + "Authorization: basic Z3Vlc3Q6c2VjcmV0",
+		local + "Cookie: Authorization=\"Bearer operators\"; user=admin",
+		local + admin + "Origin: http://localhost:9094\r\nSec-Fetch-Site: same-origin",
+		local + admin + "Origin: http://localhost:9094.evil.example",
 		local + admin + "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Mode: navigate\r\nSec-Fetch-Dest: document",
-		local + "X-Forwarded-For: 127.0.0.1", "Host: [::1]:9094\r\nForwarded: for=127.0.0.1\r\n" + admin, "Host: localhost.evil.example:9094", "Host: ]:[",
+		local + "X-Forwarded-For: 127.0.0.1", "Host: [::1]:9094\r\nForwarded: for=127.0.0.1\r\n" + admin,
+		"Host: localhost.evil.example:9094", "Host: ]:[",
 	} {
 		for mode := range 4 {
 			f.Add(head, mode&1 != 0, mode&2 != 0)

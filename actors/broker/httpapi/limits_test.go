@@ -29,7 +29,10 @@ func startEchoServer(t *testing.T) string {
 // Headers are limited, because they use memory before authentication.
 func TestHeaderSizeLimit(t *testing.T) {
 	addr := startEchoServer(t)
-	for size, want := range map[int]int{maxHeaderBytes / 2: http.StatusOK, 2 * maxHeaderBytes: http.StatusRequestHeaderFieldsTooLarge} {
+	for size, want := range map[int]int{
+		maxHeaderBytes / 2: http.StatusOK,
+		2 * maxHeaderBytes: http.StatusRequestHeaderFieldsTooLarge,
+	} {
 		r, err := http.NewRequest(http.MethodGet, "http://"+addr, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -48,7 +51,11 @@ func TestHeaderSizeLimit(t *testing.T) {
 // Oversized and incomplete bodies are rejected.
 func TestBodySizeAndTimeLimits(t *testing.T) {
 	addr := startEchoServer(t)
-	for size, want := range map[int]int{10: http.StatusOK, maxBodyBytes: http.StatusOK, maxBodyBytes + 1: http.StatusRequestEntityTooLarge} {
+	for size, want := range map[int]int{
+		10:               http.StatusOK,
+		maxBodyBytes:     http.StatusOK,
+		maxBodyBytes + 1: http.StatusRequestEntityTooLarge,
+	} {
 		resp, err := http.Post("http://"+addr, "text/plain", strings.NewReader(strings.Repeat("x", size)))
 		if err != nil {
 			t.Fatal(err)
@@ -57,8 +64,11 @@ func TestBodySizeAndTimeLimits(t *testing.T) {
 			t.Errorf("%d-byte body: unexpected status %d with %d bytes", size, resp.StatusCode, len(body))
 		}
 	}
-	for size, want := range map[int]int{maxFormBytes: http.StatusOK, maxFormBytes + 1: http.StatusRequestEntityTooLarge} {
-		resp, err := http.Post("http://"+addr+"/console/topics", "text/plain", strings.NewReader(strings.Repeat("x", size)))
+	for size, want := range map[int]int{
+		maxFormBytes: http.StatusOK, maxFormBytes + 1: http.StatusRequestEntityTooLarge,
+	} {
+		resp, err := http.Post("http://"+addr+"/console/topics",
+			"text/plain", strings.NewReader(strings.Repeat("x", size)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +104,8 @@ func startTLSServer(t *testing.T, log slog.Handler) (*Server, func() (*tls.Conn,
 	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), certSource.TLS)
 	t.Cleanup(func() { _ = s.Close() })
 	return s, func() (*tls.Conn, error) {
-		return tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.Address().String(), &tls.Config{InsecureSkipVerify: true})
+		return tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.Address().String(),
+			&tls.Config{InsecureSkipVerify: true})
 	}
 }
 

@@ -37,7 +37,14 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 		return nil, fmt.Errorf("listen for HTTP on %s: %w", address, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Server{listener: &limitedListener{Listener: server.LimitDescriptors(l), limiter: preauth.NewLimiter[*limitedConn](maxConnections)}, cancel: cancel, done: make(chan struct{})}
+	s := &Server{
+		listener: &limitedListener{
+			Listener: server.LimitDescriptors(l),
+			limiter:  preauth.NewLimiter[*limitedConn](maxConnections),
+		},
+		cancel: cancel,
+		done:   make(chan struct{}),
+	}
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
 	s.http.MaxHeaderBytes = maxHeaderBytes
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }

@@ -44,7 +44,12 @@ func statuszHandler(n Node, version string) http.HandlerFunc {
 			writeJSON(w, n.Status())
 			return
 		}
-		p := statusPage{Cluster: n.Health(r.Context()), Self: n.Status(), Version: version, At: time.Now().Format(time.DateTime + " MST")}
+		p := statusPage{
+			Cluster: n.Health(r.Context()),
+			Self:    n.Status(),
+			Version: version,
+			At:      time.Now().Format(time.DateTime + " MST"),
+		}
 		if err := n.CheckReady(); err != nil {
 			p.Unready = err.Error()
 		}

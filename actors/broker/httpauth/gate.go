@@ -106,8 +106,9 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 	credentials := r.Header.Get("Authorization")
 	switch {
 	case credentials != "" && r.TLS == nil && !isLoopbackRequest(r):
-		return v, newDenial(http.StatusForbidden, "credentials were sent unencrypted; remote authentication requires TLS (set "+
-			"metrics.listen to an https:// address)")
+		return v, newDenial(http.StatusForbidden,
+			"credentials were sent unencrypted; remote authentication requires TLS (set "+
+				"metrics.listen to an https:// address)")
 	case basic && g.options.Users != nil:
 		p, err := g.options.Users.AuthenticatePassword(r.Context(), v.Host, user, password)
 		if err != nil {
@@ -141,14 +142,16 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 	case !g.tokenFailures.allowAttempt(r, g.now(), valid):
 		return newDenial(http.StatusTooManyRequests, "too many invalid tokens from this address; retry in one second")
 	case !valid:
-		return newDenial(http.StatusUnauthorized, "invalid admin token; pass this node's admin.token with --token or TROUPE_ADMIN_TOKEN")
+		return newDenial(http.StatusUnauthorized,
+			"invalid admin token; pass this node's admin.token with --token or TROUPE_ADMIN_TOKEN")
 	}
 	return nil
 }
 
 // hasLocalToken reports whether r is a direct request from this machine with the local token.
 func (g *Gate) hasLocalToken(r *http.Request) bool {
-	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) && hasBearerToken(r, g.options.LocalToken.valueOrEmpty())
+	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) &&
+		hasBearerToken(r, g.options.LocalToken.valueOrEmpty())
 }
 
 // isFromListenerAddress reports whether r's source and destination addresses are equal. This
@@ -166,7 +169,9 @@ func hasBearerToken(r *http.Request, token string) bool {
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
 }
 
-var changeRateExceeded = &Denial{http.StatusTooManyRequests, "too many changes: admin API rate limit exceeded; retry in one second"}
+var changeRateExceeded = &Denial{
+	http.StatusTooManyRequests, "too many changes: admin API rate limit exceeded; retry in one second",
+}
 
 // Allows reports whether the caller may perform the operation on the resource.
 func (g *Gate) Allows(v Caller, o authz.Operation, r authz.Resource) bool {
@@ -229,7 +234,12 @@ func (g *Gate) writeAuditEvent(r *http.Request, v Caller, o authz.Operation, den
 		v.Principal = adminPrincipal
 	}
 	g.options.Audit.Record(audit.Decision{
-		Client: v.Client, Service: "HTTP", API: r.Method + " " + r.URL.Path, Operation: o, Resource: authz.ClusterResource, Allowed: denial == nil,
+		Client:    v.Client,
+		Service:   "HTTP",
+		API:       r.Method + " " + r.URL.Path,
+		Operation: o,
+		Resource:  authz.ClusterResource,
+		Allowed:   denial == nil,
 	})
 }
 
@@ -250,10 +260,12 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 		return v, denial
 	case v.IsAdmin:
 	case g.hasNoAuthorizer() && g.options.Token != "":
-		return v, newDenial(http.StatusUnauthorized, "changes require this node's admin.token; pass it with --token or TROUPE_ADMIN_TOKEN")
+		return v, newDenial(http.StatusUnauthorized,
+			"changes require this node's admin.token; pass it with --token or TROUPE_ADMIN_TOKEN")
 	case g.hasNoAuthorizer() && (!isLoopbackRequest(r) || IsForwarded(r)):
-		return v, newDenial(http.StatusUnauthorized, "remote changes require admin.token; configure it on this node and pass it with "+
-			"--token or TROUPE_ADMIN_TOKEN")
+		return v, newDenial(http.StatusUnauthorized,
+			"remote changes require admin.token; configure it on this node and pass it with "+
+				"--token or TROUPE_ADMIN_TOKEN")
 	case !g.Allows(v, authz.Alter, authz.ClusterResource):
 		return v, g.permissionDenial(v, "change the cluster", authz.Alter)
 	}
@@ -266,10 +278,12 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 // permissionDenial returns 401 for an anonymous caller and 403 for an authenticated caller.
 func (g *Gate) permissionDenial(v Caller, action string, o authz.Operation) *Denial {
 	if v.Principal == authz.Anonymous {
-		return newDenial(http.StatusUnauthorized, "authentication required to %s: log in as a user with the %s permission on the "+
-			"cluster, or pass the admin token (--token, TROUPE_ADMIN_TOKEN)", action, o)
+		return newDenial(http.StatusUnauthorized,
+			"authentication required to %s: log in as a user with the %s permission on the "+
+				"cluster, or pass the admin token (--token, TROUPE_ADMIN_TOKEN)", action, o)
 	}
-	return newDenial(http.StatusForbidden, "%s is not authorized to %s: requires the %s permission on the cluster", v.Principal, action, o)
+	return newDenial(http.StatusForbidden, "%s is not authorized to %s: requires the %s permission on the cluster",
+		v.Principal, action, o)
 }
 
 // serveOrDeny calls next if denial is nil, and otherwise writes the error response.

@@ -48,7 +48,8 @@ func newTestLocalToken(t *testing.T) *LocalToken {
 
 // setLocalAddr sets the address on which the server received r.
 func setLocalAddr(r *http.Request, at string) {
-	*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, net.TCPAddrFromAddrPort(netip.MustParseAddrPort(at))))
+	*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey,
+		net.TCPAddrFromAddrPort(netip.MustParseAddrPort(at))))
 }
 
 // fakeUsers authenticates admin and guest. fakeAuthorizer grants guest no permissions.
@@ -72,19 +73,25 @@ func (fakeUsers) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, 
 type fakeAuthorizer struct{ authz.AllowAll }
 
 func (fakeAuthorizer) Allows(c authz.Client, o authz.Operation, r authz.Resource) bool {
-	return r == authz.ClusterResource && (c.Principal.Name == "admin" || c.Principal.Name == "viewer" && o == authz.Describe)
+	return r == authz.ClusterResource &&
+		(c.Principal.Name == "admin" || c.Principal.Name == "viewer" && o == authz.Describe)
 }
 
 // ACLs apply to every authentication method, and admin tokens bypass them. Remote plaintext
 // credentials are rejected.
 func TestGateEnforcesACLs(t *testing.T) {
 	localToken := newTestLocalToken(t)
-	g := New(Options{Token: "operators", LocalToken: localToken, Users: fakeUsers{}, Access: func() authz.Authorizer { return fakeAuthorizer{} }})
+	g := New(Options{Token: "operators", LocalToken: localToken, Users: fakeUsers{}, Access: func() authz.Authorizer {
+		return fakeAuthorizer{}
+	}})
 	withPassword := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
 	remote := func(more func(*http.Request)) func(*http.Request) {
-		return func(r *http.Request) { r.RemoteAddr, r.Host = "192.0.2.1:4", "broker.example:9094"; more(r) }
+		return func(r *http.Request) {
+			r.RemoteAddr, r.Host = "192.0.2.1:4", "broker.example:9094"
+			more(r)
+		}
 	}
 	secure := func(certificate string, more func(*http.Request)) func(*http.Request) {
 		return remote(func(r *http.Request) {
@@ -102,31 +109,41 @@ func TestGateEnforcesACLs(t *testing.T) {
 		from                    func(*http.Request)
 		wantDescribe, wantAlter int
 	}{
-		"anonymous":                          {noop, 401, 401},
-		"authorized user":                    {withPassword("admin", "secret"), 200, 200},
-		"unauthorized user":                  {withPassword("guest", "secret"), 403, 403},
-		"a wrong password":                   {withPassword("admin", "guess"), 401, 401},
-		"admin token":                        {withBearerToken("operators"), 200, 200},
-		"local token":                        {withBearerToken(localToken.token), 200, 200},
-		"local token, remote":                {secure("", withBearerToken(localToken.token)), 401, 401},
-		"local token, from listener address": {secure("", func(r *http.Request) { withBearerToken(localToken.token)(r); setLocalAddr(r, "192.0.2.1:9094") }), 200, 200},
-		"local token, from adjacent address": {secure("", func(r *http.Request) { withBearerToken(localToken.token)(r); setLocalAddr(r, "192.0.2.2:9094") }), 401, 401},
-		"local token, proxied":               {func(r *http.Request) { withBearerToken(localToken.token)(r); r.Header.Set("Via", "1.1 proxy") }, 401, 401},
-		"another token":                      {withBearerToken("guess"), 401, 401},
-		"no token":                           {withBearerToken(""), 401, 401},
-		"remote anonymous":                   {remote(noop), 401, 403},
-		"remote user, plaintext":             {remote(withPassword("admin", "secret")), 403, 403},
-		"remote token, plaintext":            {remote(withBearerToken("operators")), 403, 403},
-		"remote user, TLS":                   {secure("", withPassword("admin", "secret")), 200, 200},
-		"remote token, TLS":                  {secure("", withBearerToken("operators")), 200, 200},
-		"remote anonymous, TLS":              {secure("", noop), 401, 401},
-		"a certificate":                      {secure("admin", noop), 200, 200},
-		"certificate with Describe":          {secure("viewer", noop), 200, 403},
+		"anonymous":           {noop, 401, 401},
+		"authorized user":     {withPassword("admin", "secret"), 200, 200},
+		"unauthorized user":   {withPassword("guest", "secret"), 403, 403},
+		"a wrong password":    {withPassword("admin", "guess"), 401, 401},
+		"admin token":         {withBearerToken("operators"), 200, 200},
+		"local token":         {withBearerToken(localToken.token), 200, 200},
+		"local token, remote": {secure("", withBearerToken(localToken.token)), 401, 401},
+		"local token, from listener address": {secure("", func(r *http.Request) {
+			withBearerToken(localToken.token)(r)
+			setLocalAddr(r, "192.0.2.1:9094")
+		}), 200, 200},
+		"local token, from adjacent address": {secure("", func(r *http.Request) {
+			withBearerToken(localToken.token)(r)
+			setLocalAddr(r, "192.0.2.2:9094")
+		}), 401, 401},
+		"local token, proxied": {func(r *http.Request) {
+			withBearerToken(localToken.token)(r)
+			r.Header.Set("Via", "1.1 proxy")
+		}, 401, 401},
+		"another token":             {withBearerToken("guess"), 401, 401},
+		"no token":                  {withBearerToken(""), 401, 401},
+		"remote anonymous":          {remote(noop), 401, 403},
+		"remote user, plaintext":    {remote(withPassword("admin", "secret")), 403, 403},
+		"remote token, plaintext":   {remote(withBearerToken("operators")), 403, 403},
+		"remote user, TLS":          {secure("", withPassword("admin", "secret")), 200, 200},
+		"remote token, TLS":         {secure("", withBearerToken("operators")), 200, 200},
+		"remote anonymous, TLS":     {secure("", noop), 401, 401},
+		"a certificate":             {secure("admin", noop), 200, 200},
+		"certificate with Describe": {secure("viewer", noop), 200, 403},
 		"cross-site Sec-Fetch-Site": {secure("", func(r *http.Request) {
 			withPassword("admin", "secret")(r)
 			r.Header.Set("Sec-Fetch-Site", "cross-site")
 		}), 200, 403},
-		"cross-site Origin": {secure("admin", func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") }), 200, 403},
+		"cross-site Origin": {secure("admin", func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") }),
+			200, 403},
 	} {
 		if got := sendRequest(g.RequireDescribe, c.from).StatusCode; got != c.wantDescribe {
 			t.Errorf("%s: RequireDescribe returned %d, want %d", name, got, c.wantDescribe)
@@ -176,18 +193,27 @@ func TestDNSRebindingRejectedWithAnonymousAccess(t *testing.T) {
 		more       func(*http.Request)
 		want       int
 	}{
-		"rebound host":                    {everybody, "evil.example:9094", noop, 403},
-		"rebound host with proxy header":  {everybody, "evil.example:9094", func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") }, 403},
+		"rebound host": {everybody, "evil.example:9094", noop, 403},
+		"rebound host with proxy header": {everybody, "evil.example:9094",
+			func(r *http.Request) { r.Header.Set("Via", "1.1 proxy") }, 403},
 		"rebound host with invalid token": {everybody, "evil.example:9094", withBearerToken("guess"), 401},
 		"a name of the machine":           {everybody, "localhost:9094", noop, 200},
 		"advertised host":                 {everybody, "kafka-1.example:9094", noop, 200},
-		"a scrape by a service":           {everybody, "troupe.svc:9094", func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
-		"a user":                          {everybody, "proxy.example", func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
-		"an operator":                     {everybody, "proxy.example", withBearerToken("operators"), 200},
-		"login required":                  {fakeAuthorizer{}, "proxy.example", noop, 401},
+		"a scrape by a service": {everybody, "troupe.svc:9094",
+			func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" }, 200},
+		"a user": {everybody, "proxy.example",
+			func(r *http.Request) { r.SetBasicAuth("guest", "secret") }, 200},
+		"an operator":    {everybody, "proxy.example", withBearerToken("operators"), 200},
+		"login required": {fakeAuthorizer{}, "proxy.example", noop, 401},
 	} {
-		g := New(Options{Token: "operators", Users: fakeUsers{}, HostAliases: []string{"kafka-1.example"}, Access: func() authz.Authorizer { return c.authorizer }})
-		if got := sendRequest(g.RequireDescribe, func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
+		g := New(Options{
+			Token:       "operators",
+			Users:       fakeUsers{},
+			HostAliases: []string{"kafka-1.example"},
+			Access:      func() authz.Authorizer { return c.authorizer },
+		})
+		if got := sendRequest(g.RequireDescribe,
+			func(r *http.Request) { r.Host = c.host; c.more(r) }).StatusCode; got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}
@@ -213,8 +239,12 @@ func TestLocalTokenDiscovery(t *testing.T) {
 		"another machine": func(r *http.Request) { r.RemoteAddr = "192.0.2.1:4" },
 		"proxied":         func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
 	} {
-		remoteResp := sendRequest(New(Options{LocalToken: localToken, Access: func() authz.Authorizer { return fakeAuthorizer{} }}).RequireDescribe, modify)
-		if challenges := remoteResp.Header.Values("WWW-Authenticate"); remoteResp.StatusCode != http.StatusUnauthorized || strings.Contains(strings.Join(challenges, " "), "file") {
+		remoteResp := sendRequest(New(Options{
+			LocalToken: localToken, Access: func() authz.Authorizer { return fakeAuthorizer{} },
+		}).RequireDescribe, modify)
+		if challenges := remoteResp.Header.Values(
+			"WWW-Authenticate"); remoteResp.StatusCode != http.StatusUnauthorized ||
+			strings.Contains(strings.Join(challenges, " "), "file") {
 			t.Errorf("%s: got challenges %q, want 401 without a token path", name, challenges)
 		}
 	}
@@ -238,7 +268,8 @@ func TestLocalTokenBoundToAddress(t *testing.T) {
 	}{
 		{"127.0.0.1:9094", "127.0.0.1:9094", true}, {"127.0.0.1:9094", "127.0.0.1:9095", false},
 		{"127.0.0.1:9094", "127.0.0.2:9094", false}, {"127.0.0.1:9094", "[::1]:9094", false},
-		{"[::]:9094", "127.0.0.1:9094", true}, {"[::]:9094", "[::1]:9094", true}, {"[::]:9094", "192.0.2.1:9094", false},
+		{"[::]:9094", "127.0.0.1:9094", true}, {"[::]:9094", "[::1]:9094", true},
+		{"[::]:9094", "192.0.2.1:9094", false},
 		{"0.0.0.0:9094", "127.0.0.1:9094", true}, {"0.0.0.0:9094", "[::1]:9094", false},
 		{"192.0.2.1:9094", "127.0.0.1:9094", false},
 	} {
@@ -253,10 +284,12 @@ func TestLocalTokenBoundToAddress(t *testing.T) {
 		}
 		// Older CLI builds send the file's entire contents.
 		text, err := os.ReadFile(localToken.File)
-		if got := sendRequest(g.RequireAlter, withBearerToken(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
+		if got := sendRequest(g.RequireAlter,
+			withBearerToken(strings.TrimSpace(string(text)))).StatusCode; err != nil || got != http.StatusOK {
 			t.Errorf("token file for %s: got status %d and error %v, want 200", c.bound, got, err)
 		}
-		if err := os.WriteFile(localToken.File, []byte(localTokenPrefix+"OLDER\n"), 0o600); err != nil || ReadLocalToken(resp, peer) != "" {
+		if err := os.WriteFile(localToken.File, []byte(localTokenPrefix+"OLDER\n"), 0o600); err != nil ||
+			ReadLocalToken(resp, peer) != "" {
 			t.Errorf("token without an address was accepted for %s: %v", c.peer, err)
 		}
 	}
@@ -270,7 +303,10 @@ func TestGateRateLimits(t *testing.T) {
 	g.now = func() time.Time { return now }
 	count := func(address, token string) (accepted int) {
 		for range 2 * changeBurst {
-			if resp := sendRequest(g.RequireAlter, func(r *http.Request) { withTLSSource(address)(r); withBearerToken(token)(r) }); resp.StatusCode != http.StatusTooManyRequests {
+			if resp := sendRequest(g.RequireAlter, func(r *http.Request) {
+				withTLSSource(address)(r)
+				withBearerToken(token)(r)
+			}); resp.StatusCode != http.StatusTooManyRequests {
 				accepted++
 			} else if resp.Header.Get("Retry-After") == "" {
 				t.Fatal("429 response has no Retry-After header")

@@ -39,7 +39,10 @@ func WriteLocalToken(dir string, addr net.Addr) (*LocalToken, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &LocalToken{File: filepath.Join(dir, localTokenFile), token: localTokenPrefix + rand.Text() + "@" + addr.String()}
+	t := &LocalToken{
+		File:  filepath.Join(dir, localTokenFile),
+		token: localTokenPrefix + rand.Text() + "@" + addr.String(),
+	}
 	tmp := t.File + ".new"
 	err = errors.Join(os.RemoveAll(tmp), os.WriteFile(tmp, []byte(t.token+"\n"), 0o600))
 	if err == nil {
@@ -78,7 +81,8 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 			continue
 		}
 		b, err := os.ReadFile(m[1])
-		if token := strings.TrimSpace(string(b)); err == nil && strings.HasPrefix(token, localTokenPrefix) && tokenMatchesAddress(token, peer) {
+		if token := strings.TrimSpace(string(b)); err == nil && strings.HasPrefix(token, localTokenPrefix) &&
+			tokenMatchesAddress(token, peer) {
 			return token
 		}
 	}

@@ -48,7 +48,9 @@ const ProxiedReason = "access is allowed only from this machine, not through a p
 
 // IsForwarded reports whether r has a header that proxies add.
 func IsForwarded(r *http.Request) bool {
-	return slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"}, func(name string) bool { return r.Header.Get(name) != "" })
+	return slices.ContainsFunc([]string{"Forwarded", "X-Forwarded-For", "X-Real-Ip", "Via"}, func(name string) bool {
+		return r.Header.Get(name) != ""
+	})
 }
 
 // remoteAddr returns the request's source address, or the zero Addr if it is unknown.

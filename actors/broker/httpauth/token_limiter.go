@@ -70,7 +70,9 @@ func (g *tokenFailureLimiter) evictIfFull(now time.Time) {
 	if len(g.bySource) < maxTrackedSources {
 		return
 	}
-	maps.DeleteFunc(g.bySource, func(_ sourceKey, limiter *rate.Limiter) bool { return limiter.TokensAt(now) >= failureBurst })
+	maps.DeleteFunc(g.bySource, func(_ sourceKey, limiter *rate.Limiter) bool {
+		return limiter.TokensAt(now) >= failureBurst
+	})
 	// Free a quarter of the entries to amortize the scan.
 	maps.DeleteFunc(g.bySource, func(sourceKey, *rate.Limiter) bool { return len(g.bySource) > maxTrackedSources*3/4 })
 }

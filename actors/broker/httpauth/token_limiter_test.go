@@ -34,10 +34,13 @@ func TestTokenFailuresLimitedPerSource(t *testing.T) {
 		"local proxy":  {proxied, withTLSSource("127.0.0.1:4")},
 	} {
 		localToken, now := newTestLocalToken(t), time.Unix(1000, 0)
-		g := New(Options{Token: "secret", LocalToken: localToken, Access: func() authz.Authorizer { return fakeAuthorizer{} }})
+		g := New(Options{Token: "secret", LocalToken: localToken, Access: func() authz.Authorizer {
+			return fakeAuthorizer{}
+		}})
 		g.now = func() time.Time { return now }
 		statusFor := func(source func(*http.Request), token string) int {
-			return sendRequest(g.RequireDescribe, func(r *http.Request) { source(r); withBearerToken(token)(r) }).StatusCode
+			return sendRequest(g.RequireDescribe,
+				func(r *http.Request) { source(r); withBearerToken(token)(r) }).StatusCode
 		}
 		for i := range 2 * failureBurst {
 			statusFor(c.attacker(i), "guess")

@@ -67,7 +67,13 @@ func TestMetricNamingConventions(t *testing.T) {
 		if strings.HasSuffix(f.name, "_total") && f.kind != counter {
 			t.Errorf("%s is a %s, want a counter", f.name, f.kind)
 		}
-		for suffix, unit := range map[string]string{"_bytes": "By", "_bytes_total": "By", "_ms": "ms", "_seconds": "s", "_seconds_total": "s"} {
+		for suffix, unit := range map[string]string{
+			"_bytes":         "By",
+			"_bytes_total":   "By",
+			"_ms":            "ms",
+			"_seconds":       "s",
+			"_seconds_total": "s",
+		} {
 			if strings.HasSuffix(f.name, suffix) && f.unit != unit {
 				t.Errorf("%s has unit %s, want %s", f.name, f.unit, unit)
 			}

@@ -29,7 +29,10 @@ type metricFamily struct {
 // allFamilies returns all metrics in documentation order. d and f may be nil.
 func allFamilies(d *spanPipeline, f *forward.Forwarder) []metricFamily {
 	var all []metricFamily
-	for _, table := range [][]metricFamily{raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies, groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f)} {
+	for _, table := range [][]metricFamily{
+		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, transactionFamilies,
+		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
+	} {
 		all = append(all, table...)
 	}
 	return all
@@ -53,7 +56,10 @@ func newScrapeData(o *node.Observation, s Scope) *scrapeData {
 	for _, g := range o.Groups {
 		groupPartitions += max(g.CommittedOffsets, len(g.Lags))
 	}
-	return &scrapeData{o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups), s.resolveAuto(max(groupPartitions, replicas))}
+	return &scrapeData{
+		o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups),
+		s.resolveAuto(max(groupPartitions, replicas)),
+	}
 }
 
 // pointSet collects the data points of one metric.
@@ -93,9 +99,13 @@ type bucketLayout struct {
 
 var (
 	// Raw latencies are in nanoseconds.
-	millisBuckets = bucketLayout{1e6, []float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}}
-	byteBuckets   = bucketLayout{1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20}}
-	countBuckets  = bucketLayout{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
+	millisBuckets = bucketLayout{
+		1e6, []float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000},
+	}
+	byteBuckets = bucketLayout{
+		1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20},
+	}
+	countBuckets = bucketLayout{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
 )
 
 // readScalar returns a collector for a single unlabeled value.

@@ -21,7 +21,8 @@ const otherGroups = "(others)"
 // offsets.
 func limitGroups(all []node.GroupStats) []node.GroupStats {
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b node.GroupStats) int {
-		return cmp.Or(compareTrueFirst(a.Members > 0, b.Members > 0), compareTrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
+		return cmp.Or(compareTrueFirst(a.Members > 0, b.Members > 0),
+			compareTrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
 	})
 	var merged []node.GroupStats
 	indexByLabel := make(map[string]int)

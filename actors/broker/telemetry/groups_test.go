@@ -22,7 +22,11 @@ func TestGroupLabelsSanitized(t *testing.T) {
 		{Group: "plain", State: "Stable", Members: 3},
 		{Group: "\xff\xfe", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 5, TimeLag: time.Second}}},
 		// same label as the next group
-		{Group: "\xfd\xfc", State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 6, TimeLag: 3 * time.Second}}},
+		{
+			Group: "\xfd\xfc",
+			State: "Empty",
+			Lags:  []node.PartitionLag{{Topic: "t", Records: 6, TimeLag: 3 * time.Second}},
+		},
 		{Group: strings.Repeat("é", 500), State: "Empty"},
 	}
 	f, _, _ := scrapeMetrics(t, Partitions, o)
@@ -79,7 +83,11 @@ func checkLabels(t *testing.T, o *node.Observation) {
 func TestGroupLabelCardinalityLimit(t *testing.T) {
 	o := newObservation(30)
 	for i := range 3 * maxGroupLabels {
-		g := node.GroupStats{Group: fmt.Sprintf("group-%05d", i), State: "Empty", Lags: []node.PartitionLag{{Topic: "t", Records: 1}}}
+		g := node.GroupStats{
+			Group: fmt.Sprintf("group-%05d", i),
+			State: "Empty",
+			Lags:  []node.PartitionLag{{Topic: "t", Records: 1}},
+		}
 		if i == 3*maxGroupLabels-1 {
 			g.State, g.Members = "Stable", 7
 		}
@@ -91,7 +99,8 @@ func TestGroupLabelCardinalityLimit(t *testing.T) {
 			t.Errorf("%s: %d series, want %d", name, n, maxGroupLabels+1)
 		}
 	}
-	if got := seriesValue(t, f, "troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*maxGroupLabels-1)); got != 7 {
+	if got := seriesValue(t, f,
+		"troupe_group_members", "group", fmt.Sprintf("group-%05d", 3*maxGroupLabels-1)); got != 7 {
 		t.Errorf("got %g members, want 7: an active group must retain its own series", got)
 	}
 	if got := seriesValue(t, f, "troupe_group_lag_records", "group", otherGroups); got != 2*maxGroupLabels {
@@ -110,9 +119,15 @@ func TestGroupMetricsByType(t *testing.T) {
 		{Group: "b", Kind: "share", State: "Stable", Members: 3, Epoch: 4, Age: time.Minute},
 		{Group: "c", Kind: "consumer", State: "Reconciling", Members: 1, Epoch: 5, Age: time.Second},
 	}
-	o.Shares = sharepartition.Stats{FirstDeliveries: 10, Redeliveries: 3, Groups: []sharepartition.GroupStats{{Group: "b", Locked: 8, Oldest: 9 * time.Second}}}
+	o.Shares = sharepartition.Stats{
+		FirstDeliveries: 10,
+		Redeliveries:    3,
+		Groups:          []sharepartition.GroupStats{{Group: "b", Locked: 8, Oldest: 9 * time.Second}},
+	}
 	for i := range 2 * maxGroupLabels {
-		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupStats{Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second})
+		o.Shares.Groups = append(o.Shares.Groups, sharepartition.GroupStats{
+			Group: fmt.Sprintf("group-%05d", i), Locked: 1, Oldest: time.Second,
+		})
 	}
 	f, _, _ := scrapeMetrics(t, Auto, o)
 	for _, c := range []struct {

@@ -40,7 +40,8 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 	}
 	if c := tracing.FromContext(ctx); c.Sampled() {
 		r = r.Clone()
-		r.AddAttrs(slog.String("trace_id", hex.EncodeToString(c.Trace[:])), slog.String("span_id", hex.EncodeToString(c.Span[:])))
+		r.AddAttrs(slog.String("trace_id", hex.EncodeToString(c.Trace[:])),
+			slog.String("span_id", hex.EncodeToString(c.Span[:])))
 	}
 	return h.next.Handle(ctx, r)
 }

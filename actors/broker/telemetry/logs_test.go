@@ -32,7 +32,8 @@ func TestLogHandlerRateLimit(t *testing.T) {
 	if n := strings.Count(out.String(), "each counts"); n != 100 {
 		t.Errorf("%d errors, want 100", n)
 	}
-	if !strings.Contains(lines[len(lines)-2], "suppressed_lines=80") || strings.Contains(lines[len(lines)-1], "suppressed_lines") {
+	if !strings.Contains(lines[len(lines)-2], "suppressed_lines=80") ||
+		strings.Contains(lines[len(lines)-1], "suppressed_lines") {
 		t.Errorf("got last lines %q, want suppressed_lines=80 on only the first", lines[len(lines)-2:])
 	}
 	if !strings.Contains(out.String(), `level=INFO msg="a storm"`) {
@@ -43,11 +44,13 @@ func TestLogHandlerRateLimit(t *testing.T) {
 func TestLogHandlerAddsTraceIDs(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(NewLogHandler(slog.NewTextHandler(&out, nil)))
-	ctx := tracing.ContextWith(context.Background(), tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}})
+	ctx := tracing.ContextWith(context.Background(),
+		tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}})
 	log.InfoContext(ctx, "within")
 	log.Info("without")
 	lines := strings.Split(out.String(), "\n")
-	if !strings.Contains(lines[0], "trace_id=01000000000000000000000000000000 span_id=0200000000000000") || strings.Contains(lines[1], "trace_id") {
+	if !strings.Contains(lines[0], "trace_id=01000000000000000000000000000000 span_id=0200000000000000") ||
+		strings.Contains(lines[1], "trace_id") {
 		t.Errorf("%q", lines)
 	}
 }

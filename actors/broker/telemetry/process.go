@@ -39,7 +39,10 @@ func readRuntimeMetric(name string) float64 {
 }
 
 func memoryByKind() map[string]float64 {
-	return map[string]float64{"total": readRuntimeMetric("/memory/classes/total:bytes"), "heap": readRuntimeMetric("/memory/classes/heap/objects:bytes")}
+	return map[string]float64{
+		"total": readRuntimeMetric("/memory/classes/total:bytes"),
+		"heap":  readRuntimeMetric("/memory/classes/heap/objects:bytes"),
+	}
 }
 
 func gcCycles() float64 { return readRuntimeMetric("/gc/cycles/total:gc-cycles") }

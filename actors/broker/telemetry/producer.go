@@ -65,10 +65,17 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, w timeRange) (metricdata.
 	}
 	all := make([]metricdata.DataPoint[float64], len(points.values))
 	for i, v := range points.values {
-		all[i] = metricdata.DataPoint[float64]{Attributes: toAttributeSet(f.labels, v.labels), StartTime: w.from, Time: w.to, Value: v.value}
+		all[i] = metricdata.DataPoint[float64]{
+			Attributes: toAttributeSet(f.labels, v.labels),
+			StartTime:  w.from,
+			Time:       w.to,
+			Value:      v.value,
+		}
 	}
 	if f.kind == counter {
-		m.Data = metricdata.Sum[float64]{DataPoints: all, Temporality: metricdata.CumulativeTemporality, IsMonotonic: true}
+		m.Data = metricdata.Sum[float64]{
+			DataPoints: all, Temporality: metricdata.CumulativeTemporality, IsMonotonic: true,
+		}
 	} else {
 		m.Data = metricdata.Gauge[float64]{DataPoints: all}
 	}

@@ -14,12 +14,14 @@ import (
 // newMetricExporter creates the OTLP metric exporter.
 func (t *Telemetry) newMetricExporter() (e metric.Exporter, err error) {
 	if t.options.Protocol == "http" {
-		e, err = otlpmetrichttp.New(context.Background(), otlpmetrichttp.WithEndpointURL(t.options.Endpoint+"/v1/metrics"))
+		e, err = otlpmetrichttp.New(context.Background(),
+			otlpmetrichttp.WithEndpointURL(t.options.Endpoint+"/v1/metrics"))
 	} else {
 		e, err = otlpmetricgrpc.New(context.Background(), otlpmetricgrpc.WithEndpointURL(t.options.Endpoint))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP metric exporter for %s: %w",
+			configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }

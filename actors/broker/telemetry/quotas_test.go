@@ -11,11 +11,21 @@ import (
 func TestQuotaMetrics(t *testing.T) {
 	o := newObservation(1)
 	o.Quotas = []quota.Usage{
-		{Kind: quota.ProduceBytes, Entity: metadata.QuotaEntity{User: "u", ClientID: "c"}, Used: 7, Limit: 3, Throttled: 2 * time.Second},
+		{
+			Kind:      quota.ProduceBytes,
+			Entity:    metadata.QuotaEntity{User: "u", ClientID: "c"},
+			Used:      7,
+			Limit:     3,
+			Throttled: 2 * time.Second,
+		},
 		{Kind: quota.ProduceBytes, Entity: metadata.QuotaEntity{User: metadata.DefaultEntity}, Used: 1, Limit: 3},
 	}
 	families, _, _ := scrapeMetrics(t, Auto, o)
-	for name, want := range map[string]float64{"troupe_quota_used_total": 7, "troupe_quota_limit": 3, "troupe_quota_throttled_seconds_total": 2} {
+	for name, want := range map[string]float64{
+		"troupe_quota_used_total":              7,
+		"troupe_quota_limit":                   3,
+		"troupe_quota_throttled_seconds_total": 2,
+	} {
 		f := families[name]
 		if f == nil || len(f.Metric) != 2 {
 			t.Errorf("%s: %v", name, f)

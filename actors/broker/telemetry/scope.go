@@ -66,7 +66,9 @@ func readPerReplica(f aggregateFunc, get func(*node.ReplicaStats) (v float64, ok
 }
 
 // readPerReplicaLabeled is like readPerReplica with a third label.
-func readPerReplicaLabeled(f aggregateFunc, get func(r *node.ReplicaStats, emit func(v float64, extra string))) func(*scrapeData, *pointSet) {
+func readPerReplicaLabeled(
+	f aggregateFunc, get func(r *node.ReplicaStats, emit func(v float64, extra string)),
+) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {
 		agg := aggregator{combine: f, values: make(map[seriesKey]float64)}
 		for i := range r.Replicas {
@@ -86,7 +88,9 @@ func readReplicaCounter(get func(replica.Counters) uint64) func(*scrapeData, *po
 }
 
 // readReplicaCountersLabeled is like readReplicaCounter with a third label.
-func readReplicaCountersLabeled(get func(c replica.Counters, emit func(v uint64, extra string))) func(*scrapeData, *pointSet) {
+func readReplicaCountersLabeled(
+	get func(c replica.Counters, emit func(v uint64, extra string)),
+) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {
 		agg := aggregator{combine: aggregateSum, values: make(map[seriesKey]float64)}
 		add := func(topic string, partition int32, c replica.Counters) {

@@ -32,7 +32,8 @@ func TestScrapeDisconnectLoggedOnce(t *testing.T) {
 	}
 	defer func() { _ = tel.Shutdown(t.Context()) }()
 	tel.SetSource(staticSource{newObservation(10)})
-	tel.MetricsHandler().ServeHTTP(&disconnectingWriter{ResponseRecorder: httptest.NewRecorder()}, httptest.NewRequest("GET", "/metrics", nil))
+	tel.MetricsHandler().ServeHTTP(&disconnectingWriter{ResponseRecorder: httptest.NewRecorder()},
+		httptest.NewRequest("GET", "/metrics", nil))
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "level=INFO") {
 		t.Errorf("got %d log lines, want one INFO line: %.500s", strings.Count(text, "\n"), text)
 	}

@@ -60,14 +60,20 @@ func New(o Options) (*Telemetry, error) {
 	}
 	t.producer = &metricProducer{families: allFamilies(t.spans, t.clients), scope: o.Partitions, started: time.Now()}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	// Export names verbatim, because they already include their unit and _total suffixes.
-	scrape, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithProducer(t.producer), exporter.WithoutScopeInfo(),
+	scrape, err := exporter.New(exporter.WithRegisterer(registry), exporter.WithProducer(t.producer),
+		exporter.WithoutScopeInfo(),
 		exporter.WithoutTargetInfo(), exporter.WithTranslationStrategy(otlptranslator.NoTranslation))
 	if err != nil {
 		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
-	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, ErrorLog: scrapeErrorLogger{o.Logger}, MaxRequestsInFlight: maxConcurrentScrapes})
+	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		ErrorHandling:       promhttp.ContinueOnError,
+		ErrorLog:            scrapeErrorLogger{o.Logger},
+		MaxRequestsInFlight: maxConcurrentScrapes,
+	})
 	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
 	options := []metric.Option{metric.WithReader(scrape), metric.WithResource(t.newResource())}
 	if o.Endpoint != "" {
@@ -75,7 +81,9 @@ func New(o Options) (*Telemetry, error) {
 		if err != nil {
 			return nil, err
 		}
-		options = append(options, metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(o.PushInterval), metric.WithProducer(t.producer))))
+		options = append(options,
+			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(o.PushInterval),
+				metric.WithProducer(t.producer))))
 	}
 	t.metrics = metric.NewMeterProvider(options...)
 	return t, nil

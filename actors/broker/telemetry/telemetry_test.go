@@ -36,17 +36,42 @@ func (s staticSource) Observe(context.Context) *node.Observation { return s.o }
 // every third partition.
 func newObservation(partitions int) *node.Observation {
 	o := &node.Observation{
-		Status: node.Status{Node: 1, ClusterID: "c", MetaLeader: 1}, Version: "v1", Image: metadata.NewMachine().Image(),
-		Meters: &replica.Metrics{}, Stages: &latency.Recorder{}, UnlistedCounters: map[string]replica.Counters{"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000}},
-		Server: server.Stats{Requests: []server.RequestStats{{Key: 0, Code: 6, Latency: latency.Counts{Count: 2, Sum: 3e6, Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}}}}}},
-		Peers:  []transport.PeerStats{{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}}},
+		Status:  node.Status{Node: 1, ClusterID: "c", MetaLeader: 1},
+		Version: "v1",
+		Image:   metadata.NewMachine().Image(),
+		Meters:  &replica.Metrics{},
+		Stages:  &latency.Recorder{},
+		UnlistedCounters: map[string]replica.Counters{
+			"": {ElectionsWon: 60}, "topic-001": {ElectionsWon: 40, Commits: 1000},
+		},
+		Server: server.Stats{
+			Requests: []server.RequestStats{
+				{
+					Key:  0,
+					Code: 6,
+					Latency: latency.Counts{
+						Count:   2,
+						Sum:     3e6,
+						Buckets: []latency.Bucket{{UpperBound: 1e6, Count: 1}, {UpperBound: 2e6, Count: 1}},
+					},
+				},
+			},
+		},
+		Peers: []transport.PeerStats{
+			{Peer: 2, Up: true, RPCs: []transport.RPCStats{{Kind: "hello", Failed: 1}}},
+		},
 	}
 	o.Store = storage.Usage{Disk: 4000, Free: 5000, Live: 3000, Reclaimed: 2000}
 	o.Meters.TailReads.Store(7)
 	o.Peers[0].Classes[0].Name, o.Peers[0].Classes[1].Name = "control", "bulk"
 	o.Peers[0].Snapshots = []transport.SnapshotStats{{Type: "offer", Delivery: "actor", Received: 1}}
 	for i := range partitions {
-		r := node.ReplicaStats{Topic: fmt.Sprintf("topic-%03d", i/10), Partition: int32(i % 10), Wanted: 3, View: &replica.View{Log: logreader.Log{HighWatermark: int64(i)}}}
+		r := node.ReplicaStats{
+			Topic:     fmt.Sprintf("topic-%03d", i/10),
+			Partition: int32(i % 10),
+			Wanted:    3,
+			View:      &replica.View{Log: logreader.Log{HighWatermark: int64(i)}},
+		}
 		r.Status.Status = raft.Status{Role: raft.Follower, Term: uint64(5 + i), Last: 30, Commit: 20, Applied: 20}
 		r.Status.Counts = replica.Counters{ElectionsWon: 1, Commits: 10}
 		r.Status.TailBytes = 100
@@ -61,7 +86,9 @@ func newObservation(partitions int) *node.Observation {
 }
 
 // scrapeMetrics serves /metrics for the observation and parses the response.
-func scrapeMetrics(t testing.TB, s Scope, o *node.Observation) (families map[string]*dto.MetricFamily, bytes int, took time.Duration) {
+func scrapeMetrics(
+	t testing.TB, s Scope, o *node.Observation,
+) (families map[string]*dto.MetricFamily, bytes int, took time.Duration) {
 	t.Helper()
 	tel, err := New(Options{NodeID: 1, Partitions: s, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -136,7 +163,8 @@ func TestUnreadScrapesAreBounded(t *testing.T) {
 	var scrapes sync.WaitGroup
 	for range maxConcurrentScrapes {
 		scrapes.Go(func() {
-			tel.MetricsHandler().ServeHTTP(&blockingWriter{httptest.NewRecorder(), begun, read}, httptest.NewRequest("GET", "/metrics", nil))
+			tel.MetricsHandler().ServeHTTP(&blockingWriter{httptest.NewRecorder(), begun, read},
+				httptest.NewRequest("GET", "/metrics", nil))
 		})
 	}
 	for range maxConcurrentScrapes {
@@ -165,27 +193,39 @@ func TestPartitionScopeSeries(t *testing.T) {
 	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
 		t.Errorf("the term is %g, want 29", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_follower_lag_entries", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 27 {
+	if got := seriesValue(t, f,
+		"troupe_raft_follower_lag_entries", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 27 {
 		t.Errorf("the lag is %g, want 27", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_follower_lag_ms", "topic", "topic-002", "partition", "7", "follower_id", "2"); got != 1000 {
+	if got := seriesValue(t, f, "troupe_raft_follower_lag_ms", "topic", "topic-002", "partition", "7", "follower_id",
+		"2"); got != 1000 {
 		t.Errorf("the lag is %g ms, want 1000", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
+	if got := seriesValue(t, f,
+		"troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
 		t.Errorf("a leader's state is %g, want 1", got)
 	}
-	if got := seriesValue(t, f, "troupe_raft_election_count", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
+	if got := seriesValue(t, f,
+		"troupe_raft_election_count", "topic", "topic-000", "partition", "0", "result", "won"); got != 1 {
 		t.Errorf("%g elections won, want 1", got)
 	}
-	if got := seriesValue(t, f, "troupe_requests_total", "api", "Produce", "error", "NOT_LEADER_FOR_PARTITION"); got != 2 {
+	if got := seriesValue(t, f,
+		"troupe_requests_total", "api", "Produce", "error", "NOT_LEADER_FOR_PARTITION"); got != 2 {
 		t.Errorf("%g produce requests failed, want 2", got)
 	}
-	for name, want := range map[string]float64{"disk_bytes": 4000, "free_bytes": 5000, "live_bytes": 3000, "reclaimed_bytes_total": 2000, "cache_bytes": 3000} {
+	for name, want := range map[string]float64{
+		"disk_bytes":            4000,
+		"free_bytes":            5000,
+		"live_bytes":            3000,
+		"reclaimed_bytes_total": 2000,
+		"cache_bytes":           3000,
+	} {
 		if got := seriesValue(t, f, "troupe_storage_"+name); got != want {
 			t.Errorf("troupe_storage_%s is %g, want %g", name, got, want)
 		}
 	}
-	if memory, store := seriesValue(t, f, "troupe_storage_reads_total", "source", "memory"), seriesValue(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
+	if memory, store := seriesValue(t, f, "troupe_storage_reads_total", "source", "memory"),
+		seriesValue(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
 		t.Errorf("%g reads of memory and %g of the store, want 7 and 0", memory, store)
 	}
 	h := f["troupe_request_latency_ms"].GetMetric()[0].GetHistogram()
@@ -193,7 +233,8 @@ func TestPartitionScopeSeries(t *testing.T) {
 		t.Errorf("got %v, want two samples with a sum of 3 ms", h)
 	}
 	for _, b := range h.Bucket {
-		if want := map[bool]uint64{true: 1, false: 2}[b.GetUpperBound() < 2]; b.GetUpperBound() >= 1 && b.GetCumulativeCount() != want {
+		if want := map[bool]uint64{true: 1, false: 2}[b.GetUpperBound() < 2]; b.GetUpperBound() >= 1 &&
+			b.GetCumulativeCount() != want {
 			t.Errorf("%d requests within %g ms, want %d", b.GetCumulativeCount(), b.GetUpperBound(), want)
 		}
 	}
@@ -249,14 +290,20 @@ func TestConsumerLagAggregatedAboveLimit(t *testing.T) {
 		for i := range groups {
 			g := node.GroupStats{Group: fmt.Sprintf("group-%03d", i), State: "Stable"}
 			for p := range int32(10) {
-				g.Lags = append(g.Lags, node.PartitionLag{Topic: "topic-000", Partition: p, Records: int64(p), TimeLag: time.Duration(p) * time.Second})
+				g.Lags = append(g.Lags, node.PartitionLag{
+					Topic:     "topic-000",
+					Partition: p,
+					Records:   int64(p),
+					TimeLag:   time.Duration(p) * time.Second,
+				})
 			}
 			o.Groups = append(o.Groups, g)
 		}
 	}
 	setGroups(AutoLimit / 10)
 	f, _, _ := scrapeMetrics(t, Auto, o)
-	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "group-007", "topic", "topic-000", "partition", "9"); got != 9 {
+	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "group-007", "topic", "topic-000", "partition",
+		"9"); got != 9 {
 		t.Errorf("the lag is %g, want 9", got)
 	}
 	setGroups(AutoLimit/10 + 1)

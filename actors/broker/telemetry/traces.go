@@ -40,7 +40,9 @@ const maxQueuedSpans = 8192
 func newSpanPipeline(e sdk.SpanExporter, r *resource.Resource) *spanPipeline {
 	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
 	d.abortCtx, d.abort = context.WithCancel(context.Background())
-	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(dropCountingExporter{e, d}, sdk.WithBatchTimeout(time.Second), sdk.WithBlocking()), sdk.WithResource(r), sdk.WithSampler(sdk.AlwaysSample()), sdk.WithIDGenerator(presetIDGenerator{}))
+	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(dropCountingExporter{e, d}, sdk.WithBatchTimeout(time.Second),
+		sdk.WithBlocking()), sdk.WithResource(r), sdk.WithSampler(sdk.AlwaysSample()),
+		sdk.WithIDGenerator(presetIDGenerator{}))
 	d.tracer = d.provider.Tracer("troupe")
 	go d.run()
 	return d
@@ -96,14 +98,18 @@ func (d *spanPipeline) exportSpan(s *tracing.Span) {
 	ctx := context.WithValue(context.Background(), spanKey{}, s)
 	if s.Parent != (tracing.SpanID{}) {
 		ctx = trace.ContextWithRemoteSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
-			TraceID: trace.TraceID(s.Trace), SpanID: trace.SpanID(s.Parent), TraceFlags: trace.FlagsSampled, Remote: true,
+			TraceID:    trace.TraceID(s.Trace),
+			SpanID:     trace.SpanID(s.Parent),
+			TraceFlags: trace.FlagsSampled,
+			Remote:     true,
 		}))
 	}
 	kind := trace.SpanKindInternal
 	if s.Kind == tracing.Server {
 		kind = trace.SpanKindServer
 	}
-	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind), trace.WithAttributes(spanAttributes(s)...))
+	_, span := d.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind),
+		trace.WithAttributes(spanAttributes(s)...))
 	if s.Error != "" {
 		span.SetStatus(codes.Error, s.Error)
 	}
@@ -114,7 +120,9 @@ func (d *spanPipeline) exportSpan(s *tracing.Span) {
 // exist.
 func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	p := &s.Location
-	all := []attribute.KeyValue{attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup))}
+	all := []attribute.KeyValue{
+		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup)),
+	}
 	if p.Topic != "" {
 		all = append(all, attribute.String("messaging.destination.name", p.Topic),
 			attribute.String("messaging.destination.partition.id", strconv.Itoa(int(p.Partition))))
@@ -126,7 +134,8 @@ func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 		all = append(all, attribute.Int64("messaging.kafka.offset", p.Offset))
 	}
 	if p.Index > 0 {
-		all = append(all, attribute.Int64("troupe.index", int64(p.Index)), attribute.Int64("troupe.term", int64(p.Term)))
+		all = append(all, attribute.Int64("troupe.index", int64(p.Index)),
+			attribute.Int64("troupe.term", int64(p.Term)))
 	}
 	if p.Replica > 0 {
 		all = append(all, attribute.Int64("troupe.replica", int64(p.Replica)))
@@ -191,7 +200,8 @@ func (t *Telemetry) newSpanExporter() (sdk.SpanExporter, error) {
 	}
 	e, err := otlptrace.New(context.Background(), client)
 	if err != nil {
-		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w", configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
+		return nil, fmt.Errorf("create OTLP trace exporter for %s: %w",
+			configdef.RedactURL("otlp.endpoint", t.options.Endpoint), err)
 	}
 	return e, nil
 }
@@ -207,7 +217,12 @@ func traceFamilies(d *spanPipeline) []metricFamily {
 		})
 	}
 	return []metricFamily{
-		{"troupe_spans_total", counter, "{span}", nil, "Total number of trace spans recorded for sampled batches and fetches.", get(func(d *spanPipeline) uint64 { return d.recorded.Load() })},
-		{"troupe_spans_dropped_total", counter, "{span}", nil, "Total number of trace spans dropped because the export failed or the queue was full.", get(func(d *spanPipeline) uint64 { return d.dropped.Load() })},
+		{"troupe_spans_total", counter, "{span}", nil,
+			"Total number of trace spans recorded for sampled batches and fetches.", get(func(d *spanPipeline) uint64 {
+				return d.recorded.Load()
+			})},
+		{"troupe_spans_dropped_total", counter, "{span}", nil,
+			"Total number of trace spans dropped because the export failed or the queue was full.",
+			get(func(d *spanPipeline) uint64 { return d.dropped.Load() })},
 	}
 }

@@ -33,7 +33,10 @@ func TestSpanPipelineCountsDrops(t *testing.T) {
 	for _, hangs := range []bool{false, true} {
 		d := newSpanPipeline(failingExporter{hangs}, resource.Empty())
 		for range many {
-			d.enqueueSpan(tracing.Span{Name: "produce", Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{1}}})
+			d.enqueueSpan(tracing.Span{
+				Name:    "produce",
+				Context: tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{1}},
+			})
 		}
 		if hangs && d.dropped.Load() == 0 {
 			t.Error("no spans were dropped while the exporter hung")
@@ -67,9 +70,12 @@ func TestShareDeliverySpanAttributes(t *testing.T) {
 		got[string(a.Key)] = a.Value.String()
 	}
 	want := map[string]string{
-		"messaging.system": "kafka", "messaging.destination.name": "jobs", "messaging.destination.partition.id": "3", "messaging.kafka.offset": "7",
-		"messaging.operation.name": "release", "messaging.operation.type": "settle", "messaging.consumer.group.name": "crew",
-		"messaging.batch.message_count": "2", "troupe.offset.last": "9", "troupe.member": "a", "troupe.delivery.count": "4", "troupe.shard": "0",
+		"messaging.system": "kafka", "messaging.destination.name": "jobs", "messaging.destination.partition.id": "3",
+		"messaging.kafka.offset":   "7",
+		"messaging.operation.name": "release", "messaging.operation.type": "settle",
+		"messaging.consumer.group.name": "crew",
+		"messaging.batch.message_count": "2", "troupe.offset.last": "9", "troupe.member": "a",
+		"troupe.delivery.count": "4", "troupe.shard": "0",
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)

@@ -7,34 +7,50 @@ import (
 )
 
 var transactionFamilies = []metricFamily{
-	{"troupe_transactions_open", gauge, "{transaction}", nil, "Number of incomplete transactions that this node coordinates.", readScalar(func(o *node.Observation) int { return o.Transactions.Open })},
-	{"troupe_transactions_oldest_seconds", gauge, "s", nil, "Age of the oldest incomplete transaction that this node coordinates, in seconds. A " +
-		"value above transaction.max.timeout.ms indicates that its markers cannot be written.", func(r *scrapeData, p *pointSet) {
-		p.addValue(r.Transactions.Age.Seconds())
-	}},
-	{"troupe_transactions_ended_total", counter, "{transaction}", []string{"outcome"}, "Total number of transactions ended by this coordinator, by outcome: committed, " +
-		"aborted (by the producer), timed out, fenced (by a newer producer) or taken over " +
-		"(decided by the previous coordinator).", func(r *scrapeData, p *pointSet) {
-		p.addValue(float64(r.Transactions.Committed), "committed")
-		for cause, n := range r.Transactions.Aborted {
-			outcome := txn.EndCause(cause).String()
-			if txn.EndCause(cause) == txn.CauseProducer {
-				outcome = "aborted"
-			}
-			p.addValue(float64(n), outcome)
-		}
-	}},
-	{"troupe_transaction_markers_ms", histogram, "ms", nil, "Time from a commit or abort decision until all transaction markers are written, in milliseconds.", func(r *scrapeData, p *pointSet) {
-		p.addHistogram(r.Transactions.MarkerLatency, millisBuckets)
-	}},
-	{"troupe_transaction_markers_waiting", gauge, "{marker}", nil, "Number of transaction markers waiting to be written to partitions.", readScalar(func(o *node.Observation) int64 { return o.Transactions.Markers })},
-	{"troupe_partition_last_stable_offset_lag", gauge, "{offset}", partitionLabels, "High watermark minus last stable offset on the leader: the number of offsets that " +
-		"read_committed consumers cannot read yet. Aggregation: maximum.",
-		readPerReplica(aggregateMax, func(r *node.ReplicaStats) (float64, bool) {
-			return float64(max(r.View.HighWatermark-r.View.LastStable, 0)), r.Topic != node.MetaTopic && r.View.Role == replica.Leader
+	{"troupe_transactions_open", gauge, "{transaction}", nil,
+		"Number of incomplete transactions that this node coordinates.", readScalar(func(o *node.Observation) int {
+			return o.Transactions.Open
 		})},
-	{"troupe_transactional_ids", gauge, "{id}", nil, "Number of transactional IDs that this node coordinates.", readScalar(func(o *node.Observation) int { return o.Transactions.IDs })},
-	{"troupe_transaction_bytes", gauge, "By", nil, "Estimated memory used by transaction state, in bytes. Limited to 1/32 of the node's memory.", readScalar(func(o *node.Observation) int64 { return o.Transactions.Bytes })},
-	{"troupe_transaction_unreadable_records_total", counter, "{record}", nil, "Total number of __transaction_state records that could not be decoded while loading transactions.",
+	{"troupe_transactions_oldest_seconds", gauge, "s", nil,
+		"Age of the oldest incomplete transaction that this node coordinates, in seconds. A " +
+			"value above transaction.max.timeout.ms indicates that its markers cannot be written.",
+		func(r *scrapeData, p *pointSet) {
+			p.addValue(r.Transactions.Age.Seconds())
+		}},
+	{"troupe_transactions_ended_total", counter, "{transaction}", []string{"outcome"},
+		"Total number of transactions ended by this coordinator, by outcome: committed, " +
+			"aborted (by the producer), timed out, fenced (by a newer producer) or taken over " +
+			"(decided by the previous coordinator).", func(r *scrapeData, p *pointSet) {
+			p.addValue(float64(r.Transactions.Committed), "committed")
+			for cause, n := range r.Transactions.Aborted {
+				outcome := txn.EndCause(cause).String()
+				if txn.EndCause(cause) == txn.CauseProducer {
+					outcome = "aborted"
+				}
+				p.addValue(float64(n), outcome)
+			}
+		}},
+	{"troupe_transaction_markers_ms", histogram, "ms", nil,
+		"Time from a commit or abort decision until all transaction markers are written, in milliseconds.",
+		func(r *scrapeData, p *pointSet) {
+			p.addHistogram(r.Transactions.MarkerLatency, millisBuckets)
+		}},
+	{"troupe_transaction_markers_waiting", gauge, "{marker}", nil,
+		"Number of transaction markers waiting to be written to partitions.",
+		readScalar(func(o *node.Observation) int64 { return o.Transactions.Markers })},
+	{"troupe_partition_last_stable_offset_lag", gauge, "{offset}", partitionLabels,
+		"High watermark minus last stable offset on the leader: the number of offsets that " +
+			"read_committed consumers cannot read yet. Aggregation: maximum.",
+		readPerReplica(aggregateMax, func(r *node.ReplicaStats) (float64, bool) {
+			return float64(max(r.View.HighWatermark-r.View.LastStable, 0)), r.Topic != node.MetaTopic &&
+				r.View.Role == replica.Leader
+		})},
+	{"troupe_transactional_ids", gauge, "{id}", nil, "Number of transactional IDs that this node coordinates.",
+		readScalar(func(o *node.Observation) int { return o.Transactions.IDs })},
+	{"troupe_transaction_bytes", gauge, "By", nil,
+		"Estimated memory used by transaction state, in bytes. Limited to 1/32 of the node's memory.",
+		readScalar(func(o *node.Observation) int64 { return o.Transactions.Bytes })},
+	{"troupe_transaction_unreadable_records_total", counter, "{record}", nil,
+		"Total number of __transaction_state records that could not be decoded while loading transactions.",
 		readScalar(func(o *node.Observation) int64 { return o.Transactions.CorruptRecords })},
 }

@@ -35,7 +35,8 @@ type markerKey struct {
 }
 
 func (p markerKey) compare(q markerKey) int {
-	return cmp.Or(cmp.Compare(p.request, q.request), cmp.Compare(p.topic, q.topic), cmp.Compare(p.partition, q.partition))
+	return cmp.Or(cmp.Compare(p.request, q.request), cmp.Compare(p.topic, q.topic),
+		cmp.Compare(p.partition, q.partition))
 }
 
 // WriteMarkers writes the requested markers and calls done once with the failures, when all markers
@@ -139,7 +140,8 @@ func (w *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
 	w.failed = append(w.failed, Failure{key.request, key.topic, key.partition, err.Kafka.Code, err.Error()})
 }
 
-var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for the transaction marker to commit: a majority of replicas must be available")
+var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut,
+	"timed out waiting for the transaction marker to commit: a majority of replicas must be available")
 
 func (w *resultCollector) expire() {
 	w.mu.Lock()

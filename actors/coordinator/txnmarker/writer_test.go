@@ -19,7 +19,9 @@ func (t *timer) Stop() bool { t.stopped = true; return true }
 
 // A slow partition does not delay the response beyond the timeout, and its late result is ignored.
 func TestWriteMarkersTimesOutSlowPartition(t *testing.T) {
-	image := &metadata.Image{Topics: map[string]*metadata.Topic{metadata.ConsumerOffsets: {Name: metadata.ConsumerOffsets}}}
+	image := &metadata.Image{
+		Topics: map[string]*metadata.Topic{metadata.ConsumerOffsets: {Name: metadata.ConsumerOffsets}},
+	}
 	for i := range int32(3) {
 		offsets := image.Topics[metadata.ConsumerOffsets]
 		offsets.Partitions = append(offsets.Partitions, &metadata.Partition{Topic: offsets.Name, Index: i})
@@ -47,7 +49,8 @@ func TestWriteMarkersTimesOutSlowPartition(t *testing.T) {
 		t.Fatal("responded before the timeout")
 	}
 	expire()
-	if len(results) != 1 || len(results[0]) != 2 || !slices.ContainsFunc(results[0], failed(1, kerr.RequestTimedOut)) || !slices.ContainsFunc(results[0], failed(3, kerr.UnknownTopicOrPartition)) {
+	if len(results) != 1 || len(results[0]) != 2 || !slices.ContainsFunc(results[0], failed(1, kerr.RequestTimedOut)) ||
+		!slices.ContainsFunc(results[0], failed(3, kerr.UnknownTopicOrPartition)) {
 		t.Fatalf("got %+v, want failures for partitions 1 and 3", results)
 	}
 	written[1](nil)
@@ -66,7 +69,10 @@ func TestWriteMarkersTimesOutSlowPartition(t *testing.T) {
 // An early response would allow a retry to overtake the original marker, which could end the next
 // transaction.
 func TestWriteMarkersSubmitsAllBeforeResponding(t *testing.T) {
-	offsets := &metadata.Topic{Name: metadata.ConsumerOffsets, Partitions: []*metadata.Partition{{Index: 0}, {Index: 1}}}
+	offsets := &metadata.Topic{
+		Name:       metadata.ConsumerOffsets,
+		Partitions: []*metadata.Partition{{Index: 0}, {Index: 1}},
+	}
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{offsets.Name: offsets}}
 	expire, results := func() {}, 0
 	l := Writer{

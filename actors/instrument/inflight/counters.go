@@ -28,7 +28,10 @@ const (
 	numResources
 )
 
-var names = [numResources]string{"requests", "request_bytes", "answer_bytes", "buffers", "fetches", "sessions", "session_bytes", "records", "waits", "instance_bytes"}
+var names = [numResources]string{
+	"requests", "request_bytes", "answer_bytes", "buffers", "fetches", "sessions", "session_bytes", "records", "waits",
+	"instance_bytes",
+}
 
 // String returns the resource name used in metrics and logs.
 func (resource Resource) String() string { return names[resource] }

@@ -89,7 +89,8 @@ func TestSnapshotJSONRoundTrip(t *testing.T) {
 	if err := json.Unmarshal(text, &back); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := back["apply"], c.Apply.Read(); got.Count != 1 || !slices.Equal(got.Buckets, want.Buckets) || got.Sum != want.Sum {
+	if got, want := back["apply"], c.Apply.Read(); got.Count != 1 || !slices.Equal(got.Buckets, want.Buckets) ||
+		got.Sum != want.Sum {
 		t.Fatalf("round trip of %+v returned %+v", want, got)
 	}
 }

@@ -45,9 +45,12 @@ func (c *Recorder) Read() Snapshot {
 		return Snapshot{}
 	}
 	return Snapshot{
-		"check": c.Check.Read(), "queue": c.Queue.Read(), "stage": c.Stage.Read(), "wait": c.Wait.Read(), "sync": c.Sync.Read(),
-		"replicate": c.Replicate.Read(), "apply": c.Apply.Read(), "answer": c.Response.Read(), "request": c.Request.Read(),
-		"group_writes": c.GroupWrites.Read(), "group_bytes": c.GroupBytes.Read(), "proposal_bytes": c.ProposalBytes.Read(),
+		"check": c.Check.Read(), "queue": c.Queue.Read(), "stage": c.Stage.Read(), "wait": c.Wait.Read(),
+		"sync":      c.Sync.Read(),
+		"replicate": c.Replicate.Read(), "apply": c.Apply.Read(), "answer": c.Response.Read(),
+		"request":      c.Request.Read(),
+		"group_writes": c.GroupWrites.Read(), "group_bytes": c.GroupBytes.Read(),
+		"proposal_bytes": c.ProposalBytes.Read(),
 	}
 }
 

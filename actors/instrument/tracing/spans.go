@@ -131,11 +131,13 @@ const Header = "traceparent"
 // hexadecimal. ok is false if the value is malformed.
 func ParseTraceparent(b []byte) (c Context, sampled, ok bool) {
 	const length = 55
-	if len(b) < length || b[2] != '-' || b[35] != '-' || b[52] != '-' || len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
+	if len(b) < length || b[2] != '-' || b[35] != '-' || b[52] != '-' ||
+		len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
 		return c, false, false
 	}
 	var version, flags [1]byte
-	if !decodeLowerHex(version[:], b[:2]) || !decodeLowerHex(c.Trace[:], b[3:35]) || !decodeLowerHex(c.Span[:], b[36:52]) || !decodeLowerHex(flags[:], b[53:55]) {
+	if !decodeLowerHex(version[:], b[:2]) || !decodeLowerHex(c.Trace[:], b[3:35]) ||
+		!decodeLowerHex(c.Span[:], b[36:52]) || !decodeLowerHex(flags[:], b[53:55]) {
 		return c, false, false
 	}
 	if version[0] == 0xff || c.Trace == (TraceID{}) || c.Span == (SpanID{}) {
@@ -211,7 +213,14 @@ func (t *RequestTrace) RecordStageAs(c Context, name string, end latency.Timesta
 }
 
 func (t *RequestTrace) recordStageLocked(c Context, name string, end latency.Timestamp) {
-	t.Tracer.Record(Span{Context: c, Parent: t.Span, Name: name, Begin: max(t.lastStageEnd, t.StartTime), End: end, Location: t.location})
+	t.Tracer.Record(Span{
+		Context:  c,
+		Parent:   t.Span,
+		Name:     name,
+		Begin:    max(t.lastStageEnd, t.StartTime),
+		End:      end,
+		Location: t.location,
+	})
 }
 
 // End records the response stage and the request span. A batch that is still in flight continues
@@ -220,7 +229,17 @@ func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "answer", end)
-	t.Tracer.Record(Span{Context: t.Context, Parent: t.Parent, Kind: Server, Name: t.Name, Begin: t.StartTime, End: end, Location: t.location, Error: errorMessage, Delivery: t.Delivery})
+	t.Tracer.Record(Span{
+		Context:  t.Context,
+		Parent:   t.Parent,
+		Kind:     Server,
+		Name:     t.Name,
+		Begin:    t.StartTime,
+		End:      end,
+		Location: t.location,
+		Error:    errorMessage,
+		Delivery: t.Delivery,
+	})
 }
 
 // EntryTrace is the parent span for replica work on a traced entry. It is sent with the Raft

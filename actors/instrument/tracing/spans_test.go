@@ -39,7 +39,8 @@ func TestParseTraceparent(t *testing.T) {
 func TestSampling(t *testing.T) {
 	always, never := NewTracer(1, nil), NewTracer(0, nil)
 	got, from, ok := never.Sample([]byte(parent))
-	if !ok || hex.EncodeToString(got.Trace[:]) != parent[3:35] || hex.EncodeToString(from[:]) != parent[36:52] || got.Span == from {
+	if !ok || hex.EncodeToString(got.Trace[:]) != parent[3:35] || hex.EncodeToString(from[:]) != parent[36:52] ||
+		got.Span == from {
 		t.Errorf("sampled parent: got context %x, parent %x, sampled %v; want a child span", got, from, ok)
 	}
 	if _, _, ok := always.Sample([]byte(parent[:54] + "0")); ok {

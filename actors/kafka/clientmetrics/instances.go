@@ -91,7 +91,8 @@ const numCodecs = 5
 func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protocol.Error {
 	inst := i.getOrCreate(now, c)
 	if inst.terminated {
-		return protocol.Errorf(kerr.InvalidRequest, "Client [%s] already sent a terminating push and cannot push again", c.Instance)
+		return protocol.Errorf(kerr.InvalidRequest, "Client [%s] already sent a terminating push and cannot push again",
+			c.Instance)
 	}
 	inst.terminated, inst.mustResubscribe = p.Terminating, false
 	if !inst.mayPushNow && !inst.intervalElapsed(now) && !p.Terminating {
@@ -101,10 +102,12 @@ func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protoco
 	switch {
 	case p.SubscriptionID != inst.Selection.subscriptionID:
 		inst.mustResubscribe = true
-		return protocol.Errorf(kerr.UnknownSubscriptionID, "Unknown client subscription id for the client [%s]", c.Instance)
+		return protocol.Errorf(kerr.UnknownSubscriptionID, "Unknown client subscription id for the client [%s]",
+			c.Instance)
 	case p.Codec < 0 || p.Codec >= numCodecs:
 		inst.mustResubscribe = true
-		return protocol.Errorf(kerr.UnsupportedCompressionType, "Unknown compression type [%d] of the client [%s]", p.Codec, c.Instance)
+		return protocol.Errorf(kerr.UnsupportedCompressionType, "Unknown compression type [%d] of the client [%s]",
+			p.Codec, c.Instance)
 	case len(p.Metrics) > maxBytes:
 		return tooLargeError(c.Instance, maxBytes)
 	}
@@ -112,11 +115,13 @@ func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protoco
 }
 
 func throttledError(id InstanceID) *protocol.Error {
-	return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "Request from the client [%s] arrived before the next push interval time", id)
+	return protocol.Errorf(kerr.ThrottlingQuotaExceeded,
+		"Request from the client [%s] arrived before the next push interval time", id)
 }
 
 func tooLargeError(id InstanceID, maxBytes int) *protocol.Error {
-	return protocol.Errorf(kerr.TelemetryTooLarge, "Telemetry request from [%s] is larger than the maximum allowed size [%d]", id, maxBytes)
+	return protocol.Errorf(kerr.TelemetryTooLarge,
+		"Telemetry request from [%s] is larger than the maximum allowed size [%d]", id, maxBytes)
 }
 
 func (o *instance) intervalElapsed(now time.Time) bool {
@@ -164,7 +169,8 @@ func (i *Instances) detachFromConnection(inst *instance) {
 
 // evict removes least recently used instances while they are expired or the cache is full.
 func (i *Instances) evict(now time.Time) {
-	for e := i.lru.Back(); e != nil && (len(i.byID) >= maxInstances || e.Value.(*instance).expired(now)); e = i.lru.Back() {
+	for e := i.lru.Back(); e != nil &&
+		(len(i.byID) >= maxInstances || e.Value.(*instance).expired(now)); e = i.lru.Back() {
 		i.remove(e)
 	}
 }

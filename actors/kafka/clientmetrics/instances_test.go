@@ -34,17 +34,28 @@ func TestRequestSequences(t *testing.T) {
 	id, ms := selection.subscriptionID, time.Millisecond
 	good, last := Push{SubscriptionID: id}, Push{SubscriptionID: id, Terminating: true}
 	for name, steps := range map[string][]step{
-		"get then push":                             {{0, true, Push{}, nil}, {500 * ms, false, good, nil}, {1500 * ms, false, good, nil}},
-		"immediate first push":                      {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, good, kerr.ThrottlingQuotaExceeded}},
-		"subscription from another node":            {{0, false, good, nil}, {999 * ms, false, good, kerr.ThrottlingQuotaExceeded}, {1000 * ms, false, good, nil}},
-		"get too frequent":                          {{0, true, Push{}, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}, {1000 * ms, true, Push{}, nil}},
-		"get too soon after push":                   {{0, false, good, nil}, {999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
-		"unknown subscription ID":                   {{0, false, Push{SubscriptionID: id + 1}, kerr.UnknownSubscriptionID}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
-		"unsupported codec":                         {{0, false, Push{SubscriptionID: id, Codec: 9}, kerr.UnsupportedCompressionType}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
-		"negative codec":                            {{0, false, Push{SubscriptionID: id, Codec: -1}, kerr.UnsupportedCompressionType}},
-		"payload too large":                         {{0, false, Push{SubscriptionID: id, Metrics: make([]byte, 101)}, kerr.TelemetryTooLarge}, {1 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
-		"terminating push is unthrottled and final": {{0, true, Push{}, nil}, {1 * ms, false, good, nil}, {2 * ms, false, last, nil}, {1100 * ms, false, good, kerr.InvalidRequest}, {1200 * ms, false, last, kerr.InvalidRequest}},
-		"instance expires after a minute":           {{0, false, last, nil}, {time.Minute, false, good, nil}},
+		"get then push": {{0, true, Push{}, nil}, {500 * ms, false, good, nil},
+			{1500 * ms, false, good, nil}},
+		"immediate first push": {{0, true, Push{}, nil}, {1 * ms, false, good, nil},
+			{2 * ms, false, good, kerr.ThrottlingQuotaExceeded}},
+		"subscription from another node": {{0, false, good, nil},
+			{999 * ms, false, good, kerr.ThrottlingQuotaExceeded}, {1000 * ms, false, good, nil}},
+		"get too frequent": {{0, true, Push{}, nil},
+			{999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}, {1000 * ms, true, Push{}, nil}},
+		"get too soon after push": {{0, false, good, nil},
+			{999 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
+		"unknown subscription ID": {{0, false, Push{SubscriptionID: id + 1},
+			kerr.UnknownSubscriptionID}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
+		"unsupported codec": {{0, false, Push{SubscriptionID: id, Codec: 9},
+			kerr.UnsupportedCompressionType}, {1 * ms, true, Push{}, nil}, {2 * ms, false, good, nil}},
+		"negative codec": {{0, false, Push{SubscriptionID: id, Codec: -1},
+			kerr.UnsupportedCompressionType}},
+		"payload too large": {{0, false, Push{SubscriptionID: id, Metrics: make([]byte, 101)},
+			kerr.TelemetryTooLarge}, {1 * ms, true, Push{}, kerr.ThrottlingQuotaExceeded}},
+		"terminating push is unthrottled and final": {{0, true, Push{}, nil}, {1 * ms, false, good, nil},
+			{2 * ms, false, last, nil}, {1100 * ms, false, good, kerr.InvalidRequest},
+			{1200 * ms, false, last, kerr.InvalidRequest}},
+		"instance expires after a minute": {{0, false, last, nil}, {time.Minute, false, good, nil}},
 	} {
 		i, began := NewInstances(), time.Unix(1e9, 0)
 		for n, tc := range steps {
@@ -71,7 +82,10 @@ func TestInstancesAreBounded(t *testing.T) {
 		owners := []chan struct{}{make(chan struct{}), make(chan struct{})}
 		for range rapid.IntRange(1, 60).Draw(t, "requests") {
 			now = now.Add(time.Duration(rapid.IntRange(0, 700).Draw(t, "ms")) * time.Millisecond)
-			c := Caller{Instance: InstanceID{rapid.Byte().Draw(t, "id") % 3}, Owner: owners[rapid.IntRange(0, 1).Draw(t, "connection")]}
+			c := Caller{
+				Instance: InstanceID{rapid.Byte().Draw(t, "id") % 3},
+				Owner:    owners[rapid.IntRange(0, 1).Draw(t, "connection")],
+			}
 			w := s.Select(&Client{Instance: c.Instance})
 			c.Selection = w
 			if rapid.Bool().Draw(t, "asks") {
@@ -120,7 +134,8 @@ func TestInstanceMemoryBounded(t *testing.T) {
 		}
 	}
 	if n := k.Stats().Instances; n != maxInstances || counters.Read()["instance_bytes"] != int64(n*instanceBytes) {
-		t.Errorf("got %d instances and counters %s, want maxInstances with matching bytes", n, counters.Read().Outstanding())
+		t.Errorf("got %d instances and counters %s, want maxInstances with matching bytes",
+			n, counters.Read().Outstanding())
 	}
 	if k.RemoveConnection(closed); counters.Read().Outstanding() != "" {
 		t.Errorf("leaked %s", counters.Read().Outstanding())
@@ -144,7 +159,8 @@ func TestSubscriptionChangeAppliesImmediately(t *testing.T) {
 	if err != nil || second.ID == first.ID {
 		t.Errorf("%v, %v", second, err)
 	}
-	if err := k.Push(now, image(3, "y."), javaClient(), Push{SubscriptionID: first.ID}, 100, nil); err == nil || err.Kafka != kerr.UnknownSubscriptionID {
+	if err := k.Push(now, image(3, "y."), javaClient(), Push{SubscriptionID: first.ID}, 100, nil); err == nil ||
+		err.Kafka != kerr.UnknownSubscriptionID {
 		t.Errorf("push with old subscription ID: got %v, want UNKNOWN_SUBSCRIPTION_ID", err)
 	}
 }
@@ -156,12 +172,13 @@ func TestPushPayloadValidation(t *testing.T) {
 		want *kerr.Error
 		n    int
 	}{
-		"metrics":                {Push{Metrics: []byte("good")}, nil, 1},
-		"nothing":                {Push{Terminating: true}, nil, 0},
-		"invalid metrics":        {Push{Metrics: []byte("bad")}, kerr.InvalidRecord, 0},
-		"invalid gzip":           {Push{Codec: 1, Metrics: []byte("good")}, kerr.InvalidRecord, 0},
-		"too large":              {Push{Metrics: make([]byte, 1001)}, kerr.TelemetryTooLarge, 0},
-		"too large decompressed": {Push{Codec: 2, Metrics: append(bomb, make([]byte, 997)...)}, kerr.TelemetryTooLarge, 0},
+		"metrics":         {Push{Metrics: []byte("good")}, nil, 1},
+		"nothing":         {Push{Terminating: true}, nil, 0},
+		"invalid metrics": {Push{Metrics: []byte("bad")}, kerr.InvalidRecord, 0},
+		"invalid gzip":    {Push{Codec: 1, Metrics: []byte("good")}, kerr.InvalidRecord, 0},
+		"too large":       {Push{Metrics: make([]byte, 1001)}, kerr.TelemetryTooLarge, 0},
+		"too large decompressed": {Push{Codec: 2, Metrics: append(bomb, make([]byte, 997)...)},
+			kerr.TelemetryTooLarge, 0},
 	} {
 		to := &recordingReceiver{}
 		k := NewManager(to, nil)
@@ -185,7 +202,8 @@ func TestInstancesEndWithTheirConnection(t *testing.T) {
 		t.Errorf("got %d instances, want 1", i.Len())
 	}
 	if i.RemoveConnection(b); i.Len() != 0 || i.lru.Len() != 0 || len(i.byConnection) != 0 {
-		t.Errorf("got %d instances, %d LRU entries and %d connections, want 0", i.Len(), i.lru.Len(), len(i.byConnection))
+		t.Errorf("got %d instances, %d LRU entries and %d connections, want 0",
+			i.Len(), i.lru.Len(), len(i.byConnection))
 	}
 }
 
@@ -207,7 +225,8 @@ func TestEvictedInstancesFreeConnectionMemory(t *testing.T) {
 		}
 	}
 	if took, counted := heapBytes()-before, int64(i.Len()*instanceBytes); took > counted {
-		t.Errorf("%d instances on %d connections use %d bytes, want at most %d", i.Len(), len(i.byConnection), took, counted)
+		t.Errorf("%d instances on %d connections use %d bytes, want at most %d",
+			i.Len(), len(i.byConnection), took, counted)
 	}
 }
 

@@ -74,7 +74,8 @@ func (k *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
 	}
 	k.index = image.Index
 	if !maps.EqualFunc(k.configs, image.ClientMetrics, maps.Equal) {
-		k.configs, k.subscriptions = image.ClientMetrics, NewSubscriptions(image.ClientMetrics, k.subscriptions.version+1)
+		k.configs, k.subscriptions =
+			image.ClientMetrics, NewSubscriptions(image.ClientMetrics, k.subscriptions.version+1)
 	}
 	return k.subscriptions
 }
@@ -106,9 +107,13 @@ func (k *Manager) updateInstances(update func(*Instances) *protocol.Error) *prot
 }
 
 // Get returns c's effective subscription. owner identifies the connection; see RemoveConnection.
-func (k *Manager) Get(now time.Time, image *metadata.Image, c *Client, owner <-chan struct{}) (ClientSubscription, *protocol.Error) {
+func (k *Manager) Get(
+	now time.Time, image *metadata.Image, c *Client, owner <-chan struct{},
+) (ClientSubscription, *protocol.Error) {
 	s, selection := k.selectSubscriptions(image, c)
-	err := k.updateInstances(func(i *Instances) *protocol.Error { return i.Get(now, Caller{c.Instance, selection, owner}) })
+	err := k.updateInstances(func(i *Instances) *protocol.Error {
+		return i.Get(now, Caller{c.Instance, selection, owner})
+	})
 	if err != nil {
 		return ClientSubscription{}, err
 	}
@@ -116,7 +121,9 @@ func (k *Manager) Get(now time.Time, image *metadata.Image, c *Client, owner <-c
 }
 
 // Push validates and decompresses up to maxBytes of metrics and passes them to the receiver.
-func (k *Manager) Push(now time.Time, image *metadata.Image, c *Client, p Push, maxBytes int, owner <-chan struct{}) *protocol.Error {
+func (k *Manager) Push(
+	now time.Time, image *metadata.Image, c *Client, p Push, maxBytes int, owner <-chan struct{},
+) *protocol.Error {
 	_, selection := k.selectSubscriptions(image, c)
 	err := k.updateInstances(func(i *Instances) *protocol.Error {
 		return i.Push(now, Caller{c.Instance, selection, owner}, p, maxBytes)
@@ -134,7 +141,8 @@ func (k *Manager) Push(now time.Time, image *metadata.Image, c *Client, p Push, 
 		decodeErr = k.receiver.Receive(c, plain)
 	}
 	if decodeErr != nil {
-		return protocol.Errorf(kerr.InvalidRecord, "Invalid metrics payload from the client [%s]: %v", c.Instance, decodeErr)
+		return protocol.Errorf(kerr.InvalidRecord, "Invalid metrics payload from the client [%s]: %v",
+			c.Instance, decodeErr)
 	}
 	k.pushed.Add(1)
 	return nil

@@ -43,7 +43,8 @@ func TestCheckSubscription(t *testing.T) {
 		{"x", "1", kerr.InvalidRequest, "Unknown client metrics configuration: x"},
 	} {
 		err := Check(map[string]string{one.name: one.value})
-		if (err == nil) != (one.want == nil) || err != nil && (err.Kafka != one.want || !strings.Contains(err.Detail, one.text)) {
+		if (err == nil) != (one.want == nil) ||
+			err != nil && (err.Kafka != one.want || !strings.Contains(err.Detail, one.text)) {
 			t.Errorf("%s=%.40s: got %v, want %v %s", one.name, one.value, err, one.want, one.text)
 		}
 	}
@@ -56,20 +57,37 @@ func TestSelectAndMerge(t *testing.T) {
 		metrics  string
 		interval time.Duration
 	}{
-		"no subscription":              {nil, "", 5 * time.Minute},
-		"no match patterns":            {map[string]config{"a": {"metrics": "x.,y."}}, "x. y.", 5 * time.Minute},
-		"union with shortest interval": {map[string]config{"a": {"metrics": "y.,x.", "interval.ms": "2000"}, "b": {"metrics": "z.,x.", "interval.ms": "1000"}}, "x. y. z.", time.Second},
-		"everything":                   {map[string]config{"a": {"metrics": "y."}, "b": {"metrics": "*"}}, "*", 5 * time.Minute},
-		"a long interval":              {map[string]config{"a": {"metrics": "y.", "interval.ms": "3600000"}}, "y.", time.Hour},
-		"all patterns match":           {map[string]config{"a": {"metrics": "x.", "match": "client_id=shop-.*,client_software_version=4\\..*"}}, "x.", 5 * time.Minute},
-		"one pattern fails":            {map[string]config{"a": {"metrics": "x.", "match": "client_id=shop-.*,client_software_version=3\\..*", "interval.ms": "100"}}, "", 5 * time.Minute},
-		"whole values only":            {map[string]config{"a": {"metrics": "x.", "match": "client_id=shop"}}, "", 5 * time.Minute},
-		"match by address":             {map[string]config{"a": {"metrics": "x.", "match": "client_source_address=10.0.0.1,client_source_port=4.*"}}, "x.", 5 * time.Minute},
-		"match by instance":            {map[string]config{"a": {"metrics": "x.", "match": "client_instance_id=AQIDAAAAAAAAAAAAAAAAAA"}}, "x.", 5 * time.Minute},
-		"unknown attribute":            {map[string]config{"a": {"metrics": "x.", "match": "color=red"}, "b": {"metrics": "y."}}, "y.", 5 * time.Minute},
+		"no subscription":   {nil, "", 5 * time.Minute},
+		"no match patterns": {map[string]config{"a": {"metrics": "x.,y."}}, "x. y.", 5 * time.Minute},
+		"union with shortest interval": {map[string]config{
+			"a": {"metrics": "y.,x.", "interval.ms": "2000"},
+			"b": {"metrics": "z.,x.", "interval.ms": "1000"},
+		}, "x. y. z.", time.Second},
+		"everything": {map[string]config{"a": {"metrics": "y."}, "b": {"metrics": "*"}}, "*",
+			5 * time.Minute},
+		"a long interval": {map[string]config{"a": {"metrics": "y.", "interval.ms": "3600000"}},
+			"y.", time.Hour},
+		"all patterns match": {map[string]config{
+			"a": {"metrics": "x.", "match": "client_id=shop-.*,client_software_version=4\\..*"},
+		}, "x.", 5 * time.Minute},
+		"one pattern fails": {map[string]config{
+			"a": {"metrics": "x.", "match": "client_id=shop-.*,client_software_version=3\\..*", "interval.ms": "100"},
+		}, "", 5 * time.Minute},
+		"whole values only": {map[string]config{"a": {"metrics": "x.", "match": "client_id=shop"}}, "",
+			5 * time.Minute},
+		"match by address": {map[string]config{
+			"a": {"metrics": "x.", "match": "client_source_address=10.0.0.1,client_source_port=4.*"},
+		}, "x.", 5 * time.Minute},
+		"match by instance": {map[string]config{
+			"a": {"metrics": "x.", "match": "client_instance_id=AQIDAAAAAAAAAAAAAAAAAA"},
+		}, "x.", 5 * time.Minute},
+		"unknown attribute": {map[string]config{
+			"a": {"metrics": "x.", "match": "color=red"}, "b": {"metrics": "y."},
+		}, "y.", 5 * time.Minute},
 	} {
 		s := NewSubscriptions(one.configs, 1)
-		if got := s.Merge(s.Select(javaClient()), javaClient().Instance); strings.Join(got.Metrics, " ") != one.metrics || got.Interval != one.interval {
+		if got := s.Merge(s.Select(javaClient()), javaClient().Instance); strings.Join(got.Metrics,
+			" ") != one.metrics || got.Interval != one.interval {
 			t.Errorf("%s: unexpected metrics %v or interval %v", name, got.Metrics, got.Interval)
 		}
 	}
@@ -79,12 +97,15 @@ func TestSelectAndMerge(t *testing.T) {
 // on every node.
 func TestSubscriptionIDDependsOnContent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		metrics := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z]{1,3}\.`), 1, 8, rapid.ID[string]).Draw(t, "metrics")
+		metrics := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z]{1,3}\.`), 1, 8, rapid.ID[string]).Draw(t,
+			"metrics")
 		at := rapid.IntRange(0, len(metrics)).Draw(t, "cut")
 		merge := func(parts ...[]string) ClientSubscription {
 			configs := make(map[string]map[string]string)
 			for i, part := range parts {
-				configs[string(rune('a'+i))] = map[string]string{"metrics": strings.Join(part, ","), "interval.ms": "1000"}
+				configs[string(rune('a'+i))] = map[string]string{
+					"metrics": strings.Join(part, ","), "interval.ms": "1000",
+				}
 			}
 			s := NewSubscriptions(configs, 1)
 			return s.Merge(s.Select(javaClient()), javaClient().Instance)

@@ -22,14 +22,16 @@ func getTelemetrySubscriptions(c *Call) {
 	if r.ClientInstanceID == ([16]byte{}) {
 		r.ClientInstanceID = uuid.New()
 	}
-	subscription, err := c.Cluster.ClientMetrics().Get(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(r.ClientInstanceID), c.Connection.Closed)
+	subscription, err := c.Cluster.ClientMetrics().Get(c.Cluster.Runtime().Now(), c.Cluster.Image(),
+		c.telemetryClient(r.ClientInstanceID), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 		c.Respond(r)
 		return
 	}
-	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis = subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
+	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis =
+		subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
 	// In order of preference: zstd, lz4, gzip, snappy. Clients use the first codec that they
 	// support.
 	r.AcceptedCompressionTypes = []int8{4, 3, 1, 2}
@@ -50,8 +52,14 @@ func pushTelemetry(c *Call) {
 		c.Respond(r)
 		return
 	}
-	push := clientmetrics.Push{SubscriptionID: request.SubscriptionID, Codec: request.CompressionType, Terminating: request.Terminating, Metrics: request.Metrics}
-	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(), c.telemetryClient(request.ClientInstanceID), push,
+	push := clientmetrics.Push{
+		SubscriptionID: request.SubscriptionID,
+		Codec:          request.CompressionType,
+		Terminating:    request.Terminating,
+		Metrics:        request.Metrics,
+	}
+	err := c.Cluster.ClientMetrics().Push(c.Cluster.Runtime().Now(), c.Cluster.Image(),
+		c.telemetryClient(request.ClientInstanceID), push,
 		int(intSetting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
 	if err != nil {
@@ -65,8 +73,13 @@ func pushTelemetry(c *Call) {
 func (c *Call) telemetryClient(id clientmetrics.InstanceID) *clientmetrics.Client {
 	host, port, _ := net.SplitHostPort(c.Client.String())
 	return &clientmetrics.Client{
-		Instance: id, ID: protocol.SanitizeLabel(c.ClientID), SoftwareName: c.Connection.SoftwareName, SoftwareVersion: c.Connection.SoftwareVersion,
-		Address: host, Port: port, Principal: c.From.Principal.String(),
+		Instance:        id,
+		ID:              protocol.SanitizeLabel(c.ClientID),
+		SoftwareName:    c.Connection.SoftwareName,
+		SoftwareVersion: c.Connection.SoftwareVersion,
+		Address:         host,
+		Port:            port,
+		Principal:       c.From.Principal.String(),
 	}
 }
 

@@ -21,14 +21,16 @@ const metricsResource = kmsg.ConfigResourceTypeClientMetrics
 func subscriptionOverrides(t *testing.T, c Cluster, name string) string {
 	t.Helper()
 	var overrides []string
-	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, name)).Resources[0]
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+		describeConfigsRequest(metricsResource, name)).Resources[0]
 	for _, tc := range got.Configs {
 		if tc.Source == kmsg.ConfigSourceClientMetricsConfig {
 			overrides = append(overrides, tc.Name+"="+*tc.Value)
 		}
 	}
 	if len(got.Configs) != 3 {
-		t.Errorf("got %d settings for %q (error %v), want 3", len(got.Configs), name, responseError(got.ErrorCode, got.ErrorMessage))
+		t.Errorf("got %d settings for %q (error %v), want 3",
+			len(got.Configs), name, responseError(got.ErrorCode, got.ErrorMessage))
 	}
 	return strings.Join(overrides, " ")
 }
@@ -46,7 +48,8 @@ func TestClientMetricsIncrementalAlter(t *testing.T) {
 		{"s", "metrics", "c.", add, nil, "", "metrics=a.,b.,c."},
 		{"s", "metrics", "a.,b.", subtract, nil, "", "metrics=c."},
 		{"s", "match", "client_id=x", add, nil, "", "match=client_id=x metrics=c."},
-		{"s", "match", "color=red", add, kerr.InvalidConfig, "Illegal client matching pattern: color=red", "match=client_id=x metrics=c."},
+		{"s", "match", "color=red", add, kerr.InvalidConfig, "Illegal client matching pattern: color=red",
+			"match=client_id=x metrics=c."},
 		{"s", "match", "", remove, nil, "", "metrics=c."},
 		{"s", "interval.ms", "5", add, kerr.InvalidConfig, "append or subtract", "metrics=c."},
 		{"s", "interval.ms", "5", set, kerr.InvalidRequest, "interval must be between", "metrics=c."},
@@ -56,10 +59,13 @@ func TestClientMetricsIncrementalAlter(t *testing.T) {
 	} {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 		r.Version, resource.ResourceType, resource.ResourceName = 1, metricsResource, tc.name
-		resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: tc.setting, Op: tc.op, Value: &tc.value}}
+		resource.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: tc.setting, Op: tc.op, Value: &tc.value},
+		}
 		r.Resources = append(r.Resources, resource)
 		got := callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0]
-		assertKafkaError(t, fmt.Sprint("change ", i+1), responseError(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
+		assertKafkaError(t, fmt.Sprint("change ", i+1), responseError(got.ErrorCode, got.ErrorMessage),
+			tc.want, tc.text)
 		if after := subscriptionOverrides(t, c, "s"); tc.name != "" && after != tc.after {
 			t.Errorf("unexpected settings after change %d: %s", i+1, after)
 		}
@@ -73,13 +79,21 @@ func TestClientMetricsReplaceAndList(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, setting := range []string{"metrics", "match", "metrics"} {
 		r, value := kmsg.NewPtrAlterConfigsRequest(), "client_id=x"
-		r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &value}}}}
-		if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 || subscriptionOverrides(t, c, "s") != setting+"=client_id=x" {
+		r.Resources = []kmsg.AlterConfigsRequestResource{
+			{
+				ResourceType: metricsResource,
+				ResourceName: "s",
+				Configs:      []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &value}},
+			},
+		}
+		if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != 0 ||
+			subscriptionOverrides(t, c, "s") != setting+"=client_id=x" {
 			t.Errorf("%v: %s", kerr.ErrorForCode(code), subscriptionOverrides(t, c, "s"))
 		}
 	}
 	r := kmsg.NewPtrListConfigResourcesRequest() // Version 0, as sent by kafka-client-metrics.sh before 4.1.
-	if got := callHandler[*kmsg.ListConfigResourcesResponse](t, c, listConfigResources, r).ConfigResources; len(got) != 1 || got[0].Name != "s" {
+	if got := callHandler[*kmsg.ListConfigResourcesResponse](t, c, listConfigResources,
+		r).ConfigResources; len(got) != 1 || got[0].Name != "s" {
 		t.Errorf("got resources %v, want only s", got)
 	}
 }
@@ -88,12 +102,15 @@ func TestClientMetricsReplaceAndList(t *testing.T) {
 func TestClientMetricsRequireClusterACL(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	c.authorizer = authorizerFunc(func(r Permission) bool { return r.Kind != authz.Cluster })
-	if code := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(metricsResource, "s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+	if code := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+		describeConfigsRequest(metricsResource,
+			"s")).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("DescribeConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 	r := kmsg.NewPtrAlterConfigsRequest()
 	r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: metricsResource, ResourceName: "s"}}
-	if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
+	if code := callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs,
+		r).Resources[0].ErrorCode; code != kerr.ClusterAuthorizationFailed.Code {
 		t.Errorf("AlterConfigs: got %v, want CLUSTER_AUTHORIZATION_FAILED", kerr.ErrorForCode(code))
 	}
 }
@@ -109,7 +126,8 @@ func (u noTelemetryCluster) ClientMetrics() *clientmetrics.Manager {
 func TestTelemetryAPIsNotAdvertisedWithoutReceiver(t *testing.T) {
 	table := NewTable(noTelemetryCluster{&fakeCluster{}}, nil, nil, nil, slog.New(slog.DiscardHandler))
 	if len(table.versions) != len(apis)-2 || !table.Supports(int16(kmsg.PushTelemetry), 0) {
-		t.Errorf("%d of %d APIs are advertised, want the two telemetry APIs served but not advertised", len(table.versions), len(apis))
+		t.Errorf("%d of %d APIs are advertised, want the two telemetry APIs served but not advertised",
+			len(table.versions), len(apis))
 	}
 }
 

@@ -26,7 +26,8 @@ func TestProduceQuotaDelaysPipelinedRequests(t *testing.T) {
 	id, first, second := "greedy", batch.Build(newRecords(1000)), batch.Build(newRecords(1))
 	rate := math.Round(float64(len(first)) / 10.5) // The burst allowance is ten seconds of quota.
 	set, err := kadm.NewClient(c.Client).AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
 	}})
 	if err != nil || set[0].Err != nil {
 		t.Fatal(set, err)
@@ -39,7 +40,8 @@ func TestProduceQuotaDelaysPipelinedRequests(t *testing.T) {
 	conn.SetDeadline(time.Now().Add(30 * time.Second))
 	var pipelined []byte
 	for _, records := range [][]byte{first, second} {
-		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+		r, topic, partition :=
+			kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 		topic.Topic, partition.Records = c.topic, records
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Version, r.Acks, r.TimeoutMillis, r.Topics = 8, -1, 10_000, append(r.Topics, topic)
@@ -64,7 +66,8 @@ func readProduceResponse(t *testing.T, conn net.Conn) *kmsg.ProduceResponse {
 		t.Fatal(err)
 	}
 	body := make([]byte, binary.BigEndian.Uint32(head)-4)
-	if _, err := io.ReadFull(conn, body); err != nil || response.ReadFrom(body) != nil || response.Topics[0].Partitions[0].ErrorCode != 0 {
+	if _, err := io.ReadFull(conn, body); err != nil || response.ReadFrom(body) != nil ||
+		response.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("%+v %v", response, err)
 	}
 	return response

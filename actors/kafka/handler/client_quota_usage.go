@@ -81,7 +81,8 @@ func (c *Call) applyThrottle(r kmsg.Response) {
 	case *protocol.FetchResponse:
 		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(r.RecordBytes())))
 	case *kmsg.ShareFetchResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(shareFetchRecordBytes(r))))
+		wait = max(wait,
+			tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(shareFetchRecordBytes(r))))
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
 		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, 0))
 	}
@@ -99,7 +100,8 @@ func (c *Call) applyThrottle(r kmsg.Response) {
 // must contain no records.
 func (c *Call) isOverFetchQuota() bool {
 	u := c.usage
-	return u != nil && c.Cluster.Quotas().ExceedsMaxThrottle(c.currentQuotas(), c.Cluster.Runtime().Now(), u.client, quota.FetchBytes)
+	return u != nil &&
+		c.Cluster.Quotas().ExceedsMaxThrottle(c.currentQuotas(), c.Cluster.Runtime().Now(), u.client, quota.FetchBytes)
 }
 
 // maxFetchBytes returns the maximum record bytes in a response: the requested size, capped by
@@ -125,8 +127,10 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 		tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions))
 		return nil
 	}
-	if wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions)); wait > 0 {
-		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.", wait.Round(time.Millisecond))
+	if wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations,
+		float64(partitions)); wait > 0 {
+		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.",
+			wait.Round(time.Millisecond))
 	}
 	return nil
 }
@@ -157,7 +161,8 @@ func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
 	for i, part := range p.deferred {
 		sizes[i] = len(part.records.Batches)
 	}
-	runAtDelays(p.call.Cluster, quota.SpreadDelays(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()), timeout, sizes), func(i int) {
+	runAtDelays(p.call.Cluster, quota.SpreadDelays(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()),
+		timeout, sizes), func(i int) {
 		p.deferred[i].replica.Append(p.deferred[i].records)
 	})
 }

@@ -46,7 +46,9 @@ func TestRunAtDelaysOrderAndTiming(t *testing.T) {
 		}
 		c.due[0]()
 	}
-	if want := []time.Duration{0, time.Second + lateness, time.Second + lateness, 2*time.Second + lateness}; !slices.Equal(got, want) {
+	if want := []time.Duration{
+		0, time.Second + lateness, time.Second + lateness, 2*time.Second + lateness,
+	}; !slices.Equal(got, want) {
 		t.Errorf("got delays %v, want %v", got, want)
 	}
 	if open := c.counters.Read().Outstanding(); open != "" {

@@ -46,7 +46,8 @@ func describeClientQuotas(c *Call) {
 			out.Entity = append(out.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
 		for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
-			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: name, Value: q.Limits[name]})
+			out.Values = append(out.Values,
+				kmsg.DescribeClientQuotasResponseEntryValue{Key: name, Value: q.Limits[name]})
 		}
 		r.Entries = append(r.Entries, out)
 	}
@@ -61,18 +62,21 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 		case f.EntityType == "":
 			return protocol.Errorf(kerr.InvalidRequest, "Invalid empty entity type.")
 		case seen[f.EntityType]:
-			return protocol.Errorf(kerr.InvalidRequest, "Entity type %s cannot appear more than once in the filter.", f.EntityType)
+			return protocol.Errorf(kerr.InvalidRequest, "Entity type %s cannot appear more than once in the filter.",
+				f.EntityType)
 		case f.EntityType != quota.UserType && f.EntityType != quota.ClientIDType && f.EntityType != quota.IPType:
 			return protocol.Errorf(kerr.UnsupportedVersion, "Unsupported entity type %s", f.EntityType)
 		case f.MatchType < kmsg.QuotasMatchTypeExact || f.MatchType > kmsg.QuotasMatchTypeAny:
 			return protocol.Errorf(kerr.InvalidRequest, "Unknown match type %d", f.MatchType)
 		case (f.MatchType == kmsg.QuotasMatchTypeExact) != (f.Match != nil):
-			return protocol.Errorf(kerr.InvalidRequest, "A match name is required for an exact match and is not allowed for other match types.")
+			return protocol.Errorf(kerr.InvalidRequest,
+				"A match name is required for an exact match and is not allowed for other match types.")
 		}
 		seen[f.EntityType] = true
 	}
 	if seen[quota.IPType] && len(seen) > 1 {
-		return protocol.Errorf(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
+		return protocol.Errorf(kerr.InvalidRequest,
+			"Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
 	}
 	return nil
 }
@@ -133,7 +137,9 @@ func alterClientQuotas(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(quotaTimeoutMS)
 		defer cancel()
-		err := submitCommand(ctx, c.Cluster, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes}})
+		err := submitCommand(ctx, c.Cluster, metadata.Command{
+			AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes},
+		})
 		for i := range r.Entries {
 			if err != nil && r.Entries[i].ErrorCode == 0 {
 				r.Entries[i].ErrorCode, r.Entries[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)

@@ -19,7 +19,8 @@ import (
 // quotaEntry returns a request entry that sets one quota. A nil name selects the default entity.
 func quotaEntry(kind string, name *string, key string, value float64) kmsg.AlterClientQuotasRequestEntry {
 	return kmsg.AlterClientQuotasRequestEntry{
-		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: name}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}},
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: name}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}},
 	}
 }
 
@@ -27,8 +28,10 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 	c, id := newACLCluster(t, metadata.LatestLevels()), "c"
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Entries = []kmsg.AlterClientQuotasRequestEntry{
-		quotaEntry("client-id", &id, "producer_byte_rate", 100), quotaEntry("client-id", &id, "consumer_byte_rate", 100), quotaEntry("user", nil, "request_percentage", 0.5),
-		quotaEntry("user", &id, "connection_creation_rate", 1), quotaEntry("ip", &id, "connection_creation_rate", 1), quotaEntry("group", &id, "x", 1),
+		quotaEntry("client-id", &id, "producer_byte_rate", 100),
+		quotaEntry("client-id", &id, "consumer_byte_rate", 100), quotaEntry("user", nil, "request_percentage", 0.5),
+		quotaEntry("user", &id, "connection_creation_rate", 1), quotaEntry("ip", &id, "connection_creation_rate", 1),
+		quotaEntry("group", &id, "x", 1),
 	}
 	r.ValidateOnly = true
 	for range 2 {
@@ -44,7 +47,8 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 		}
 		r.ValidateOnly = false
 	}
-	component := func(kind string, match kmsg.QuotasMatchType, name *string) []kmsg.DescribeClientQuotasRequestComponent {
+	component := func(kind string, match kmsg.QuotasMatchType,
+		name *string) []kmsg.DescribeClientQuotasRequestComponent {
 		return []kmsg.DescribeClientQuotasRequestComponent{{EntityType: kind, MatchType: match, Match: name}}
 	}
 	for _, w := range []struct {
@@ -53,13 +57,17 @@ func TestClientQuotasAreAlteredAndDescribed(t *testing.T) {
 		code       int16
 		n          int
 	}{
-		{n: 2}, {strict: true}, {components: component("user", 2, nil), n: 1}, {components: component("user", 1, nil), strict: true, n: 1},
-		{components: component("client-id", 0, &id), n: 1}, {components: component("user", 0, &id)}, {components: component("user", 0, nil), code: kerr.InvalidRequest.Code},
-		{components: component("group", 2, nil), code: kerr.UnsupportedVersion.Code}, {components: component("user", 3, nil), code: kerr.InvalidRequest.Code},
+		{n: 2}, {strict: true}, {components: component("user", 2, nil), n: 1},
+		{components: component("user", 1, nil), strict: true, n: 1},
+		{components: component("client-id", 0, &id), n: 1}, {components: component("user", 0, &id)},
+		{components: component("user", 0, nil), code: kerr.InvalidRequest.Code},
+		{components: component("group", 2, nil), code: kerr.UnsupportedVersion.Code},
+		{components: component("user", 3, nil), code: kerr.InvalidRequest.Code},
 	} {
 		d := kmsg.NewPtrDescribeClientQuotasRequest()
 		d.Components, d.Strict = w.components, w.strict
-		if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, d); got.ErrorCode != w.code || len(got.Entries) != w.n {
+		if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas,
+			d); got.ErrorCode != w.code || len(got.Entries) != w.n {
 			t.Errorf("%+v: %+v", w, got)
 		}
 	}
@@ -96,7 +104,8 @@ func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
 	for i, version := range []int16{6, 6, 5, 5} {
 		got, err := create(version)
 		wait := time.Duration(got.ThrottleMillis) * time.Millisecond
-		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (i == 1) || wait < 4*time.Second {
+		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (i == 1) ||
+			wait < 4*time.Second {
 			t.Errorf("request %d: unexpected error %v or throttle time %v", i, err, wait)
 		}
 	}
@@ -113,12 +122,15 @@ func TestQuotaNotAppliedBeforeAuthentication(t *testing.T) {
 		t.Fatal(err)
 	}
 	body, counted := kmsg.NewPtrApiVersionsRequest(), false
-	table := &Table{cluster: c, handlers: map[int16]boundAPI{body.Key(): {handle: func(c *Call) { counted = c.usage != nil }}}}
+	table := &Table{cluster: c, handlers: map[int16]boundAPI{body.Key(): {handle: func(c *Call) {
+		counted = c.usage != nil
+	}}}}
 	for _, w := range []struct {
 		session *authn.Session
 		counts  bool
 	}{{security.Listener("SASL_PLAINTEXT").NewSession(netip.Addr{}, nil), false}, {nil, true}} {
-		table.Handle(&server.Request{Body: body, Connection: &server.Connection{Session: w.session}}, server.NewPending())
+		table.Handle(&server.Request{Body: body, Connection: &server.Connection{Session: w.session}},
+			server.NewPending())
 		if counted != w.counts {
 			t.Errorf("counted: %v, want %v", counted, w.counts)
 		}
@@ -136,7 +148,11 @@ func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
 		callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
 	}
 	alter(1e9, false)
-	waiting := &Call{Request: &server.Request{Body: kmsg.NewPtrFetchRequest()}, Cluster: c, pending: server.NewPending()}
+	waiting := &Call{
+		Request: &server.Request{Body: kmsg.NewPtrFetchRequest()},
+		Cluster: c,
+		pending: server.NewPending(),
+	}
 	waiting.From.Principal.Name = "u"
 	waiting.handleWithQuotas(c.Image().Quotas, func(*Call) {})
 	alter(100, false)
@@ -158,11 +174,18 @@ func TestWaitingFetchUsesCurrentQuota(t *testing.T) {
 func TestDescribeClientQuotasNormalizesIP(t *testing.T) {
 	for _, ip := range []string{"2001:db8:0:0:0:0:0:1", "2001:DB8::1", "::ffff:10.0.0.1", "10.0.0.1"} {
 		c := newACLCluster(t, metadata.LatestLevels())
-		set := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("ip", &ip, "connection_creation_rate", 1)}}
+		set := &kmsg.AlterClientQuotasRequest{
+			Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("ip", &ip, "connection_creation_rate", 1)},
+		}
 		callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, set)
 		for requested, want := range map[string]int{ip: 1, "10.0.0.2": 0, "host": 0} {
-			r := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "ip", Match: kmsg.StringPtr(requested)}}}
-			if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas, r); got.ErrorCode != 0 || len(got.Entries) != want {
+			r := &kmsg.DescribeClientQuotasRequest{
+				Components: []kmsg.DescribeClientQuotasRequestComponent{
+					{EntityType: "ip", Match: kmsg.StringPtr(requested)},
+				},
+			}
+			if got := callHandler[*kmsg.DescribeClientQuotasResponse](t, c, describeClientQuotas,
+				r); got.ErrorCode != 0 || len(got.Entries) != want {
 				t.Errorf("quota on %s, filter %s: unexpected response %+v", ip, requested, got)
 			}
 		}

@@ -16,7 +16,11 @@ func TestClientSoftwareNameTruncated(t *testing.T) {
 	r := kmsg.NewPtrApiVersionsRequest()
 	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = 4, strings.Repeat("x", 1<<20), strings.Repeat("1", 1<<20)
 	p, connection := server.NewPending(), &server.Connection{}
-	(&Table{}).apiVersions(&Call{Request: &server.Request{Body: r, Connection: connection}, Cluster: &limitedCluster{newFakeCluster(t, 3), 1000}, pending: p})
+	(&Table{}).apiVersions(&Call{
+		Request: &server.Request{Body: r, Connection: connection},
+		Cluster: &limitedCluster{newFakeCluster(t, 3), 1000},
+		pending: p,
+	})
 	select {
 	case <-p.Ready():
 	case <-time.After(time.Minute):

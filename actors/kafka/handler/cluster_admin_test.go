@@ -142,12 +142,28 @@ func newFakeCluster(t *testing.T, n int) *fakeCluster {
 			t.Fatal(err, r.Err)
 		}
 	}
-	must(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.LatestLevels()}})
+	must(metadata.Command{
+		FormCluster: &metadata.FormCluster{
+			ClusterID:    "c",
+			InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3},
+			Levels:       metadata.LatestLevels(),
+		},
+	})
 	for id := range metadata.NodeID(n) {
-		must(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features}}})
+		must(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{
+				Node: metadata.Node{ID: id + 1, Incarnation: uint64(id) + 1, Features: metadata.Features},
+			},
+		})
 	}
-	must(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
-	o.leaders = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}}}
+	must(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}},
+		},
+	})
+	o.leaders = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{
+		o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}},
+	}
 	return o
 }
 
@@ -172,14 +188,21 @@ func TestReassign(t *testing.T) {
 		return submitReassignment(context.Background(), o, "t", p, resize)
 	}
 	replicas := func() string { return fmt.Sprint(o.Image().Partition("t", 0).Reassignment()) }
-	assertKafkaError(t, "cancel without reassignment", move(true), kerr.NoReassignmentInProgress, "not being reassigned")
-	assertKafkaError(t, "empty replica list", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true), kerr.InvalidReplicaAssignment, "at least one replica")
-	assertKafkaError(t, "unknown node", move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
+	assertKafkaError(t, "cancel without reassignment",
+		move(true), kerr.NoReassignmentInProgress, "not being reassigned")
+	assertKafkaError(t, "empty replica list", submitReassignment(context.Background(), o,
+		"t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Replicas: []int32{}}, true),
+		kerr.InvalidReplicaAssignment, "at least one replica")
+	assertKafkaError(t, "unknown node",
+		move(true, 1, 2, 9), kerr.InvalidReplicaAssignment, "node 9 is not in the cluster")
 	assertKafkaError(t, "duplicate node", move(true, 1, 2, 2), kerr.InvalidReplicaAssignment, "listed twice")
 	assertKafkaError(t, "negative node ID", move(true, 1, 2, -3), kerr.InvalidReplicaAssignment, "negative node ID")
-	assertKafkaError(t, "disallowed replication factor change", move(false, 1, 2), kerr.InvalidReplicationFactor, "disallows")
-	assertKafkaError(t, "an unknown topic", submitReassignment(context.Background(), o, "nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
-	assertKafkaError(t, "an unknown partition", submitReassignment(context.Background(), o, "t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
+	assertKafkaError(t, "disallowed replication factor change",
+		move(false, 1, 2), kerr.InvalidReplicationFactor, "disallows")
+	assertKafkaError(t, "an unknown topic", submitReassignment(context.Background(), o,
+		"nope", kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, true), kerr.UnknownTopicOrPartition, "")
+	assertKafkaError(t, "an unknown partition", submitReassignment(context.Background(), o,
+		"t", kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: 7}, true), kerr.UnknownTopicOrPartition, "")
 	if got := replicas(); got != "{[1 2 3] [] []}" {
 		t.Fatalf("rejected requests changed the assignment to %s", got)
 	}
@@ -199,7 +222,11 @@ func (o *fakeCluster) addReadOnlyReplica(t *testing.T) *metadata.Partition {
 	t.Helper()
 	p := o.Image().Partition("t", 0)
 	targets := append(p.TargetsForVoters([]metadata.NodeID{1, 2, 3}), metadata.Target{Node: 4, Role: metadata.Reader})
-	if r, err := o.Submit(context.Background(), metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: targets}}); err != nil || r.Err != nil {
+	if r, err := o.Submit(context.Background(), metadata.Command{
+		AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: targets,
+		},
+	}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	return o.Image().Partition("t", 0)
@@ -217,7 +244,8 @@ func TestCreatePartitionsAddsReadOnlyReplicas(t *testing.T) {
 		a.Replicas = nodes
 		want.Assignment = append(want.Assignment, a)
 	}
-	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(creationBudget), false); err != nil {
+	if err := addPartitions(context.Background(), o, o.Image().Topics[want.Topic], want, new(creationBudget),
+		false); err != nil {
 		t.Fatal(err)
 	}
 	if now := o.Image().Partition("t", 0); now != before {
@@ -225,8 +253,10 @@ func TestCreatePartitionsAddsReadOnlyReplicas(t *testing.T) {
 	}
 	for i, nodes := range [][]metadata.NodeID{{4, 2, 3}, {1, 2, 4}} {
 		p := o.Image().Partition("t", int32(i)+1)
-		if len(p.Replicas) != 4 || p.ReplicationFactor() != 3 || p.Replicas[3].Role != metadata.Reader || slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
-			t.Errorf("partition %d: got replicas %+v, want 3 voters and a pending read-only replica on another node", i+1, p.Replicas)
+		if len(p.Replicas) != 4 || p.ReplicationFactor() != 3 || p.Replicas[3].Role != metadata.Reader ||
+			slices.Contains(nodes, p.Replicas[3].Node) || !p.Replicas[3].Pending {
+			t.Errorf("partition %d: got replicas %+v, want 3 voters and a pending read-only replica on another node",
+				i+1, p.Replicas)
 		}
 	}
 }
@@ -244,7 +274,8 @@ func TestMetadataListsReadOnlyReplicas(t *testing.T) {
 	}{
 		{"all replicas healthy", []metadata.NodeID{1, 2, 3}, nil, "[1 2 3 4] [1 2 3 4] []"},
 		{"the reader is down", []metadata.NodeID{1, 2, 3}, []metadata.NodeID{4}, "[1 2 3 4] [1 2 3] [4]"},
-		{"read-only replica does not replace a failed voter in the ISR", []metadata.NodeID{1, 2}, []metadata.NodeID{3}, "[1 2 3 4] [1 2] [3]"},
+		{"read-only replica does not replace a failed voter in the ISR", []metadata.NodeID{1, 2}, []metadata.NodeID{3},
+			"[1 2 3 4] [1 2] [3]"},
 	} {
 		o.down, o.leaders[p.RaftGroup] = test.down, clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: test.inSync}
 		d := describePartition(o, p)
@@ -269,9 +300,11 @@ func TestReassignPreservesReadOnlyReplicas(t *testing.T) {
 		o.addReadOnlyReplica(t)
 		want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		want.Replicas = test.nodes
-		assertKafkaError(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil, "")
+		assertKafkaError(t, fmt.Sprint(test.nodes), submitReassignment(context.Background(), o, "t", want, false), nil,
+			"")
 		p := o.Image().Partition("t", 0)
-		if got := fmt.Sprintf("%v readers %v", p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas)); got != test.want {
+		if got := fmt.Sprintf("%v readers %v",
+			p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas)); got != test.want {
 			t.Errorf("%v: %s, want %s", test.nodes, got, test.want)
 		}
 	}
@@ -283,7 +316,9 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 	o := newFakeCluster(t, 4)
 	o.addReadOnlyReplica(t)
 	p := o.Image().Partition("t", 0)
-	lost := metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[0].ID}}
+	lost := metadata.Command{
+		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: p.RaftGroup, Replica: p.Replicas[0].ID},
+	}
 	if r, err := o.Submit(context.Background(), lost); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
@@ -292,9 +327,11 @@ func TestReassignCountsReplacedVoters(t *testing.T) {
 	}
 	want := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	want.Replicas = []int32{2, 1, 4}
-	assertKafkaError(t, "two voters and the reader", submitReassignment(context.Background(), o, "t", want, true), nil, "")
+	assertKafkaError(t, "two voters and the reader",
+		submitReassignment(context.Background(), o, "t", want, true), nil, "")
 	if p := o.Image().Partition("t", 0); p.ReplicationFactor() != 3 {
-		t.Errorf("%d voters, want 3: %v readers %v", p.ReplicationFactor(), p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas))
+		t.Errorf("%d voters, want 3: %v readers %v",
+			p.ReplicationFactor(), p.Reassignment(), readOnlyNodes(p, p.Reassignment().Replicas))
 	}
 }
 
@@ -317,7 +354,9 @@ func TestElectLeaders(t *testing.T) {
 	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 1, InSync: []metadata.NodeID{1}}
 	assertKafkaError(t, "preferred replica is leader", elect(0), kerr.ElectionNotNeeded, "already the leader")
 	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{1, 2}}
-	if r, err := o.Submit(context.Background(), metadata.Command{SetMaintenance: &metadata.SetMaintenance{Node: 1, On: true}}); err != nil || r.Err != nil {
+	if r, err := o.Submit(context.Background(), metadata.Command{
+		SetMaintenance: &metadata.SetMaintenance{Node: 1, On: true},
+	}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	assertKafkaError(t, "preferred replica in maintenance", elect(0), kerr.PreferredLeaderNotAvailable, "maintenance")
@@ -341,18 +380,26 @@ func TestMetadataVoters(t *testing.T) {
 		slices.Sort(nodes)
 		return fmt.Sprint(nodes)
 	}
-	assertKafkaError(t, "add existing voter", changeVoters(ctx, o, nil, 1, none, supervisor.AddVoter), kerr.DuplicateVoter, "")
-	assertKafkaError(t, "add fourth voter", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter), kerr.InvalidRequest, "remove a voter")
-	assertKafkaError(t, "add unknown node", changeVoters(ctx, o, nil, 9, none, supervisor.AddVoter), kerr.VoterNotFound, "")
-	assertKafkaError(t, "wrong cluster ID", changeVoters(ctx, o, &wrong, 1, none, supervisor.RemoveVoter), kerr.InconsistentClusterID, "this cluster is c")
-	assertKafkaError(t, "wrong directory ID", changeVoters(ctx, o, nil, 1, DirectoryID(o.Image().Nodes[2]), supervisor.RemoveVoter), kerr.VoterNotFound, "does not match the data directory")
-	assertKafkaError(t, "remove non-voter", changeVoters(ctx, o, nil, 4, none, supervisor.RemoveVoter), kerr.VoterNotFound, "not a voter")
-	assertKafkaError(t, "remove voter with replacement", changeVoters(ctx, o, &other, 1, DirectoryID(o.Image().Nodes[1]), supervisor.RemoveVoter), nil, "")
+	assertKafkaError(t, "add existing voter",
+		changeVoters(ctx, o, nil, 1, none, supervisor.AddVoter), kerr.DuplicateVoter, "")
+	assertKafkaError(t, "add fourth voter", changeVoters(ctx, o, nil, 4, none, supervisor.AddVoter),
+		kerr.InvalidRequest, "remove a voter")
+	assertKafkaError(t, "add unknown node",
+		changeVoters(ctx, o, nil, 9, none, supervisor.AddVoter), kerr.VoterNotFound, "")
+	assertKafkaError(t, "wrong cluster ID", changeVoters(ctx, o, &wrong, 1, none, supervisor.RemoveVoter),
+		kerr.InconsistentClusterID, "this cluster is c")
+	assertKafkaError(t, "wrong directory ID", changeVoters(ctx, o, nil, 1, DirectoryID(o.Image().Nodes[2]),
+		supervisor.RemoveVoter), kerr.VoterNotFound, "does not match the data directory")
+	assertKafkaError(t, "remove non-voter",
+		changeVoters(ctx, o, nil, 4, none, supervisor.RemoveVoter), kerr.VoterNotFound, "not a voter")
+	assertKafkaError(t, "remove voter with replacement",
+		changeVoters(ctx, o, &other, 1, DirectoryID(o.Image().Nodes[1]), supervisor.RemoveVoter), nil, "")
 	if got := voting(); got != "[2 3 4]" {
 		t.Errorf("got voters %s, want [2 3 4]", got)
 	}
 	o.down = []metadata.NodeID{1}
-	assertKafkaError(t, "remove voter without replacement", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter), kerr.InvalidRequest, "add a node first")
+	assertKafkaError(t, "remove voter without replacement", changeVoters(ctx, o, nil, 2, none, supervisor.RemoveVoter),
+		kerr.InvalidRequest, "add a node first")
 	if got := voting(); got != "[2 3 4]" {
 		t.Errorf("got voters %s, want [2 3 4]", got)
 	}

@@ -30,7 +30,8 @@ func describeCluster(c *Call) {
 			continue
 		}
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced =
+			int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
 		r.Brokers = append(r.Brokers, b)
 	}
 	c.Respond(r)

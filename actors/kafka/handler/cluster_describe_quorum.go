@@ -39,7 +39,8 @@ func describeQuorum(c *Call) {
 		for _, t := range distinct(request.Topics, func(t kmsg.DescribeQuorumRequestTopic) string { return t.Topic }) {
 			topic := kmsg.NewDescribeQuorumResponseTopic()
 			topic.Topic = t.Topic
-			for _, p := range distinct(t.Partitions, func(p kmsg.DescribeQuorumRequestTopicPartition) int32 { return p.Partition }) {
+			for _, p := range distinct(t.Partitions,
+				func(p kmsg.DescribeQuorumRequestTopicPartition) int32 { return p.Partition }) {
 				topic.Partitions = append(topic.Partitions, c.describeQuorumPartition(t.Topic, p.Partition))
 			}
 			r.Topics = append(r.Topics, topic)
@@ -68,7 +69,8 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 		return out
 	}
 	if topic != quorumTopic || partition != 0 {
-		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0", quorumTopic))
+		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0",
+			quorumTopic))
 	}
 	ctx, cancel := c.contextWithTimeout(quorumTimeoutMS)
 	defer cancel()

@@ -46,12 +46,15 @@ func electLeaders(c *Call) {
 		for i, t := range requested {
 			outcomes[i] = make([]error, len(t.partitions))
 			for k, n := range t.partitions {
-				tasks = append(tasks, func() { outcomes[i][k] = electLeader(ctx, c.Cluster, t.topic, n, request.ElectionType) })
+				tasks = append(tasks, func() {
+					outcomes[i][k] = electLeader(ctx, c.Cluster, t.topic, n, request.ElectionType)
+				})
 			}
 		}
 		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 		for i, t := range requested {
-			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil || len(out.Partitions) > 0 {
+			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil ||
+				len(out.Partitions) > 0 {
 				r.Topics = append(r.Topics, out)
 			}
 		}
@@ -60,7 +63,9 @@ func electLeaders(c *Call) {
 }
 
 // rejectElectLeaders sets err on the response and on every requested partition.
-func rejectElectLeaders(r *kmsg.ElectLeadersResponse, topics []kmsg.ElectLeadersRequestTopic, err *protocol.Error) *kmsg.ElectLeadersResponse {
+func rejectElectLeaders(
+	r *kmsg.ElectLeadersResponse, topics []kmsg.ElectLeadersRequestTopic, err *protocol.Error,
+) *kmsg.ElectLeadersResponse {
 	r.ErrorCode = err.Kafka.Code
 	for _, t := range mergeElectionPartitions(topics) {
 		outcomes := make([]error, len(t.partitions))
@@ -122,20 +127,25 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 		if l.Known {
 			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d already has a leader, node %d", topic, n, l.Node)
 		}
-		return protocol.Errorf(kerr.EligibleLeadersNotAvailable, "%s-%d has no leader because a majority of its replicas is unavailable, and unclean "+
-			"election is not supported: restart the nodes, or use `troupe cluster recover` if "+
-			"they are permanently lost", topic, n)
+		return protocol.Errorf(kerr.EligibleLeadersNotAvailable,
+			"%s-%d has no leader because a majority of its replicas is unavailable, and unclean "+
+				"election is not supported: restart the nodes, or use `troupe cluster recover` if "+
+				"they are permanently lost", topic, n)
 	}
 	preferred := p.Replicas[0].Node
 	switch {
 	case l.Known && l.Node == preferred:
 		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d is already the leader", topic, n)
 	case !l.Known || !c.Alive(preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is down or the partition has no leader", preferred, topic, n)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
+			"node %d, the preferred leader of %s-%d, is down or the partition has no leader", preferred, topic, n)
 	case c.Image().Nodes[preferred].State != metadata.Active:
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is in state %s", preferred, topic, n, c.Image().Nodes[preferred].State)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
+			"node %d, the preferred leader of %s-%d, is in state %s",
+			preferred, topic, n, c.Image().Nodes[preferred].State)
 	case !slices.Contains(l.InSync, preferred):
-		return protocol.Errorf(kerr.PreferredLeaderNotAvailable, "node %d, the preferred leader of %s-%d, is not in sync", preferred, topic, n)
+		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
+			"node %d, the preferred leader of %s-%d, is not in sync", preferred, topic, n)
 	}
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
 }

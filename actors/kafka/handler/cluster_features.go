@@ -48,8 +48,9 @@ func (f kafkaFeature) level(image *metadata.Image) int16 {
 //   - group.version, share.version and streams.version enable the corresponding group types.
 //   - share.version 2 adds dead-letter topics.
 var kafkaFeatures = map[string]kafkaFeature{
-	"metadata.version": {min: 33, max: 33}, "group.version": {max: 1, requiresExtended: true}, "transaction.version": {max: 2, requiresExtended: true},
-	"share.version": {max: 2, requiresExtended: true}, "streams.version": {max: 1, requiresExtended: true},
+	"metadata.version": {min: 33, max: 33}, "group.version": {max: 1, requiresExtended: true},
+	"transaction.version": {max: 2, requiresExtended: true},
+	"share.version":       {max: 2, requiresExtended: true}, "streams.version": {max: 1, requiresExtended: true},
 }
 
 // addKafkaFeatures adds kafkaFeatures to r. Ranges that start at 0 are omitted before version 4,
@@ -59,7 +60,8 @@ func addKafkaFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 	for _, name := range slices.Sorted(maps.Keys(kafkaFeatures)) {
 		f := kafkaFeatures[name]
 		if f.min > 0 || r.Version >= 4 {
-			r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, metadata.LevelRange{Min: f.min, Max: f.max}))
+			r.SupportedFeatures = append(r.SupportedFeatures,
+				supportedFeature(name, metadata.LevelRange{Min: f.min, Max: f.max}))
 		}
 		if level := f.level(image); level > 0 {
 			r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, level))
@@ -81,7 +83,9 @@ func finalizedFeature(name string, level int16) kmsg.ApiVersionsResponseFinalize
 
 // submitFeatureUpdates validates the feature level changes and commits them unless the request is
 // validate-only.
-func (c *Call) submitFeatureUpdates(ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest) error {
+func (c *Call) submitFeatureUpdates(
+	ctx context.Context, command *metadata.UpdateFeatures, request *kmsg.UpdateFeaturesRequest,
+) error {
 	if len(command.Updates) == 0 {
 		return nil
 	}
@@ -119,7 +123,8 @@ func updateFeatures(c *Call) {
 		for _, u := range request.FeatureUpdates {
 			if f, ok := kafkaFeatures[u.Feature]; ok {
 				if level := f.level(c.Cluster.Image()); u.MaxVersionLevel != level && err == nil {
-					err = protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s. Local controller %d only supports versions %d-%d",
+					err = protocol.Errorf(kerr.InvalidUpdateVersion,
+						"Invalid update version %d for feature %s. Local controller %d only supports versions %d-%d",
 						u.MaxVersionLevel, u.Feature, c.Cluster.Self(), level, level)
 				}
 				continue
@@ -128,7 +133,9 @@ func updateFeatures(c *Call) {
 			if request.Version >= 1 {
 				downgrade = u.UpgradeType > 1
 			}
-			command.Updates = append(command.Updates, metadata.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: downgrade})
+			command.Updates = append(command.Updates, metadata.FeatureUpdate{
+				Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: downgrade,
+			})
 		}
 		if err == nil {
 			err = c.submitFeatureUpdates(ctx, command, request)

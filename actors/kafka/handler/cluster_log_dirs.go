@@ -68,7 +68,9 @@ func localReplicaSizes(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []k
 
 // requestedLogDirPartitions returns the requested topics that exist, sorted by name, and their
 // requested partitions. If Topics is nil, it returns all topics and a nil map.
-func requestedLogDirPartitions(image *metadata.Image, request *kmsg.DescribeLogDirsRequest) ([]*metadata.Topic, map[*metadata.Topic]map[int32]bool) {
+func requestedLogDirPartitions(
+	image *metadata.Image, request *kmsg.DescribeLogDirsRequest,
+) ([]*metadata.Topic, map[*metadata.Topic]map[int32]bool) {
 	if request.Topics == nil {
 		return allTopics(image), nil
 	}
@@ -85,7 +87,8 @@ func requestedLogDirPartitions(image *metadata.Image, request *kmsg.DescribeLogD
 			requested[t][p] = true
 		}
 	}
-	return slices.SortedFunc(maps.Keys(requested), func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), requested
+	return slices.SortedFunc(maps.Keys(requested),
+		func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), requested
 }
 
 // alterReplicaLogDirs handles AlterReplicaLogDirs. A node has one data directory, so a move to that

@@ -28,9 +28,13 @@ func TestLogDirsUnauthorizedRequestSkipsDisk(t *testing.T) {
 	move := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 		{Dir: "d", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
 	}}
-	alterCode := callHandler[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs, move).Topics[0].Partitions[0].ErrorCode
-	describeCode := callHandler[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs, kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
-	if denied := kerr.ClusterAuthorizationFailed.Code; alterCode != denied || describeCode != denied || c.diskCalls > 0 {
-		t.Errorf("got codes %d and %d with %d Disk calls, want CLUSTER_AUTHORIZATION_FAILED and no calls", alterCode, describeCode, c.diskCalls)
+	alterCode := callHandler[*kmsg.AlterReplicaLogDirsResponse](t, c, alterReplicaLogDirs,
+		move).Topics[0].Partitions[0].ErrorCode
+	describeCode := callHandler[*kmsg.DescribeLogDirsResponse](t, c, describeLogDirs,
+		kmsg.NewPtrDescribeLogDirsRequest()).ErrorCode
+	if denied := kerr.ClusterAuthorizationFailed.Code; alterCode != denied || describeCode != denied ||
+		c.diskCalls > 0 {
+		t.Errorf("got codes %d and %d with %d Disk calls, want CLUSTER_AUTHORIZATION_FAILED and no calls",
+			alterCode, describeCode, c.diskCalls)
 	}
 }

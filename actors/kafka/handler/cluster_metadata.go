@@ -86,12 +86,14 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *newTopic) error {
 // missing topic that the client is not authorized to create.
 func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string, denied map[string]error) {
 	denied = make(map[string]error)
-	if !c.Cluster.Setting("auto.create.topics.enable").Bool() || request.Version >= 4 && !request.AllowAutoTopicCreation {
+	if !c.Cluster.Setting("auto.create.topics.enable").Bool() ||
+		request.Version >= 4 && !request.AllowAutoTopicCreation {
 		return nil, denied
 	}
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
-		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil || isInternalTopicName(*t.Topic) {
+		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
+			isInternalTopicName(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
@@ -168,7 +170,9 @@ func rackOrNil(n *metadata.Node) *string {
 
 // requestedMetadataTopics returns the requested topics without duplicates. A null list, or an empty
 // list in version 0, selects all topics that the client may describe.
-func (c *Call) requestedMetadataTopics(image *metadata.Image, request *kmsg.MetadataRequest) []kmsg.MetadataRequestTopic {
+func (c *Call) requestedMetadataTopics(
+	image *metadata.Image, request *kmsg.MetadataRequest,
+) []kmsg.MetadataRequestTopic {
 	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
 		return distinct(request.Topics, newMetadataTopicKey)
 	}
@@ -202,7 +206,9 @@ func metadataTopicName(t kmsg.MetadataRequestTopic) string {
 	return *t.Topic
 }
 
-func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTopic, request *kmsg.MetadataRequest, rejected map[string]error) kmsg.MetadataResponseTopic {
+func (c *Call) describeTopic(
+	image *metadata.Image, want kmsg.MetadataRequestTopic, request *kmsg.MetadataRequest, rejected map[string]error,
+) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, operationsOmitted
 	if want.TopicID != [16]byte{} {
@@ -224,12 +230,14 @@ func (c *Call) describeTopic(image *metadata.Image, want kmsg.MetadataRequestTop
 			out.ErrorCode = protocol.Code(createErr)
 		}
 		if out.Topic != nil {
-			out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: name})
+			out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations,
+				authz.Resource{Kind: authz.Topic, Name: name})
 		}
 		return out
 	}
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, t.Internal
-	out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations, authz.Resource{Kind: authz.Topic, Name: t.Name})
+	out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations,
+		authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, describePartition(c.Cluster, p))
@@ -283,7 +291,8 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.
 	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {
-		out.ISR = brokerIDs(slices.Concat(l.InSync, slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
+		out.ISR = brokerIDs(slices.Concat(l.InSync,
+			slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
 	}
 	return out
 }

@@ -23,7 +23,8 @@ func addRaftVoter(c *Call) {
 		r := request.ResponseKind().(*kmsg.AddRaftVoterResponse)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
-		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID), request.VoterDirectoryID, supervisor.AddVoter)
+		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
+			request.VoterDirectoryID, supervisor.AddVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		c.Respond(r)
 	})
@@ -37,7 +38,8 @@ func removeRaftVoter(c *Call) {
 		r := request.ResponseKind().(*kmsg.RemoveRaftVoterResponse)
 		ctx, cancel := c.contextWithTimeout(removeVoterTimeoutMS)
 		defer cancel()
-		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID), request.VoterDirectoryID, supervisor.RemoveVoter)
+		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
+			request.VoterDirectoryID, supervisor.RemoveVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		c.Respond(r)
 	})
@@ -45,11 +47,14 @@ func removeRaftVoter(c *Call) {
 
 // voterChangeFunc computes the command that adds or removes node id as a voter of the metadata Raft
 // group.
-type voterChangeFunc func(image *metadata.Image, usable func(metadata.NodeID) bool, id metadata.NodeID) (metadata.AlterReplicas, error)
+type voterChangeFunc func(image *metadata.Image, usable func(metadata.NodeID) bool,
+	id metadata.NodeID) (metadata.AlterReplicas, error)
 
 // authorizeAndChangeVoters checks the Alter permission on the cluster, syncs the metadata and calls
 // changeVoters.
-func (c *Call) authorizeAndChangeVoters(ctx context.Context, clusterID *string, id metadata.NodeID, directory [16]byte, change voterChangeFunc) error {
+func (c *Call) authorizeAndChangeVoters(
+	ctx context.Context, clusterID *string, id metadata.NodeID, directory [16]byte, change voterChangeFunc,
+) error {
 	if err := c.authorizeAlterAndSync(ctx); err != nil {
 		return err
 	}
@@ -58,14 +63,18 @@ func (c *Call) authorizeAndChangeVoters(ctx context.Context, clusterID *string, 
 
 // changeVoters validates the cluster and directory IDs, then commits a voter change for the
 // metadata Raft group.
-func changeVoters(ctx context.Context, c Cluster, clusterID *string, id metadata.NodeID, directory [16]byte, change voterChangeFunc) error {
+func changeVoters(
+	ctx context.Context, c Cluster, clusterID *string, id metadata.NodeID, directory [16]byte, change voterChangeFunc,
+) error {
 	image := c.Image()
 	node := image.Nodes[id]
 	switch {
 	case clusterID != nil && *clusterID != image.ClusterID:
-		return protocol.Errorf(kerr.InconsistentClusterID, "cluster ID mismatch: this cluster is %s, but the request specifies %s", image.ClusterID, *clusterID)
+		return protocol.Errorf(kerr.InconsistentClusterID,
+			"cluster ID mismatch: this cluster is %s, but the request specifies %s", image.ClusterID, *clusterID)
 	case node != nil && directory != [16]byte{} && directory != DirectoryID(node):
-		return protocol.Errorf(kerr.VoterNotFound, "the directory ID in the request does not match the data directory of node %d", id)
+		return protocol.Errorf(kerr.VoterNotFound,
+			"the directory ID in the request does not match the data directory of node %d", id)
 	}
 	alter, err := change(image, c.Alive, id)
 	if err != nil {

@@ -35,7 +35,8 @@ func alterPartitionAssignments(c *Call) {
 		seen := make(partitionSet)
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-			topic.Topic, topic.Partitions = t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
+			topic.Topic, topic.Partitions =
+				t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
 				rejected := requestErr
 				if rejected == nil && !seen.insert(t.Topic, p.Partition) {
@@ -56,7 +57,10 @@ var errDuplicatePartition = protocol.Errorf(kerr.InvalidRequest, "duplicate part
 
 // reassignPartition submits one reassignment and returns its response entry. If rejected is
 // non-nil, it only reports that error.
-func (c *Call) reassignPartition(ctx context.Context, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool, rejected *protocol.Error) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
+func (c *Call) reassignPartition(
+	ctx context.Context, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool,
+	rejected *protocol.Error,
+) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
 	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 	out.Partition = want.Partition
 	err := error(rejected)
@@ -72,7 +76,10 @@ func (c *Call) reassignPartition(ctx context.Context, topic string, want kmsg.Al
 
 // submitReassignment validates and commits the reassignment of one partition. A nil replica list
 // cancels the reassignment in progress.
-func submitReassignment(ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition, allowResize bool) error {
+func submitReassignment(
+	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+	allowResize bool,
+) error {
 	t, unknown := topicByName(c.Image(), topic)
 	if unknown != nil {
 		return unknown
@@ -85,7 +92,8 @@ func submitReassignment(ctx context.Context, c MetadataStore, topic string, want
 	if nodes == nil {
 		before, moving := p.OriginalVoters()
 		if !moving {
-			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned", topic, want.Partition)
+			return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned",
+				topic, want.Partition)
 		}
 		nodes = before
 	} else {
@@ -94,7 +102,14 @@ func submitReassignment(ctx context.Context, c MetadataStore, topic string, want
 			return err
 		}
 	}
-	return submitCommand(ctx, c, metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: replicaIDs(p), Targets: p.TargetsForVoters(nodes), TargetVoters: len(nodes)}})
+	return submitCommand(ctx, c, metadata.Command{
+		AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup:        p.RaftGroup,
+			ExpectedReplicas: replicaIDs(p),
+			Targets:          p.TargetsForVoters(nodes),
+			TargetVoters:     len(nodes),
+		},
+	})
 }
 
 // selectVoterNodes returns the nodes of a requested assignment that should be voters. Tools
@@ -102,7 +117,9 @@ func submitReassignment(ctx context.Context, c MetadataStore, topic string, want
 // the list has enough other nodes, and are otherwise replaced by voters.
 func selectVoterNodes(p *metadata.Partition, nodes []metadata.NodeID) []metadata.NodeID {
 	readers := readOnlyNodes(p, p.Reassignment().Replicas)
-	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool { return slices.Contains(readers, n) })
+	nonReaders := slices.DeleteFunc(slices.Clone(nodes), func(n metadata.NodeID) bool {
+		return slices.Contains(readers, n)
+	})
 	if len(nonReaders) >= max(len(originalVoters(p)), p.ReplicationFactor()) {
 		return nonReaders
 	}
@@ -123,11 +140,14 @@ func validateReassignment(p *metadata.Partition, nodes []metadata.NodeID, allowR
 	current := originalVoters(p)
 	switch {
 	case len(nodes) == 0:
-		return protocol.Errorf(kerr.InvalidReplicaAssignment, "the replica list is empty: a partition requires at least one replica")
+		return protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"the replica list is empty: a partition requires at least one replica")
 	case slices.ContainsFunc(nodes, func(n metadata.NodeID) bool { return n < 0 }):
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "replica list %v contains a negative node ID", nodes)
 	case !allowResize && len(nodes) != len(current):
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "cannot change the replication factor from %d to %d: the request disallows replication factor changes", len(current), len(nodes))
+		return protocol.Errorf(kerr.InvalidReplicationFactor,
+			"cannot change the replication factor from %d to %d: the request disallows replication factor changes",
+			len(current), len(nodes))
 	}
 	return nil
 }
@@ -172,7 +192,8 @@ func listPartitionReassignments(c *Call) {
 				continue
 			}
 			out := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-			out.Partition, out.Replicas, out.AddingReplicas, out.RemovingReplicas = n, brokerIDs(m.Replicas), brokerIDs(m.Adding), brokerIDs(m.Removing)
+			out.Partition, out.Replicas, out.AddingReplicas, out.RemovingReplicas =
+				n, brokerIDs(m.Replicas), brokerIDs(m.Adding), brokerIDs(m.Removing)
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		if len(topic.Partitions) > 0 {

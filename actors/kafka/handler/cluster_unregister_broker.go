@@ -24,9 +24,12 @@ func unregisterBroker(c *Call) {
 		if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
 			err = rejected
 		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {
-			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", request.BrokerID)
+			err = protocol.Errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered",
+				request.BrokerID)
 		} else {
-			err = submitCommand(ctx, c.Cluster, metadata.Command{DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)}})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{
+				DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)},
+			})
 		}
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		c.Respond(r)

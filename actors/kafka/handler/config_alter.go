@@ -25,7 +25,8 @@ const maxAlterAttempts = 64
 
 var (
 	errDuplicateResource = protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
-	errTooManyConflicts  = protocol.Errorf(kerr.RequestTimedOut, "configuration not changed after %d conflicts with concurrent updates: try again", maxAlterAttempts)
+	errTooManyConflicts  = protocol.Errorf(kerr.RequestTimedOut,
+		"configuration not changed after %d conflicts with concurrent updates: try again", maxAlterAttempts)
 )
 
 // alterConfigs handles AlterConfigs, which replaces all settings of each resource.
@@ -49,10 +50,12 @@ func alterConfigs(c *Call) {
 			}
 			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
-				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
+				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
+					configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
 			}
 			out := kmsg.NewAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
+			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
+				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
 		c.Respond(r)
@@ -80,7 +83,8 @@ func incrementalAlterConfigs(c *Call) {
 				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
 			}
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
+			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
+				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
 		c.Respond(r)
@@ -122,7 +126,9 @@ func (c *Call) checkAlterable(r configResourceKey, counts map[configResourceKey]
 	return nil
 }
 
-func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+func (c *Call) incrementalAlter(
+	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
+) error {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 		if err := c.AuthorizeCluster(authz.AlterConfigs); err != nil {
 			return err
@@ -139,7 +145,9 @@ func (c *Call) incrementalAlter(ctx context.Context, want kmsg.IncrementalAlterC
 
 // tryIncrementalAlter computes the new values from the current image and submits them. It returns
 // metadata.ErrConfigConflict if a value that it read has changed.
-func (c *Call) tryIncrementalAlter(ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+func (c *Call) tryIncrementalAlter(
+	ctx context.Context, want kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool,
+) error {
 	precondition := metadata.ConfigPrecondition{}
 	current, err := c.newSettingLookup(want, precondition)
 	if err != nil {
@@ -149,7 +157,8 @@ func (c *Call) tryIncrementalAlter(ctx context.Context, want kmsg.IncrementalAlt
 	if err != nil {
 		return err
 	}
-	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName, configChange{set: set, precondition: precondition, validateOnly: validateOnly})
+	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
+		configChange{set: set, precondition: precondition, validateOnly: validateOnly})
 }
 
 // configChange describes an update to one resource's settings.
@@ -161,7 +170,8 @@ type configChange struct {
 
 // applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
 func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
-	if !utf8.ValidString(name) && (kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics) {
+	if !utf8.ValidString(name) &&
+		(kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics) {
 		// The metadata encoding would alter an invalid name.
 		return protocol.Errorf(kerr.InvalidRequest, "the resource name must be valid UTF-8")
 	}
@@ -189,7 +199,8 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		return err
 	}
 	if target.topic != nil {
-		if err := checkCompactionLagRange(c.Cluster, target.topic.Name, mergeConfigs(target.topic.Configs, a.set, a.replace)); err != nil {
+		if err := checkCompactionLagRange(c.Cluster, target.topic.Name,
+			mergeConfigs(target.topic.Configs, a.set, a.replace)); err != nil {
 			return err
 		}
 		addCompactionLagPrecondition(a, target.topic.Configs)
@@ -248,7 +259,8 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 	case d == nil:
 		return nil
 	case d.ReadOnly:
-		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"Cannot update these configs dynamically: [%s]: set it in the node's startup configuration", name)
 	case value == nil:
 		return nil
 	}
@@ -281,11 +293,14 @@ func checkUnknownSettingLimits(image *metadata.Image, target configResource, set
 			continue
 		}
 		if unknown[name] = true; len(name) > maxUnknownNameBytes || len(*value) > maxUnknownValueBytes {
-			return protocol.Errorf(kerr.InvalidConfig, "unknown setting is too large: the maximum is %d bytes for the name and %d bytes for the value", maxUnknownNameBytes, maxUnknownValueBytes)
+			return protocol.Errorf(kerr.InvalidConfig,
+				"unknown setting is too large: the maximum is %d bytes for the name and %d bytes for the value",
+				maxUnknownNameBytes, maxUnknownValueBytes)
 		}
 	}
 	if len(unknown) > maxUnknownSettings {
-		return protocol.Errorf(kerr.InvalidConfig, "too many unknown settings: the maximum is %d per broker", maxUnknownSettings)
+		return protocol.Errorf(kerr.InvalidConfig, "too many unknown settings: the maximum is %d per broker",
+			maxUnknownSettings)
 	}
 	return nil
 }
@@ -295,7 +310,9 @@ type settingLookup func(name string) (*configdef.Setting, string)
 
 // newSettingLookup returns a lookup for the resource's current settings. The lookup records each
 // setting that it reads in precondition, to detect concurrent changes.
-func (c *Call) newSettingLookup(want kmsg.IncrementalAlterConfigsRequestResource, precondition metadata.ConfigPrecondition) (settingLookup, error) {
+func (c *Call) newSettingLookup(
+	want kmsg.IncrementalAlterConfigsRequestResource, precondition metadata.ConfigPrecondition,
+) (settingLookup, error) {
 	image := c.Cluster.Image()
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
@@ -336,7 +353,9 @@ func (c fixedImageCluster) Image() *metadata.Image { return c.image }
 
 // evaluateConfigOps returns the values that result from set, delete, append and subtract
 // operations. A nil value deletes the setting.
-func evaluateConfigOps(configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup) (map[string]*string, error) {
+func evaluateConfigOps(
+	configs []kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup,
+) (map[string]*string, error) {
 	set := make(map[string]*string)
 	for _, config := range configs {
 		if _, duplicate := set[config.Name]; duplicate {
@@ -351,7 +370,9 @@ func evaluateConfigOps(configs []kmsg.IncrementalAlterConfigsRequestResourceConf
 	return set, nil
 }
 
-func evaluateConfigOp(config kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup) (*string, error) {
+func evaluateConfigOp(
+	config kmsg.IncrementalAlterConfigsRequestResourceConfig, current settingLookup,
+) (*string, error) {
 	if config.Op == kmsg.IncrementalAlterConfigOpDelete {
 		return nil, nil
 	}
@@ -363,7 +384,8 @@ func evaluateConfigOp(config kmsg.IncrementalAlterConfigsRequestResourceConfig, 
 	}
 	d, value := current(config.Name)
 	if d == nil || d.Type != kmsg.ConfigTypeList || config.Op > kmsg.IncrementalAlterConfigOpSubtract {
-		return nil, protocol.Errorf(kerr.InvalidConfig, "Config value append or subtract is not allowed for config key: %s", config.Name)
+		return nil, protocol.Errorf(kerr.InvalidConfig,
+			"Config value append or subtract is not allowed for config key: %s", config.Name)
 	}
 	after := changeList(value, *config.Value, config.Op == kmsg.IncrementalAlterConfigOpAppend)
 	return &after, nil

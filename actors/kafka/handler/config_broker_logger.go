@@ -17,7 +17,14 @@ import (
 const rootLogger = "root"
 
 // kafkaLogLevels maps each Kafka log level to the closest Troupe level.
-var kafkaLogLevels = map[string]string{"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warn", "ERROR": "error", "FATAL": "error"}
+var kafkaLogLevels = map[string]string{
+	"TRACE": "debug",
+	"DEBUG": "debug",
+	"INFO":  "info",
+	"WARN":  "warn",
+	"ERROR": "error",
+	"FATAL": "error",
+}
 
 // checkLogger returns an error unless the BROKER_LOGGER resource name is this node's ID.
 func checkLogger(c LocalNode, name string) *protocol.Error {
@@ -67,7 +74,8 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 func parseLoggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) (string, *protocol.Error) {
 	switch {
 	case config.Op == kmsg.IncrementalAlterConfigOpAppend || config.Op == kmsg.IncrementalAlterConfigOpSubtract:
-		return "", protocol.Errorf(kerr.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", config.Op)
+		return "", protocol.Errorf(kerr.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource",
+			config.Op)
 	case config.Name != rootLogger:
 		return "", protocol.Errorf(kerr.InvalidConfig, "Logger %s does not exist!", config.Name)
 	case config.Op == kmsg.IncrementalAlterConfigOpDelete:
@@ -77,8 +85,9 @@ func parseLoggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) 
 	}
 	level, known := kafkaLogLevels[*config.Value]
 	if !known {
-		return "", protocol.Errorf(kerr.InvalidConfig, "Cannot set the log level of %s to %s as it is not a supported log level. "+
-			"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", config.Name, *config.Value)
+		return "", protocol.Errorf(kerr.InvalidConfig,
+			"Cannot set the log level of %s to %s as it is not a supported log level. "+
+				"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", config.Name, *config.Value)
 	}
 	return level, nil
 }

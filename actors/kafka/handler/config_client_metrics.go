@@ -17,7 +17,9 @@ import (
 
 // describeSubscription returns the settings of a client metrics subscription, or the defaults if it
 // does not exist.
-func (c *Call) describeSubscription(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
+func (c *Call) describeSubscription(
+	request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource,
+) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	if err := c.AuthorizeCluster(authz.DescribeConfigs); err != nil {
 		return nil, err
 	}
@@ -61,7 +63,11 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 	if err := clientmetrics.Check(mergeConfigs(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)); err != nil {
 		return err
 	}
-	change := metadata.Command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition}}
+	change := metadata.Command{
+		AlterClientMetrics: &metadata.AlterClientMetrics{
+			Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition,
+		},
+	}
 	if rejected := c.Cluster.Image().CheckCommandSupported(&change); rejected != nil {
 		return rejected
 	}

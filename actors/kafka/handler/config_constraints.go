@@ -20,7 +20,8 @@ func checkCompactionLagRange(c BrokerConfig, name string, configs map[string]str
 	number := func(name string) int64 { return c.TopicSetting(topic, name).Int() }
 	const minName, maxName = minLagSetting, maxLagSetting
 	if number(minName) > number(maxName) {
-		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", minName, number(minName), maxName, number(maxName))
+		return protocol.Errorf(kerr.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)",
+			minName, number(minName), maxName, number(maxName))
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ func TestCompactionLagRangeValidation(t *testing.T) {
 		r, resource := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 		r.Version, r.ValidateOnly = 1, true
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, c.topic
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
 		r.Resources = append(r.Resources, resource)
 		return sendRequest[*kmsg.IncrementalAlterConfigsResponse](c, r).Resources[0].ErrorCode
 	}

@@ -43,7 +43,9 @@ func describeConfigs(c *Call) {
 }
 
 // describeResourceConfigs authorizes access to one resource and returns its settings.
-func (c *Call) describeResourceConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func (c *Call) describeResourceConfigs(
+	request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	if want.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
 		if err := c.AuthorizeCluster(authz.DescribeConfigs); err != nil {
 			return nil, err
@@ -72,7 +74,9 @@ func isSettingRequested(names []string, name string) bool {
 	return len(names) == 0 || slices.Contains(names, name)
 }
 
-func describeTopicOrBrokerConfigs(c *Call, request *kmsg.DescribeConfigsRequest, names []string, target configResource) []kmsg.DescribeConfigsResponseResourceConfig {
+func describeTopicOrBrokerConfigs(
+	c *Call, request *kmsg.DescribeConfigsRequest, names []string, target configResource,
+) []kmsg.DescribeConfigsResponseResourceConfig {
 	all := configdef.BrokerSettings
 	values := func(d *configdef.Setting) []configSynonym { return brokerSynonyms(c.Cluster, target.node, d) }
 	if target.topic != nil {
@@ -86,7 +90,8 @@ func describeTopicOrBrokerConfigs(c *Call, request *kmsg.DescribeConfigsRequest,
 			continue
 		}
 		synonyms := values(d)
-		if target.topic == nil && target.node == metadata.DefaultNode && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
+		if target.topic == nil && target.node == metadata.DefaultNode &&
+			synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
 			continue // The cluster-wide default resource lists only explicitly configured values.
 		}
 		out = append(out, describeConfig(request, d, synonyms))
@@ -99,9 +104,12 @@ func describeTopicOrBrokerConfigs(c *Call, request *kmsg.DescribeConfigsRequest,
 
 // describeConfig builds the response entry for one setting and redacts secrets. synonyms is in
 // order of precedence, starting with the effective value.
-func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []configSynonym) kmsg.DescribeConfigsResponseResourceConfig {
+func describeConfig(
+	request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []configSynonym,
+) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType = d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
+	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType =
+		d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
 	out.IsDefault = synonyms[0].source == kmsg.ConfigSourceDefaultConfig
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
@@ -111,7 +119,8 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 		return out
 	}
 	for _, l := range synonyms {
-		if !request.IncludeSynonyms || l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
+		if !request.IncludeSynonyms ||
+			l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
@@ -123,7 +132,9 @@ func describeConfig(request *kmsg.DescribeConfigsRequest, d *configdef.Setting, 
 
 // describeUnknownSettings lists the dynamic broker settings that Troupe does not define. Their
 // values are hidden because they may be secrets.
-func describeUnknownSettings(image *metadata.Image, names []string, node metadata.NodeID) (out []kmsg.DescribeConfigsResponseResourceConfig) {
+func describeUnknownSettings(
+	image *metadata.Image, names []string, node metadata.NodeID,
+) (out []kmsg.DescribeConfigsResponseResourceConfig) {
 	source := kmsg.ConfigSourceDynamicBrokerConfig
 	if node == metadata.DefaultNode {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig

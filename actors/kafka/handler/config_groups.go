@@ -43,7 +43,9 @@ func groupValue(c Cluster, id, name string) configdef.Value {
 var errNoGroupName = protocol.Errorf(kerr.InvalidRequest, "Default group resources are not allowed.")
 
 // describeGroupConfigs returns a group's settings. The group does not have to exist.
-func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
+func (c *Call) describeGroupConfigs(
+	request *kmsg.DescribeConfigsRequest, want kmsg.DescribeConfigsRequestResource,
+) (out []kmsg.DescribeConfigsResponseResourceConfig, err error) {
 	if !c.authorize(authz.DescribeConfigs, authz.Group, want.ResourceName) {
 		return nil, errGroupDenied
 	}
@@ -60,7 +62,9 @@ func (c *Call) describeGroupConfigs(request *kmsg.DescribeConfigsRequest, want k
 
 // alterGroupConfigs authorizes, validates and commits a change to a group's settings. A nil value
 // deletes the setting.
-func (c *Call) alterGroupConfigs(ctx context.Context, id string, set map[string]*string, replace, validateOnly bool) error {
+func (c *Call) alterGroupConfigs(
+	ctx context.Context, id string, set map[string]*string, replace, validateOnly bool,
+) error {
 	if !c.authorize(authz.AlterConfigs, authz.Group, id) {
 		return errGroupDenied
 	}
@@ -114,7 +118,8 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 		maxValue = intSetting(c, high)
 	}
 	if n := v.Int(); n < minValue || n > maxValue {
-		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)", name, minValue, maxValue, low, high)
+		return protocol.Errorf(kerr.InvalidConfig, "%s must be in the range %d to %d inclusive. (%s, %s)",
+			name, minValue, maxValue, low, high)
 	}
 	return nil
 }

@@ -50,7 +50,8 @@ func listConfigResources(c *Call) {
 }
 
 // listableResourceTypes are the resource types that ListConfigResources supports.
-var listableResourceTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeBrokerLogger),
+var listableResourceTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker),
+	int8(kmsg.ConfigResourceTypeBrokerLogger),
 	int8(kmsg.ConfigResourceTypeClientMetrics), int8(kmsg.ConfigResourceTypeGroupConfig)}
 
 // configResourceNames returns the sorted names of all resources of one type.

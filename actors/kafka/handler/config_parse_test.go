@@ -10,7 +10,8 @@ import (
 
 func TestAlterConfigsStoresCanonicalText(t *testing.T) {
 	const set, subtract = kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpSubtract
-	topic, broker := configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
+	topic, broker :=
+		configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, configResourceKey{kmsg.ConfigResourceTypeBroker, ""}
 	group := configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "g"}
 	metrics := configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "m"}
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}

@@ -20,7 +20,9 @@ type configResource struct {
 }
 
 // resolveConfigResource authorizes operation o on a topic or broker resource and looks it up.
-func (c *Call) resolveConfigResource(o authz.Operation, kind kmsg.ConfigResourceType, name string) (configResource, *protocol.Error) {
+func (c *Call) resolveConfigResource(
+	o authz.Operation, kind kmsg.ConfigResourceType, name string,
+) (configResource, *protocol.Error) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
 		t, err := c.Topic(name, [16]byte{}, false, o)
@@ -37,14 +39,16 @@ func (c *Call) resolveConfigResource(o authz.Operation, kind kmsg.ConfigResource
 		}
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
-			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s", name)
+			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s",
+				name)
 		}
 		if c.Cluster.Image().Nodes[metadata.NodeID(id)] == nil {
 			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "broker %q does not exist", name)
 		}
 		return configResource{node: metadata.NodeID(id)}, nil
 	}
-	return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Unexpected resource type %s: the supported types are topics, brokers, groups and client metrics", kind)
+	return configResource{}, protocol.Errorf(kerr.InvalidRequest,
+		"Unexpected resource type %s: the supported types are topics, brokers, groups and client metrics", kind)
 }
 
 // configResourceKey is a resource type and normalized name, used to detect duplicates in a request.

@@ -31,9 +31,12 @@ func TestDescribeConfigsLimitsUnconfiguredGroups(t *testing.T) {
 		names[i] = fmt.Sprint(i)
 	}
 	last := names[len(names)-1]
-	c.mustSubmit(t, metadata.Command{AlterGroup: &metadata.AlterGroup{Group: last, Set: map[string]*string{"share.record.lock.duration.ms": &value}}})
+	c.mustSubmit(t, metadata.Command{
+		AlterGroup: &metadata.AlterGroup{Group: last, Set: map[string]*string{"share.record.lock.duration.ms": &value}},
+	})
 	described := 0
-	for _, r := range callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
+	for _, r := range callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+		describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, names...)).Resources {
 		switch {
 		case len(r.Configs) > 0:
 			described++
@@ -48,7 +51,8 @@ func TestDescribeConfigsLimitsUnconfiguredGroups(t *testing.T) {
 
 func TestDescribeConfigsDeduplicatesBrokerIDs(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
-	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+		describeConfigsRequest(kmsg.ConfigResourceTypeBroker, "1", "01", "+1", "2"))
 	if len(got.Resources) != 2 {
 		t.Errorf("described %d brokers, want 2", len(got.Resources))
 	}
@@ -56,7 +60,8 @@ func TestDescribeConfigsDeduplicatesBrokerIDs(t *testing.T) {
 
 func TestDescribeConfigsRejectsEmptyGroupName(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
-	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
+	got := callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+		describeConfigsRequest(kmsg.ConfigResourceTypeGroupConfig, "")).Resources[0]
 	if got.ErrorCode != kerr.InvalidRequest.Code || len(got.Configs) > 0 {
 		t.Errorf("%v", kerr.ErrorForCode(got.ErrorCode))
 	}
@@ -69,7 +74,8 @@ func TestDescribeConfigsEmptyNameListSelectsAll(t *testing.T) {
 		r := describeConfigsRequest(kind, "t")
 		all := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs)
 		r.Resources[0].ConfigNames = []string{}
-		if n := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs, r).Resources[0].Configs); n != all || n == 0 {
+		if n := len(callHandler[*kmsg.DescribeConfigsResponse](t, c, describeConfigs,
+			r).Resources[0].Configs); n != all || n == 0 {
 			t.Errorf("%s: got %d settings, want %d", kind, n, all)
 		}
 	}
@@ -86,9 +92,13 @@ func TestAlterConfigsAllowsDeletingUnknownSetting(t *testing.T) {
 			{Name: "message.downconversion.enable", Op: op, Value: &value}, {Name: known, Value: &value},
 		}
 		r.Resources = append(r.Resources, resource)
-		return callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode
+		return callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs,
+			r).Resources[0].ErrorCode
 	}
-	for kind, known := range map[kmsg.ConfigResourceType]string{kmsg.ConfigResourceTypeTopic: "retention.ms", kmsg.ConfigResourceTypeGroupConfig: "streams.num.standby.replicas"} {
+	for kind, known := range map[kmsg.ConfigResourceType]string{
+		kmsg.ConfigResourceTypeTopic:       "retention.ms",
+		kmsg.ConfigResourceTypeGroupConfig: "streams.num.standby.replicas",
+	} {
 		if code := alter(kind, known, "1", kmsg.IncrementalAlterConfigOpDelete); code != 0 {
 			t.Errorf("%s: deleting an unknown setting failed: %v", kind, kerr.ErrorForCode(code))
 		}

@@ -71,7 +71,8 @@ func (s *fetchSessions) fetch(c *Call) {
 // The session retains the partition list.
 func (f *fetchState) releaseRequestMemory() {
 	r := f.request
-	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags = nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
+	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags =
+		nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
 	f.call.releaseRequestMemory()
 }
 
@@ -87,7 +88,9 @@ func (f *fetchState) openSession() *protocol.Error {
 	}
 	f.session = newFetchSession()
 	if n := countFetchPartitions(r); n > f.sessions.maxPartitionsPerFetch() {
-		return protocol.Errorf(kerr.InvalidRequest, "fetch of %d partitions exceeds the memory-based limit of %d partitions", n, f.sessions.maxPartitionsPerFetch())
+		return protocol.Errorf(kerr.InvalidRequest,
+			"fetch of %d partitions exceeds the memory-based limit of %d partitions",
+			n, f.sessions.maxPartitionsPerFetch())
 	}
 	f.session.update(r)
 	if r.Version >= 7 && r.SessionEpoch == 0 {
@@ -194,10 +197,17 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	var maxBytes int
 	if f.call.isOverFetchQuota() {
 		expired = true // Return the throttle time immediately, without records.
-	} else if maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 && (!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
+	} else if maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
+		f.call.maxFetchBytes(f.request.MaxBytes)); maxBytes == 0 &&
+		(!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
 		return nil
 	}
-	g := &fetchResult{response: f.newResponse(), topics: make(map[fetchKey]int), maxBytes: maxBytes, blocks: bufpool.Arena{InFlight: f.call.Cluster.InFlight()}}
+	g := &fetchResult{
+		response: f.newResponse(),
+		topics:   make(map[fetchKey]int),
+		maxBytes: maxBytes,
+		blocks:   bufpool.Arena{InFlight: f.call.Cluster.InFlight()},
+	}
 	g.response.SessionID = f.session.id
 	var parts []partitionFetchResult
 	for e := f.session.order.Front(); e != nil; e = e.Next() {
@@ -269,7 +279,9 @@ type partitionFetchResult struct {
 }
 
 // readPartition authorizes and reads one partition, up to the response's remaining capacity.
-func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartition, g *fetchResult, expired bool) partitionFetchResult {
+func (f *fetchState) readPartition(
+	image *metadata.Image, cached *cachedPartition, g *fetchResult, expired bool,
+) partitionFetchResult {
 	p := partitionFetchResult{cached: cached, response: kmsg.NewFetchResponseTopicPartition()}
 	out := &p.response
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
@@ -277,7 +289,8 @@ func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartitio
 	t, err := f.authorizedTopic(image, cached.key)
 	var l localPartition
 	if err == nil {
-		l, err = lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
+		l, err = lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch,
+			f.request.Version)
 	}
 	if err != nil {
 		g.respondNow = true
@@ -286,7 +299,8 @@ func (f *fetchState) readPartition(image *metadata.Image, cached *cachedPartitio
 		return p
 	}
 	g.progress.add(l.view)
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.view.HighWatermark, l.view.LastStable, l.view.LogStart
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset =
+		l.view.HighWatermark, l.view.LastStable, l.view.LogStart
 	if near, ok := f.preferredReadReplica(image, l); ok {
 		g.respondNow, out.PreferredReadReplica = true, int32(near)
 		return p
@@ -315,7 +329,9 @@ func (f *fetchState) preferredReadReplica(image *metadata.Image, l localPartitio
 
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
 // first batch of a response may exceed the size limits.
-func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) protocol.RecordChunks {
+func (f *fetchState) readRecords(
+	v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult,
+) protocol.RecordChunks {
 	upto := v.HighWatermark
 	if f.request.IsolationLevel == isolationReadCommitted {
 		upto = v.LastStable
@@ -329,14 +345,17 @@ func (f *fetchState) readRecords(v *replica.View, cached *cachedPartition, out *
 		g.respondNow = true
 		return nil
 	}
-	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks})
+	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{
+		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
+	})
 	if err != nil {
 		g.respondNow = true
 		out.ErrorCode = protocol.Code(err)
 		return nil
 	}
 	for _, a := range aborted {
-		out.AbortedTransactions = append(out.AbortedTransactions, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
+		out.AbortedTransactions = append(out.AbortedTransactions,
+			kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 	}
 	records := make(protocol.RecordChunks, len(chunks))
 	for i, c := range chunks {
@@ -366,7 +385,9 @@ const isolationReadCommitted = 1
 
 // readChunks reads from v at the request's isolation level. For read_committed, it also returns the
 // aborted transactions that the client must skip.
-func (f *fetchState) readChunks(v *replica.View, offset int64, limits logreader.Limits) ([]logreader.Chunk, []partition.Aborted, error) {
+func (f *fetchState) readChunks(
+	v *replica.View, offset int64, limits logreader.Limits,
+) ([]logreader.Chunk, []partition.Aborted, error) {
 	if f.request.IsolationLevel == isolationReadCommitted {
 		return v.ReadCommitted(offset, limits)
 	}
@@ -377,13 +398,16 @@ func (f *fetchState) readChunks(v *replica.View, offset int64, limits logreader.
 // addToResponse appends a partition result to the response. Incremental responses omit unchanged
 // partitions.
 func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
-	changed := !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 || len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
-		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset || p.cached.lso != p.response.LastStableOffset
+	changed := !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 ||
+		len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
+		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset ||
+		p.cached.lso != p.response.LastStableOffset
 	if f.incremental && !changed {
 		return
 	}
 	p.cached.offsetsSent = p.response.ErrorCode == 0
-	p.cached.hw, p.cached.logStart, p.cached.lso = p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
+	p.cached.hw, p.cached.logStart, p.cached.lso =
+		p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
 	key := fetchKey{topic: p.cached.key.topic, id: p.cached.key.id}
 	index, ok := g.topics[key]
 	if !ok {

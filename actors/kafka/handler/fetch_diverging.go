@@ -11,7 +11,9 @@ import (
 // checkDivergingEpoch reports whether the client's LastFetchedEpoch (version 12 and later; -1 if
 // unset) and fetch offset diverge from the log. If so, it sets the divergence point in out, or an
 // error if the epoch is unknown. It follows Kafka's Partition.fetchRecords.
-func checkDivergingEpoch(v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition) bool {
+func checkDivergingEpoch(
+	v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
+) bool {
 	requested, offset := want.LastFetchedEpoch, want.FetchOffset
 	if requested < 0 || offset < v.LogStart || v.Role != replica.Leader && offset > v.HighWatermark {
 		// A follower may lag the client, and an offset before the log start is out of range anyway.
@@ -20,7 +22,8 @@ func checkDivergingEpoch(v *replica.View, want kmsg.FetchRequestTopicPartition, 
 	epoch, end := v.EpochEnd(requested)
 	switch {
 	case epoch < 0:
-		out.ErrorCode = protocol.Code(protocol.Errorf(kerr.OffsetOutOfRange, "the end of epoch %d is not known", requested))
+		out.ErrorCode = protocol.Code(protocol.Errorf(kerr.OffsetOutOfRange, "the end of epoch %d is not known",
+			requested))
 	case epoch < requested || end < offset:
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = epoch, end
 	default:

@@ -40,7 +40,8 @@ func TestFetchReturnsDivergingEpoch(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
 		got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
-		if got.ErrorCode != want.code || got.DivergingEpoch.Epoch != want.divergingEpoch || got.DivergingEpoch.EndOffset != want.end || len(got.RecordBatches) > 0 != want.records {
+		if got.ErrorCode != want.code || got.DivergingEpoch.Epoch != want.divergingEpoch ||
+			got.DivergingEpoch.EndOffset != want.end || len(got.RecordBatches) > 0 != want.records {
 			t.Errorf("offset %d after epoch %d: %+v, want %+v", want.offset, want.last, got, want)
 		}
 	}

@@ -25,8 +25,10 @@ func TestFollowersNeedClusterAction(t *testing.T) {
 				}
 				f := &fetchState{request: r, call: &Call{Request: &server.Request{}, Cluster: c}}
 				got, err := f.authorizedTopic(c.Image(), fetchKey{topic: "t", id: c.Image().Topics["t"].ID})
-				if want := (granted.Operation == authz.ClusterAction) == broker; (got != nil) != want || (err == errTopicDenied) == want {
-					t.Errorf("version %d, follower=%v, granted %v: unexpected result %v, %v", version, broker, granted, got, err)
+				if want := (granted.Operation == authz.ClusterAction) == broker; (got != nil) != want ||
+					(err == errTopicDenied) == want {
+					t.Errorf("version %d, follower=%v, granted %v: unexpected result %v, %v",
+						version, broker, granted, got, err)
 				}
 			}
 		}

@@ -12,13 +12,26 @@ import (
 
 // startIdleFetch starts a fetch of partitions that receive no records. The returned channel
 // receives its duration.
-func startIdleFetch(c Cluster, s *fetchSessions, connection chan struct{}, partitions int, limit time.Duration) <-chan time.Duration {
+func startIdleFetch(
+	c Cluster, s *fetchSessions, connection chan struct{}, partitions int, limit time.Duration,
+) <-chan time.Duration {
 	request, session := kmsg.NewPtrFetchRequest(), newFetchSession()
 	request.Version, request.MaxWaitMillis = 12, int32(limit.Milliseconds())
-	call := &Call{Cluster: c, Request: &server.Request{Connection: &server.Connection{Closed: connection}}, pending: server.NewPending()}
+	call := &Call{
+		Cluster: c,
+		Request: &server.Request{Connection: &server.Connection{Closed: connection}},
+		pending: server.NewPending(),
+	}
 	f := &fetchState{
-		call: call, request: request, sessions: s, session: session, epoch: session.epoch, cancel: session.cancel, partitions: partitions, bytes: int64(partitions) * readBytes,
-		shortfall: fetchShortfall{missing: 1},
+		call:       call,
+		request:    request,
+		sessions:   s,
+		session:    session,
+		epoch:      session.epoch,
+		cancel:     session.cancel,
+		partitions: partitions,
+		bytes:      int64(partitions) * readBytes,
+		shortfall:  fetchShortfall{missing: 1},
 	}
 	start, elapsed := time.Now(), make(chan time.Duration, 1)
 	s.counters.Acquire(inflight.Fetches, 1)
@@ -56,6 +69,7 @@ func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 		<-elapsed
 	}
 	if open := s.counters.Read().Outstanding(); open != "" || s.waiters.bytes != 0 || len(s.waiters.byConnection) != 0 {
-		t.Errorf("after all fetches completed, %d connections still hold %d bytes; in-flight counters: %s", len(s.waiters.byConnection), s.waiters.bytes, open)
+		t.Errorf("after all fetches completed, %d connections still hold %d bytes; in-flight counters: %s",
+			len(s.waiters.byConnection), s.waiters.bytes, open)
 	}
 }

@@ -56,7 +56,8 @@ func listOffsets(c *Call) {
 					err = unknown
 				} else if !seen.insert(t.Topic, p.Partition) {
 					err = errDuplicateOffsetLookup
-				} else if l, rejected := lookupLeaderReplica(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
+				} else if l, rejected := lookupLeaderReplica(c.Cluster, topic, p.Partition,
+					p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
 				} else {
 					err = lookupOffset(c, l.view, p.Timestamp, request.IsolationLevel == isolationReadCommitted, &part)
@@ -71,7 +72,9 @@ func listOffsets(c *Call) {
 }
 
 // lookupOffset resolves a real or special timestamp in one partition and stores the result in part.
-func lookupOffset(c *Call, v *replica.View, timestamp int64, readCommitted bool, part *kmsg.ListOffsetsResponseTopicPartition) error {
+func lookupOffset(
+	c *Call, v *replica.View, timestamp int64, readCommitted bool, part *kmsg.ListOffsetsResponseTopicPartition,
+) error {
 	switch timestamp {
 	case latestOffset:
 		part.Offset = v.HighWatermark

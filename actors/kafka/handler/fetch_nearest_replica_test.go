@@ -34,12 +34,30 @@ func TestSelectReplicaInRack(t *testing.T) {
 		{name: "voter in rack", rack: "c", caughtUp: []storage.ReplicaID{10, 20, 30}, want: 3},
 		{name: "lagging voter", rack: "c", caughtUp: []storage.ReplicaID{10, 20}},
 		{name: "offline voter", rack: "c", caughtUp: []storage.ReplicaID{10, 20, 30}, down: []metadata.NodeID{3}},
-		{name: "read-only replica preferred to voter", rack: "b", caughtUp: []storage.ReplicaID{10, 20, 30, 40}, want: 4},
-		{name: "voter replaces lagging read-only replica", rack: "b", caughtUp: []storage.ReplicaID{10, 20, 30}, want: 2},
-		{name: "voter replaces offline read-only replica", rack: "b", caughtUp: []storage.ReplicaID{10, 20, 30, 40}, down: []metadata.NodeID{4}, want: 2},
+		{
+			name:     "read-only replica preferred to voter",
+			rack:     "b",
+			caughtUp: []storage.ReplicaID{10, 20, 30, 40},
+			want:     4,
+		},
+		{
+			name:     "voter replaces lagging read-only replica",
+			rack:     "b",
+			caughtUp: []storage.ReplicaID{10, 20, 30},
+			want:     2,
+		},
+		{
+			name:     "voter replaces offline read-only replica",
+			rack:     "b",
+			caughtUp: []storage.ReplicaID{10, 20, 30, 40},
+			down:     []metadata.NodeID{4},
+			want:     2,
+		},
 	} {
 		l := localPartition{partition: p, view: &replica.View{Role: replica.Leader, Readers: test.caughtUp}}
-		got, ok := selectReplicaInRack(image, l, test.rack, "client", 1, func(n metadata.NodeID) bool { return !slices.Contains(test.down, n) })
+		got, ok := selectReplicaInRack(image, l, test.rack, "client", 1, func(n metadata.NodeID) bool {
+			return !slices.Contains(test.down, n)
+		})
 		if got != test.want || ok != (test.want != 0) {
 			t.Errorf("%s: node %d (%t), want %d", test.name, got, ok, test.want)
 		}
@@ -48,7 +66,8 @@ func TestSelectReplicaInRack(t *testing.T) {
 	clients := map[metadata.NodeID]int{}
 	l := localPartition{partition: p, view: &replica.View{Role: replica.Leader, Readers: []storage.ReplicaID{50, 60}}}
 	for i := range 200 {
-		n, _ := selectReplicaInRack(image, l, "d", "client-"+strconv.Itoa(i), 1, func(metadata.NodeID) bool { return true })
+		n, _ := selectReplicaInRack(image, l, "d", "client-"+strconv.Itoa(i), 1,
+			func(metadata.NodeID) bool { return true })
 		clients[n]++
 	}
 	if clients[5] < 40 || clients[6] < 40 {

@@ -43,9 +43,22 @@ const (
 	readBytes      = partitionBytes + watchBytes
 )
 
-func newFetchSessions(slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters) *fetchSessions {
-	waiters := &fetchWaiters{limit: func() int64 { return 4 * limit() }, byConnection: make(map[<-chan struct{}]*connectionFetches)}
-	return &fetchSessions{maxSessions: slots, maxBytes: limit, now: now, counters: counters, waiters: waiters, byID: make(map[int32]*list.Element), lru: list.New()}
+func newFetchSessions(
+	slots func() int, limit func() int64, now func() time.Time, counters *inflight.Counters,
+) *fetchSessions {
+	waiters := &fetchWaiters{
+		limit:        func() int64 { return 4 * limit() },
+		byConnection: make(map[<-chan struct{}]*connectionFetches),
+	}
+	return &fetchSessions{
+		maxSessions: slots,
+		maxBytes:    limit,
+		now:         now,
+		counters:    counters,
+		waiters:     waiters,
+		byID:        make(map[int32]*list.Element),
+		lru:         list.New(),
+	}
 }
 
 // find returns the session with the given ID and makes the requesting connection its owner.
@@ -85,7 +98,8 @@ func errNoSession(id int32) *protocol.Error {
 func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	session.created, session.lastUsed, session.owner, session.reservedBytes = s.now(), s.now(), connClosed, session.bytes
+	session.created, session.lastUsed, session.owner, session.reservedBytes =
+		s.now(), s.now(), connClosed, session.bytes
 	if isClosed(connClosed) || !s.evictForLocked(session) {
 		return
 	}
@@ -137,7 +151,8 @@ func (s *fetchSessions) since(t time.Time) time.Duration { return s.now().Sub(t)
 func (s *fetchSessions) smallestEvictableLocked() (smallest *list.Element) {
 	for e := s.lru.Front(); e != nil; e = e.Next() {
 		session := e.Value.(*fetchSession)
-		if s.since(session.created) > evictAfter && (smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes) {
+		if s.since(session.created) > evictAfter &&
+			(smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes) {
 			smallest = e
 		}
 	}
@@ -269,7 +284,11 @@ type sessionTopic struct {
 
 func newFetchSession() *fetchSession {
 	return &fetchSession{
-		epoch: 1, cancel: newCancelSignal(), partitions: make(map[fetchKey]*cachedPartition), order: list.New(), topics: make(map[string]*sessionTopic),
+		epoch:      1,
+		cancel:     newCancelSignal(),
+		partitions: make(map[fetchKey]*cachedPartition),
+		order:      list.New(),
+		topics:     make(map[string]*sessionTopic),
 	}
 }
 
@@ -352,5 +371,6 @@ func (s *fetchSession) advanceEpoch(epoch int32) *protocol.Error {
 }
 
 func errSessionEpoch(session, request int32) *protocol.Error {
-	return protocol.Errorf(kerr.InvalidFetchSessionEpoch, "invalid fetch session epoch: expected %d, got %d", session, request)
+	return protocol.Errorf(kerr.InvalidFetchSessionEpoch, "invalid fetch session epoch: expected %d, got %d",
+		session, request)
 }

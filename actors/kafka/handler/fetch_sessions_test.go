@@ -40,7 +40,8 @@ func insertSession(s *fetchSessions, r *kmsg.FetchRequest, owner chan struct{}) 
 
 func TestFetchSessionEviction(t *testing.T) {
 	now := time.Unix(0, 0)
-	s := newFetchSessions(func() int { return 2 }, func() int64 { return 1 << 30 }, func() time.Time { return now }, nil)
+	s := newFetchSessions(func() int { return 2 }, func() int64 { return 1 << 30 },
+		func() time.Time { return now }, nil)
 	owner := make(chan struct{})
 	assertCached := func(name string, session *fetchSession, want bool) {
 		t.Helper()
@@ -48,7 +49,8 @@ func TestFetchSessionEviction(t *testing.T) {
 			t.Errorf("%s: cached = %t, want %t", name, ok, want)
 		}
 	}
-	small, large := insertSession(s, newSessionFetchRequest("a", 0, 1), owner), insertSession(s, newSessionFetchRequest("a", 0, 50), owner)
+	small, large := insertSession(s, newSessionFetchRequest("a", 0, 1), owner),
+		insertSession(s, newSessionFetchRequest("a", 0, 50), owner)
 	if third := insertSession(s, newSessionFetchRequest("a", 0, 100), owner); third.id != 0 {
 		t.Error("a new, active session was evicted")
 	}
@@ -67,7 +69,8 @@ func TestFetchSessionEviction(t *testing.T) {
 	assertCached("new, larger session", larger, true)
 	assertCached("old, smaller session", small, false)
 	now = now.Add(evictAfter + time.Second)
-	assertCached("session inserted into an idle cache", insertSession(s, newSessionFetchRequest("a", 0, 1), owner), true)
+	assertCached("session inserted into an idle cache",
+		insertSession(s, newSessionFetchRequest("a", 0, 1), owner), true)
 	assertCached("least recently used session", large, false)
 }
 
@@ -85,20 +88,25 @@ func TestFetchSessionMemoryLimit(t *testing.T) {
 		r.SessionID, r.SessionEpoch = id, epoch
 		code := callHandler[*kmsg.FetchResponse](t, c, s.fetch, r).ErrorCode
 		if s.bytes > limit || s.waiters.bytes != 0 {
-			t.Fatalf("sessions hold %d bytes (limit %d), waiting fetches hold %d (want 0)", s.bytes, limit, s.waiters.bytes)
+			t.Fatalf("sessions hold %d bytes (limit %d), waiting fetches hold %d (want 0)",
+				s.bytes, limit, s.waiters.bytes)
 		}
 		if code == 0 {
 			continue
 		}
 		if code != kerr.FetchSessionIDNotFound.Code || s.bytes != 0 || len(s.byID) != 0 {
-			t.Fatalf("oversized session: got %v with %d bytes held, want FETCH_SESSION_ID_NOT_FOUND and 0", kerr.ErrorForCode(code), s.bytes)
+			t.Fatalf("oversized session: got %v with %d bytes held, want FETCH_SESSION_ID_NOT_FOUND and 0",
+				kerr.ErrorForCode(code), s.bytes)
 		}
 		// Too large to cache, but within the limit for a single fetch.
-		again := callHandler[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest(strings.Repeat("y", 100_000), 0, 2600))
+		again := callHandler[*kmsg.FetchResponse](t, c, s.fetch,
+			newSessionFetchRequest(strings.Repeat("y", 100_000), 0, 2600))
 		if again.ErrorCode != 0 || again.SessionID != 0 || len(again.Topics[0].Partitions) != 2600 {
-			t.Fatalf("full fetch: got error %v and session %d, want a sessionless response", kerr.ErrorForCode(again.ErrorCode), again.SessionID)
+			t.Fatalf("full fetch: got error %v and session %d, want a sessionless response",
+				kerr.ErrorForCode(again.ErrorCode), again.SessionID)
 		}
-		if r := callHandler[*kmsg.FetchResponse](t, c, s.fetch, newSessionFetchRequest("nope", 0, 10_000)); r.ErrorCode != kerr.InvalidRequest.Code {
+		if r := callHandler[*kmsg.FetchResponse](t, c, s.fetch,
+			newSessionFetchRequest("nope", 0, 10_000)); r.ErrorCode != kerr.InvalidRequest.Code {
 			t.Fatalf("oversized fetch: got %v, want INVALID_REQUEST", kerr.ErrorForCode(r.ErrorCode))
 		}
 		return
@@ -152,7 +160,8 @@ func TestFetchSessionReleasesMemory(t *testing.T) {
 	}
 	s.removeByConnection(owner)
 	if len(s.byID) != 1 || s.bytes != last.reservedBytes {
-		t.Errorf("after disconnect: got %d sessions with %d bytes, want only the other connection's session", len(s.byID), s.bytes)
+		t.Errorf("after disconnect: got %d sessions with %d bytes, want only the other connection's session",
+			len(s.byID), s.bytes)
 	}
 	s.close(last.id)
 	if open := s.counters.Read().Outstanding(); open != "" {

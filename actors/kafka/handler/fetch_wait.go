@@ -99,7 +99,8 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 		if err != nil {
 			return false
 		}
-		l, err := lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch, f.request.Version)
+		l, err := lookupReadableReplica(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch,
+			f.request.Version)
 		if err != nil || cached.request.FetchOffset < l.view.LogStart {
 			return false
 		}

@@ -47,7 +47,9 @@ func (c *Call) filterOffsetDeleteTopics(request *kmsg.OffsetDeleteRequest) (deni
 		out := kmsg.NewOffsetDeleteResponseTopic()
 		out.Topic = t.Topic
 		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: errTopicDenied.Kafka.Code})
+			out.Partitions = append(out.Partitions, kmsg.OffsetDeleteResponseTopicPartition{
+				Partition: p.Partition, ErrorCode: errTopicDenied.Kafka.Code,
+			})
 		}
 		denied = append(denied, out)
 		return true
@@ -63,7 +65,8 @@ func describeGroups(c *Call) {
 		describe: func(coord *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
 			out := coord.Classic.Describe(id, request.Version)
 			if out.ErrorCode == 0 {
-				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations,
+					authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -73,7 +76,10 @@ func describeGroups(c *Call) {
 			return out
 		},
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) { r.Groups = all; c.Respond(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) {
+		r.Groups = all
+		c.Respond(r)
+	})
 }
 
 // listGroups lists the groups that this node coordinates (KIP-518, KIP-848). A client without

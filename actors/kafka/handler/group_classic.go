@@ -13,7 +13,8 @@ import (
 func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.ClassicJoin(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group), c.Respond) {
+		if coord.Consumer.ClassicJoin(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group),
+			c.Respond) {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {

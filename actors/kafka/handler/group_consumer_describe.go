@@ -25,7 +25,8 @@ func consumerGroupDescribe(c *Call) {
 			case !c.canDescribeGroupTopics(out):
 				return out, errTopicDenied
 			default:
-				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations,
+					authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -40,7 +41,10 @@ func consumerGroupDescribe(c *Call) {
 		c.Respond(r)
 		return
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) {
+		r.Groups = all
+		c.Respond(r)
+	})
 }
 
 // canDescribeGroupTopics reports whether the client may describe every topic in the members'

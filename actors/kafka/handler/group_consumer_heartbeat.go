@@ -23,8 +23,9 @@ import (
 
 // errClassicOnly is returned while the feature level permits older nodes, which cannot read
 // consumer group records.
-var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion, "The consumer group protocol is not enabled: feature %s is below level %d. Raise it "+
-	"after upgrading all nodes, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
+var errClassicOnly = protocol.Errorf(kerr.UnsupportedVersion,
+	"The consumer group protocol is not enabled: feature %s is below level %d. Raise it "+
+		"after upgrading all nodes, or set group.protocol=classic.", metadata.ClusterVersion, metadata.LevelExtended)
 
 // consumerGroupHeartbeat handles ConsumerGroupHeartbeat (KIP-848). It renews the member's session
 // and returns its assignment.
@@ -40,14 +41,17 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	case !image.AtLevelExtended():
 		reject(errClassicOnly)
 		return
-	case c.isAllowed(authz.Read, authz.Group, request.Group) && slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
-		return !c.authorize(authz.Describe, authz.Topic, name)
-	}):
+	case c.isAllowed(authz.Read, authz.Group, request.Group) &&
+		slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
+			return !c.authorize(authz.Describe, authz.Topic, name)
+		}):
 		reject(errTopicDenied)
 		return
 	}
 	handle := c.Group(request.Group, authz.Read)
-	c.trackMemberConnection(connectedMember{handle, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms")})
+	c.trackMemberConnection(connectedMember{
+		handle, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms"),
+	})
 	(&pendingHeartbeat{Call: c, group: handle, tracker: tracker, queue: c.heartbeatQueue(), reject: reject}).begin()
 }
 
@@ -197,7 +201,8 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 	}
 	last, watched := c.Connection.Values[connectedMemberKey].(*atomic.Pointer[connectedMember])
 	if watched {
-		if previous := last.Load(); previous.group.id != m.group.id || previous.member != m.member || previous.intervalMS != m.intervalMS {
+		if previous := last.Load(); previous.group.id != m.group.id || previous.member != m.member ||
+			previous.intervalMS != m.intervalMS {
 			last.Store(&m)
 		}
 		return

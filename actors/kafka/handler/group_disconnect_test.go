@@ -29,15 +29,23 @@ func (s notifyingGroups) Do(id string, do Command, failed func(*protocol.Error))
 
 // Closing a connection shortens only the session of the member that last sent a heartbeat on it.
 func TestDisconnectShortensMemberSession(t *testing.T) {
-	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}},
+		func() string { return "" })
 	topics := func(string) ([16]byte, int) { return [16]byte{1}, 2 }
 	closed, coordinator := make(chan struct{}), notifyingGroups{singleCoordinator{coord: coord}, make(chan struct{})}
 	connection := &server.Connection{ID: 7, Closed: closed, Values: map[string]any{}}
-	c := &Call{Cluster: runtimeOnlyCluster{}, groups: coordinator, Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection}}
+	c := &Call{
+		Cluster: runtimeOnlyCluster{},
+		groups:  coordinator,
+		Request: &server.Request{Client: &net.TCPAddr{}, Connection: connection},
+	}
 	for _, id := range []string{"stays", "dies"} {
 		r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics = "g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.RequestContext{Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000}, func(r kmsg.Response) {
+		r.Group, r.MemberID, r.SubscribedTopicNames, r.RebalanceTimeoutMillis, r.Topics =
+			"g", id, []string{"t"}, 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		coord.Consumer.Heartbeat(1, c.groupClient(), r, member.RequestContext{
+			Topics: topics, SessionTimeoutMS: 45_000, HeartbeatIntervalMS: 2000,
+		}, func(r kmsg.Response) {
 			if code := r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode; code != 0 {
 				t.Fatalf("heartbeat of %s failed with error code %d", id, code)
 			}
@@ -62,9 +70,14 @@ func TestDisconnectShortensMemberSession(t *testing.T) {
 func TestConnectionDoesNotRetainInvalidMemberIDs(t *testing.T) {
 	closed, elsewhere := make(chan struct{}), singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
 	defer close(closed)
-	c := &Call{Cluster: runtimeOnlyCluster{}, Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}}
+	c := &Call{
+		Cluster: runtimeOnlyCluster{},
+		Request: &server.Request{Connection: &server.Connection{Closed: closed, Values: map[string]any{}}},
+	}
 	long := strings.Repeat("x", 1<<20)
-	for _, m := range []connectedMember{{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000}} {
+	for _, m := range []connectedMember{
+		{GroupHandle{id: long, groups: elsewhere}, "m", 2000}, {GroupHandle{id: "g", groups: elsewhere}, long, 2000},
+	} {
 		if c.trackMemberConnection(m); len(c.Connection.Values) != 0 {
 			t.Errorf("connection retains a %d-byte group ID and a %d-byte member ID", len(m.group.id), len(m.member))
 		}

@@ -28,9 +28,13 @@ type coordinatorType struct {
 
 // The coordinator types. The map is keyed by FindCoordinator's key type.
 var (
-	groupCoordinators       = coordinatorType{metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor", authz.Group, "group"}
+	groupCoordinators = coordinatorType{
+		metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor",
+		authz.Group, "group",
+	}
 	transactionCoordinators = coordinatorType{
-		metadata.TransactionState, "transaction.state.log.num.partitions", "transaction.state.log.replication.factor", authz.TransactionalID, "transactional id",
+		metadata.TransactionState, "transaction.state.log.num.partitions", "transaction.state.log.replication.factor",
+		authz.TransactionalID, "transactional id",
 	}
 	coordinatorTypes = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
 )
@@ -43,7 +47,8 @@ const internalTopicTimeoutMS = 10_000
 func findCoordinator(c *Call) {
 	request := c.Body.(*kmsg.FindCoordinatorRequest)
 	kind := coordinatorTypes[request.CoordinatorType]
-	if kind == nil || !c.canDescribeAnyKey(kind, request) || kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
+	if kind == nil || !c.canDescribeAnyKey(kind, request) ||
+		kind == &transactionCoordinators && !c.Cluster.Image().AtLevelExtended() {
 		c.Respond(buildFindCoordinatorResponse(c, request))
 		return
 	}
@@ -80,7 +85,8 @@ func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest)
 	r := request.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if request.Version < 4 {
 		entry := coordinatorEntry(c, request.CoordinatorType, request.CoordinatorKey)
-		r.ErrorCode, r.ErrorMessage, r.NodeID, r.Host, r.Port = entry.ErrorCode, entry.ErrorMessage, entry.NodeID, entry.Host, entry.Port
+		r.ErrorCode, r.ErrorMessage, r.NodeID, r.Host, r.Port =
+			entry.ErrorCode, entry.ErrorMessage, entry.NodeID, entry.Host, entry.Port
 		return r
 	}
 	for _, key := range request.CoordinatorKeys {
@@ -124,7 +130,8 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
 	node := image.Nodes[l.Node]
 	if !l.Known || node == nil {
-		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
+		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable,
+			"the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}
 	addr, _ := clientEndpoint(node, c.Listener)
 	return addr, l.Node, nil

@@ -44,9 +44,10 @@ func TestOffsetsOfUnknownTopicIDs(t *testing.T) {
 		refused *protocol.Error
 		want    [3]*kerr.Error // valid partition, unknown partition, unknown topic ID
 	}{
-		"valid group":         {"g", nil, [3]*kerr.Error{nil, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}},
-		"no group":            {"", nil, [3]*kerr.Error{kerr.InvalidGroupID, kerr.InvalidGroupID, kerr.UnknownTopicID}},
-		"not the coordinator": {"g", protocol.Errorf(kerr.NotCoordinator, "no"), [3]*kerr.Error{kerr.NotCoordinator, kerr.NotCoordinator, kerr.UnknownTopicID}},
+		"valid group": {"g", nil, [3]*kerr.Error{nil, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}},
+		"no group":    {"", nil, [3]*kerr.Error{kerr.InvalidGroupID, kerr.InvalidGroupID, kerr.UnknownTopicID}},
+		"not the coordinator": {"g", protocol.Errorf(kerr.NotCoordinator, "no"),
+			[3]*kerr.Error{kerr.NotCoordinator, kerr.NotCoordinator, kerr.UnknownTopicID}},
 	} {
 		r := kmsg.NewPtrOffsetCommitRequest()
 		r.Version, r.Group, r.Generation = 10, c.group, -1
@@ -83,10 +84,11 @@ func TestOffsetFetchLegacyGroupError(t *testing.T) {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, r.Group = version, "g"
 		r.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 3}}}
-		got := callHandler[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()}, func(call *Call) {
-			call.groups = singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
-			offsetFetch(call)
-		}, r)
+		got := callHandler[*kmsg.OffsetFetchResponse](t, &fakeCluster{machine: metadata.NewMachine()},
+			func(call *Call) {
+				call.groups = singleCoordinator{err: protocol.Errorf(kerr.NotCoordinator, "no")}
+				offsetFetch(call)
+			}, r)
 		if version >= 2 {
 			if got.ErrorCode != kerr.NotCoordinator.Code {
 				t.Errorf("version %d: %+v", version, got)

@@ -22,7 +22,9 @@ var longGroup = strings.Repeat("g", offsets.MaxGroupIDBytes)
 func repeatedCommitRequest(times int) *kmsg.OffsetCommitRequest {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation = 8, longGroup, -1
-	r.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, times)}}
+	r.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, times)},
+	}
 	return r
 }
 
@@ -45,7 +47,9 @@ func TestOffsetFetchDeduplicatesPartitions(t *testing.T) {
 		r := kmsg.NewPtrOffsetFetchRequest()
 		r.Version, entry.Partitions = version, []int32{0, 1, 0}
 		for _, id := range []string{longGroup, "other", longGroup} {
-			r.Groups = append(r.Groups, kmsg.OffsetFetchRequestGroup{Group: id, Topics: slices.Repeat([]kmsg.OffsetFetchRequestGroupTopic{entry}, 100)})
+			r.Groups = append(r.Groups, kmsg.OffsetFetchRequestGroup{
+				Group: id, Topics: slices.Repeat([]kmsg.OffsetFetchRequestGroupTopic{entry}, 100),
+			})
 		}
 		returned := make(map[string]int)
 		for _, g := range callHandler[*kmsg.OffsetFetchResponse](t, cluster, func(call *Call) {
@@ -57,7 +61,8 @@ func TestOffsetFetchDeduplicatesPartitions(t *testing.T) {
 			}
 		}
 		if returned[longGroup] != 2 || returned["other"] != 2 {
-			t.Errorf("version %d: got %d and %d offsets, want 2 per group", version, returned[longGroup], returned["other"])
+			t.Errorf("version %d: got %d and %d offsets, want 2 per group",
+				version, returned[longGroup], returned["other"])
 		}
 	}
 }
@@ -84,9 +89,13 @@ func TestOversizedOffsetCommitAllocations(t *testing.T) {
 	coord, r, code := newCoordinatorWithOffset(), repeatedCommitRequest(times), int16(0)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	coord.Commit(1, r, twoPartitions, func(r kmsg.Response) { code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode })
+	coord.Commit(1, r, twoPartitions, func(r kmsg.Response) {
+		code = r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+	})
 	runtime.ReadMemStats(&after)
-	if each := (after.TotalAlloc - before.TotalAlloc) / times; code != kerr.InvalidCommitOffsetSize.Code || each > offsets.MaxGroupIDBytes/2 {
-		t.Errorf("got %v with %d bytes allocated per partition, want an early INVALID_COMMIT_OFFSET_SIZE", kerr.ErrorForCode(code), each)
+	if each := (after.TotalAlloc - before.TotalAlloc) / times; code != kerr.InvalidCommitOffsetSize.Code ||
+		each > offsets.MaxGroupIDBytes/2 {
+		t.Errorf("got %v with %d bytes allocated per partition, want an early INVALID_COMMIT_OFFSET_SIZE",
+			kerr.ErrorForCode(code), each)
 	}
 }

@@ -123,7 +123,8 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetFetchResponseTopicPartition()
-			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata, part.ErrorCode = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
+			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata, part.ErrorCode =
+				p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		r.Topics = append(r.Topics, topic)
@@ -131,7 +132,10 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 }
 
 // fetchGroupOffsets stores one group's committed offsets in out. It runs on the coordinator.
-func fetchGroupOffsets(c *Call, coord *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
+func fetchGroupOffsets(
+	c *Call, coord *group.Coordinator, version int16, want kmsg.OffsetFetchRequestGroup,
+	out *kmsg.OffsetFetchResponseGroup,
+) {
 	if version >= 9 {
 		if err := coord.CheckFetch(want.Group, want.MemberID, want.MemberEpoch); err != nil {
 			out.ErrorCode = err.Code
@@ -181,7 +185,10 @@ func offsetFetchErrors(partitions []int32, code int16) (all []kmsg.OffsetFetchRe
 }
 
 // fetchAllOffsets adds the group's offsets for all topics that the client may describe to out.
-func fetchAllOffsets(coord *group.Coordinator, topics offsets.TopicLookup, id string, requireStable bool, out *kmsg.OffsetFetchResponseGroup) {
+func fetchAllOffsets(
+	coord *group.Coordinator, topics offsets.TopicLookup, id string, requireStable bool,
+	out *kmsg.OffsetFetchResponseGroup,
+) {
 	for _, f := range coord.FetchAll(id, topics) {
 		if f.Offset < 0 && !f.Corrupt && !requireStable {
 			continue // The only offset belongs to an open transaction.

@@ -38,7 +38,8 @@ func streamsGroupDescribe(c *Call) {
 					return out, err
 				}
 			}
-			out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+			out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations,
+				authz.Resource{Kind: authz.Group, Name: id})
 			return out, nil
 		},
 		errorEntry: func(id string, err *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
@@ -52,7 +53,10 @@ func streamsGroupDescribe(c *Call) {
 		c.Respond(r)
 		return
 	}
-	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
+	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) {
+		r.Groups = all
+		c.Respond(r)
+	})
 }
 
 // canDescribeTopology reports whether the client may describe every topic in a Streams topology.
@@ -62,7 +66,9 @@ func (c *Call) canDescribeTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopo
 		for _, internal := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			names = append(names, internal.Topic)
 		}
-		if slices.ContainsFunc(names, func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
+		if slices.ContainsFunc(names, func(name string) bool {
+			return !c.authorize(authz.Describe, authz.Topic, name)
+		}) {
 			return false
 		}
 	}
@@ -71,16 +77,22 @@ func (c *Call) canDescribeTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopo
 
 // addTopologyDescription adds d, which may be nil, to out. It fails unless the client may describe
 // every topic in d.
-func (c *Call) addTopologyDescription(out *kmsg.StreamsGroupDescribeResponseGroup, d *topology.Description) *protocol.Error {
+func (c *Call) addTopologyDescription(
+	out *kmsg.StreamsGroupDescribeResponseGroup, d *topology.Description,
+) *protocol.Error {
 	if d == nil {
 		out.TopologyDescriptionStatus = descriptionNotStored
 		return nil
 	}
-	if slices.ContainsFunc(topology.DescriptionTopics(d), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }) {
+	if slices.ContainsFunc(topology.DescriptionTopics(d), func(name string) bool {
+		return !c.authorize(authz.Describe, authz.Topic, name)
+	}) {
 		return errTopicDenied
 	}
 	out.TopologyDescriptionStatus = descriptionAvailable
-	out.TopologyDescription = &kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{Subtopologies: d.Subtopologies, GlobalStores: d.GlobalStores}
+	out.TopologyDescription = &kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{
+		Subtopologies: d.Subtopologies, GlobalStores: d.GlobalStores,
+	}
 	return nil
 }
 

@@ -12,7 +12,9 @@ import (
 
 // A description can contain topics that the topology does not list, such as sink topics.
 func TestTopologyDescriptionRequiresTopicDescribe(t *testing.T) {
-	d := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}}}
+	d := &topology.Description{
+		Subtopologies: []kmsg.TopologyDescriptionSubtopology{{Nodes: []topology.Node{{SinkTopic: new("out")}}}},
+	}
 	for _, allowed := range []bool{true, false} {
 		c := &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}
 		c.authorizer = authorizerFunc(func(r Permission) bool { return allowed || r.Kind != authz.Topic })

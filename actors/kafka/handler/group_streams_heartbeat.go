@@ -45,19 +45,22 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	}
 	env := newStreamsGroupEnv(c, tracker, request.Group)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-		coord.Streams.Heartbeat(now, c.groupClient(), request, env, func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
-			if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
-				c.Respond(r)
-				return
-			}
-			c.Go(func() {
-				streams.FilterEndpoints(request, r, env.IsUnauthorized)
-				if detail := c.createStreamsInternalTopics(missing); detail != "" {
-					r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(topology.MissingInternalTopics), StatusDetail: detail})
+		coord.Streams.Heartbeat(now, c.groupClient(), request, env,
+			func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+				if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
+					c.Respond(r)
+					return
 				}
-				c.Respond(r)
+				c.Go(func() {
+					streams.FilterEndpoints(request, r, env.IsUnauthorized)
+					if detail := c.createStreamsInternalTopics(missing); detail != "" {
+						r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{
+							StatusCode: int8(topology.MissingInternalTopics), StatusDetail: detail,
+						})
+					}
+					c.Respond(r)
+				})
 			})
-		})
 	}, reject)
 }
 
@@ -117,7 +120,13 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
 			return
 		}
-		n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string), budget: pending}
+		n := &newTopic{
+			name:       t.Topic,
+			partitions: int(t.NumPartitions),
+			replicas:   int(t.ReplicationFactor),
+			configs:    make(map[string]string),
+			budget:     pending,
+		}
 		for _, config := range t.Configs {
 			n.configs[config.Key] = config.Value
 		}

@@ -36,9 +36,13 @@ func (a *multiUserCluster) AllowsAny(authz.Client, authz.Operation, authz.Kind) 
 
 func newMultiUserCluster(t *testing.T) *multiUserCluster {
 	a := &multiUserCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, t: t}
-	config := group.Config{Streams: streams.Config{MaxSize: 9}, Share: sharegroup.Config{MaxSize: 9, AssignmentInterval: member.FixedInterval(1000)}}
+	config := group.Config{
+		Streams: streams.Config{MaxSize: 9},
+		Share:   sharegroup.Config{MaxSize: 9, AssignmentInterval: member.FixedInterval(1000)},
+	}
 	coord := group.New(config, func() string { return "" })
-	a.table = NewTable(a, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}, nil, noopShares{}, slog.New(slog.DiscardHandler))
+	a.table = NewTable(a, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}, nil, noopShares{},
+		slog.New(slog.DiscardHandler))
 	return a
 }
 
@@ -60,12 +64,19 @@ type streamsMember struct {
 	endpointEpoch int32 // last received EndpointInformationEpoch
 }
 
-func (a *multiUserCluster) newStreamsMember(from authz.Client, id string, epoch int32, source string, changelogs ...string) *streamsMember {
+func (a *multiUserCluster) newStreamsMember(
+	from authz.Client, id string, epoch int32, source string, changelogs ...string,
+) *streamsMember {
 	s := topology.Subtopology{SubtopologyID: "0", SourceTopics: []string{source}}
 	for _, name := range changelogs {
 		s.StateChangelogTopics = append(s.StateChangelogTopics, kmsg.TopicInfo{Topic: name})
 	}
-	return &streamsMember{cluster: a, from: from, id: id, topology: &topology.Topology{Epoch: epoch, Subtopologies: []topology.Subtopology{s}}}
+	return &streamsMember{
+		cluster:  a,
+		from:     from,
+		id:       id,
+		topology: &topology.Topology{Epoch: epoch, Subtopologies: []topology.Subtopology{s}},
+	}
 }
 
 func (i *streamsMember) heartbeat() *kmsg.StreamsGroupHeartbeatResponse {

@@ -66,7 +66,10 @@ func newFollowerSyncRequest(coord *group.Coordinator, id string) *kmsg.SyncGroup
 func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 	const memoryLimit = 1 << 20
 	ids := 0
-	coord := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string { ids++; return fmt.Sprint(ids) })
+	coord := group.New(group.Config{Classic: classic.Config{MaxSessionTimeoutMS: 60_000, MaxSize: 10}}, func() string {
+		ids++
+		return fmt.Sprint(ids)
+	})
 	members := &syncGroupHandler{groups: singleCoordinator{coord: coord}}
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: members,
@@ -92,7 +95,9 @@ func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 		return c
 	}
 	for i, r := range requests {
-		r.(*kmsg.SyncGroupRequest).GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: make([]byte, memoryLimit)}}
+		r.(*kmsg.SyncGroupRequest).GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{
+			{MemberAssignment: make([]byte, memoryLimit)},
+		}
 		send(r, 2)
 		for end := time.Now().Add(20 * time.Second); members.handledCount() <= i; <-time.After(time.Millisecond) {
 			if time.Now().After(end) {
@@ -100,7 +105,8 @@ func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 			}
 		}
 	}
-	produce, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+	produce, topic, partition :=
+		kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	partition.Records = make([]byte, memoryLimit)
 	topic.Partitions = append(topic.Partitions, partition)
 	produce.Topics = append(produce.Topics, topic)

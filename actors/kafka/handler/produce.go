@@ -52,7 +52,15 @@ type produceState struct {
 func produce(c *Call) {
 	request := c.Body.(*kmsg.ProduceRequest)
 	r := request.ResponseKind().(*kmsg.ProduceResponse)
-	p := &produceState{call: c, response: r, acks: request.Acks, firstTxnBatches: countFirstTxnBatches(request), remaining: 1, release: c.pending.Hold(), counters: c.Cluster.InFlight()}
+	p := &produceState{
+		call:            c,
+		response:        r,
+		acks:            request.Acks,
+		firstTxnBatches: countFirstTxnBatches(request),
+		remaining:       1,
+		release:         c.pending.Hold(),
+		counters:        c.Cluster.InFlight(),
+	}
 	image, requestErr := p.call.Cluster.Image(), c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
@@ -94,7 +102,8 @@ func (p *produceState) expire() {
 	for i := range p.response.Topics {
 		for k := range p.response.Topics[i].Partitions {
 			if part := &p.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {
-				setProduceError(part, protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for commit: a majority of the replicas must be available"))
+				setProduceError(part, protocol.Errorf(kerr.RequestTimedOut,
+					"timed out waiting for commit: a majority of the replicas must be available"))
 			}
 		}
 	}
@@ -143,7 +152,8 @@ func (p *produceState) finishWithoutResponse() {
 	for _, t := range p.response.Topics {
 		for _, part := range t.Partitions {
 			if part.ErrorCode != 0 {
-				p.call.CloseConnection(fmt.Errorf("produce with acks=0 to %s-%d: %w", t.Topic, part.Partition, kerr.ErrorForCode(part.ErrorCode)))
+				p.call.CloseConnection(fmt.Errorf("produce with acks=0 to %s-%d: %w",
+					t.Topic, part.Partition, kerr.ErrorForCode(part.ErrorCode)))
 				return
 			}
 		}
@@ -153,7 +163,10 @@ func (p *produceState) finishWithoutResponse() {
 
 // appendTopic authorizes one topic and starts its appends. A non-nil requestErr fails all
 // partitions.
-func (p *produceState) appendTopic(image *metadata.Image, request *kmsg.ProduceRequestTopic, out *kmsg.ProduceResponseTopic, requestErr *protocol.Error) {
+func (p *produceState) appendTopic(
+	image *metadata.Image, request *kmsg.ProduceRequestTopic, out *kmsg.ProduceResponseTopic,
+	requestErr *protocol.Error,
+) {
 	out.Topic, out.TopicID = request.Topic, request.TopicID
 	out.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(request.Partitions))
 	t, unknown := p.call.TopicInImage(image, request.Topic, request.TopicID, p.response.Version >= 13, authz.Write)
@@ -181,7 +194,9 @@ func setProduceError(part *kmsg.ProduceResponseTopicPartition, err *protocol.Err
 }
 
 // appendPartition validates one partition's batch and sends it to the leader replica.
-func (p *produceState) appendPartition(t *metadata.Topic, request *kmsg.ProduceRequestTopicPartition, part *kmsg.ProduceResponseTopicPartition) *protocol.Error {
+func (p *produceState) appendPartition(
+	t *metadata.Topic, request *kmsg.ProduceRequestTopicPartition, part *kmsg.ProduceResponseTopicPartition,
+) *protocol.Error {
 	l, err := lookupLeaderReplica(p.call.Cluster, t, request.Partition, -1)
 	if err != nil {
 		if l.ref != nil {
@@ -209,7 +224,8 @@ func (p *produceState) appendPartition(t *metadata.Topic, request *kmsg.ProduceR
 	}
 	if minISR := t.Settings().MinInSync; p.acks == -1 && len(l.view.InSync) < minISR {
 		l.ref.NotifyRejected(b)
-		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), minISR)
+		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
+			len(l.view.InSync), minISR)
 	}
 	part.ErrorCode = pendingErrorCode
 	p.mu.Lock()
@@ -217,10 +233,18 @@ func (p *produceState) appendPartition(t *metadata.Topic, request *kmsg.ProduceR
 	p.mu.Unlock()
 	p.counters.Acquire(inflight.Records, 1)
 	join := p.newTxnJoinRequest(b, t, request.Partition)
-	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: validator.settings.AppendTime, Transaction: join, From: p.call.From, Trace: p.call.startProduceTrace(l.partition, b), Done: func(a replica.AppendResult) {
-		p.counters.Release(inflight.Records, 1)
-		p.recordResult(func() { p.setAppendResult(l.partition, part, a) })
-	}}})
+	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{
+		Batches:          b,
+		Epoch:            -1,
+		UseLogAppendTime: validator.settings.AppendTime,
+		Transaction:      join,
+		From:             p.call.From,
+		Trace:            p.call.startProduceTrace(l.partition, b),
+		Done: func(a replica.AppendResult) {
+			p.counters.Release(inflight.Records, 1)
+			p.recordResult(func() { p.setAppendResult(l.partition, part, a) })
+		},
+	}})
 	return nil
 }
 
@@ -232,12 +256,15 @@ func parseProduceBatch(records []byte, version int16) (batch.Batch, *protocol.Er
 	}
 	b, err := batch.Check(records)
 	if err == nil && version < 7 && b.Codec() == codecZstd {
-		err = protocol.Errorf(kerr.UnsupportedCompressionType, "zstd requires Produce version 7 or later, got version %d", version)
+		err = protocol.Errorf(kerr.UnsupportedCompressionType,
+			"zstd requires Produce version 7 or later, got version %d", version)
 	}
 	return b, err
 }
 
-func (p *produceState) setAppendResult(partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult) {
+func (p *produceState) setAppendResult(
+	partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult,
+) {
 	part.ErrorCode = 0
 	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = a.BaseOffset, a.LogAppendTime, a.LogStart
 	if a.Err != nil {

@@ -47,7 +47,8 @@ func TestProduceMaxBatchSize(t *testing.T) {
 // setTopicConfig changes one setting of the test topic.
 func (c *cluster) setTopicConfig(name, value string) *kerr.Error {
 	c.Helper()
-	r, resource, config := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	r, resource, config := kmsg.NewPtrIncrementalAlterConfigsRequest(),
+		kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	r.Version = 1
 	config.Name, config.Value = name, &value
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, c.topic
@@ -61,7 +62,8 @@ func (c *cluster) setTopicConfig(name, value string) *kerr.Error {
 func TestAlterConfigsRejectsOversizedValue(t *testing.T) {
 	c := newCluster(t, nil)
 	// Each byte expands to six in JSON.
-	if got := c.setTopicConfig("follower.replication.throttled.replicas", strings.Repeat("\x01", 7<<20)); got != kerr.InvalidConfig {
+	if got := c.setTopicConfig("follower.replication.throttled.replicas",
+		strings.Repeat("\x01", 7<<20)); got != kerr.InvalidConfig {
 		t.Errorf("7 MiB value: got %v, want INVALID_CONFIG", got)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)

@@ -54,9 +54,11 @@ func startNode(t testing.TB) (*node.Node, string) {
 
 // assertNothingInFlight waits up to 20 s for the node's in-flight counters to reach zero.
 func assertNothingInFlight(t testing.TB, n *node.Node) {
-	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Outstanding() != "" && !t.Failed(); <-time.After(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Outstanding() != "" &&
+		!t.Failed(); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Errorf("in-flight counters are nonzero after all clients disconnected: %s", n.Status().InFlight.Outstanding())
+			t.Errorf("in-flight counters are nonzero after all clients disconnected: %s",
+				n.Status().InFlight.Outstanding())
 		}
 	}
 }
@@ -79,7 +81,8 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	c.ctx = ctx
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: {0: kgo.NewOffset().AtStart()}}))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +128,8 @@ func (f fixedVersionRequest) ResponseKind() kmsg.Response { return f.Request.Res
 func (c *cluster) produce(version int16, acks int16, records []byte) kmsg.ProduceResponseTopicPartition {
 	c.Helper()
 	for {
-		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+		r, topic, partition :=
+			kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 		r.Version, r.Acks, r.TimeoutMillis = version, acks, 10_000
 		topic.Topic, topic.TopicID = c.topic, c.id
 		partition.Records = records
@@ -181,7 +185,9 @@ func (c *cluster) fetch(version int16, offset int64, partitionMax int32) kmsg.Fe
 	return sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]
 }
 
-func (c *cluster) fetchRequest(version int16, offset int64) (*kmsg.FetchRequest, kmsg.FetchRequestTopic, kmsg.FetchRequestTopicPartition) {
+func (c *cluster) fetchRequest(
+	version int16, offset int64,
+) (*kmsg.FetchRequest, kmsg.FetchRequestTopic, kmsg.FetchRequestTopicPartition) {
 	r, topic, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	r.Version, r.MinBytes, r.MaxBytes, r.SessionEpoch = version, 1, 1<<20, -1
 	topic.Topic, topic.TopicID = c.topic, c.id
@@ -310,7 +316,11 @@ func TestFetchSessions(t *testing.T) {
 }
 
 func TestProduceRejectsInvalidRequests(t *testing.T) {
-	c := newCluster(t, map[string]string{"max.message.bytes": "1000", "message.timestamp.after.max.ms": "1000", "min.insync.replicas": "2"})
+	c := newCluster(t, map[string]string{
+		"max.message.bytes":              "1000",
+		"message.timestamp.after.max.ms": "1000",
+		"min.insync.replicas":            "2",
+	})
 	good := batch.Build(newRecords(1))
 	flipped := append([]byte{}, good...)
 	flipped[len(flipped)-1] ^= 1
@@ -377,7 +387,10 @@ func TestCompactedTopicsRequireKeys(t *testing.T) {
 	c := newCluster(t, map[string]string{"cleanup.policy": "compact,delete"})
 	for codec := range int8(5) {
 		for last, want := range map[string]*kerr.Error{"k": nil, "": kerr.InvalidRecord} {
-			records := []batch.Record{{Timestamp: time.Now().UnixMilli(), Key: []byte{}, Value: []byte("an empty key is one")}, {Value: []byte("v")}}
+			records := []batch.Record{
+				{Timestamp: time.Now().UnixMilli(), Key: []byte{}, Value: []byte("an empty key is one")},
+				{Value: []byte("v")},
+			}
 			if last != "" {
 				records[1].Key = []byte(last)
 			}
@@ -466,7 +479,8 @@ func TestAcks0(t *testing.T) {
 		}
 	}
 	acks0Request := func(topicName string) *kmsg.ProduceRequest {
-		r, topic, partition := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
+		r, topic, partition :=
+			kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 		topic.Topic, partition.Records = topicName, batch.Build(newRecords(1))
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
@@ -491,7 +505,8 @@ func TestAcks0(t *testing.T) {
 // offsetAt sends a ListOffsets request for one timestamp.
 func (c *cluster) offsetAt(version int16, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
 	c.Helper()
-	r, topic, partition := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
+	r, topic, partition :=
+		kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	r.Version, topic.Topic, partition.Timestamp, partition.CurrentLeaderEpoch = version, c.topic, timestamp, -1
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
@@ -537,7 +552,8 @@ func TestListOffsetsAndDeleteRecords(t *testing.T) {
 
 func (c *cluster) checkDeleteRecords(offset, low int64, code int16) {
 	c.Helper()
-	r, topic, partition := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
+	r, topic, partition := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic(),
+		kmsg.NewDeleteRecordsRequestTopicPartition()
 	r.Version, r.TimeoutMillis, topic.Topic, partition.Offset = 2, 10_000, c.topic, offset
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
@@ -554,20 +570,26 @@ func TestLeaderEpochs(t *testing.T) {
 	}
 	epoch := c.offsetAt(11, -1).LeaderEpoch
 	for version := int16(2); version <= 4; version++ {
-		r, topic, partition := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		r.Version, r.ReplicaID, topic.Topic, partition.LeaderEpoch, partition.CurrentLeaderEpoch = version, -1, c.topic, epoch, epoch
+		r, topic, partition := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopic(),
+			kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+		r.Version, r.ReplicaID, topic.Topic, partition.LeaderEpoch, partition.CurrentLeaderEpoch =
+			version, -1, c.topic, epoch, epoch
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		if got := sendRequest[*kmsg.OffsetForLeaderEpochResponse](c, r).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LeaderEpoch != epoch || got.EndOffset != 3 {
+		if got := sendRequest[*kmsg.OffsetForLeaderEpochResponse](c, r).Topics[0].Partitions[0]; got.ErrorCode != 0 ||
+			got.LeaderEpoch != epoch || got.EndOffset != 3 {
 			t.Errorf("v%d: %+v", version, got)
 		}
 	}
-	for current, want := range map[int32]*kerr.Error{epoch - 1: kerr.FencedLeaderEpoch, epoch + 1: kerr.UnknownLeaderEpoch} {
+	for current, want := range map[int32]*kerr.Error{
+		epoch - 1: kerr.FencedLeaderEpoch, epoch + 1: kerr.UnknownLeaderEpoch,
+	} {
 		r, topic, partition := c.fetchRequest(12, 0)
 		partition.CurrentLeaderEpoch = current
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		if got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]; kerr.TypedErrorForCode(got.ErrorCode) != want {
+		if got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]; kerr.TypedErrorForCode(
+			got.ErrorCode) != want {
 			t.Errorf("epoch %d of %d: %v, want %v", current, epoch, kerr.ErrorForCode(got.ErrorCode), want)
 		}
 	}

@@ -14,8 +14,20 @@ func TestProduceHoldsMemoryAfterTimeout(t *testing.T) {
 	released := 0
 	pending := server.NewPending()
 	r := kmsg.NewPtrProduceResponse()
-	r.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: pendingErrorCode}, {ErrorCode: pendingErrorCode}}}}
-	p := &produceState{call: &Call{pending: pending}, response: r, acks: -1, remaining: 2, release: func() { released++ }}
+	r.Topics = []kmsg.ProduceResponseTopic{
+		{
+			Partitions: []kmsg.ProduceResponseTopicPartition{
+				{ErrorCode: pendingErrorCode}, {ErrorCode: pendingErrorCode},
+			},
+		},
+	}
+	p := &produceState{
+		call:      &Call{pending: pending},
+		response:  r,
+		acks:      -1,
+		remaining: 2,
+		release:   func() { released++ },
+	}
 	p.expire()
 	select {
 	case <-pending.Ready():
@@ -36,7 +48,13 @@ func TestProduceHoldsMemoryAfterTimeout(t *testing.T) {
 // After a timeout or disconnect, the request's memory stays reserved until its trims complete.
 func TestDeleteRecordsHoldsMemoryAfterTimeout(t *testing.T) {
 	released := 0
-	d := &deleteRecordsState{call: &Call{pending: server.NewPending()}, response: kmsg.NewPtrDeleteRecordsResponse(), done: make(chan struct{}), remaining: 2, release: func() { released++ }}
+	d := &deleteRecordsState{
+		call:      &Call{pending: server.NewPending()},
+		response:  kmsg.NewPtrDeleteRecordsResponse(),
+		done:      make(chan struct{}),
+		remaining: 2,
+		release:   func() { released++ },
+	}
 	d.respondLocked()
 	for left := 2; left > 0; left-- {
 		if released != 0 {

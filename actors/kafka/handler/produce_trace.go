@@ -81,7 +81,9 @@ func (c *Call) traceTimestamp() latency.Timestamp {
 }
 
 // addFetchSpans adds a fetch span for each traced batch in records.
-func (g *fetchResult) addFetchSpans(v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks) {
+func (g *fetchResult) addFetchSpans(
+	v *replica.View, p *metadata.Partition, offset int64, records protocol.RecordChunks,
+) {
 	if len(records) == 0 || !v.HasTraces() {
 		return
 	}
@@ -94,6 +96,11 @@ func (g *fetchResult) addFetchSpans(v *replica.View, p *metadata.Partition, offs
 		next, rest = b.NextOffset(), after
 	}
 	for _, traced := range v.TracedRanges(offset, next) {
-		g.spans = append(g.spans, tracing.Span{Context: traced.NewChild(), Parent: traced.Span, Name: "fetch", Location: traceLocation(p, offset)})
+		g.spans = append(g.spans, tracing.Span{
+			Context:  traced.NewChild(),
+			Parent:   traced.Span,
+			Name:     "fetch",
+			Location: traceLocation(p, offset),
+		})
 	}
 }

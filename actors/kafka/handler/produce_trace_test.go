@@ -16,7 +16,9 @@ func new12KBBatch(tb testing.TB, codec int8, context bool) batch.Batch {
 	for i := range all {
 		all[i].Value = fmt.Appendf(nil, "%01000d", i*i*i)
 		if context {
-			all[i].Headers = []batch.Header{{Key: traceparent, Value: []byte("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00")}}
+			all[i].Headers = []batch.Header{
+				{Key: traceparent, Value: []byte("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00")},
+			}
 		}
 	}
 	b, err := batch.Build(all).Recompress(codec)
@@ -83,6 +85,7 @@ func TestUnsampledIsCheap(t *testing.T) {
 		}
 	}
 	if want := [2]int{initialTraceProbes + 1000/traceProbeInterval, 1000}; inspected != want {
-		t.Errorf("inspected %v of 1,000 compressed batches (without and with a previous trace context), want %v", inspected, want)
+		t.Errorf("inspected %v of 1,000 compressed batches (without and with a previous trace context), want %v",
+			inspected, want)
 	}
 }

@@ -25,7 +25,8 @@ func (c *Call) checkTransaction(r *kmsg.ProduceRequest) *protocol.Error {
 	case !hasTransactionalBatch(r):
 		return nil
 	case r.TransactionID == nil:
-		return protocol.Errorf(kerr.TransactionalIDAuthorizationFailed, "a request with a transactional batch must include a transactional id")
+		return protocol.Errorf(kerr.TransactionalIDAuthorizationFailed,
+			"a request with a transactional batch must include a transactional id")
 	}
 	return c.Transaction(*r.TransactionID, authz.Write).err
 }
@@ -52,7 +53,8 @@ func countFirstTxnBatches(r *kmsg.ProduceRequest) (n int) {
 	}
 	for i := range r.Topics {
 		for k := range r.Topics[i].Partitions {
-			if b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records); ok && b.Transactional() && b.BaseSequence() == 0 {
+			if b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records); ok && b.Transactional() &&
+				b.BaseSequence() == 0 {
 				n++
 			}
 		}
@@ -68,8 +70,14 @@ func (p *produceState) newTxnJoinRequest(b batch.Batch, topic *metadata.Topic, p
 	}
 	r := p.call.Body.(*kmsg.ProduceRequest)
 	return &txn.JoinRequest{
-		TransactionalID: *r.TransactionID, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
-		Topic: topic.Name, Partition: partition, VerifyOnly: r.Version < minImplicitAddVersion, RaftGroup: firstRaftGroup(topic), BatchSizeHint: p.firstTxnBatches,
+		TransactionalID: *r.TransactionID,
+		ProducerID:      b.ProducerID(),
+		ProducerEpoch:   b.ProducerEpoch(),
+		Topic:           topic.Name,
+		Partition:       partition,
+		VerifyOnly:      r.Version < minImplicitAddVersion,
+		RaftGroup:       firstRaftGroup(topic),
+		BatchSizeHint:   p.firstTxnBatches,
 	}
 }
 

@@ -123,7 +123,8 @@ func (d *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *pr
 	if len(invalid) == 0 {
 		return nil
 	}
-	err := protocol.Errorf(kerr.InvalidRecord, "One or more records have been rejected due to %d record errors in total", len(invalid))
+	err := protocol.Errorf(kerr.InvalidRecord,
+		"One or more records have been rejected due to %d record errors in total", len(invalid))
 	if slices.ContainsFunc(invalid, func(f batch.InvalidRecord) bool { return f.Reason == batch.InvalidTimestamp }) {
 		err = protocol.Errorf(kerr.InvalidTimestamp, "One or more records have been rejected due to invalid timestamp")
 	}
@@ -147,7 +148,8 @@ func (d *batchValidator) recordErrorMessage(f batch.InvalidRecord) *string {
 		return &missingKeyMessage
 	}
 	constraints := d.recordConstraints()
-	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", f.Timestamp, f.Index, constraints.MinTimestamp, constraints.MaxTimestamp)
+	s := fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+		f.Timestamp, f.Index, constraints.MinTimestamp, constraints.MaxTimestamp)
 	return &s
 }
 
@@ -165,8 +167,14 @@ func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done f
 		return
 	}
 	if minISR := t.Settings().MinInSync; len(l.view.InSync) < minISR {
-		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d", len(l.view.InSync), minISR))
+		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
+			len(l.view.InSync), minISR))
 		return
 	}
-	l.ref.Append(&replica.AppendRequest{Batches: b, Epoch: -1, UseLogAppendTime: validator.settings.AppendTime, Done: func(a replica.AppendResult) { done(a.Err) }})
+	l.ref.Append(&replica.AppendRequest{
+		Batches:          b,
+		Epoch:            -1,
+		UseLogAppendTime: validator.settings.AppendTime,
+		Done:             func(a replica.AppendResult) { done(a.Err) },
+	})
 }

@@ -25,7 +25,8 @@ func BenchmarkAdmit(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer client.Close()
-	r, topic, config := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic(), kmsg.NewCreateTopicsRequestTopicConfig()
+	r, topic, config :=
+		kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic(), kmsg.NewCreateTopicsRequestTopicConfig()
 	config.Name, config.Value = "max.message.bytes", kmsg.StringPtr("1000000")
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
 	topic.Configs = append(topic.Configs, config)

@@ -54,16 +54,22 @@ func TestProduceValidatesCompressedBatches(t *testing.T) {
 		sent batch.Batch
 		want *kerr.Error
 	}{
-		"invalid gzip":                  {rawGzipBatch(1, []byte("no gzip")), kerr.InvalidRecord},
-		"record count too low":          {rawGzipBatch(1, gzipBytes(three)), kerr.InvalidRecord},
-		"record count too high":         {rawGzipBatch(1<<31-1, gzipBytes(three)), kerr.InvalidRecord},
-		"decompression bomb":            {rawGzipBatch(1, gzipBytes(bomb)), kerr.MessageTooLarge},
-		"zeros":                         {rawGzipBatch(1, gzipBytes(make([]byte, 100))), kerr.InvalidRecord},
-		"a control batch":               {mutatedBatch(func(b batch.Batch) { b[attributesAt+1] = 0x20 }), kerr.InvalidRecord},
-		"a transaction without an id":   {mutatedBatch(func(b batch.Batch) { b[attributesAt+1] = 0x10; b.SetProducer(7, 0, 0) }), kerr.TransactionalIDAuthorizationFailed},
-		"LogAppendTime set by producer": {mutatedBatch(func(b batch.Batch) { b.SetAppendTime(5) }), kerr.InvalidTimestamp},
+		"invalid gzip":          {rawGzipBatch(1, []byte("no gzip")), kerr.InvalidRecord},
+		"record count too low":  {rawGzipBatch(1, gzipBytes(three)), kerr.InvalidRecord},
+		"record count too high": {rawGzipBatch(1<<31-1, gzipBytes(three)), kerr.InvalidRecord},
+		"decompression bomb":    {rawGzipBatch(1, gzipBytes(bomb)), kerr.MessageTooLarge},
+		"zeros":                 {rawGzipBatch(1, gzipBytes(make([]byte, 100))), kerr.InvalidRecord},
+		"a control batch": {mutatedBatch(func(b batch.Batch) { b[attributesAt+1] = 0x20 }),
+			kerr.InvalidRecord},
+		"a transaction without an id": {mutatedBatch(func(b batch.Batch) {
+			b[attributesAt+1] = 0x10
+			b.SetProducer(7, 0, 0)
+		}), kerr.TransactionalIDAuthorizationFailed},
+		"LogAppendTime set by producer": {mutatedBatch(func(b batch.Batch) { b.SetAppendTime(5) }),
+			kerr.InvalidTimestamp},
 	} {
-		if got := c.produce(9, -1, test.sent); kerr.TypedErrorForCode(got.ErrorCode) != test.want || got.ErrorMessage == nil || len(got.ErrorRecords) > 0 {
+		if got := c.produce(9, -1, test.sent); kerr.TypedErrorForCode(got.ErrorCode) != test.want ||
+			got.ErrorMessage == nil || len(got.ErrorRecords) > 0 {
 			t.Errorf("%s: %v %+v, want %v", name, kerr.ErrorForCode(got.ErrorCode), got, test.want)
 		}
 	}
@@ -72,7 +78,8 @@ func TestProduceValidatesCompressedBatches(t *testing.T) {
 		t.Errorf("zstd in version 6: %v", kerr.ErrorForCode(got.ErrorCode))
 	}
 	for codec := range int8(5) {
-		if got := c.produce(9, -1, must(batch.Build(newRecords(3)).Recompress(codec))); got.ErrorCode != 0 || got.BaseOffset != 3*int64(codec) {
+		if got := c.produce(9, -1, must(batch.Build(newRecords(3)).Recompress(codec))); got.ErrorCode != 0 ||
+			got.BaseOffset != 3*int64(codec) {
 			t.Errorf("three good records in codec %d: %+v", codec, got)
 		}
 	}
@@ -103,11 +110,15 @@ func TestProduceReportsRecordErrors(t *testing.T) {
 		want    *kerr.Error
 		bad     []int32
 	}{
-		"two null keys":              {[]batch.Record{timely, {Timestamp: now}, timely, {Timestamp: now}}, kerr.InvalidRecord, []int32{1, 3}},
-		"timestamp one day old":      {[]batch.Record{timely, timely, {Timestamp: now - 86_400_000, Key: key}}, kerr.InvalidTimestamp, []int32{2}},
-		"timestamp ten years ahead":  {[]batch.Record{{Timestamp: now + 315_576_000_000, Key: key}, timely}, kerr.InvalidTimestamp, []int32{0}},
+		"two null keys": {[]batch.Record{timely, {Timestamp: now}, timely, {Timestamp: now}},
+			kerr.InvalidRecord, []int32{1, 3}},
+		"timestamp one day old": {[]batch.Record{timely, timely, {Timestamp: now - 86_400_000, Key: key}},
+			kerr.InvalidTimestamp, []int32{2}},
+		"timestamp ten years ahead": {[]batch.Record{{Timestamp: now + 315_576_000_000, Key: key}, timely},
+			kerr.InvalidTimestamp, []int32{0}},
 		"missing timestamp is valid": {[]batch.Record{{Timestamp: -1, Key: key}}, nil, nil},
-		"two faults in one record":   {[]batch.Record{timely, {Timestamp: now - 86_400_000}}, kerr.InvalidRecord, []int32{1}},
+		"two faults in one record": {[]batch.Record{timely, {Timestamp: now - 86_400_000}}, kerr.InvalidRecord,
+			[]int32{1}},
 	} {
 		for codec := range int8(5) {
 			got := c.produce(9, -1, must(batch.Build(test.records).Recompress(codec)))
@@ -122,7 +133,8 @@ func TestProduceReportsRecordErrors(t *testing.T) {
 			}
 		}
 	}
-	if got := c.produce(7, -1, batch.Build([]batch.Record{{Timestamp: now}})); got.ErrorCode != kerr.InvalidRecord.Code {
+	if got := c.produce(7, -1,
+		batch.Build([]batch.Record{{Timestamp: now}})); got.ErrorCode != kerr.InvalidRecord.Code {
 		t.Errorf("version 7: %+v", got)
 	}
 }
@@ -140,15 +152,18 @@ func TestProduceRecomputesMaxTimestamp(t *testing.T) {
 		}
 		stored, _, ok := batch.Next(c.fetch(12, int64(3*i), 1<<20).RecordBatches)
 		if _, err := batch.Check(stored); !ok || err != nil || stored.MaxTimestamp() != now+2 {
-			t.Fatalf("header timestamp %d: got error %v and stored timestamp %d, want %d", claimed, err, stored.MaxTimestamp(), now+2)
+			t.Fatalf("header timestamp %d: got error %v and stored timestamp %d, want %d",
+				claimed, err, stored.MaxTimestamp(), now+2)
 		}
 	}
-	r, topic, partition := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
+	r, topic, partition :=
+		kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	r.Version, r.ReplicaID = 7, -1
 	partition.Timestamp, topic.Topic = now+2, c.topic
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
-	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 1 || got.Timestamp != now+2 {
+	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 1 ||
+		got.Timestamp != now+2 {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -167,14 +182,16 @@ func TestListOffsetsDoesNotDecodeHeaders(t *testing.T) {
 	if got := c.produce(9, -1, b); got.ErrorCode != 0 {
 		t.Fatalf("%+v", got)
 	}
-	r, topic, partition := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
+	r, topic, partition :=
+		kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
 	r.Version, r.ReplicaID = 7, -1
 	partition.Timestamp, topic.Topic = now, c.topic
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 0 || got.Timestamp != now {
+	if got := sendRequest[*kmsg.ListOffsetsResponse](c, r).Topics[0].Partitions[0]; got.Offset != 0 ||
+		got.Timestamp != now {
 		t.Fatalf("%+v", got)
 	}
 	runtime.ReadMemStats(&after)

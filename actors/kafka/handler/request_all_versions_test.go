@@ -56,7 +56,8 @@ func TestAllAPIVersionsRespond(t *testing.T) {
 				}
 				response := r.ResponseKind()
 				if err := response.ReadFrom(body); err != nil || !bytes.Equal(response.AppendTo(nil), body) {
-					t.Errorf("%s v%d, filled %t: response % x is not a valid encoding of that version: %v", key.Name(), version, filled, body, err)
+					t.Errorf("%s v%d, filled %t: response % x is not a valid encoding of that version: %v",
+						key.Name(), version, filled, body, err)
 				}
 			}
 		}
@@ -86,7 +87,8 @@ func populateFields(v reflect.Value, text string) {
 
 // roundTrip sends a request, verifies the response header and returns the response body.
 func roundTrip(conn net.Conn, r kmsg.Request, correlation int32) ([]byte, error) {
-	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("every")).AppendRequest(nil, r, correlation)); err != nil {
+	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("every")).AppendRequest(nil, r,
+		correlation)); err != nil {
 		return nil, err
 	}
 	head := make([]byte, 8)

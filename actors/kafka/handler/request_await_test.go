@@ -19,7 +19,11 @@ func (runtimeOnlyCluster) Runtime() actors.Runtime { return actors.Goroutines{} 
 // A fetch blocked by an open transaction is woken by every later append. Continuous appends must
 // not prevent it from timing out.
 func TestAwaitRecordsTimesOutDespiteSignals(t *testing.T) {
-	c := &Call{Cluster: runtimeOnlyCluster{}, Request: &server.Request{Connection: &server.Connection{}}, pending: server.NewPending()}
+	c := &Call{
+		Cluster: runtimeOnlyCluster{},
+		Request: &server.Request{Connection: &server.Connection{}},
+		pending: server.NewPending(),
+	}
 	changed := make(chan struct{})
 	close(changed) // always ready
 	if reason := c.awaitRecords(0, changed, nil, nil); reason != wakeTimeout {
@@ -41,7 +45,8 @@ func (*longPollHandler) IsLongPoll(int16) bool      { return true }
 
 func (s *longPollHandler) Handle(r *server.Request, p *server.Pending) {
 	go func() {
-		s.ended <- (&Call{Request: r, Cluster: runtimeOnlyCluster{}, pending: p}).awaitRecords(actors.Forever, nil, nil, nil)
+		s.ended <- (&Call{Request: r, Cluster: runtimeOnlyCluster{}, pending: p}).awaitRecords(actors.Forever,
+			nil, nil, nil)
 		p.Resolve(r.Body.ResponseKind())
 	}()
 }
@@ -50,7 +55,10 @@ func (s *longPollHandler) Handle(r *server.Request, p *server.Pending) {
 func TestAwaitRecordsEndsUnderBackpressure(t *testing.T) {
 	h := &longPollHandler{ended: make(chan wakeReason, 1)}
 	s, err := server.Listen(server.Options{
-		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: h, MaxPending: 1, StallTimeout: 100 * time.Millisecond,
+		Listeners:    []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+		Handler:      h,
+		MaxPending:   1,
+		StallTimeout: 100 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,8 @@ func (c *Call) CloseConnection(cause error) { c.pending.Reject(cause) }
 // logMalformedBatch logs the sender of a corrupt batch. This indicates a faulty client, network or
 // memory, which the client's owner may not notice. The node's logger rate-limits repeated messages.
 func (c *Call) logMalformedBatch(topic string, partition int32, err error) {
-	c.log.Warn("rejected malformed record batch", "client", c.Client, "client_id", protocol.SanitizeLabel(c.ClientID), "topic", topic, "partition", partition, "error", err)
+	c.log.Warn("rejected malformed record batch", "client", c.Client, "client_id", protocol.SanitizeLabel(c.ClientID),
+		"topic", topic, "partition", partition, "error", err)
 }
 
 // Go runs f on a new goroutine, where it can block without stalling the connection's reader.

@@ -26,7 +26,13 @@ func setupCreatePartitions(t *testing.T, c *limitedCluster, more int32) *kmsg.Cr
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.Version, r.TimeoutMillis = 3, 20_000
 	for i, name := range concurrentTopicNames("grows") {
-		c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{2, byte(i)}, Placement: singleNodePlacement(1, metadata.NodeID(i%3+1))}})
+		c.mustSubmit(t, metadata.Command{
+			CreateTopic: &metadata.CreateTopic{
+				Name:      name,
+				ID:        metadata.TopicID{2, byte(i)},
+				Placement: singleNodePlacement(1, metadata.NodeID(i%3+1)),
+			},
+		})
 		r.Topics = append(r.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: 1 + more})
 	}
 	return r
@@ -48,7 +54,8 @@ func TestReplicaCapacityReservedOncePerRequest(t *testing.T) {
 			accepted["partitions"]++
 		}
 	}
-	for _, topic := range callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest(concurrentTopicNames("new"), capacity, 1)).Topics {
+	for _, topic := range callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics,
+		createTopicsRequest(concurrentTopicNames("new"), capacity, 1)).Topics {
 		if topic.ErrorCode == 0 {
 			accepted["topics"]++
 		}
@@ -69,7 +76,8 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 				leaders[p.Replicas[0].Node]++
 			}
 		}
-		if a, b, c := leaders[1], leaders[2], leaders[3]; max(a, b, c)-min(a, b, c) > 1 || a+b+c <= 2*maxRequestConcurrency {
+		if a, b, c := leaders[1], leaders[2], leaders[3]; max(a, b, c)-min(a, b, c) > 1 ||
+			a+b+c <= 2*maxRequestConcurrency {
 			t.Errorf("after adding %s: unbalanced leader counts %v", step, leaders)
 		}
 	}
@@ -84,7 +92,9 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 // A topic that exceeds the partition limit does not affect other topics in the request.
 func TestRejectedTopicDoesNotConsumeBudget(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 100_000}
-	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
+	c.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
+	})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 20_001}, {Topic: "u", Count: 2}}
@@ -92,7 +102,8 @@ func TestRejectedTopicDoesNotConsumeBudget(t *testing.T) {
 		slices.Reverse(r.Topics) // The processing order is nondeterministic.
 		for _, got := range callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {
 			if rejected := got.ErrorCode == kerr.PolicyViolation.Code; rejected != (got.Topic == "t") {
-				t.Fatalf("CreatePartitions for %s: unexpected result %v", got.Topic, responseError(got.ErrorCode, got.ErrorMessage))
+				t.Fatalf("CreatePartitions for %s: unexpected result %v",
+					got.Topic, responseError(got.ErrorCode, got.ErrorMessage))
 			}
 		}
 	}

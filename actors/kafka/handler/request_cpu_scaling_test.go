@@ -26,7 +26,8 @@ func TestRequestCPUTimeScalesLinearly(t *testing.T) {
 	}
 	const few = 25_000
 	for name, work := range map[string]func(*testing.T, []string){
-		"CreateTopics": createManyTopics, "a list in a setting": changeLargeList, "topics in a share session": acknowledgeManyTopics, "already acknowledged records": acknowledgeOldRecords,
+		"CreateTopics": createManyTopics, "a list in a setting": changeLargeList,
+		"topics in a share session": acknowledgeManyTopics, "already acknowledged records": acknowledgeOldRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
 			work(t, invalidTopicNames(few)) // Warm up to exclude one-time initialization.
@@ -60,7 +61,8 @@ func minCPUTime(t *testing.T, work func(*testing.T, []string), n int) time.Durat
 
 // createManyTopics sends a CreateTopics request with invalid names.
 func createManyTopics(t *testing.T, names []string) {
-	r := callHandler[*kmsg.CreateTopicsResponse](t, &limitedCluster{newFakeCluster(t, 3), 1000}, createTopics, createTopicsRequest(names, 0, 1))
+	r := callHandler[*kmsg.CreateTopicsResponse](t, &limitedCluster{newFakeCluster(t, 3), 1000}, createTopics,
+		createTopicsRequest(names, 0, 1))
 	for _, topic := range r.Topics {
 		if topic.ErrorCode != kerr.InvalidTopicException.Code {
 			t.Fatalf("%s: %v", topic.Topic, kerr.ErrorForCode(topic.ErrorCode))
@@ -73,7 +75,9 @@ func acknowledgeManyTopics(t *testing.T, names []string) {
 	p := server.NewPending()
 	r := shareAckState{call: &Call{pending: p}}
 	for i := range names {
-		r.acks = append(r.acks, &partitionAcks{key: topicIDPartition{topic: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}}})
+		r.acks = append(r.acks, &partitionAcks{
+			key: topicIDPartition{topic: [16]byte{byte(i), byte(i >> 8), byte(i >> 16)}},
+		})
 	}
 	r.respond(kmsg.NewPtrShareAcknowledgeResponse())
 	if n := len(p.Response().(*kmsg.ShareAcknowledgeResponse).Topics); n != len(names) {
@@ -87,7 +91,8 @@ func acknowledgeOldRecords(t *testing.T, names []string) {
 	n := int64(len(names))
 	saved := sharedelivery.Snapshot{Start: n}
 	for offset := n; offset < n+n/10; offset += 2 {
-		saved.Batches = append(saved.Batches, sharedelivery.Batch{First: offset, Last: offset}, sharedelivery.Batch{First: offset + 1, Last: offset + 1, State: sharedelivery.Acknowledged})
+		saved.Batches = append(saved.Batches, sharedelivery.Batch{First: offset, Last: offset},
+			sharedelivery.Batch{First: offset + 1, Last: offset + 1, State: sharedelivery.Acknowledged})
 	}
 	p := sharedelivery.New(sharedelivery.Config{LockMS: 1, MaxRecords: n, MaxDeliveries: 1}, saved)
 	old := make([]sharedelivery.AckBatch, n)

@@ -38,10 +38,20 @@ var _ server.Handler = (*Table)(nil)
 // NewTable creates a node's dispatch table. groups and txns provide the group and transaction
 // coordinators, and shares provides the share partitions.
 func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *slog.Logger) *Table {
-	t := &Table{cluster: c, log: log, ids: newProducerIDAllocator(c), groups: groups, txns: txns, shares: shares, handlers: make(map[int16]boundAPI, len(apis))}
+	t := &Table{
+		cluster:  c,
+		log:      log,
+		ids:      newProducerIDAllocator(c),
+		groups:   groups,
+		txns:     txns,
+		shares:   shares,
+		handlers: make(map[int16]boundAPI, len(apis)),
+	}
 	t.sessions = newFetchSessions(
-		func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes, func() time.Time { return c.Runtime().Now() }, c.InFlight())
-	t.shareSessions = newShareSessions(shares, func() int { return int(intSetting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())
+		func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes,
+		func() time.Time { return c.Runtime().Now() }, c.InFlight())
+	t.shareSessions = newShareSessions(shares,
+		func() int { return int(intSetting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())
 	for i := range apis {
 		a := &apis[i]
 		t.handlers[int16(a.Key)] = boundAPI{a, a.bind(t)}
@@ -68,7 +78,15 @@ func (t *Table) IsLongPoll(key int16) bool {
 
 // Handle implements server.Handler.
 func (t *Table) Handle(r *server.Request, p *server.Pending) {
-	c, handle := &Call{Request: r, Cluster: t.cluster, groups: t.groups, transactions: t.txns, shares: t.shares, log: t.log, pending: p}, t.handlers[r.Body.Key()].handle
+	c, handle := &Call{
+		Request:      r,
+		Cluster:      t.cluster,
+		groups:       t.groups,
+		transactions: t.txns,
+		shares:       t.shares,
+		log:          t.log,
+		pending:      p,
+	}, t.handlers[r.Body.Key()].handle
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
 	// user's quota and throttle each other.
 	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.IsAuthenticated() {
@@ -91,7 +109,8 @@ func (t *Table) Versions() kmsg.Response {
 func (t *Table) apiVersions(c *Call) {
 	request := c.Body.(*kmsg.ApiVersionsRequest)
 	r := request.ResponseKind().(*kmsg.ApiVersionsResponse)
-	if request.Version >= 3 && !(isValidSoftwareName(request.ClientSoftwareName) && isValidSoftwareName(request.ClientSoftwareVersion)) {
+	if request.Version >= 3 &&
+		!(isValidSoftwareName(request.ClientSoftwareName) && isValidSoftwareName(request.ClientSoftwareVersion)) {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Respond(r)
 		return
@@ -103,7 +122,8 @@ func (t *Table) apiVersions(c *Call) {
 	}
 	// Truncate both values: Kafka sets no length limit, and they are retained until the connection
 	// closes.
-	c.Connection.SoftwareName, c.Connection.SoftwareVersion = protocol.SanitizeLabel(request.ClientSoftwareName), protocol.SanitizeLabel(request.ClientSoftwareVersion)
+	c.Connection.SoftwareName, c.Connection.SoftwareVersion =
+		protocol.SanitizeLabel(request.ClientSoftwareName), protocol.SanitizeLabel(request.ClientSoftwareVersion)
 	r.ApiKeys = t.versions
 	addFeatures(r, c.Cluster.Image())
 	c.Respond(r)

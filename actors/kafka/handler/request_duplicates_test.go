@@ -39,37 +39,55 @@ func (b *lookupCountingCluster) ExecuteStateCommand(c sharestate.Command, done s
 // once, and nonexistent partitions never.
 func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 	partitions := append(slices.Repeat([]int32{0}, 1000), 1, 2, 3)
-	producers, offsets, alter := kmsg.NewPtrDescribeProducersRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest(), kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	producers, offsets, alter := kmsg.NewPtrDescribeProducersRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest(),
+		kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	list := kmsg.NewPtrListOffsetsRequest()
 	alter.GroupID = "g"
 	for range 3 {
-		producers.Topics = append(producers.Topics, kmsg.DescribeProducersRequestTopic{Topic: "t", Partitions: partitions})
-		list.Topics = append(list.Topics, kmsg.ListOffsetsRequestTopic{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1000)})
+		producers.Topics = append(producers.Topics,
+			kmsg.DescribeProducersRequestTopic{Topic: "t", Partitions: partitions})
+		list.Topics = append(list.Topics, kmsg.ListOffsetsRequestTopic{
+			Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1000),
+		})
 		offsets.Groups = append(offsets.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{
-			GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: partitions}, {Topic: "t", Partitions: partitions}},
+			GroupID: "g",
+			Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{
+				{Topic: "t", Partitions: partitions}, {Topic: "t", Partitions: partitions},
+			},
 		})
-		alter.Topics = append(alter.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "t"}, kmsg.AlterShareGroupOffsetsRequestTopic{
-			Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1000),
-		})
+		alter.Topics = append(alter.Topics, kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "t"},
+			kmsg.AlterShareGroupOffsetsRequestTopic{
+				Topic: "t", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1000),
+			})
 	}
 	for _, r := range []kmsg.Request{producers, list, offsets, alter} {
-		c, groups := &lookupCountingCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}, &fakeGroups{coord: group.New(group.Config{}, nil)}
+		c, groups := &lookupCountingCluster{
+			stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+		}, &fakeGroups{coord: group.New(group.Config{}, nil)}
 		c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
-			Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
+			Name:      metadata.ShareGroupState,
+			ID:        metadata.TopicID{2},
+			Internal:  true,
+			Placement: [][]metadata.NodeID{{1}},
 		}})
 		if r != alter {
-			groups.coord.Share.UpdateInitializedTopics(1, "g", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}}}, nil, func(*kerr.Error) {})
+			groups.coord.Share.UpdateInitializedTopics(1, "g", []sharegroup.InitializedTopic{
+				{ID: c.Image().Topics["t"].ID, Name: "t", Partitions: []int32{0}},
+			}, nil, func(*kerr.Error) {})
 			groups.coord.Committed(1, len(groups.coord.TakeWrites()))
 		}
 		p := server.NewPending()
-		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{}}, p)
+		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{
+			Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{},
+		}, p)
 		select {
 		case <-p.Ready():
 		case <-time.After(time.Minute):
 			t.Fatalf("%T: no response within a minute", r)
 		}
 		if max(c.replicas, c.states) != 1 {
-			t.Errorf("%T: got %d replica lookups and %d state commands, want a maximum of exactly 1", r, c.replicas, c.states)
+			t.Errorf("%T: got %d replica lookups and %d state commands, want a maximum of exactly 1",
+				r, c.replicas, c.states)
 		}
 		if initialized, _ := groups.coord.Share.InitializedTopics("g"); r == alter && len(initialized) != 1 {
 			t.Errorf("group has %d initialized topics, want 1", len(initialized))
@@ -79,11 +97,19 @@ func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 
 // ListOffsets performs no lookups after the connection closes.
 func TestListOffsetsStopsOnDisconnect(t *testing.T) {
-	r, c := kmsg.NewPtrListOffsetsRequest(), &lookupCountingCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}
-	r.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)}}
+	r, c := kmsg.NewPtrListOffsetsRequest(), &lookupCountingCluster{
+		stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+	}
+	r.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)},
+	}
 	p, closed := server.NewPending(), make(chan struct{})
 	close(closed)
-	listOffsets(&Call{Request: &server.Request{Body: r, Connection: &server.Connection{Closed: closed}}, Cluster: c, pending: p})
+	listOffsets(&Call{
+		Request: &server.Request{Body: r, Connection: &server.Connection{Closed: closed}},
+		Cluster: c,
+		pending: p,
+	})
 	select {
 	case <-p.Ready():
 	case <-time.After(time.Minute):

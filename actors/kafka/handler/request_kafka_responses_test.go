@@ -39,7 +39,8 @@ func TestAuthorizedOperations(t *testing.T) {
 	if got := mustRequest[*kmsg.DescribeClusterResponse](c, d); got.ClusterAuthorizedOperations != 8096 {
 		t.Errorf("cluster operations = %d, want 8096", got.ClusterAuthorizedOperations)
 	}
-	if got := mustRequest[*kmsg.DescribeClusterResponse](c, kmsg.NewPtrDescribeClusterRequest()); got.ClusterAuthorizedOperations != -2147483648 {
+	if got := mustRequest[*kmsg.DescribeClusterResponse](c,
+		kmsg.NewPtrDescribeClusterRequest()); got.ClusterAuthorizedOperations != -2147483648 {
 		t.Errorf("unrequested operations = %d, want math.MinInt32", got.ClusterAuthorizedOperations)
 	}
 }
@@ -47,18 +48,22 @@ func TestAuthorizedOperations(t *testing.T) {
 // Security, transaction and quota APIs respond as Kafka does when those features are unused.
 func TestResponsesWithSecurityDisabled(t *testing.T) {
 	c := newCluster(t, nil)
-	if got := mustRequest[*kmsg.DescribeACLsResponse](c, kmsg.NewPtrDescribeACLsRequest()); got.ErrorCode != kerr.SecurityDisabled.Code {
+	if got := mustRequest[*kmsg.DescribeACLsResponse](c,
+		kmsg.NewPtrDescribeACLsRequest()); got.ErrorCode != kerr.SecurityDisabled.Code {
 		t.Errorf("ACLs: %+v", got)
 	}
 	create := kmsg.NewPtrCreateACLsRequest()
 	create.Creations = make([]kmsg.CreateACLsRequestCreation, 2)
-	if got := mustRequest[*kmsg.CreateACLsResponse](c, create); len(got.Results) != 2 || got.Results[1].ErrorCode != kerr.SecurityDisabled.Code {
+	if got := mustRequest[*kmsg.CreateACLsResponse](c, create); len(got.Results) != 2 ||
+		got.Results[1].ErrorCode != kerr.SecurityDisabled.Code {
 		t.Errorf("new ACLs: %+v", got)
 	}
-	if got := mustRequest[*kmsg.DescribeDelegationTokenResponse](c, kmsg.NewPtrDescribeDelegationTokenRequest()); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
+	if got := mustRequest[*kmsg.DescribeDelegationTokenResponse](c,
+		kmsg.NewPtrDescribeDelegationTokenRequest()); got.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
 		t.Errorf("tokens: %+v", got)
 	}
-	if got := mustRequest[*kmsg.DescribeClientQuotasResponse](c, kmsg.NewPtrDescribeClientQuotasRequest()); got.ErrorCode != 0 || len(got.Entries) != 0 {
+	if got := mustRequest[*kmsg.DescribeClientQuotasResponse](c,
+		kmsg.NewPtrDescribeClientQuotasRequest()); got.ErrorCode != 0 || len(got.Entries) != 0 {
 		t.Errorf("quotas: %+v", got)
 	}
 	users := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
@@ -66,18 +71,21 @@ func TestResponsesWithSecurityDisabled(t *testing.T) {
 		users.Users = append(users.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
 	}
 	if got := mustRequest[*kmsg.DescribeUserSCRAMCredentialsResponse](c, users); len(got.Results) != 2 ||
-		got.Results[0].ErrorCode != kerr.DuplicateResource.Code || got.Results[1].ErrorCode != kerr.ResourceNotFound.Code {
+		got.Results[0].ErrorCode != kerr.DuplicateResource.Code ||
+		got.Results[1].ErrorCode != kerr.ResourceNotFound.Code {
 		t.Errorf("users: %+v", got)
 	}
 	list := kmsg.NewPtrListTransactionsRequest()
 	list.StateFilters = []string{"Ongoing", "nonsense"}
-	if got := mustRequest[*kmsg.ListTransactionsResponse](c, list); got.ErrorCode != 0 || len(got.TransactionStates) != 0 ||
+	if got := mustRequest[*kmsg.ListTransactionsResponse](c, list); got.ErrorCode != 0 ||
+		len(got.TransactionStates) != 0 ||
 		len(got.UnknownStateFilters) != 1 || got.UnknownStateFilters[0] != "nonsense" {
 		t.Errorf("transactions: %+v", got)
 	}
 	unregister := kmsg.NewPtrUnregisterBrokerRequest()
 	unregister.BrokerID = 77
-	if got := mustRequest[*kmsg.UnregisterBrokerResponse](c, unregister); got.ErrorCode != kerr.BrokerIDNotRegistered.Code {
+	if got := mustRequest[*kmsg.UnregisterBrokerResponse](c,
+		unregister); got.ErrorCode != kerr.BrokerIDNotRegistered.Code {
 		t.Errorf("unknown broker: got %+v, want BROKER_ID_NOT_REGISTERED", got)
 	}
 }
@@ -117,7 +125,9 @@ func TestPartitionsAreDescribedInPages(t *testing.T) {
 		if got.NextCursor == nil {
 			break
 		}
-		r.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: got.NextCursor.Topic, Partition: got.NextCursor.Partition}
+		r.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{
+			Topic: got.NextCursor.Topic, Partition: got.NextCursor.Partition,
+		}
 	}
 	if len(seen) != 5 || seen[0] != 1 || seen[4] != 1 {
 		t.Errorf("partitions seen: %v", seen)
@@ -183,7 +193,8 @@ func TestKafkaFeatureLevels(t *testing.T) {
 	for _, f := range got.FinalizedFeatures {
 		finalized[f.Name] = f.MaxVersionLevel
 	}
-	if supported["metadata.version"] != 33 || finalized["metadata.version"] != 33 || finalized["troupe.version"] != metadata.Features[metadata.ClusterVersion].Max {
+	if supported["metadata.version"] != 33 || finalized["metadata.version"] != 33 ||
+		finalized["troupe.version"] != metadata.Features[metadata.ClusterVersion].Max {
 		t.Errorf("supported %v, finalized %v", supported, finalized)
 	}
 	if _, ok := supported["group.version"]; !ok {
@@ -209,7 +220,9 @@ func TestKafkaFeatureLevels(t *testing.T) {
 }
 
 // describeConfigs returns the named settings of a resource, with synonyms and documentation.
-func (c *cluster) describeConfigs(kind kmsg.ConfigResourceType, name string, settings ...string) kmsg.DescribeConfigsResponseResource {
+func (c *cluster) describeConfigs(
+	kind kmsg.ConfigResourceType, name string, settings ...string,
+) kmsg.DescribeConfigsResponseResource {
 	c.Helper()
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	want := kmsg.NewDescribeConfigsRequestResource()
@@ -219,10 +232,13 @@ func (c *cluster) describeConfigs(kind kmsg.ConfigResourceType, name string, set
 }
 
 // alterConfig applies one operation to a setting and returns the error code.
-func (c *cluster) alterConfig(kind kmsg.ConfigResourceType, resource, name string, op kmsg.IncrementalAlterConfigOp, value string) int16 {
+func (c *cluster) alterConfig(
+	kind kmsg.ConfigResourceType, resource, name string, op kmsg.IncrementalAlterConfigOp, value string,
+) int16 {
 	c.Helper()
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	want, config := kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	want, config :=
+		kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	config.Name, config.Op, config.Value = name, op, &value
 	want.ResourceType, want.ResourceName, want.Configs = kind, resource, append(want.Configs, config)
 	r.Resources = append(r.Resources, want)
@@ -239,12 +255,18 @@ func TestBrokerConfigDescribeAndAlter(t *testing.T) {
 	for _, config := range c.describeConfigs(broker, "1").Configs {
 		all[config.Name] = config
 	}
-	for name, want := range map[string]string{"node.id": "1", "listeners": "PLAINTEXT://127.0.0.1:0", "process.roles": "broker,controller"} {
-		if got := all[name]; got.Value == nil || *got.Value != want || got.Source != kmsg.ConfigSourceStaticBrokerConfig {
+	for name, want := range map[string]string{
+		"node.id":       "1",
+		"listeners":     "PLAINTEXT://127.0.0.1:0",
+		"process.roles": "broker,controller",
+	} {
+		if got := all[name]; got.Value == nil || *got.Value != want ||
+			got.Source != kmsg.ConfigSourceStaticBrokerConfig {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := all["num.replica.fetchers"]; got.Documentation == nil || *got.Documentation != "Accepted for compatibility with Kafka tools; has no effect." {
+	if got := all["num.replica.fetchers"]; got.Documentation == nil ||
+		*got.Documentation != "Accepted for compatibility with Kafka tools; has no effect." {
 		t.Errorf("compatibility setting is not documented as having no effect: %+v", got)
 	}
 	for name, test := range map[string]struct {
@@ -290,7 +312,8 @@ func TestTopicSynonymsUseBrokerNames(t *testing.T) {
 			names[s.Name] = true
 		}
 	}
-	if !names["cleanup.policy"] || !names["log.cleanup.policy"] || !names["message.max.bytes"] || names["max.message.bytes"] {
+	if !names["cleanup.policy"] || !names["log.cleanup.policy"] || !names["message.max.bytes"] ||
+		names["max.message.bytes"] {
 		t.Errorf("synonyms %v", names)
 	}
 }
@@ -349,7 +372,9 @@ func TestProducersAreDescribed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := kmsg.NewPtrDescribeProducersRequest()
-	r.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: c.topic, Partitions: []int32{0, 9}}, {Topic: "missing", Partitions: []int32{0}}}
+	r.Topics = []kmsg.DescribeProducersRequestTopic{
+		{Topic: c.topic, Partitions: []int32{0, 9}}, {Topic: "missing", Partitions: []int32{0}},
+	}
 	raw, err := c.SeedBrokers()[0].Request(c.ctx, r)
 	if err != nil {
 		t.Fatal(err)
@@ -359,10 +384,12 @@ func TestProducersAreDescribed(t *testing.T) {
 	if existing.ErrorCode != 0 || len(existing.ActiveProducers) != 1 {
 		t.Fatalf("%+v", existing)
 	}
-	if p := existing.ActiveProducers[0]; p.ProducerID != producerID || p.ProducerEpoch != int32(epoch) || p.LastSequence != 2 || p.CurrentTxnStartOffset != -1 {
+	if p := existing.ActiveProducers[0]; p.ProducerID != producerID || p.ProducerEpoch != int32(epoch) ||
+		p.LastSequence != 2 || p.CurrentTxnStartOffset != -1 {
 		t.Errorf("%+v, want producer %d in epoch %d", p, producerID, epoch)
 	}
-	if got.Topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code || got.Topics[1].Partitions[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+	if got.Topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code ||
+		got.Topics[1].Partitions[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("got %+v, want UNKNOWN_TOPIC_OR_PARTITION for the missing topic and partition", got)
 	}
 }

@@ -40,9 +40,11 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	l := localPartition{p, t, ref, ref.View()}
 	switch {
 	case epoch >= 0 && epoch < l.view.Epoch && l.view.Role == replica.Leader:
-		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the request's leader epoch is older than the current epoch %d", l.view.Epoch)
+		return l, protocol.Errorf(kerr.FencedLeaderEpoch,
+			"the request's leader epoch is older than the current epoch %d", l.view.Epoch)
 	case epoch >= 0 && epoch > l.view.Epoch:
-		return l, protocol.Errorf(kerr.UnknownLeaderEpoch, "the request's leader epoch is newer than this node's epoch %d", l.view.Epoch)
+		return l, protocol.Errorf(kerr.UnknownLeaderEpoch,
+			"the request's leader epoch is newer than this node's epoch %d", l.view.Epoch)
 	case l.view.Role != replica.Leader:
 		return l, errNotLeader(p)
 	}
@@ -51,7 +53,9 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 
 // lookupReadableReplica is like lookupLeaderReplica, but from Fetch version 11 it also accepts a
 // follower or learner that has a known leader (KIP-392).
-func lookupReadableReplica(c LocalStorage, t *metadata.Topic, n, epoch int32, version int16) (localPartition, *protocol.Error) {
+func lookupReadableReplica(
+	c LocalStorage, t *metadata.Topic, n, epoch int32, version int16,
+) (localPartition, *protocol.Error) {
 	l, err := lookupLeaderReplica(c, t, n, epoch)
 	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil || version < 11 {
 		return l, err
@@ -61,7 +65,8 @@ func lookupReadableReplica(c LocalStorage, t *metadata.Topic, n, epoch int32, ve
 	case v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner:
 		return l, err // Without a leader, the replica may be stale and receives no updates.
 	case epoch >= 0 && epoch < v.Epoch:
-		return l, protocol.Errorf(kerr.FencedLeaderEpoch, "the request's leader epoch is older than the current epoch %d", v.Epoch)
+		return l, protocol.Errorf(kerr.FencedLeaderEpoch,
+			"the request's leader epoch is older than the current epoch %d", v.Epoch)
 	}
 	l.ref.RecordFollowerRead()
 	return l, nil
@@ -108,7 +113,9 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 // latestKnownLeader returns the newer of the leader reported to this node and the leader that the
 // local replica follows. The replica learns of an election first. node is -1 if the leader is
 // unknown.
-func latestKnownLeader(p *metadata.Partition, reported clusterinfo.LeaderAndISR, localView *replica.View) (node metadata.NodeID, epoch int32) {
+func latestKnownLeader(
+	p *metadata.Partition, reported clusterinfo.LeaderAndISR, localView *replica.View,
+) (node metadata.NodeID, epoch int32) {
 	node, epoch = -1, -1
 	if reported.Known {
 		node, epoch = reported.Node, reported.Epoch
@@ -128,13 +135,17 @@ func latestKnownLeader(p *metadata.Partition, reported clusterinfo.LeaderAndISR,
 // selectReplicaInRack selects a live, sufficiently caught-up replica in the client's rack
 // (KIP-392). It prefers read-only replicas and distributes clients by a hash of the client ID. It
 // returns false if the leader is in that rack or no replica qualifies.
-func selectReplicaInRack(image *metadata.Image, l localPartition, rack, client string, self metadata.NodeID, alive func(metadata.NodeID) bool) (metadata.NodeID, bool) {
+func selectReplicaInRack(
+	image *metadata.Image, l localPartition, rack, client string, self metadata.NodeID,
+	alive func(metadata.NodeID) bool,
+) (metadata.NodeID, bool) {
 	if n := image.Nodes[self]; n == nil || n.Rack == rack {
 		return 0, false
 	}
 	nodesWithRole := func(role metadata.Role) (nodes []metadata.NodeID) {
 		for _, r := range l.partition.Replicas {
-			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self && alive(r.Node) && slices.Contains(l.view.Readers, r.ID) {
+			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self &&
+				alive(r.Node) && slices.Contains(l.view.Readers, r.ID) {
 				nodes = append(nodes, r.Node)
 			}
 		}

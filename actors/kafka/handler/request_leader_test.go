@@ -20,7 +20,10 @@ import (
 // A deposed leader's replica follows the new leader before the node receives a leadership update.
 // Leader hints use the newer information.
 func TestLatestKnownLeader(t *testing.T) {
-	p := &metadata.Partition{Replicas: []metadata.Replica{{ID: 11, Node: 1}, {ID: 12, Node: 2}}, Leaving: []metadata.Replica{{ID: 13, Node: 3}}}
+	p := &metadata.Partition{
+		Replicas: []metadata.Replica{{ID: 11, Node: 1}, {ID: 12, Node: 2}},
+		Leaving:  []metadata.Replica{{ID: 13, Node: 3}},
+	}
 	follows := func(leader storage.ReplicaID, epoch int32) *replica.View {
 		return &replica.View{Role: replica.Follower, Leader: leader, Epoch: epoch}
 	}
@@ -39,7 +42,8 @@ func TestLatestKnownLeader(t *testing.T) {
 		"leader is being removed":      {two, follows(13, 8), 3, 8},
 		"election in progress":         {two, follows(0, 8), -1, 8},
 		"leader is not a known member": {two, follows(99, 8), -1, 8},
-		"local replica is the leader":  {clusterinfo.LeaderAndISR{Known: true, Node: 1, Epoch: 8}, &replica.View{Role: replica.Leader, Leader: 11, Epoch: 8}, 1, 8},
+		"local replica is the leader": {clusterinfo.LeaderAndISR{Known: true, Node: 1, Epoch: 8},
+			&replica.View{Role: replica.Leader, Leader: 11, Epoch: 8}, 1, 8},
 	} {
 		if node, epoch := latestKnownLeader(p, c.reported, c.localView); node != c.node || epoch != c.epoch {
 			t.Errorf("%s: node %d in epoch %d, want %d in %d", name, node, epoch, c.node, c.epoch)
@@ -56,8 +60,13 @@ func (d noReplicaCluster) Self() metadata.NodeID                    { return 1 }
 // The hint includes the epoch even if the leader is offline, so that the client can detect stale
 // metadata.
 func TestLeaderHintWithOfflineLeader(t *testing.T) {
-	o := &fakeCluster{machine: metadata.NewMachine(), leaders: map[storage.RaftGroupID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}}}
-	o.Image().Nodes[2] = &metadata.Node{ID: 2, Listeners: []metadata.Listener{{Name: "PLAINTEXT", Host: "two", Port: 9092}}}
+	o := &fakeCluster{
+		machine: metadata.NewMachine(),
+		leaders: map[storage.RaftGroupID]clusterinfo.LeaderAndISR{300: {Known: true, Node: 2, Epoch: 8}},
+	}
+	o.Image().Nodes[2] = &metadata.Node{
+		ID: 2, Listeners: []metadata.Listener{{Name: "PLAINTEXT", Host: "two", Port: 9092}},
+	}
 	p := &metadata.Partition{RaftGroup: 300}
 	for _, c := range []struct {
 		down    []metadata.NodeID
@@ -96,7 +105,14 @@ func TestProduceNotifiesFollowerOfRejectedBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	var messages []any
-	ref, err := replica.OpenPartition(replica.Options{RaftGroup: 300, Replica: 7, Self: 1, State: begin.State, Store: store, Node: noopReplicaNode{}},
+	ref, err := replica.OpenPartition(replica.Options{
+		RaftGroup: 300,
+		Replica:   7,
+		Self:      1,
+		State:     begin.State,
+		Store:     store,
+		Node:      noopReplicaNode{},
+	},
 		func(*replica.Actor) (replica.Mailbox, error) {
 			return func(m any) { messages = append(messages, m) }, nil
 		})
@@ -108,7 +124,8 @@ func TestProduceNotifiesFollowerOfRejectedBatch(t *testing.T) {
 	b := batch.Build([]batch.Record{{Value: []byte("v")}})
 	b.SetProducer(7, 0, 0)
 	messages = nil
-	rejected := p.appendPartition(topic, &kmsg.ProduceRequestTopicPartition{Records: b}, &kmsg.ProduceResponseTopicPartition{})
+	rejected := p.appendPartition(topic, &kmsg.ProduceRequestTopicPartition{Records: b},
+		&kmsg.ProduceResponseTopicPartition{})
 	if rejected == nil || rejected.Kafka != kerr.NotLeaderForPartition {
 		t.Fatalf("got error %v, want NOT_LEADER_OR_FOLLOWER", rejected)
 	}

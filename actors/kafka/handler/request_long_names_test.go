@@ -16,10 +16,13 @@ var nameStoringRequests = map[string]func(*testing.T, Cluster, string) int16{
 	"token": func(t *testing.T, c Cluster, name string) int16 {
 		r := kmsg.NewPtrCreateDelegationTokenRequest()
 		r.Renewers = []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: name}}
-		return callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{c}, withAuthenticatedSession(t, createDelegationToken), r).ErrorCode
+		return callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{c},
+			withAuthenticatedSession(t, createDelegationToken), r).ErrorCode
 	},
 	"quota": func(t *testing.T, c Cluster, name string) int16 {
-		r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 1)}}
+		r := &kmsg.AlterClientQuotasRequest{
+			Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 1)},
+		}
 		return callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode
 	},
 	"ACL": func(t *testing.T, c Cluster, name string) int16 {
@@ -31,7 +34,9 @@ var nameStoringRequests = map[string]func(*testing.T, Cluster, string) int16{
 // names must not reach the metadata log either.
 func TestNameLimitsUseEncodedSize(t *testing.T) {
 	for kind, send := range nameStoringRequests {
-		for _, name := range []string{strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20)} {
+		for _, name := range []string{
+			strings.Repeat("<", 4000), strings.Repeat("\x01", 4000), strings.Repeat("a", 1<<20),
+		} {
 			c := newACLCluster(t, metadata.LatestLevels())
 			before := c.Image()
 			if code := send(t, c, name); code != kerr.PolicyViolation.Code || c.Image() != before {
@@ -51,9 +56,12 @@ func TestQuotaWithOversizedNameCanBeRemoved(t *testing.T) {
 	c.mustSubmit(t, metadata.Command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{
 		{Entity: metadata.QuotaEntity{User: name}, Set: map[string]*float64{"producer_byte_rate": &rate}},
 	}}})
-	r := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)}}
+	r := &kmsg.AlterClientQuotasRequest{
+		Entries: []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", &name, "producer_byte_rate", 0)},
+	}
 	r.Entries[0].Ops[0].Remove = true
-	if code := callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
+	if code := callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas,
+		r).Entries[0].ErrorCode; code != 0 || c.Image().Quotas != nil {
 		t.Errorf("got error %v, quota remaining %v; want nil, false", kerr.ErrorForCode(code), c.Image().Quotas != nil)
 	}
 }

@@ -33,9 +33,13 @@ func TestTopicListingUsesSingleImage(t *testing.T) {
 		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10},
 	} {
 		for imageCalls := range 6 {
-			c := &topicDeletingCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}, imageCalls}
+			c := &topicDeletingCluster{
+				&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}, imageCalls,
+			}
 			p := server.NewPending()
-			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{}}, p)
+			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{
+				Body: request, Connection: &server.Connection{},
+			}, p)
 			<-p.Ready()
 			for _, code := range errorCodes(reflect.ValueOf(p.Response())) {
 				if code != 0 && code != 5 { // 5 is LEADER_NOT_AVAILABLE, a partition error.
@@ -65,12 +69,18 @@ func TestProduceAndFetchUseSingleImage(t *testing.T) {
 		seen := map[int16]bool{}
 		for imageCalls := range 12 {
 			o := newFakeCluster(t, 4)
-			if _, err := o.Submit(t.Context(), metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}}}}); err != nil {
+			if _, err := o.Submit(t.Context(), metadata.Command{
+				CreateTopic: &metadata.CreateTopic{
+					Name: "u", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}},
+				},
+			}); err != nil {
 				t.Fatal(err)
 			}
 			c := &topicDeletingCluster{&stubCluster{limitedCluster: &limitedCluster{o, 1000}}, imageCalls}
 			p := server.NewPending()
-			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: request, Connection: &server.Connection{Values: map[string]any{}}}, p)
+			NewTable(c, nil, nil, nil, slog.New(slog.DiscardHandler)).Handle(&server.Request{
+				Body: request, Connection: &server.Connection{Values: map[string]any{}},
+			}, p)
 			<-p.Ready()
 			first := int16(0)
 			for _, code := range errorCodes(reflect.ValueOf(p.Response())) {
@@ -79,7 +89,8 @@ func TestProduceAndFetchUseSingleImage(t *testing.T) {
 					first = code
 				}
 				if code != 0 && code != first {
-					t.Errorf("%T, deleted after %d Image calls: inconsistent error codes %d and %d", request, imageCalls, first, code)
+					t.Errorf("%T, deleted after %d Image calls: inconsistent error codes %d and %d",
+						request, imageCalls, first, code)
 				}
 			}
 		}

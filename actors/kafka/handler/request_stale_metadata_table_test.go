@@ -33,26 +33,34 @@ func newUpgradingCluster(t *testing.T) *limitedCluster {
 	t.Helper()
 	b := &limitedCluster{&fakeCluster{machine: metadata.NewMachine()}, 1000}
 	b.mustSubmit(t, metadata.Command{FormCluster: &metadata.FormCluster{
-		ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: map[string]int16{metadata.ClusterVersion: metadata.Level4},
+		ClusterID:    "c",
+		InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3},
+		Levels:       map[string]int16{metadata.ClusterVersion: metadata.Level4},
 	}})
 	for id := range metadata.NodeID(3) {
 		b.mustSubmit(t, registerNodeCommand(id+1, metadata.Level5))
 	}
 	b.mustSubmit(t, registerNodeCommand(4, metadata.Level4))
-	b.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: singleNodePlacement(1, 1)}})
+	b.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: singleNodePlacement(1, 1)},
+	})
 	return b
 }
 
 // registerNodeCommand registers a node that supports feature levels up to level.
 func registerNodeCommand(id metadata.NodeID, level int16) metadata.Command {
 	features := map[string]metadata.LevelRange{metadata.ClusterVersion: {Min: 1, Max: level}}
-	return metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: features}}}
+	return metadata.Command{
+		RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: features}},
+	}
 }
 
 // dependentRequests returns the test cases, which require a cluster from newUpgradingCluster.
 func dependentRequests() []dependentRequest {
 	const ms = 10_000
-	createNew := metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}}
+	createNew := metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
+	}
 	voting := func(voters ...metadata.NodeID) metadata.Command {
 		c := &metadata.AlterReplicas{RaftGroup: metadata.MetaRaftGroup}
 		for n := metadata.NodeID(1); n <= 4; n++ {
@@ -64,20 +72,34 @@ func dependentRequests() []dependentRequest {
 		return metadata.Command{AlterReplicas: c}
 	}
 	return []dependentRequest{
-		{createNew, alterPartitionAssignments, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: ms, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-			{Topic: "new", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{4}}}},
-		}}},
-		{createNew, createPartitions, &kmsg.CreatePartitionsRequest{TimeoutMillis: ms, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "new", Count: 2}}}},
-		{createNew, deleteTopics, &kmsg.DeleteTopicsRequest{TimeoutMillis: ms, TopicNames: []string{"new"}}},
-		{metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: metadata.TopicID{1}}}, createTopics, &kmsg.CreateTopicsRequest{
-			TimeoutMillis: ms, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}},
+		{createNew, alterPartitionAssignments, &kmsg.AlterPartitionAssignmentsRequest{
+			TimeoutMillis: ms,
+			Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+				{
+					Topic:      "new",
+					Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{4}}},
+				},
+			},
 		}},
+		{createNew, createPartitions, &kmsg.CreatePartitionsRequest{
+			TimeoutMillis: ms,
+			Topics:        []kmsg.CreatePartitionsRequestTopic{{Topic: "new", Count: 2}},
+		}},
+		{createNew, deleteTopics, &kmsg.DeleteTopicsRequest{TimeoutMillis: ms, TopicNames: []string{"new"}}},
+		{metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: metadata.TopicID{1}}}, createTopics,
+			&kmsg.CreateTopicsRequest{
+				TimeoutMillis: ms,
+				Topics:        []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}},
+			}},
 		{registerNodeCommand(5, metadata.Level5), unregisterBroker, &kmsg.UnregisterBrokerRequest{BrokerID: 5}},
 		{voting(1, 2), addRaftVoter, &kmsg.AddRaftVoterRequest{TimeoutMillis: ms, VoterID: 3}},
 		{voting(1, 2, 4), removeRaftVoter, &kmsg.RemoveRaftVoterRequest{VoterID: 4}},
-		{registerNodeCommand(4, metadata.Level5), updateFeatures, &kmsg.UpdateFeaturesRequest{TimeoutMillis: ms, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-			{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
-		}}},
+		{registerNodeCommand(4, metadata.Level5), updateFeatures, &kmsg.UpdateFeaturesRequest{
+			TimeoutMillis: ms,
+			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
+			},
+		}},
 	}
 }
 
@@ -139,10 +161,19 @@ func (p deadlineCheckingCluster) Submit(ctx context.Context, c metadata.Command)
 
 func TestValidateOnlySucceedsWithZeroTimeout(t *testing.T) {
 	for _, s := range []dependentRequest{
-		{handle: createPartitions, request: &kmsg.CreatePartitionsRequest{ValidateOnly: true, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}}},
-		{handle: updateFeatures, request: &kmsg.UpdateFeaturesRequest{ValidateOnly: true, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-			{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
-		}}},
+		{
+			handle: createPartitions,
+			request: &kmsg.CreatePartitionsRequest{
+				ValidateOnly: true,
+				Topics:       []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}},
+			},
+		},
+		{handle: updateFeatures, request: &kmsg.UpdateFeaturesRequest{
+			ValidateOnly: true,
+			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: metadata.ClusterVersion, MaxVersionLevel: metadata.Level5},
+			},
+		}},
 	} {
 		current := newUpgradingCluster(t)
 		current.mustSubmit(t, registerNodeCommand(4, metadata.Level5))
@@ -163,7 +194,8 @@ func TestUnauthorizedAdminRequestCommitsNoBarrier(t *testing.T) {
 		current.authorizer = denyAnyAuthorizer{}
 		before := current.Image()
 		if err := s.sendTo(t, newStaleCluster(current)); err == nil || current.Image() != before {
-			t.Errorf("%T: got error %v and metadata index %d -> %d, want an error and no commit", s.request, err, before.Index, current.Image().Index)
+			t.Errorf("%T: got error %v and metadata index %d -> %d, want an error and no commit",
+				s.request, err, before.Index, current.Image().Index)
 		}
 	}
 }
@@ -171,10 +203,12 @@ func TestUnauthorizedAdminRequestCommitsNoBarrier(t *testing.T) {
 // staleMetadataExemptions lists the mutating APIs that need no case in dependentRequests, keyed by
 // reason.
 var staleMetadataExemptions = map[string][]kmsg.Key{
-	"tested separately":                  {kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.AlterUserSCRAMCredentials, kmsg.DeleteACLs},
+	"tested separately": {kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.AlterUserSCRAMCredentials, kmsg.DeleteACLs},
 	"do not depend on existing metadata": {kmsg.CreateACLs, kmsg.AlterClientQuotas},
 	"change no metadata": {
-		kmsg.DeleteRecords, kmsg.WriteTxnMarkers, kmsg.AlterReplicaLogDirs, kmsg.ElectLeaders, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.DeleteShareGroupOffsets,
+		kmsg.DeleteRecords, kmsg.WriteTxnMarkers, kmsg.AlterReplicaLogDirs, kmsg.ElectLeaders, kmsg.DeleteGroups,
+		kmsg.OffsetDelete, kmsg.DeleteShareGroupOffsets,
 	},
 }
 
@@ -187,7 +221,8 @@ func TestStaleMetadataCasesCoverAllMutatingAPIs(t *testing.T) {
 		known = append(known, kmsg.Key(s.request.Key()))
 	}
 	changes := func(r Permission) bool {
-		return slices.Contains([]authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs}, r.Operation)
+		return slices.Contains([]authz.Operation{authz.Create, authz.Delete, authz.Alter, authz.AlterConfigs},
+			r.Operation)
 	}
 	for _, a := range apis {
 		if slices.ContainsFunc(slices.Concat(a.Required...), changes) && !slices.Contains(known, a.Key) {

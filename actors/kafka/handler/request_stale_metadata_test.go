@@ -59,14 +59,17 @@ func (e configEdit) sendTo(t *testing.T, c Cluster) error {
 	t.Helper()
 	if e.op == opReplace {
 		r := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
-			ResourceType: e.resource.kind, ResourceName: e.resource.name, Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: e.name, Value: &e.value}},
+			ResourceType: e.resource.kind, ResourceName: e.resource.name,
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: e.name, Value: &e.value}},
 		}}}
 		return kerr.ErrorForCode(callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode)
 	}
 	r := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: e.resource.kind, ResourceName: e.resource.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: e.name, Op: e.op, Value: &e.value}},
+		ResourceType: e.resource.kind, ResourceName: e.resource.name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: e.name, Op: e.op, Value: &e.value}},
 	}}}
-	return kerr.ErrorForCode(callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, r).Resources[0].ErrorCode)
+	return kerr.ErrorForCode(callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs,
+		r).Resources[0].ErrorCode)
 }
 
 // listEdits returns every operation on a list setting, for each resource type that has one.
@@ -131,7 +134,9 @@ func (o *conflictingCluster) Submit(ctx context.Context, c metadata.Command) (me
 func compactionLagEdits() (all []configEdit) {
 	for _, name := range []string{minLagSetting, maxLagSetting} {
 		for _, value := range []string{"10", "20"} {
-			all = append(all, configEdit{configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value})
+			all = append(all, configEdit{
+				configResourceKey{kmsg.ConfigResourceTypeTopic, "t"}, kmsg.IncrementalAlterConfigOpSet, name, value,
+			})
 		}
 	}
 	return all
@@ -151,8 +156,14 @@ func TestAlterConfigsIsSerializable(t *testing.T) {
 			if a.resource != b.resource {
 				continue
 			}
-			ab := outcome(func(c *limitedCluster, errs *[2]error) { errs[0] = a.sendTo(t, c); errs[1] = b.sendTo(t, c) })
-			ba := outcome(func(c *limitedCluster, errs *[2]error) { errs[1] = b.sendTo(t, c); errs[0] = a.sendTo(t, c) })
+			ab := outcome(func(c *limitedCluster, errs *[2]error) {
+				errs[0] = a.sendTo(t, c)
+				errs[1] = b.sendTo(t, c)
+			})
+			ba := outcome(func(c *limitedCluster, errs *[2]error) {
+				errs[1] = b.sendTo(t, c)
+				errs[0] = a.sendTo(t, c)
+			})
 			got := outcome(func(c *limitedCluster, errs *[2]error) {
 				node := &conflictingCluster{c, 1, func() { errs[1] = b.sendTo(t, c) }}
 				if errs[0] = a.sendTo(t, node); node.times > 0 {
@@ -169,7 +180,10 @@ func TestAlterConfigsIsSerializable(t *testing.T) {
 func TestAlterConfigsConflictRetriesAreLimited(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	add := func(item string) configEdit {
-		return configEdit{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", item}
+		return configEdit{
+			configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "shop"}, kmsg.IncrementalAlterConfigOpAppend,
+			"metrics", item,
+		}
 	}
 	node := &conflictingCluster{limitedCluster: c, times: 2 * maxAlterAttempts}
 	node.interfere = func() {
@@ -178,8 +192,10 @@ func TestAlterConfigsConflictRetriesAreLimited(t *testing.T) {
 		}
 	}
 	err := add("mine").sendTo(t, node)
-	if list := c.Image().ClientMetrics["shop"]["metrics"]; !errors.Is(err, kerr.RequestTimedOut) || node.times != maxAlterAttempts || strings.Contains(list, "mine") {
-		t.Errorf("got %v after %d attempts with list %s, want REQUEST_TIMED_OUT after maxAlterAttempts and no change", err, 2*maxAlterAttempts-node.times, list)
+	if list := c.Image().ClientMetrics["shop"]["metrics"]; !errors.Is(err, kerr.RequestTimedOut) ||
+		node.times != maxAlterAttempts || strings.Contains(list, "mine") {
+		t.Errorf("got %v after %d attempts with list %s, want REQUEST_TIMED_OUT after maxAlterAttempts and no change",
+			err, 2*maxAlterAttempts-node.times, list)
 	}
 }
 
@@ -187,10 +203,13 @@ func TestAlterConfigsConflictRetriesAreLimited(t *testing.T) {
 func TestAlterConfigsRejectsInvalidUTF8Name(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for _, e := range []configEdit{
-		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend, "metrics", "a."},
-		{configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, opReplace, "consumer.session.timeout.ms", "50000"},
+		{configResourceKey{kmsg.ConfigResourceTypeClientMetrics, "a\xff"}, kmsg.IncrementalAlterConfigOpAppend,
+			"metrics", "a."},
+		{configResourceKey{kmsg.ConfigResourceTypeGroupConfig, "a\xff"}, opReplace,
+			"consumer.session.timeout.ms", "50000"},
 	} {
-		if err := e.sendTo(t, c); !errors.Is(err, kerr.InvalidRequest) || len(c.Image().ClientMetrics)+len(c.Image().GroupConfigs) > 0 {
+		if err := e.sendTo(t, c); !errors.Is(err, kerr.InvalidRequest) ||
+			len(c.Image().ClientMetrics)+len(c.Image().GroupConfigs) > 0 {
 			t.Errorf("%q: %v", e, err)
 		}
 	}
@@ -200,8 +219,14 @@ func TestAlterConfigsFindsNewTopicOnStaleNode(t *testing.T) {
 	for _, op := range []kmsg.IncrementalAlterConfigOp{opReplace, kmsg.IncrementalAlterConfigOpSet} {
 		current := &limitedCluster{newFakeCluster(t, 3), 1000}
 		other := newStaleCluster(current)
-		current.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
-		if err := (configEdit{configResourceKey{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5"}).sendTo(t, other); err != nil {
+		current.mustSubmit(t, metadata.Command{
+			CreateTopic: &metadata.CreateTopic{
+				Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1),
+			},
+		})
+		if err := (configEdit{
+			configResourceKey{kmsg.ConfigResourceTypeTopic, "new"}, op, "retention.ms", "5",
+		}).sendTo(t, other); err != nil {
 			t.Errorf("%v: %v", op, err)
 		}
 	}
@@ -218,8 +243,10 @@ func TestUnauthorizedAlterConfigsCommitsNoBarrier(t *testing.T) {
 	c.authorizer = denyAuthorizer{}
 	before := c.Image()
 	for _, e := range listEdits() {
-		if err := e.sendTo(t, c); !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.ClusterAuthorizationFailed) || c.Image() != before {
-			t.Fatalf("%v: got error %v and metadata index %d -> %d, want an authorization error and no commit", e, err, before.Index, c.Image().Index)
+		if err := e.sendTo(t, c); !errors.Is(err, kerr.TopicAuthorizationFailed) &&
+			!errors.Is(err, kerr.ClusterAuthorizationFailed) || c.Image() != before {
+			t.Fatalf("%v: got error %v and metadata index %d -> %d, want an authorization error and no commit",
+				e, err, before.Index, c.Image().Index)
 		}
 	}
 }
@@ -239,7 +266,8 @@ func TestAlterConfigsFailsIfMetadataSyncFails(t *testing.T) {
 	before := c.Image()
 	for _, e := range listEdits() {
 		if err := e.sendTo(t, c); !errors.Is(err, kerr.RequestTimedOut) || c.Image() != before {
-			t.Fatalf("%v: got error %v and metadata index %d -> %d, want REQUEST_TIMED_OUT and no commit", e, err, before.Index, c.Image().Index)
+			t.Fatalf("%v: got error %v and metadata index %d -> %d, want REQUEST_TIMED_OUT and no commit",
+				e, err, before.Index, c.Image().Index)
 		}
 	}
 }
@@ -277,21 +305,29 @@ func withAuthenticatedSession(t *testing.T, handle func(*Call)) func(*Call) {
 
 func TestDelegationTokenFoundOnStaleNode(t *testing.T) {
 	current := &limitedCluster{newFakeCluster(t, 3), 1000}
-	second, third, fourth := tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)}
-	created := callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{current}, withAuthenticatedSession(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
+	second, third, fourth := tokenCluster{newStaleCluster(current)}, tokenCluster{newStaleCluster(current)},
+		tokenCluster{newStaleCluster(current)}
+	created := callHandler[*kmsg.CreateDelegationTokenResponse](t, tokenCluster{current},
+		withAuthenticatedSession(t, createDelegationToken), kmsg.NewPtrCreateDelegationTokenRequest())
 	if err := kerr.ErrorForCode(created.ErrorCode); err != nil {
 		t.Fatal(err)
 	}
-	if seen := callHandler[*kmsg.DescribeDelegationTokenResponse](t, fourth, withAuthenticatedSession(t, describeDelegationToken), kmsg.NewPtrDescribeDelegationTokenRequest()); len(seen.TokenDetails) != 1 {
+	if seen := callHandler[*kmsg.DescribeDelegationTokenResponse](t, fourth,
+		withAuthenticatedSession(t, describeDelegationToken),
+		kmsg.NewPtrDescribeDelegationTokenRequest()); len(seen.TokenDetails) != 1 {
 		t.Errorf("got %d tokens (error %v), want 1", len(seen.TokenDetails), kerr.ErrorForCode(seen.ErrorCode))
 	}
-	renewed := callHandler[*kmsg.RenewDelegationTokenResponse](t, second, withAuthenticatedSession(t, renewDelegationToken), &kmsg.RenewDelegationTokenRequest{HMAC: created.HMAC})
+	renewed := callHandler[*kmsg.RenewDelegationTokenResponse](t, second,
+		withAuthenticatedSession(t, renewDelegationToken), &kmsg.RenewDelegationTokenRequest{HMAC: created.HMAC})
 	if err := kerr.ErrorForCode(renewed.ErrorCode); err != nil {
 		t.Errorf("renewing the token failed: %v", err)
 	}
-	expired := callHandler[*kmsg.ExpireDelegationTokenResponse](t, third, withAuthenticatedSession(t, expireDelegationToken), &kmsg.ExpireDelegationTokenRequest{HMAC: created.HMAC, ExpiryPeriodMillis: -1})
+	expired := callHandler[*kmsg.ExpireDelegationTokenResponse](t, third,
+		withAuthenticatedSession(t, expireDelegationToken),
+		&kmsg.ExpireDelegationTokenRequest{HMAC: created.HMAC, ExpiryPeriodMillis: -1})
 	if err := kerr.ErrorForCode(expired.ErrorCode); err != nil || len(current.Image().Tokens) > 0 {
-		t.Errorf("expiring the token: got error %v and %d remaining tokens, want none", err, len(current.Image().Tokens))
+		t.Errorf("expiring the token: got error %v and %d remaining tokens, want none",
+			err, len(current.Image().Tokens))
 	}
 }
 
@@ -302,15 +338,19 @@ func TestCredentialDeletedOnStaleNode(t *testing.T) {
 	set := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 		{Name: "bob", Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},
 	}}
-	deletion := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 1}}}
+	deletion := &kmsg.AlterUserSCRAMCredentialsRequest{
+		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 1}},
+	}
 	for i, step := range []struct {
 		at      Cluster
 		request kmsg.Request
 		want    int16
 	}{{current, set, 0}, {other, deletion, 0}, {current, deletion, kerr.ResourceNotFound.Code}} {
-		r := callHandler[*kmsg.AlterUserSCRAMCredentialsResponse](t, step.at, alterUserSCRAMCredentials, step.request).Results[0]
+		r := callHandler[*kmsg.AlterUserSCRAMCredentialsResponse](t, step.at, alterUserSCRAMCredentials,
+			step.request).Results[0]
 		if r.ErrorCode != step.want {
-			t.Fatalf("step %d: %v, want %v", i, responseError(r.ErrorCode, r.ErrorMessage), kerr.ErrorForCode(step.want))
+			t.Fatalf("step %d: %v, want %v",
+				i, responseError(r.ErrorCode, r.ErrorMessage), kerr.ErrorForCode(step.want))
 		}
 	}
 }

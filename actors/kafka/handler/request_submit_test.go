@@ -53,7 +53,13 @@ func (o *batchingCluster) Submit(ctx context.Context, c metadata.Command) (metad
 func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 	const parts = 5
 	c := &batchingCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}, full: make(chan struct{})}
-	c.limitedCluster.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "many", ID: metadata.TopicID{2}, Placement: singleNodePlacement(parts*maxRequestConcurrency, 1)}})
+	c.limitedCluster.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      "many",
+			ID:        metadata.TopicID{2},
+			Placement: singleNodePlacement(parts*maxRequestConcurrency, 1),
+		},
+	})
 	r, topic := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic()
 	r.TimeoutMillis, topic.Topic = 20_000, "many"
 	for i := range int32(parts * maxRequestConcurrency) {
@@ -64,7 +70,8 @@ func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 	r.Topics = append(r.Topics, topic)
 	for attempt, want := range []int{parts * maxRequestConcurrency, 0} {
 		c.submitted = 0
-		for _, p := range callHandler[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments, r).Topics[0].Partitions {
+		for _, p := range callHandler[*kmsg.AlterPartitionAssignmentsResponse](t, c, alterPartitionAssignments,
+			r).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
 				t.Fatalf("partition %d: %v", p.Partition, responseError(p.ErrorCode, p.ErrorMessage))
 			}
@@ -106,7 +113,10 @@ func (s *stalledCluster) Submit(ctx context.Context, _ metadata.Command) (metada
 
 // The timeout applies to the entire request, not to each batch of topics.
 func TestCreateTopicsUsesSingleDeadline(t *testing.T) {
-	c := &stalledCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}, deadlines: make(map[time.Time]bool)}
+	c := &stalledCluster{
+		limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000},
+		deadlines:      make(map[time.Time]bool),
+	}
 	names := make([]string, maxRequestConcurrency+1)
 	for i := range names {
 		names[i] = fmt.Sprint("n", i)
@@ -125,12 +135,15 @@ func TestCreateTopicsUsesSingleDeadline(t *testing.T) {
 
 // Some clients retry LEADER_NOT_AVAILABLE but treat all other topic errors as fatal.
 func TestAutoCreateFailureIsRetriable(t *testing.T) {
-	for _, cause := range []*kerr.Error{kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded} {
+	for _, cause := range []*kerr.Error{
+		kerr.RequestTimedOut, kerr.CoordinatorNotAvailable, kerr.ThrottlingQuotaExceeded,
+	} {
 		c := &rejectingCluster{&limitedCluster{newFakeCluster(t, 3), 1000}, cause}
 		r, topic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 		r.Version, r.AllowAutoTopicCreation, topic.Topic = 9, true, kmsg.StringPtr("new")
 		r.Topics = append(r.Topics, topic)
-		if got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, r).Topics[0].ErrorCode; got != kerr.LeaderNotAvailable.Code {
+		if got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata,
+			r).Topics[0].ErrorCode; got != kerr.LeaderNotAvailable.Code {
 			t.Errorf("%s: %v", cause.Message, kerr.ErrorForCode(got))
 		}
 	}
@@ -160,15 +173,22 @@ func TestDuplicateResourcesRejected(t *testing.T) {
 	for n := range int32(2) {
 		deletes.Topics = append(deletes.Topics, kmsg.DeleteTopicsRequestTopic{Topic: kmsg.StringPtr("t")})
 		more.Topics = append(more.Topics, kmsg.CreatePartitionsRequestTopic{Topic: "t", Count: n + 2})
-		set.Resources = append(set.Resources, kmsg.AlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"})
-		change.Resources = append(change.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"})
+		set.Resources = append(set.Resources, kmsg.AlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		})
+		change.Resources = append(change.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		})
 	}
 	before := c.Image()
 	for name, code := range map[string]int16{
-		"deletion":             callHandler[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, deletes).Topics[1].ErrorCode,
-		"partitions":           callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, more).Topics[1].ErrorCode,
-		"settings":             callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
-		"incremental settings": callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs, change).Resources[1].ErrorCode,
+		"deletion": callHandler[*kmsg.DeleteTopicsResponse](t, c, deleteTopics,
+			deletes).Topics[1].ErrorCode,
+		"partitions": callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions,
+			more).Topics[1].ErrorCode,
+		"settings": callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, set).Resources[1].ErrorCode,
+		"incremental settings": callHandler[*kmsg.IncrementalAlterConfigsResponse](t, c, incrementalAlterConfigs,
+			change).Resources[1].ErrorCode,
 	} {
 		if code != kerr.InvalidRequest.Code {
 			t.Errorf("%s: %v", name, kerr.ErrorForCode(code))
@@ -183,7 +203,9 @@ func TestDuplicateResourcesRejected(t *testing.T) {
 // concurrently.
 func TestCreatePartitionsLimitSpansTopics(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 100_000}
-	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)}})
+	c.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
+	})
 	r := kmsg.NewPtrCreatePartitionsRequest()
 	r.TimeoutMillis, r.ValidateOnly = 1000, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 5002}, {Topic: "u", Count: 5002}}

@@ -21,14 +21,17 @@ func TestAdvertisedVersionsMatchHandlers(t *testing.T) {
 		advertised := table.versions[i]
 		switch {
 		case a.Min > a.Max || a.Key == kmsg.Produce && (a.MinAdvertisedVersion() != 0 || a.Min != 3):
-			t.Errorf("%s: %d to %d, advertised from %d (see KAFKA-18659)", a.Key.Name(), a.Min, a.Max, a.MinAdvertisedVersion())
+			t.Errorf("%s: %d to %d, advertised from %d (see KAFKA-18659)",
+				a.Key.Name(), a.Min, a.Max, a.MinAdvertisedVersion())
 		case i > 0 && apis[i-1].Key >= a.Key:
 			t.Errorf("API table is not sorted: %s follows %s", a.Key.Name(), apis[i-1].Key.Name())
-		case advertised.ApiKey != int16(a.Key) || advertised.MinVersion != a.MinAdvertisedVersion() || advertised.MaxVersion != a.Max:
+		case advertised.ApiKey != int16(a.Key) || advertised.MinVersion != a.MinAdvertisedVersion() ||
+			advertised.MaxVersion != a.Max:
 			t.Errorf("%s: %+v is advertised", a.Key.Name(), advertised)
 		case a.Max > kmsg.RequestForKey(int16(a.Key)).MaxVersion():
 			t.Errorf("%s: version %d is not known to kmsg", a.Key.Name(), a.Max)
-		case !table.Supports(int16(a.Key), a.Min) || table.Supports(int16(a.Key), a.Min-1) || table.Supports(int16(a.Key), a.Max+1):
+		case !table.Supports(int16(a.Key), a.Min) || table.Supports(int16(a.Key), a.Min-1) ||
+			table.Supports(int16(a.Key), a.Max+1):
 			t.Errorf("%s: Supports does not match the version range %d to %d", a.Key.Name(), a.Min, a.Max)
 		}
 	}
@@ -63,7 +66,8 @@ func TestAPITableIsDocumented(t *testing.T) {
 func apiTableMarkdown() string {
 	text := "| key | API | versions | needs | for parts |\n|---|---|---|---|---|\n"
 	for _, a := range apis {
-		text += fmt.Sprintf("| %d | %s | %d-%d | %s | %s |\n", a.Key, a.Key.Name(), a.Min, a.Max, formatRequirements(a.Required), formatRequirements(a.Conditional))
+		text += fmt.Sprintf("| %d | %s | %d-%d | %s | %s |\n", a.Key, a.Key.Name(), a.Min, a.Max,
+			formatRequirements(a.Required), formatRequirements(a.Conditional))
 	}
 	return text
 }
@@ -118,7 +122,8 @@ func TestAPIVersionsMatchKafka(t *testing.T) {
 		case !has && !out:
 			t.Errorf("%s is neither supported nor listed in unsupportedAPIs", kmsg.NameForKey(key))
 		case has && (got.MinAdvertisedVersion() != low || got.Max != high):
-			t.Errorf("%s: %d to %d, want %d to %d", kmsg.NameForKey(key), got.MinAdvertisedVersion(), got.Max, low, high)
+			t.Errorf("%s: %d to %d, want %d to %d",
+				kmsg.NameForKey(key), got.MinAdvertisedVersion(), got.Max, low, high)
 		}
 	}
 	for _, a := range apis {

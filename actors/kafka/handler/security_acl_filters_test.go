@@ -12,19 +12,33 @@ import (
 
 // deleteWithMaxFilters runs DeleteACLs with the maximum numbers of filters and ACLs. It returns the
 // last filter's error code and the number of deleted ACLs.
-func deleteWithMaxFilters(t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL)) (code int16, deleted int) {
+func deleteWithMaxFilters(
+	t *testing.T, narrow func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL),
+) (code int16, deleted int) {
 	t.Helper()
 	c, acls := newACLCluster(t, metadata.LatestLevels()), make([]metadata.ACL, metadata.MaxACLs)
 	for n := range acls {
-		acls[n] = metadata.ACL{Kind: 2, Pattern: 3, Name: fmt.Sprint("t", n), Principal: fmt.Sprint("User:", n), Host: fmt.Sprintf("10.0.%d.%d", n/256, n%256), Operation: 3, Permission: 3}
+		acls[n] = metadata.ACL{
+			Kind:       2,
+			Pattern:    3,
+			Name:       fmt.Sprint("t", n),
+			Principal:  fmt.Sprint("User:", n),
+			Host:       fmt.Sprintf("10.0.%d.%d", n/256, n%256),
+			Operation:  3,
+			Permission: 3,
+		}
 	}
-	if err := submitCommand(t.Context(), c, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}}); err != nil {
+	if err := submitCommand(t.Context(), c,
+		metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}}); err != nil {
 		t.Fatal(err)
 	}
 	r := kmsg.NewPtrDeleteACLsRequest()
 	for _, a := range acls[:maxACLsPerRequest] {
 		f := kmsg.DeleteACLsRequestFilter{
-			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+			ResourceType:        kmsg.ACLResourceTypeAny,
+			ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation:           kmsg.ACLOperationAny,
+			PermissionType:      kmsg.ACLPermissionTypeAny,
 		}
 		narrow(&f, a)
 		r.Filters = append(r.Filters, f)
@@ -56,7 +70,8 @@ func TestDeleteACLsAcceptsIndexedFilters(t *testing.T) {
 		"host":      func(f *kmsg.DeleteACLsRequestFilter, acl metadata.ACL) { f.Host = &acl.Host },
 	} {
 		if code, deleted := deleteWithMaxFilters(t, narrow); code != 0 || deleted != maxACLsPerRequest {
-			t.Errorf("filter by %s: got error %v and %d deleted ACLs, want one deletion per filter", field, kerr.ErrorForCode(code), deleted)
+			t.Errorf("filter by %s: got error %v and %d deleted ACLs, want one deletion per filter",
+				field, kerr.ErrorForCode(code), deleted)
 		}
 	}
 }

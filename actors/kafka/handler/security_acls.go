@@ -26,9 +26,11 @@ const (
 )
 
 var (
-	errTooManyACLs     = protocol.Errorf(kerr.PolicyViolation, "More than %d ACLs in one request: split it into several requests", maxACLsPerRequest)
-	errFiltersTooBroad = protocol.Errorf(kerr.PolicyViolation, "The filters require more than %d ACL comparisons: specify principals in the filters, "+
-		"or split the request", maxACLComparisons)
+	errTooManyACLs = protocol.Errorf(kerr.PolicyViolation,
+		"More than %d ACLs in one request: split it into several requests", maxACLsPerRequest)
+	errFiltersTooBroad = protocol.Errorf(kerr.PolicyViolation,
+		"The filters require more than %d ACL comparisons: specify principals in the filters, "+
+			"or split the request", maxACLComparisons)
 )
 
 // authorizeACLAccess returns an error if the client lacks operation o on the cluster or
@@ -48,8 +50,13 @@ func describeACLs(c *Call) {
 	request := c.Body.(*kmsg.DescribeACLsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeACLsResponse)
 	filter := authz.Filter{
-		Kind: int8(request.ResourceType), Pattern: int8(request.ResourcePatternType), Name: request.ResourceName,
-		Principal: request.Principal, Host: request.Host, Operation: int8(request.Operation), Permission: int8(request.PermissionType),
+		Kind:       int8(request.ResourceType),
+		Pattern:    int8(request.ResourcePatternType),
+		Name:       request.ResourceName,
+		Principal:  request.Principal,
+		Host:       request.Host,
+		Operation:  int8(request.Operation),
+		Permission: int8(request.PermissionType),
 	}
 	err := c.authorizeACLAccess(authz.Describe)
 	if err == nil {
@@ -63,12 +70,16 @@ func describeACLs(c *Call) {
 	for _, a := range filter.Select(c.Cluster.Image().ACLs.All()) {
 		if n := len(r.Resources); n == 0 || !isSameACLResource(r.Resources[n-1], a) {
 			resource := kmsg.NewDescribeACLsResponseResource()
-			resource.ResourceType, resource.ResourcePatternType, resource.ResourceName = kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
+			resource.ResourceType, resource.ResourcePatternType, resource.ResourceName =
+				kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
 			r.Resources = append(r.Resources, resource)
 		}
 		resource := &r.Resources[len(r.Resources)-1]
 		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+			Principal:      a.Principal,
+			Host:           a.Host,
+			Operation:      kmsg.ACLOperation(a.Operation),
+			PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 	}
 	c.Respond(r)
@@ -199,7 +210,9 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 
 func deletedACL(a metadata.ACL) kmsg.DeleteACLsResponseResultMatchingACL {
 	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
-	out.ResourceType, out.ResourcePatternType, out.ResourceName = kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
-	out.Principal, out.Host, out.Operation, out.PermissionType = a.Principal, a.Host, kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
+	out.ResourceType, out.ResourcePatternType, out.ResourceName =
+		kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
+	out.Principal, out.Host, out.Operation, out.PermissionType =
+		a.Principal, a.Host, kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
 	return out
 }

@@ -24,8 +24,14 @@ func (g aclCluster) Authorizer() authz.Authorizer { return g.rules.RulesFor(g.Im
 
 func newACLCluster(t *testing.T, levels map[string]int16) aclCluster {
 	t.Helper()
-	g := aclCluster{&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
-	form := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels}}
+	g := aclCluster{
+		&fakeCluster{machine: metadata.NewMachine()}, authz.NewRulesCache(authz.Settings{AllowEveryone: true}),
+	}
+	form := metadata.Command{
+		FormCluster: &metadata.FormCluster{
+			ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: levels,
+		},
+	}
 	if r, err := g.Submit(context.Background(), form); err != nil || r.Err != nil {
 		t.Fatal(r, err)
 	}
@@ -97,14 +103,19 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 	}
 	r := kmsg.NewPtrDeleteACLsRequest()
 	r.Version = 3
-	for _, pattern := range []kmsg.ACLResourcePatternType{kmsg.ACLResourcePatternTypeMatch, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypeUnknown} {
+	for _, pattern := range []kmsg.ACLResourcePatternType{
+		kmsg.ACLResourcePatternTypeMatch, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypeUnknown,
+	} {
 		f := kmsg.NewDeleteACLsRequestFilter()
-		f.ResourceType, f.ResourcePatternType, f.ResourceName = kmsg.ACLResourceTypeTopic, pattern, kmsg.StringPtr("orders")
-		f.Operation, f.PermissionType, f.Principal = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny, kmsg.StringPtr("User:p")
+		f.ResourceType, f.ResourcePatternType, f.ResourceName =
+			kmsg.ACLResourceTypeTopic, pattern, kmsg.StringPtr("orders")
+		f.Operation, f.PermissionType, f.Principal =
+			kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny, kmsg.StringPtr("User:p")
 		r.Filters = append(r.Filters, f)
 	}
 	got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results
-	if len(got[0].MatchingACLs) != 3 || len(got[1].MatchingACLs) != 1 || got[1].MatchingACLs[0].ResourceName != "orders" || got[2].ErrorCode != kerr.InvalidRequest.Code {
+	if len(got[0].MatchingACLs) != 3 || len(got[1].MatchingACLs) != 1 ||
+		got[1].MatchingACLs[0].ResourceName != "orders" || got[2].ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("%+v", got)
 	}
 	if left := describeTopicACLs(t, c, kmsg.ACLResourcePatternTypeAny, nil); left != "orders:1 x:1" {
@@ -115,7 +126,8 @@ func TestACLsAreCreatedDescribedAndDeleted(t *testing.T) {
 // An invalid ACL does not prevent creation of the valid ACLs in the same request.
 func TestACLsAreChecked(t *testing.T) {
 	c := newACLCluster(t, metadata.LatestLevels())
-	r := createACLsRequest("good", "", "kind", "cluster", "pattern", "operation", "permission", "host", "principal", "network")
+	r := createACLsRequest("good", "", "kind", "cluster", "pattern", "operation", "permission", "host",
+		"principal", "network")
 	r.Creations[2].ResourceType = 8
 	r.Creations[3].ResourceType = kmsg.ACLResourceTypeCluster
 	r.Creations[4].ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
@@ -125,7 +137,8 @@ func TestACLsAreChecked(t *testing.T) {
 	r.Creations[8].Principal = "alice"
 	r.Creations[9].Host = "10.0.0.0/33"
 	for i, result := range callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, r).Results {
-		if want := map[bool]int16{true: 0, false: kerr.InvalidRequest.Code}[i == 0]; result.ErrorCode != want || (result.ErrorMessage == nil) != (i == 0) {
+		if want := map[bool]int16{true: 0, false: kerr.InvalidRequest.Code}[i == 0]; result.ErrorCode != want ||
+			(result.ErrorMessage == nil) != (i == 0) {
 			t.Errorf("%d: %+v", i, result)
 		}
 	}
@@ -135,17 +148,23 @@ func TestACLsAreChecked(t *testing.T) {
 }
 
 func TestACLChangesRejectedWhenUnsupported(t *testing.T) {
-	for want, c := range map[kerr.Error]Cluster{*kerr.SecurityDisabled: newFakeCluster(t, 3), *kerr.UnsupportedVersion: newACLCluster(t, nil)} {
-		if got := callHandler[*kmsg.CreateACLsResponse](t, c, createACLs, createACLsRequest("a")).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
+	for want, c := range map[kerr.Error]Cluster{
+		*kerr.SecurityDisabled:   newFakeCluster(t, 3),
+		*kerr.UnsupportedVersion: newACLCluster(t, nil),
+	} {
+		if got := callHandler[*kmsg.CreateACLsResponse](t, c, createACLs,
+			createACLsRequest("a")).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
 			t.Errorf("created: %+v, want %s", got, want.Message)
 		}
 		r := kmsg.NewPtrDeleteACLsRequest()
 		r.Filters = make([]kmsg.DeleteACLsRequestFilter, 1)
-		if got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != want.Code || got.ErrorMessage == nil {
+		if got := callHandler[*kmsg.DeleteACLsResponse](t, c, deleteACLs, r).Results[0]; got.ErrorCode != want.Code ||
+			got.ErrorMessage == nil {
 			t.Errorf("deleted: %+v, want %s", got, want.Message)
 		}
 	}
-	if got := describeTopicACLs(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny, nil); got != "SECURITY_DISABLED" {
+	if got := describeTopicACLs(t, newFakeCluster(t, 3), kmsg.ACLResourcePatternTypeAny,
+		nil); got != "SECURITY_DISABLED" {
 		t.Error(got)
 	}
 }

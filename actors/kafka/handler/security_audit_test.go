@@ -68,10 +68,13 @@ func TestDenialsAreAudited(t *testing.T) {
 		}
 		for alternative := range 2 {
 			_, lines := collectAuditEntries(t, a, func(r Permission) bool {
-				return slices.ContainsFunc(a.Required, func(n Requirement) bool { return n[min(alternative, len(n)-1)] == r })
+				return slices.ContainsFunc(a.Required, func(n Requirement) bool {
+					return n[min(alternative, len(n)-1)] == r
+				})
 			})
 			if len(lines) > 0 {
-				t.Errorf("%s with alternative %d of %v: got audit entries %+v, want none", a.Key.Name(), alternative, a.Required, lines)
+				t.Errorf("%s with alternative %d of %v: got audit entries %+v, want none",
+					a.Key.Name(), alternative, a.Required, lines)
 			}
 		}
 	}

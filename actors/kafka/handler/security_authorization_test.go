@@ -48,7 +48,9 @@ func (f authorizerFunc) allowsOrImplies(o authz.Operation, k authz.Kind) bool {
 		authz.Describe:        {authz.Read, authz.Write, authz.Delete, authz.Alter},
 		authz.DescribeConfigs: {authz.AlterConfigs},
 	}
-	return f(Permission{o, k}) || slices.ContainsFunc(implied[o], func(o authz.Operation) bool { return f(Permission{o, k}) })
+	return f(Permission{o, k}) || slices.ContainsFunc(implied[o], func(o authz.Operation) bool {
+		return f(Permission{o, k})
+	})
 }
 
 // stubCluster is a fake cluster with no local replicas and stubs for the remaining services. It
@@ -170,7 +172,8 @@ func requestForAllPermissions(a *API) kmsg.Request {
 	r := kmsg.RequestForKey(int16(a.Key))
 	populateRequest(reflect.ValueOf(r).Elem())
 	r.SetVersion(a.Max)
-	topic, broker, logger := kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger
+	topic, broker, logger :=
+		kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger
 	level := kmsg.StringPtr("DEBUG")
 	switch r := r.(type) {
 	case *kmsg.ProduceRequest:
@@ -184,18 +187,29 @@ func requestForAllPermissions(a *API) kmsg.Request {
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		r.Topology = &topology.Topology{Subtopologies: []topology.Subtopology{{SourceTopics: []string{"t"}}}}
 	case *kmsg.ShareFetchRequest:
-		r.ForgottenTopicsData, r.Topics[0].Partitions[0].AcknowledgementBatches, r.MaxRecords, r.MaxBytes = nil, nil, 1, 1
+		r.ForgottenTopicsData, r.Topics[0].Partitions[0].AcknowledgementBatches, r.MaxRecords, r.MaxBytes =
+			nil, nil, 1, 1
 	case *kmsg.ShareAcknowledgeRequest:
 		r.ShareSessionEpoch = 1
 	case *kmsg.OffsetFetchRequest:
 		r.Groups[0].MemberID, r.Groups[0].MemberEpoch = nil, -1
 	case *kmsg.DescribeConfigsRequest:
-		r.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "t"}, {ResourceType: broker, ResourceName: "1"}, {ResourceType: logger, ResourceName: "1"}}
+		r.Resources = []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: topic, ResourceName: "t"}, {ResourceType: broker, ResourceName: "1"},
+			{ResourceType: logger, ResourceName: "1"},
+		}
 	case *kmsg.AlterConfigsRequest:
-		r.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: topic, ResourceName: "t"}, {ResourceType: broker, ResourceName: "1"}}
+		r.Resources = []kmsg.AlterConfigsRequestResource{
+			{ResourceType: topic, ResourceName: "t"}, {ResourceType: broker, ResourceName: "1"},
+		}
 	case *kmsg.IncrementalAlterConfigsRequest:
-		r.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: topic, ResourceName: "t"}, {ResourceType: broker, ResourceName: "1"},
-			{ResourceType: logger, ResourceName: "1", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "root", Value: level}}}}
+		r.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: topic, ResourceName: "t"},
+			{ResourceType: broker, ResourceName: "1"},
+			{
+				ResourceType: logger,
+				ResourceName: "1",
+				Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "root", Value: level}},
+			}}
 	case *kmsg.CreateTopicsRequest:
 		r.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}
 		r.TimeoutMillis = 1000
@@ -240,18 +254,29 @@ var authorizationErrors = map[authz.Kind]*kerr.Error{
 }
 
 // dispatchWithAuthorizer sends a request for API a through a Table that uses the given authorizer.
-func dispatchWithAuthorizer(t *testing.T, a *API, authorizer authorizerFunc) (kmsg.Response, *stubCluster, *fakeGroups) {
+func dispatchWithAuthorizer(
+	t *testing.T, a *API, authorizer authorizerFunc,
+) (kmsg.Response, *stubCluster, *fakeGroups) {
 	return dispatchWithAudit(t, a, authorizer, nil)
 }
 
 // dispatchWithAudit is like dispatchWithAuthorizer, but also writes to an audit log.
-func dispatchWithAudit(t *testing.T, a *API, authorizer authorizerFunc, log *audit.Log) (kmsg.Response, *stubCluster, *fakeGroups) {
+func dispatchWithAudit(
+	t *testing.T, a *API, authorizer authorizerFunc, log *audit.Log,
+) (kmsg.Response, *stubCluster, *fakeGroups) {
 	t.Helper()
-	c, groups := &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}, &fakeGroups{coord: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}, Classic: classic.Config{MaxSessionTimeoutMS: 1000}}, func() string { return "m" })}
+	c, groups := &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}, &fakeGroups{
+		coord: group.New(group.Config{
+			Offsets: offsets.Config{MaxMetadataBytes: 10},
+			Classic: classic.Config{MaxSessionTimeoutMS: 1000},
+		}, func() string { return "m" }),
+	}
 	c.authorizer, c.audit = authorizer, log
 	p, closed := server.NewPending(), make(chan struct{})
 	t.Cleanup(func() { close(closed) })
-	transactions := &fakeTransactions{txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }})}
+	transactions := &fakeTransactions{
+		txn.New(txn.Config{MaxTimeoutMS: 1000, NextProducerID: func() (int64, bool) { return 1, true }}),
+	}
 	table := NewTable(c, groups, transactions, noopShares{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:
@@ -259,11 +284,14 @@ func dispatchWithAudit(t *testing.T, a *API, authorizer authorizerFunc, log *aud
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
-		groups.coord.Share.UpdateInitializedTopics(1, "t", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t"}}, nil, func(*kerr.Error) {})
+		groups.coord.Share.UpdateInitializedTopics(1,
+			"t", []sharegroup.InitializedTopic{{ID: c.Image().Topics["t"].ID, Name: "t"}}, nil, func(*kerr.Error) {})
 		groups.coord.Committed(1, len(groups.coord.TakeWrites()))
 	}
 	table.Handle(&server.Request{
-		Body: requestForAllPermissions(a), Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{Closed: closed, Values: map[string]any{}},
+		Body:       requestForAllPermissions(a),
+		Client:     fakeAddr("10.0.0.1:1"),
+		Connection: &server.Connection{Closed: closed, Values: map[string]any{}},
 	}, p)
 	select {
 	case <-p.Ready():
@@ -300,7 +328,8 @@ func TestRequiredPermissionsAreEnforced(t *testing.T) {
 					t.Error("unauthorized request reached the group coordinator")
 				}
 				fullyDenied := len(a.Required) == 1
-				if fresh := newFakeCluster(t, 4).Image(); fullyDenied && c.Image().Index != fresh.Index || c.transfers != nil || fullyDenied && c.logLevelSet {
+				if fresh := newFakeCluster(t, 4).Image(); fullyDenied && c.Image().Index != fresh.Index ||
+					c.transfers != nil || fullyDenied && c.logLevelSet {
 					t.Error("unauthorized request changed cluster state")
 				}
 			})
@@ -314,11 +343,14 @@ func TestRequiredPermissionsAreSufficient(t *testing.T) {
 		a := &apis[i]
 		for alternative := range 2 {
 			r, _, _ := dispatchWithAuthorizer(t, a, func(r Permission) bool {
-				return slices.ContainsFunc(a.Required, func(n Requirement) bool { return n[min(alternative, len(n)-1)] == r })
+				return slices.ContainsFunc(a.Required, func(n Requirement) bool {
+					return n[min(alternative, len(n)-1)] == r
+				})
 			})
 			for _, denied := range authorizationErrors {
 				if slices.Contains(errorCodes(reflect.ValueOf(r)), denied.Code) {
-					t.Errorf("%s by alternative %d of %v: %s in %+v", a.Key.Name(), alternative, a.Required, denied.Message, r)
+					t.Errorf("%s by alternative %d of %v: %s in %+v",
+						a.Key.Name(), alternative, a.Required, denied.Message, r)
 				}
 			}
 		}
@@ -347,7 +379,8 @@ func TestUnauthorizedTopicsAreHidden(t *testing.T) {
 	r.IncludeTopicAuthorizedOperations, r.IncludeClusterAuthorizedOperations = true, true
 	got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, r)
 	for _, topic := range got.Topics {
-		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code || topic.TopicID != (metadata.TopicID{}) || topic.AuthorizedOperations != operationsOmitted {
+		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code || topic.TopicID != (metadata.TopicID{}) ||
+			topic.AuthorizedOperations != operationsOmitted {
 			t.Errorf("%s: %+v", *topic.Topic, topic)
 		}
 	}
@@ -357,7 +390,8 @@ func TestUnauthorizedTopicsAreHidden(t *testing.T) {
 	name := "of a topic that has another one"
 	r.Version, r.AllowAutoTopicCreation = 12, false
 	r.Topics = []kmsg.MetadataRequestTopic{{TopicID: c.Image().Topics["t"].ID, Topic: &name}}
-	if got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata, r).Topics[0]; got.ErrorCode != kerr.TopicAuthorizationFailed.Code || got.Topic != nil {
+	if got := callHandler[*kmsg.MetadataResponse](t, c, clusterMetadata,
+		r).Topics[0]; got.ErrorCode != kerr.TopicAuthorizationFailed.Code || got.Topic != nil {
 		t.Errorf("lookup by ID: got %+v, want an authorization error without the name", got)
 	}
 	r.Topics = nil
@@ -366,7 +400,8 @@ func TestUnauthorizedTopicsAreHidden(t *testing.T) {
 	}
 	pages := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	pages.ResponsePartitionLimit = 10
-	if got := callHandler[*kmsg.DescribeTopicPartitionsResponse](t, c, describeTopicPartitions, pages); len(got.Topics) != 0 {
+	if got := callHandler[*kmsg.DescribeTopicPartitionsResponse](t, c, describeTopicPartitions,
+		pages); len(got.Topics) != 0 {
 		t.Errorf("DescribeTopicPartitions listed unauthorized topics: %+v", got.Topics)
 	}
 }
@@ -385,7 +420,9 @@ func TestAutoCreateRequiresPermission(t *testing.T) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
 	c.authorizer = authorizerFunc(func(r Permission) bool { return r.Kind != authz.Group })
-	if got := callHandler[*kmsg.FindCoordinatorResponse](t, c, findCoordinator, find); got.ErrorCode != kerr.GroupAuthorizationFailed.Code || c.Image().Topics[metadata.ConsumerOffsets] != nil {
+	if got := callHandler[*kmsg.FindCoordinatorResponse](t, c, findCoordinator,
+		find); got.ErrorCode != kerr.GroupAuthorizationFailed.Code ||
+		c.Image().Topics[metadata.ConsumerOffsets] != nil {
 		t.Errorf("%+v", got)
 	}
 }
@@ -396,8 +433,10 @@ func TestCreateTopicsHidesConfigsWithoutPermission(t *testing.T) {
 	c.authorizer = authorizerFunc(func(r Permission) bool {
 		return r.Operation != authz.DescribeConfigs && r.Operation != authz.AlterConfigs
 	})
-	got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest([]string{"new"}, 1, 1)).Topics[0]
-	if got.ErrorCode != 0 || got.ConfigErrorCode != kerr.TopicAuthorizationFailed.Code || got.NumPartitions != -1 || got.Configs != nil {
+	got := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics,
+		createTopicsRequest([]string{"new"}, 1, 1)).Topics[0]
+	if got.ErrorCode != 0 || got.ConfigErrorCode != kerr.TopicAuthorizationFailed.Code || got.NumPartitions != -1 ||
+		got.Configs != nil {
 		t.Errorf("%+v", got)
 	}
 }
@@ -439,7 +478,9 @@ func TestAddPartitionsToTxnRejectsInternalTopics(t *testing.T) {
 	}})
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.Version = 3
-	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: metadata.TransactionState, Partitions: []int32{0}}}
+	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{
+		{Topic: "t", Partitions: []int32{0}}, {Topic: metadata.TransactionState, Partitions: []int32{0}},
+	}
 	got := errorCodes(reflect.ValueOf(callHandler[*kmsg.AddPartitionsToTxnResponse](t, c, addPartitionsToTxn, r)))
 	if !slices.Equal(got, []int16{0, kerr.OperationNotAttempted.Code, kerr.TopicAuthorizationFailed.Code}) {
 		t.Errorf("%v", got)
@@ -450,12 +491,22 @@ func TestAddPartitionsToTxnRejectsInternalTopics(t *testing.T) {
 func TestInternalTopicsAreNotDeleted(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	id := metadata.TopicID{2}
-	c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.TransactionState, ID: id, Internal: true, Placement: [][]metadata.NodeID{{1}}}})
-	for _, want := range []kmsg.DeleteTopicsRequestTopic{{TopicID: id}, {Topic: kmsg.StringPtr(metadata.TransactionState)}} {
+	c.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      metadata.TransactionState,
+			ID:        id,
+			Internal:  true,
+			Placement: [][]metadata.NodeID{{1}},
+		},
+	})
+	for _, want := range []kmsg.DeleteTopicsRequestTopic{
+		{TopicID: id}, {Topic: kmsg.StringPtr(metadata.TransactionState)},
+	} {
 		r := kmsg.NewPtrDeleteTopicsRequest()
 		r.Version, r.Topics = 6, []kmsg.DeleteTopicsRequestTopic{want}
 		got := callHandler[*kmsg.DeleteTopicsResponse](t, c, deleteTopics, r).Topics[0]
-		if got.ErrorCode != kerr.InvalidTopicException.Code || got.TopicID != id || c.Image().Topics[metadata.TransactionState] == nil {
+		if got.ErrorCode != kerr.InvalidTopicException.Code || got.TopicID != id ||
+			c.Image().Topics[metadata.TransactionState] == nil {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -468,9 +519,12 @@ func TestAddPartitionsToTxnRejectsUnknownPartitions(t *testing.T) {
 		r := kmsg.NewPtrAddPartitionsToTxnRequest()
 		r.Version = 4
 		r.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{{
-			TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: topic, Partitions: []int32{partition}}},
+			TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{
+				{Topic: topic, Partitions: []int32{partition}},
+			},
 		}}
-		got := errorCodes(reflect.ValueOf(callHandler[*kmsg.AddPartitionsToTxnResponse](t, &limitedCluster{newFakeCluster(t, 3), 1000}, addPartitionsToTxn, r)))
+		got := errorCodes(reflect.ValueOf(callHandler[*kmsg.AddPartitionsToTxnResponse](t,
+			&limitedCluster{newFakeCluster(t, 3), 1000}, addPartitionsToTxn, r)))
 		if !slices.Contains(got, kerr.UnknownTopicOrPartition.Code) {
 			t.Errorf("%s-%d: %v", topic, partition, got)
 		}

@@ -25,7 +25,8 @@ var (
 	errTopicDenied         = protocol.Errorf(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
 	errGroupDenied         = protocol.Errorf(kerr.GroupAuthorizationFailed, "Group authorization failed.")
 	errClusterDenied       = protocol.Errorf(kerr.ClusterAuthorizationFailed, "Cluster authorization failed.")
-	errTransactionalDenied = protocol.Errorf(kerr.TransactionalIDAuthorizationFailed, "Transactional Id authorization failed.")
+	errTransactionalDenied = protocol.Errorf(kerr.TransactionalIDAuthorizationFailed,
+		"Transactional Id authorization failed.")
 )
 
 // Principal returns the principal that sent the request.
@@ -70,12 +71,16 @@ func (c *Call) clusterOperations(requested bool) int32 {
 
 // Topic looks up a topic by ID or name and authorizes operation o on it. An unauthorized client
 // cannot learn whether a name exists. The existence of an ID is not confidential.
-func (c *Call) Topic(name string, id metadata.TopicID, byID bool, o authz.Operation) (*metadata.Topic, *protocol.Error) {
+func (c *Call) Topic(
+	name string, id metadata.TopicID, byID bool, o authz.Operation,
+) (*metadata.Topic, *protocol.Error) {
 	return c.TopicInImage(c.Cluster.Image(), name, id, byID, o)
 }
 
 // TopicInImage is like Topic, but uses the given image so that several lookups are consistent.
-func (c *Call) TopicInImage(i *metadata.Image, name string, id metadata.TopicID, byID bool, o authz.Operation) (*metadata.Topic, *protocol.Error) {
+func (c *Call) TopicInImage(
+	i *metadata.Image, name string, id metadata.TopicID, byID bool, o authz.Operation,
+) (*metadata.Topic, *protocol.Error) {
 	t, err := topicByNameOrID(i, name, id, byID)
 	if t == nil && byID {
 		return nil, err
@@ -140,7 +145,8 @@ func (c *Call) AuthorizeTransactionalID(id string, o authz.Operation) *protocol.
 // errNoTransactions is returned while the feature level permits older nodes, which cannot read
 // transaction records.
 var errNoTransactions = protocol.Errorf(kerr.UnsupportedVersion,
-	"transactions require level %d of %s: upgrade every node, then raise the feature level", metadata.LevelExtended, metadata.ClusterVersion)
+	"transactions require level %d of %s: upgrade every node, then raise the feature level",
+	metadata.LevelExtended, metadata.ClusterVersion)
 
 // Transaction authorizes operation o on a transactional ID and returns a handle to its coordinator.
 func (c *Call) Transaction(id string, o authz.Operation) TxnHandle {
@@ -235,7 +241,9 @@ func topicByName(image *metadata.Image, name string) (*metadata.Topic, *protocol
 }
 
 // topicByNameOrID looks up a topic by name or ID without checking ACLs. See topicByName.
-func topicByNameOrID(image *metadata.Image, name string, id metadata.TopicID, byID bool) (*metadata.Topic, *protocol.Error) {
+func topicByNameOrID(
+	image *metadata.Image, name string, id metadata.TopicID, byID bool,
+) (*metadata.Topic, *protocol.Error) {
 	if !byID {
 		return topicByName(image, name)
 	}

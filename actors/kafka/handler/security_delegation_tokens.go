@@ -26,14 +26,16 @@ import (
 // Delegation tokens (KIP-48) let a principal delegate its permissions for a limited time. This file
 // manages their lifecycle. Token authentication is in actors/security/authn.
 
-var errTokensDisabled = protocol.Errorf(kerr.DelegationTokenAuthDisabled, "Delegation tokens require %s to be set to the same value on every node", configdef.TokenSecret)
+var errTokensDisabled = protocol.Errorf(kerr.DelegationTokenAuthDisabled,
+	"Delegation tokens require %s to be set to the same value on every node", configdef.TokenSecret)
 
 // checkTokenRequestsAllowed returns an error if delegation tokens are disabled or this session may
 // not use the token APIs.
 func (c *Call) checkTokenRequestsAllowed() *protocol.Error {
 	if !c.Connection.Session.CanManageTokens() {
-		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed, "Delegation token requests require a client that is authenticated by a method other "+
-			"than a delegation token")
+		return protocol.Errorf(kerr.DelegationTokenRequestNotAllowed,
+			"Delegation token requests require a client that is authenticated by a method other "+
+				"than a delegation token")
 	}
 	if c.Cluster.Setting(configdef.TokenSecret).Text() == "" {
 		return errTokensDisabled
@@ -98,7 +100,9 @@ func createDelegationToken(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
-		respond(submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}}}))
+		respond(submitCommand(ctx, c.Cluster, metadata.Command{
+			AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{t}},
+		}))
 	})
 }
 
@@ -125,7 +129,8 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	case owner != c.Principal() && !c.authorize(authz.CreateTokens, authz.User, t.Owner):
 		return t, protocol.Errorf(kerr.DelegationTokenAuthorizationFailed, "Delegation Token authorization failed.")
 	case slices.ContainsFunc(names, func(kind string) bool { return kind != authz.Anonymous.Type }):
-		return t, protocol.Errorf(kerr.InvalidPrincipalType, "Delegation token owners and renewers must have principal type User")
+		return t, protocol.Errorf(kerr.InvalidPrincipalType,
+			"Delegation token owners and renewers must have principal type User")
 	case err != nil:
 		return t, err
 	}
@@ -172,7 +177,8 @@ func (c *Call) findRenewableToken(ctx context.Context, secret []byte, force bool
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "Delegation token not found")
 	}
 	if !t.CanBeRenewedBy(c.Principal().String()) && (!force || c.AuthorizeCluster(authz.Alter) != nil) {
-		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch, "The principal is neither the owner nor a renewer of the token")
+		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch,
+			"The principal is neither the owner nor a renewer of the token")
 	}
 	return t, nil
 }
@@ -189,7 +195,9 @@ func renewDelegationToken(c *Call) {
 		}
 		expiry := min(t.MaxExpiry, c.tokenDeadline(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
 		if err == nil {
-			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}})
+			err = submitCommand(ctx, c.Cluster, metadata.Command{
+				AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}},
+			})
 		}
 		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
 			r.ExpiryTimestamp = -1
@@ -203,23 +211,24 @@ func renewDelegationToken(c *Call) {
 func expireDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.ExpireDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
-	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.ForceExpireTokenMS, func(ctx context.Context, t metadata.Token, err error) {
-		expiry, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
-		if request.ExpiryPeriodMillis >= 0 {
-			if err == nil && !t.IsValidAt(expiry) {
-				err = errTokenExpired
+	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.ForceExpireTokenMS,
+		func(ctx context.Context, t metadata.Token, err error) {
+			expiry, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
+			if request.ExpiryPeriodMillis >= 0 {
+				if err == nil && !t.IsValidAt(expiry) {
+					err = errTokenExpired
+				}
+				expiry = min(t.MaxExpiry, saturatingAdd(expiry, request.ExpiryPeriodMillis))
+				command = metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}
 			}
-			expiry = min(t.MaxExpiry, saturatingAdd(expiry, request.ExpiryPeriodMillis))
-			command = metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}
-		}
-		if err == nil {
-			err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
-		}
-		if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
-			r.ExpiryTimestamp = -1
-		}
-		c.Respond(r)
-	})
+			if err == nil {
+				err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
+			}
+			if r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry; err != nil {
+				r.ExpiryTimestamp = -1
+			}
+			c.Respond(r)
+		})
 }
 
 // describeDelegationToken returns the tokens of the requested owners, or of all owners if the list
@@ -247,15 +256,21 @@ func describeDelegationToken(c *Call) {
 	})
 }
 
-func (c *Call) describeTokens(request *kmsg.DescribeDelegationTokenRequest) (details []kmsg.DescribeDelegationTokenResponseTokenDetail) {
+func (c *Call) describeTokens(
+	request *kmsg.DescribeDelegationTokenRequest,
+) (details []kmsg.DescribeDelegationTokenResponseTokenDetail) {
 	owners := make(map[string]bool)
 	for _, o := range request.Owners {
 		owners[authz.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()] = true
 	}
 	all := c.Cluster.Image().Tokens
-	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b)) }) {
+	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int {
+		return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b))
+	}) {
 		t := all[id]
-		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) || c.isAllowed(authz.Describe, authz.DelegationToken, id) || c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)) {
+		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) ||
+			c.isAllowed(authz.Describe, authz.DelegationToken, id) ||
+			c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)) {
 			details = append(details, c.describeToken(t))
 		}
 	}
@@ -266,11 +281,14 @@ func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenRespo
 	out := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
 	owner, _ := authz.ParsePrincipal(t.Owner) // Stored principals are well-formed.
 	requester, _ := authz.ParsePrincipal(t.Requester)
-	out.PrincipalType, out.PrincipalName, out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName = owner.Type, owner.Name, requester.Type, requester.Name
-	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC = t.Issued, t.Expires, t.MaxExpiry, t.ID, c.tokenHMAC(t.ID)
+	out.PrincipalType, out.PrincipalName, out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName =
+		owner.Type, owner.Name, requester.Type, requester.Name
+	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC =
+		t.Issued, t.Expires, t.MaxExpiry, t.ID, c.tokenHMAC(t.ID)
 	for _, name := range t.Renewers {
 		p, _ := authz.ParsePrincipal(name)
-		out.Renewers = append(out.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer{PrincipalType: p.Type, PrincipalName: p.Name})
+		out.Renewers = append(out.Renewers,
+			kmsg.DescribeDelegationTokenResponseTokenDetailRenewer{PrincipalType: p.Type, PrincipalName: p.Name})
 	}
 	return out
 }

@@ -22,7 +22,11 @@ func newClusterWithSecretTopic(t *testing.T) *multiUserCluster {
 	a.denied = func(c authz.Client, _ authz.Operation, to authz.Resource) bool {
 		return c == intruder && to.Kind == authz.Topic && strings.HasPrefix(to.Name, "secret")
 	}
-	create := &metadata.CreateTopic{Name: "secret", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1, 2, 3}, {1, 2, 3}}}
+	create := &metadata.CreateTopic{
+		Name:      "secret",
+		ID:        metadata.TopicID{2},
+		Placement: [][]metadata.NodeID{{1, 2, 3}, {1, 2, 3}},
+	}
 	if r, err := a.Submit(t.Context(), metadata.Command{CreateTopic: create}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
@@ -41,9 +45,11 @@ func TestStreamsStatusHidesUnauthorizedTopics(t *testing.T) {
 		subtopology topology.Subtopology
 		status      topology.Status
 	}{
-		"a source is missing": {topology.Subtopology{SourceTopics: []string{"open", "secret-merger"}}, topology.MissingSourceTopics},
+		"a source is missing": {topology.Subtopology{SourceTopics: []string{"open", "secret-merger"}},
+			topology.MissingSourceTopics},
 		"a changelog is missing": {topology.Subtopology{SourceTopics: []string{"t"},
-			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret-log", ReplicationFactor: 9}}}, topology.MissingInternalTopics},
+			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret-log", ReplicationFactor: 9}}},
+			topology.MissingInternalTopics},
 		"a changelog has another size": {topology.Subtopology{SourceTopics: []string{"t"},
 			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret"}}}, topology.IncorrectlyPartitioned},
 		"sources differ": {topology.Subtopology{SourceTopics: []string{"t", "secret"},
@@ -62,7 +68,9 @@ func TestStreamsStatusHidesUnauthorizedTopics(t *testing.T) {
 			other := a.newStreamsMember(intruder, "other", 0, "t")
 			for range 2 {
 				out := other.heartbeat()
-				has := slices.ContainsFunc(out.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool { return s.StatusCode == int8(c.status) })
+				has := slices.ContainsFunc(out.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool {
+					return s.StatusCode == int8(c.status)
+				})
 				if !has || containsSecret(out) {
 					t.Errorf("intruder got %+v, want the status without the secret topic", out.Status)
 				}
@@ -86,7 +94,8 @@ func TestStreamsEndpointsHideUnauthorizedTopics(t *testing.T) {
 		t.Errorf("intruder received unchanged endpoints again: %+v", all)
 	}
 	if out := ownerMember.heartbeat(); !containsSecret(out) || ownerMember.endpointEpoch == other.endpointEpoch {
-		t.Errorf("owner got endpoints %+v at epoch %d, want the secret topic and an epoch other than %d", out.PartitionsByUserEndpoint, ownerMember.endpointEpoch, other.endpointEpoch)
+		t.Errorf("owner got endpoints %+v at epoch %d, want the secret topic and an epoch other than %d",
+			out.PartitionsByUserEndpoint, ownerMember.endpointEpoch, other.endpointEpoch)
 	}
 	a.denied = func(authz.Client, authz.Operation, authz.Resource) bool { return false }
 	if out := other.heartbeat(); !containsSecret(out) {
@@ -97,12 +106,17 @@ func TestStreamsEndpointsHideUnauthorizedTopics(t *testing.T) {
 // Standby partitions are also filtered, without modifying the endpoints shared with other members.
 func TestStreamsStandbysHideUnauthorizedTopics(t *testing.T) {
 	all := []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{{
-		StandbyPartitions: []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{{Topic: "secret"}, {Topic: "t"}},
+		StandbyPartitions: []kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{{Topic: "secret"},
+			{Topic: "t"}},
 	}}
 	out := &kmsg.StreamsGroupHeartbeatResponse{PartitionsByUserEndpoint: all}
-	streams.FilterEndpoints(new(kmsg.StreamsGroupHeartbeatRequest), out, func(topic string) bool { return topic == "secret" })
-	if containsSecret(out) || len(out.PartitionsByUserEndpoint[0].StandbyPartitions) != 1 || all[0].StandbyPartitions[0].Topic != "secret" {
-		t.Errorf("got input %+v and output %+v, want the secret topic only in the input", all, out.PartitionsByUserEndpoint)
+	streams.FilterEndpoints(new(kmsg.StreamsGroupHeartbeatRequest), out, func(topic string) bool {
+		return topic == "secret"
+	})
+	if containsSecret(out) || len(out.PartitionsByUserEndpoint[0].StandbyPartitions) != 1 ||
+		all[0].StandbyPartitions[0].Topic != "secret" {
+		t.Errorf("got input %+v and output %+v, want the secret topic only in the input",
+			all, out.PartitionsByUserEndpoint)
 	}
 }
 

@@ -82,15 +82,23 @@ func (c *coordinatorCluster) Runtime() actors.Runtime      { return c.serial }
 
 // A new client-supplied regex is matched against all topics. This must not block the coordinator.
 func TestRegexResolvedOutsideCoordinator(t *testing.T) {
-	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinatorCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}}
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}},
+		func() string { return "" })
+	c := &coordinatorCluster{
+		&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+		&serialCoordinator{fakeGroups: fakeGroups{coord: coord}},
+	}
 	table := NewTable(c, c.serial, nil, noopShares{}, slog.New(slog.DiscardHandler))
 	r, p, all := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending(), "t.*"
 	r.Version, r.Group, r.MemberID, r.SubscribedTopicRegex = 1, "g", "m", &all
 	r.RebalanceTimeoutMillis, r.Topics = 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	closed := make(chan struct{})
 	defer close(closed)
-	table.Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{Closed: closed, Values: map[string]any{}}}, p)
+	table.Handle(&server.Request{
+		Body:       r,
+		Client:     fakeAddr("10.0.0.1:1"),
+		Connection: &server.Connection{Closed: closed, Values: map[string]any{}},
+	}, p)
 	<-p.Ready()
 	out := p.Response().(*kmsg.ConsumerGroupHeartbeatResponse)
 	if out.ErrorCode != 0 || out.Assignment == nil || len(out.Assignment.Topics) != 1 {
@@ -110,13 +118,19 @@ type regexFixture struct {
 }
 
 func newRegexFixture(t *testing.T) *regexFixture {
-	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	c := &coordinatorCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}}
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}},
+		func() string { return "" })
+	c := &coordinatorCluster{
+		&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+		&serialCoordinator{fakeGroups: fakeGroups{coord: coord}},
+	}
 	return &regexFixture{c, coord, NewTable(c, c.serial, nil, noopShares{}, slog.New(slog.DiscardHandler))}
 }
 
 // heartbeat sends a heartbeat and returns a function that waits for the response.
-func (a *regexFixture) heartbeat(conn *server.Connection, member string, epoch int32) func() *kmsg.ConsumerGroupHeartbeatResponse {
+func (a *regexFixture) heartbeat(
+	conn *server.Connection, member string, epoch int32,
+) func() *kmsg.ConsumerGroupHeartbeatResponse {
 	r, p, all := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending(), "t.*"
 	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.SubscribedTopicRegex = 1, "g", member, epoch, &all
 	r.RebalanceTimeoutMillis, r.Topics = 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -136,7 +150,11 @@ func (a *regexFixture) describe() (g kmsg.ConsumerGroupDescribeResponseGroup) {
 
 func (a *regexFixture) createTopic(t *testing.T, name string, id byte) {
 	t.Helper()
-	a.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: name, ID: metadata.TopicID{id}, Placement: [][]metadata.NodeID{{1, 2, 3}}}})
+	a.mustSubmit(t, metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name: name, ID: metadata.TopicID{id}, Placement: [][]metadata.NodeID{{1, 2, 3}},
+		},
+	})
 }
 
 // A client that leaves or disconnects during regex resolution must not end up in the group. Its
@@ -216,16 +234,25 @@ func TestStaleRegexResultIsIgnored(t *testing.T) {
 
 // Granting or revoking Describe changes a regex subscription's topics at the next heartbeat.
 func TestRegularExpressionsFollowACLs(t *testing.T) {
-	c := &aclStubCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}, authz.NewRulesCache(authz.Settings{AllowEveryone: true})}
-	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}}, func() string { return "" })
-	table := NewTable(c, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}, nil, noopShares{}, slog.New(slog.DiscardHandler))
+	c := &aclStubCluster{
+		&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+		authz.NewRulesCache(authz.Settings{AllowEveryone: true}),
+	}
+	coord := group.New(group.Config{Consumer: consumer.Config{MaxSize: 9, Assignors: assignor.Names}},
+		func() string { return "" })
+	table := NewTable(c, &serialCoordinator{fakeGroups: fakeGroups{coord: coord}}, nil, noopShares{},
+		slog.New(slog.DiscardHandler))
 	epoch, all := int32(0), "t.*"
 	sendHeartbeat := func(regex *string) (topics int) {
 		t.Helper()
 		r, p := kmsg.NewPtrConsumerGroupHeartbeatRequest(), server.NewPending()
 		r.Version, r.Group, r.MemberID, r.MemberEpoch, r.SubscribedTopicRegex = 1, "g", "m", epoch, regex
 		r.RebalanceTimeoutMillis, r.Topics = 60_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		table.Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{Values: map[string]any{}}}, p)
+		table.Handle(&server.Request{
+			Body:       r,
+			Client:     fakeAddr("10.0.0.1:1"),
+			Connection: &server.Connection{Values: map[string]any{}},
+		}, p)
 		<-p.Ready()
 		out := p.Response().(*kmsg.ConsumerGroupHeartbeatResponse)
 		if out.ErrorCode != 0 || out.Assignment == nil {
@@ -234,7 +261,17 @@ func TestRegularExpressionsFollowACLs(t *testing.T) {
 		epoch = out.MemberEpoch
 		return len(out.Assignment.Topics)
 	}
-	denied := []metadata.ACL{{Kind: int8(authz.Topic), Pattern: 3, Name: "t", Principal: "User:*", Host: "*", Operation: int8(authz.Describe), Permission: 2}}
+	denied := []metadata.ACL{
+		{
+			Kind:       int8(authz.Topic),
+			Pattern:    3,
+			Name:       "t",
+			Principal:  "User:*",
+			Host:       "*",
+			Operation:  int8(authz.Describe),
+			Permission: 2,
+		},
+	}
 	c.mustSubmit(t, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: denied}})
 	if n := sendHeartbeat(&all); n != 0 {
 		t.Errorf("without Describe: got %d topics, want 0", n)

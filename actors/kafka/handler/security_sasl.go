@@ -36,7 +36,8 @@ func saslAuthenticate(c *Call) {
 	session := c.Connection.Session
 	if session == nil {
 		r.ErrorCode = kerr.IllegalSaslState.Code
-		r.ErrorMessage = kmsg.StringPtr("this listener does not use SASL authentication: set the client's security.protocol to PLAINTEXT")
+		r.ErrorMessage = kmsg.StringPtr(
+			"this listener does not use SASL authentication: set the client's security.protocol to PLAINTEXT")
 		c.Respond(r)
 		return
 	}

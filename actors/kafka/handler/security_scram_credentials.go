@@ -29,13 +29,15 @@ func describeUserSCRAMCredentials(c *Call) {
 	for _, u := range request.Users {
 		counts[u.Name]++
 	}
-	for _, u := range distinct(request.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
+	for _, u := range distinct(request.Users,
+		func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
 		user := u.Name
 		out := describeUser(image, user)
 		if counts[user] > 1 {
 			out = kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 			out.User, out.ErrorCode = user, kerr.DuplicateResource.Code
-			out.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Cannot describe SCRAM credentials for the same user twice in a single request: %s", user))
+			out.ErrorMessage = kmsg.StringPtr(
+				fmt.Sprintf("Cannot describe SCRAM credentials for the same user twice in a single request: %s", user))
 		}
 		r.Results = append(r.Results, out)
 	}
@@ -83,7 +85,12 @@ func alterUserSCRAMCredentials(c *Call) {
 		if rejected == nil && len(request.Deletions) > 0 {
 			rejected = syncMetadata(ctx, c.Cluster)
 		}
-		a := credentialChanges{image: c.Cluster.Image(), errors: make(map[string]*protocol.Error), seenUsers: make(map[string]bool), seen: make(map[metadata.CredentialKey]bool)}
+		a := credentialChanges{
+			image:     c.Cluster.Image(),
+			errors:    make(map[string]*protocol.Error),
+			seenUsers: make(map[string]bool),
+			seen:      make(map[metadata.CredentialKey]bool),
+		}
 		a.parseRequest(request)
 		if rejected != nil {
 			clear(a.errors) // Per-user errors would reveal which users exist.
@@ -115,7 +122,8 @@ func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentials
 		key := metadata.CredentialKey{User: d.Name, Mechanism: sasl.Scram(d.Mechanism)}
 		a.trackCredential(key)
 		if _, ok := a.image.Credential(key.Mechanism, key.User); !ok {
-			a.rejectUser(key.User, protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
+			a.rejectUser(key.User,
+				protocol.Errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"))
 		}
 		a.remove = append(a.remove, key)
 	}
@@ -123,11 +131,20 @@ func (a *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredentials
 		mechanism := sasl.Scram(u.Mechanism)
 		a.trackCredential(metadata.CredentialKey{User: u.Name, Mechanism: mechanism})
 		derived := mechanism.NewCredential(u.SaltedPassword, u.Salt, int(u.Iterations))
-		credential := metadata.Credential{User: u.Name, Mechanism: mechanism, Salt: derived.Salt, StoredKey: derived.StoredKey, ServerKey: derived.ServerKey, Iterations: derived.Iterations}
+		credential := metadata.Credential{
+			User:       u.Name,
+			Mechanism:  mechanism,
+			Salt:       derived.Salt,
+			StoredKey:  derived.StoredKey,
+			ServerKey:  derived.ServerKey,
+			Iterations: derived.Iterations,
+		}
 		if err := credential.Check(); err != nil {
 			a.rejectUser(u.Name, err)
 		} else if len(u.SaltedPassword) != mechanism.Size() {
-			a.rejectUser(u.Name, protocol.Errorf(kerr.UnacceptableCredential, "The salted password has %d bytes, but %s requires %d", len(u.SaltedPassword), mechanism, mechanism.Size()))
+			a.rejectUser(u.Name, protocol.Errorf(kerr.UnacceptableCredential,
+				"The salted password has %d bytes, but %s requires %d",
+				len(u.SaltedPassword), mechanism, mechanism.Size()))
 		}
 		a.set = append(a.set, credential)
 	}
@@ -140,7 +157,8 @@ func (a *credentialChanges) trackCredential(key metadata.CredentialKey) {
 		a.seenUsers[key.User], a.users = true, append(a.users, key.User)
 	}
 	if a.seen[key] {
-		a.rejectUser(key.User, protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
+		a.rejectUser(key.User,
+			protocol.Errorf(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"))
 	}
 	a.seen[key] = true
 }

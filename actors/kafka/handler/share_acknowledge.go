@@ -46,7 +46,9 @@ func (r *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 	}
 	ack := &partitionAcks{key: key}
 	for _, b := range batches {
-		ack.batches = append(ack.batches, sharedelivery.AckBatch{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
+		ack.batches = append(ack.batches, sharedelivery.AckBatch{
+			First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes,
+		})
 	}
 	r.acks = append(r.acks, ack)
 }
@@ -89,10 +91,15 @@ func (r *shareAckState) applyAcks() {
 			continue
 		}
 		all = append(all, func(done func()) {
-			r.shares.Acknowledge(key, &sharepartition.AckRequest{Member: r.member.member, Settings: r.settings, Acks: ack.batches, Done: func(err *protocol.Error) {
-				ack.err = err
-				done()
-			}})
+			r.shares.Acknowledge(key, &sharepartition.AckRequest{
+				Member:   r.member.member,
+				Settings: r.settings,
+				Acks:     ack.batches,
+				Done: func(err *protocol.Error) {
+					ack.err = err
+					done()
+				},
+			})
 		})
 	}
 	actors.AwaitAll(r.call.Cluster.Runtime(), all...)
@@ -100,14 +107,20 @@ func (r *shareAckState) applyAcks() {
 
 // addLeaderHint returns the current leader and epoch for a NOT_LEADER_OR_FOLLOWER error, and adds
 // the leader to endpoints. For other errors it returns -1, -1.
-func (r *shareAckState) addLeaderHint(key topicIDPartition, err *protocol.Error, endpoints *[]kmsg.ShareFetchResponseNodeEndpoint) (leader, epoch int32) {
+func (r *shareAckState) addLeaderHint(
+	key topicIDPartition, err *protocol.Error, endpoints *[]kmsg.ShareFetchResponseNodeEndpoint,
+) (leader, epoch int32) {
 	if err.Kafka != kerr.NotLeaderForPartition {
 		return -1, -1
 	}
 	_, l, _ := r.resolvePartition(key)
 	h := r.call.leaderHintFor(l.partition)
-	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool { return e.NodeID == int32(h.node) }) {
-		*endpoints = append(*endpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: int32(h.node), Host: h.endpoint.Host, Port: h.endpoint.Port, Rack: h.rack})
+	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool {
+		return e.NodeID == int32(h.node)
+	}) {
+		*endpoints = append(*endpoints, kmsg.ShareFetchResponseNodeEndpoint{
+			NodeID: int32(h.node), Host: h.endpoint.Host, Port: h.endpoint.Port, Rack: h.rack,
+		})
 	}
 	return int32(h.node), h.epoch
 }
@@ -148,12 +161,15 @@ func (s *shareSessions) acknowledge(c *Call) {
 }
 
 // resumeForAcknowledge validates a ShareAcknowledge request and advances its session.
-func (s *shareSessions) resumeForAcknowledge(a *shareAckState, request *kmsg.ShareAcknowledgeRequest) (*shareSession, *protocol.Error) {
+func (s *shareSessions) resumeForAcknowledge(
+	a *shareAckState, request *kmsg.ShareAcknowledgeRequest,
+) (*shareSession, *protocol.Error) {
 	if err := a.validate(request.GroupID, request.MemberID, request.IsRenewAck); err != nil {
 		return nil, err
 	}
 	if request.ShareSessionEpoch == initialShareEpoch {
-		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "the first request of a share session must not contain acknowledgements")
+		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch,
+			"the first request of a share session must not contain acknowledgements")
 	}
 	return s.resume(a.member, request.ShareSessionEpoch, a.call.Connection.Closed)
 }

@@ -20,7 +20,11 @@ import (
 // fetch handles a ShareFetch request. It applies the member's acknowledgements, then acquires more
 // records.
 func (s *shareSessions) fetch(c *Call) {
-	f := &shareFetchState{sessions: s, shareAckState: shareAckState{call: c, shares: s.shares}, request: c.Body.(*kmsg.ShareFetchRequest)}
+	f := &shareFetchState{
+		sessions:      s,
+		shareAckState: shareAckState{call: c, shares: s.shares},
+		request:       c.Body.(*kmsg.ShareFetchRequest),
+	}
 	if err := f.openSession(); err != nil {
 		r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -67,7 +71,8 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 	case r.ShareSessionEpoch != initialShareEpoch:
 		f.session, err = f.sessions.resume(f.member, r.ShareSessionEpoch, f.call.Connection.Closed)
 	case len(f.acks) > 0:
-		err = protocol.Errorf(kerr.InvalidRequest, "the first request of a share session must not contain acknowledgements")
+		err = protocol.Errorf(kerr.InvalidRequest,
+			"the first request of a share session must not contain acknowledgements")
 	default:
 		f.session, err = f.sessions.create(f.member, f.call.Connection.Closed)
 	}
@@ -165,7 +170,8 @@ func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvaila
 		return nil, memoryAvailable
 	}
 	begin, bytes := f.call.traceTimestamp(), 0
-	all = acquireFromPartitions(f.call.Cluster.Runtime(), f.partitions, maxBytes, int64(r.MaxRecords), f.acquireFromPartition)
+	all = acquireFromPartitions(f.call.Cluster.Runtime(), f.partitions, maxBytes, int64(r.MaxRecords),
+		f.acquireFromPartition)
 	for _, got := range all {
 		bytes += len(got.Records)
 		for _, s := range got.Traced {
@@ -180,7 +186,10 @@ func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvaila
 // acquireFromPartitions acquires records from each partition in order until the byte or record
 // limit is reached. It returns the results that have records or an error. Leadership confirmations
 // run concurrently, so a fetch takes one round trip, or one election timeout if quorums are lost.
-func acquireFromPartitions(runtime actors.Runtime, partitions []topicIDPartition, bytes int, records int64, acquire func(topicIDPartition, *sharepartition.FetchRequest)) []shareFetchResult {
+func acquireFromPartitions(
+	runtime actors.Runtime, partitions []topicIDPartition, bytes int, records int64,
+	acquire func(topicIDPartition, *sharepartition.FetchRequest),
+) []shareFetchResult {
 	var all []*shareFetchResult
 	var completions []chan struct{}
 	for _, p := range partitions {
@@ -256,7 +265,9 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 		}
 		p.Records = s.Records
 		for _, a := range s.Acquired {
-			p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count})
+			p.AcquiredRecords = append(p.AcquiredRecords, kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
+				FirstOffset: a.First, LastOffset: a.Last, DeliveryCount: a.Count,
+			})
 		}
 	}
 	if f.request.ShareSessionEpoch == initialShareEpoch {

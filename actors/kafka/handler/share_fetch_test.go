@@ -23,13 +23,17 @@ func TestShareFetchConfirmsLeadersConcurrently(t *testing.T) {
 			partitions[i].partition = int32(i)
 		}
 		start := time.Now()
-		got := acquireFromPartitions(actors.Goroutines{}, partitions, 1<<20, 25, func(p topicIDPartition, take *sharepartition.FetchRequest) {
-			out := sharepartition.FetchResult{Records: []byte{0}, Acquired: []sharedelivery.Batch{{Last: min(3, take.MaxRecords) - 1}}}
-			if take.OnAcquired(out); p.partition == deposed {
-				out = sharepartition.FetchResult{Err: protocol.Errorf(kerr.NotLeaderForPartition, "deposed")}
-			}
-			time.AfterFunc(roundTrip, func() { take.Done(out) })
-		})
+		got := acquireFromPartitions(actors.Goroutines{}, partitions, 1<<20, 25,
+			func(p topicIDPartition, take *sharepartition.FetchRequest) {
+				out := sharepartition.FetchResult{
+					Records:  []byte{0},
+					Acquired: []sharedelivery.Batch{{Last: min(3, take.MaxRecords) - 1}},
+				}
+				if take.OnAcquired(out); p.partition == deposed {
+					out = sharepartition.FetchResult{Err: protocol.Errorf(kerr.NotLeaderForPartition, "deposed")}
+				}
+				time.AfterFunc(roundTrip, func() { take.Done(out) })
+			})
 		if took := time.Since(start); took != roundTrip {
 			t.Errorf("fetch took %v, want one round trip", took)
 		}

@@ -24,7 +24,8 @@ func shareGroupDescribe(c *Call) {
 			case !c.canDescribeShareGroupTopics(out):
 				return out, errTopicDenied
 			default:
-				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations, authz.Resource{Kind: authz.Group, Name: id})
+				out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations,
+					authz.Resource{Kind: authz.Group, Name: id})
 			}
 			return out, nil
 		},
@@ -34,7 +35,10 @@ func shareGroupDescribe(c *Call) {
 			return out
 		},
 	}
-	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) { r.Groups = all; c.Respond(r) })
+	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) {
+		r.Groups = all
+		c.Respond(r)
+	})
 }
 
 // canDescribeShareGroupTopics reports whether the client may describe every topic in the members'
@@ -45,6 +49,8 @@ func (c *Call) canDescribeShareGroupTopics(g kmsg.ShareGroupDescribeResponseGrou
 		for _, t := range m.Assignment.TopicPartitions {
 			names = append(names, t.Topic)
 		}
-		return slices.ContainsFunc(member.SortedUnique(names), func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) })
+		return slices.ContainsFunc(member.SortedUnique(names), func(name string) bool {
+			return !c.authorize(authz.Describe, authz.Topic, name)
+		})
 	})
 }

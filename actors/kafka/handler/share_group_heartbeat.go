@@ -29,7 +29,9 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
 		return
-	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }):
+	case slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
+		return !c.authorize(authz.Describe, authz.Topic, name)
+	}):
 		reject(errTopicDenied)
 		return
 	}

@@ -49,12 +49,16 @@ func describeShareGroupOffsets(c *Call) {
 
 // readShareOffsets stores one group's start offsets in out, then calls done. If the topic list is
 // null, it reads all initialized topics that the client may describe.
-func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.InitializedTopic, out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func()) {
+func (c *Call) readShareOffsets(
+	want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.InitializedTopic,
+	out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func(),
+) {
 	topics := want.Topics
 	if topics == nil {
 		for _, t := range initialized { // The list may include deleted topics.
 			if c.topicIDExists(t.ID) && c.isAllowed(authz.Describe, authz.Topic, t.Name) {
-				topics = append(topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name, Partitions: t.Partitions})
+				topics = append(topics,
+					kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name, Partitions: t.Partitions})
 			}
 		}
 	}
@@ -64,7 +68,8 @@ func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup,
 		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
 		o := &out.Topics[i]
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
-		o.Topic, o.Partitions = t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
+		o.Topic, o.Partitions =
+			t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Describe)
 		if topic != nil {
 			o.TopicID = topic.ID
@@ -82,7 +87,9 @@ func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup,
 			}
 			added := sharegroup.FindTopic(initialized, topic.ID).IsAdded(n)
 			all.expectOneMore()
-			c.shares.ExecuteStateCommand(sharestate.Command{Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n}}, func(state sharestate.State, err *kerr.Error) {
+			c.shares.ExecuteStateCommand(sharestate.Command{
+				Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n},
+			}, func(state sharestate.State, err *kerr.Error) {
 				if added && (err == kerr.GroupIDNotFound || err == nil && state.Uninitialized()) {
 					state.Start, err = 0, nil // the first fetch will persist this start offset
 				}
@@ -95,7 +102,10 @@ func (c *Call) readShareOffsets(want kmsg.DescribeShareGroupOffsetsRequestGroup,
 
 // setShareOffsetResult stores a share partition's start offset or error in out, and adds the
 // partition to lags.
-func setShareOffsetResult(t *metadata.Topic, out *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, state sharestate.State, err *kerr.Error, lags *shareLags) {
+func setShareOffsetResult(
+	t *metadata.Topic, out *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, state sharestate.State,
+	err *kerr.Error, lags *shareLags,
+) {
 	switch {
 	case err == kerr.GroupIDNotFound: // The group has no state for this partition.
 		return
@@ -179,7 +189,8 @@ func alterShareGroupOffsets(c *Call) {
 	initialized, seen := make(map[string]bool), make(partitionSet)
 	for _, t := range request.Topics {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
-		out.Topic, out.Partitions = t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
+		out.Topic, out.Partitions =
+			t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Read)
 		if topic != nil {
 			out.TopicID = topic.ID
@@ -194,9 +205,15 @@ func alterShareGroupOffsets(c *Call) {
 			}
 			if !initialized[topic.Name] {
 				initialized[topic.Name] = true
-				toInitialize = append(toInitialize, sharegroup.InitializedTopic{ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic)})
+				toInitialize = append(toInitialize, sharegroup.InitializedTopic{
+					ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic),
+				})
 			}
-			command := sharestate.Command{Op: sharestate.Set, Key: sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition}, State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: want.StartOffset}}}
+			command := sharestate.Command{
+				Op:    sharestate.Set,
+				Key:   sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition},
+				State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: want.StartOffset}},
+			}
 			updates = append(updates, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.collect(func() {
@@ -248,7 +265,10 @@ func withDefaultMessage(err *kerr.Error) *protocol.Error {
 
 // validateShareOffset validates one partition of an AlterShareGroupOffsets request. missing is the
 // error from the topic lookup, if any.
-func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition, seen partitionSet) *protocol.Error {
+func validateShareOffset(
+	t *metadata.Topic, missing *protocol.Error, want kmsg.AlterShareGroupOffsetsRequestTopicPartition,
+	seen partitionSet,
+) *protocol.Error {
 	if missing != nil {
 		return missing
 	}
@@ -257,7 +277,8 @@ func validateShareOffset(t *metadata.Topic, missing *protocol.Error, want kmsg.A
 	}
 	_, err := partitionOf(t, want.Partition)
 	if err == nil && !seen.insert(t.Name, want.Partition) {
-		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request", want.Partition, t.Name)
+		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request",
+			want.Partition, t.Name)
 	}
 	return err
 }
@@ -317,7 +338,9 @@ func deleteShareGroupOffsets(c *Call) {
 
 // deleteShareState deletes an empty share group's partition state for topics, then removes them
 // from the group's initialized topics. It calls either reject or done.
-func (c *Call) deleteShareState(id string, topics []sharegroup.InitializedTopic, reject func(*protocol.Error), done func()) {
+func (c *Call) deleteShareState(
+	id string, topics []sharegroup.InitializedTopic, reject func(*protocol.Error), done func(),
+) {
 	var failed *kerr.Error
 	all := &resultCollector{remaining: 1, done: func() {
 		if failed != nil {
@@ -337,7 +360,9 @@ func (c *Call) deleteShareState(id string, topics []sharegroup.InitializedTopic,
 	for _, t := range topics {
 		for _, n := range t.Partitions {
 			all.expectOneMore()
-			c.shares.ExecuteStateCommand(sharestate.Command{Op: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n}}, func(_ sharestate.State, err *kerr.Error) {
+			c.shares.ExecuteStateCommand(sharestate.Command{
+				Op: sharestate.Delete, Key: sharestate.Key{Group: id, Topic: t.ID, Partition: n},
+			}, func(_ sharestate.State, err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
 						failed = err

@@ -39,17 +39,24 @@ func TestShareGroupLagWithRemoteLeader(t *testing.T) {
 		known   bool
 		lag     int64
 	}{{1, true, 5}, {1, false, -1}, {0, true, -1}} {
-		c, groups := &remoteLeaderCluster{stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}}}, &fakeGroups{coord: group.New(group.Config{}, nil)}
+		c, groups := &remoteLeaderCluster{
+			stubCluster: &stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 3), 1000}},
+		}, &fakeGroups{coord: group.New(group.Config{}, nil)}
 		topic := c.Image().Topics["t"]
 		if tc.known {
 			c.highWatermarks = map[storage.RaftGroupID]int64{topic.Partitions[0].RaftGroup: 10}
 		}
-		read := []sharegroup.InitializedTopic{{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}}, {ID: topic.ID, Name: "t", Partitions: []int32{0}}}
+		read := []sharegroup.InitializedTopic{
+			{ID: [16]byte{99}, Name: "deleted", Partitions: []int32{0}},
+			{ID: topic.ID, Name: "t", Partitions: []int32{0}},
+		}
 		groups.coord.Share.UpdateInitializedTopics(1, "g", read, nil, func(*kerr.Error) {})
 		groups.coord.Committed(1, len(groups.coord.TakeWrites()))
 		r, p := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), server.NewPending()
 		r.Version, r.Groups = tc.version, []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}
-		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{}}, p)
+		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{
+			Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{},
+		}, p)
 		select {
 		case <-p.Ready():
 		case <-time.After(time.Minute):

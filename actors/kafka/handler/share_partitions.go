@@ -29,12 +29,15 @@ type Shares interface {
 
 // shareCoordinators describes the coordinators that persist share-partition state.
 var shareCoordinators = coordinatorType{
-	metadata.ShareGroupState, "share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor", authz.Group, "share partition",
+	metadata.ShareGroupState, "share.coordinator.state.topic.num.partitions",
+	"share.coordinator.state.topic.replication.factor", authz.Group, "share partition",
 }
 
 // errShareGroupsDisabled is returned while the feature level permits older nodes, which cannot read
 // share group records.
-var errShareGroupsDisabled = protocol.Errorf(kerr.UnsupportedVersion, "Share groups are not enabled: feature %s is below level %d. Raise it after upgrading all nodes.", metadata.ClusterVersion, metadata.LevelExtended)
+var errShareGroupsDisabled = protocol.Errorf(kerr.UnsupportedVersion,
+	"Share groups are not enabled: feature %s is below level %d. Raise it after upgrading all nodes.",
+	metadata.ClusterVersion, metadata.LevelExtended)
 
 // shareGroupSettings returns the effective delivery settings of a share group.
 func shareGroupSettings(c Cluster, group string) sharepartition.Settings {

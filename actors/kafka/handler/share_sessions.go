@@ -30,8 +30,17 @@ type shareSessions struct {
 }
 
 // newShareSessions returns an empty session cache with the given limits.
-func newShareSessions(shares Shares, maxSessions func() int, maxBytes func() int64, counters *inflight.Counters) *shareSessions {
-	return &shareSessions{shares: shares, maxSessions: maxSessions, maxBytes: maxBytes, counters: counters, byMember: make(map[shareMember]*shareSession), refCounts: make(map[sharestate.Key]int)}
+func newShareSessions(
+	shares Shares, maxSessions func() int, maxBytes func() int64, counters *inflight.Counters,
+) *shareSessions {
+	return &shareSessions{
+		shares:      shares,
+		maxSessions: maxSessions,
+		maxBytes:    maxBytes,
+		counters:    counters,
+		byMember:    make(map[shareMember]*shareSession),
+		refCounts:   make(map[sharestate.Key]int),
+	}
 }
 
 // shareMember is a member of a share group.
@@ -70,7 +79,8 @@ func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*sha
 	s.removeLocked(s.byMember[id])
 	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
 	if isClosed(connClosed) || !s.evictForLocked(connClosed, 1, unitCost, fits) {
-		return nil, protocol.Errorf(kerr.ShareSessionLimitReached, "this node has reached its limit of %d share sessions", len(s.byMember))
+		return nil, protocol.Errorf(kerr.ShareSessionLimitReached,
+			"this node has reached its limit of %d share sessions", len(s.byMember))
 	}
 	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed}
 	s.byMember[id] = session
@@ -81,15 +91,19 @@ func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*sha
 
 // resume validates the request's epoch, increments the session epoch and cancels any waiting fetch.
 // finalShareEpoch is always valid.
-func (s *shareSessions) resume(id shareMember, epoch int32, connClosed <-chan struct{}) (*shareSession, *protocol.Error) {
+func (s *shareSessions) resume(
+	id shareMember, epoch int32, connClosed <-chan struct{},
+) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	session := s.byMember[id]
 	switch {
 	case session == nil || session.owner != connClosed:
-		return nil, protocol.Errorf(kerr.ShareSessionNotFound, "member %s of share group %s has no session on this connection", id.member, id.group)
+		return nil, protocol.Errorf(kerr.ShareSessionNotFound,
+			"member %s of share group %s has no session on this connection", id.member, id.group)
 	case epoch != finalShareEpoch && epoch != session.epoch:
-		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d", session.epoch, epoch)
+		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
+			session.epoch, epoch)
 	}
 	if session.epoch++; session.epoch < 0 {
 		session.epoch = 1
@@ -102,7 +116,9 @@ func (s *shareSessions) resume(id shareMember, epoch int32, connClosed <-chan st
 // updatePartitions adds and removes session partitions. It returns the new list, rotated by one so
 // that no partition starves. If the memory limit would be exceeded, it deletes the session and
 // returns an error.
-func (s *shareSessions) updatePartitions(session *shareSession, added, removed []topicIDPartition) (reads []topicIDPartition, superseded <-chan struct{}, _ *protocol.Error) {
+func (s *shareSessions) updatePartitions(
+	session *shareSession, added, removed []topicIDPartition,
+) (reads []topicIDPartition, superseded <-chan struct{}, _ *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byMember[session.shareMember] != session {
@@ -122,10 +138,13 @@ func (s *shareSessions) updatePartitions(session *shareSession, added, removed [
 		next = append(next[1:], next[0])
 	}
 	deltaBytes := int64(len(next)-len(session.partitions)) * partitionBytes
-	partitions, fits := func(other *shareSession) int { return len(other.partitions) }, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
+	partitions, fits := func(other *shareSession) int {
+		return len(other.partitions)
+	}, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
 	if deltaBytes > 0 && !s.evictForLocked(session.owner, len(next)-len(session.partitions), partitions, fits) {
 		s.removeLocked(session)
-		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached, "insufficient memory for a share session with %d partitions", len(next))
+		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
+			"insufficient memory for a share session with %d partitions", len(next))
 	}
 	before := session.partitions
 	session.partitions = next
@@ -139,7 +158,9 @@ func (s *shareSessions) updatePartitions(session *shareSession, added, removed [
 
 // acquireIfCurrent acquires records unless the request was superseded or its session has ended.
 // Otherwise a member that reconnects with the same ID would hold records that it never received.
-func (s *shareSessions) acquireIfCurrent(superseded <-chan struct{}, target sharepartition.Target, t *sharepartition.FetchRequest) {
+func (s *shareSessions) acquireIfCurrent(
+	superseded <-chan struct{}, target sharepartition.Target, t *sharepartition.FetchRequest,
+) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if isClosed(superseded) {
@@ -151,7 +172,9 @@ func (s *shareSessions) acquireIfCurrent(superseded <-chan struct{}, target shar
 
 // watchIfCurrent calls wake when records may be available. It does nothing if the request was
 // superseded, because the session may no longer include the partition.
-func (s *shareSessions) watchIfCurrent(superseded <-chan struct{}, target sharepartition.Target, member string, wake func()) (cancel func()) {
+func (s *shareSessions) watchIfCurrent(
+	superseded <-chan struct{}, target sharepartition.Target, member string, wake func(),
+) (cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if isClosed(superseded) {
@@ -180,7 +203,9 @@ func (s *shareSessions) addBytesLocked(bytes int64) {
 // evictForLocked evicts sessions from the connection with the highest total cost until fits returns
 // true. It returns false if the requesting connection, including the added cost, would itself have
 // the highest total. The caller must hold s.mu.
-func (s *shareSessions) evictForLocked(connClosed <-chan struct{}, added int, cost func(*shareSession) int, fits func() bool) bool {
+func (s *shareSessions) evictForLocked(
+	connClosed <-chan struct{}, added int, cost func(*shareSession) int, fits func() bool,
+) bool {
 	usage := make(map[<-chan struct{}]int)
 	for !fits() {
 		clear(usage)
@@ -189,7 +214,8 @@ func (s *shareSessions) evictForLocked(connClosed <-chan struct{}, added int, co
 		}
 		var victim *shareSession
 		for _, session := range s.byMember {
-			if victim == nil || cmp.Or(usage[session.owner]-usage[victim.owner], cost(session)-cost(victim), session.compare(victim.shareMember)) > 0 {
+			if victim == nil || cmp.Or(usage[session.owner]-usage[victim.owner], cost(session)-cost(victim),
+				session.compare(victim.shareMember)) > 0 {
 				victim = session
 			}
 		}

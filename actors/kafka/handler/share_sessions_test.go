@@ -86,7 +86,8 @@ func (c *acquireCounter) Fetch(_ sharepartition.Target, t *sharepartition.FetchR
 func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
 	shares, callbacks := &acquireCounter{}, 0
 	s := newShareSessions(shares, func() int { return 2 }, func() int64 { return 1 << 20 }, &inflight.Counters{})
-	a, request := shareMember{"g", "a"}, &sharepartition.FetchRequest{Done: func(sharepartition.FetchResult) { callbacks++ }}
+	a, request :=
+		shareMember{"g", "a"}, &sharepartition.FetchRequest{Done: func(sharepartition.FetchResult) { callbacks++ }}
 	open := func() <-chan struct{} {
 		session, err := s.create(a, make(chan struct{}))
 		if err != nil {
@@ -112,9 +113,12 @@ func TestSupersededShareFetchAcquiresNothing(t *testing.T) {
 // At the limit, sessions are evicted from the connection with the highest usage, so that no
 // connection can monopolize the cache.
 func TestShareSessionEvictionIsFair(t *testing.T) {
-	for name, bounds := range map[string]struct{ sessions, partitions int }{"sessions": {4, 1000}, "partitions": {1000, 4}} {
+	for name, bounds := range map[string]struct{ sessions, partitions int }{
+		"sessions": {4, 1000}, "partitions": {1000, 4},
+	} {
 		t.Run(name, func(t *testing.T) {
-			s := newShareSessions(noopShares{}, func() int { return bounds.sessions }, func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
+			s := newShareSessions(noopShares{}, func() int { return bounds.sessions },
+				func() int64 { return int64(bounds.partitions) * partitionBytes }, &inflight.Counters{})
 			greedy, modest, third := make(chan struct{}), make(chan struct{}), make(chan struct{})
 			open := func(member string, by chan struct{}) error {
 				session, err := s.create(shareMember{"g", member}, by)
@@ -131,7 +135,8 @@ func TestShareSessionEvictionIsFair(t *testing.T) {
 				by     chan struct{}
 				want   error
 			}{
-				{"a", greedy, nil}, {"b", greedy, nil}, {"c", greedy, nil}, {"d", greedy, nil}, {"e", greedy, kerr.ShareSessionLimitReached},
+				{"a", greedy, nil}, {"b", greedy, nil}, {"c", greedy, nil}, {"d", greedy, nil},
+				{"e", greedy, kerr.ShareSessionLimitReached},
 				{"f", modest, nil}, {"g", modest, nil}, {"h", modest, kerr.ShareSessionLimitReached},
 				{"i", third, nil}, {"j", third, kerr.ShareSessionLimitReached},
 			} {
@@ -144,7 +149,8 @@ func TestShareSessionEvictionIsFair(t *testing.T) {
 				counts[session.owner]++
 			}
 			if counts[greedy]+counts[modest] != 3 || counts[third] != 1 {
-				t.Errorf("unfair session counts per connection: %d, %d and %d", counts[greedy], counts[modest], counts[third])
+				t.Errorf("unfair session counts per connection: %d, %d and %d",
+					counts[greedy], counts[modest], counts[third])
 			}
 		})
 	}
@@ -186,7 +192,8 @@ func TestShareSessions(t *testing.T) {
 	_, err = s.create(shareMember{"h", "a"}, other)
 	check("exceed session limit", err, kerr.ShareSessionLimitReached)
 
-	one, two, three, four := topicIDPartition{partition: 1}, topicIDPartition{partition: 2}, topicIDPartition{partition: 3}, topicIDPartition{partition: 4}
+	one, two, three, four := topicIDPartition{partition: 1}, topicIDPartition{partition: 2},
+		topicIDPartition{partition: 3}, topicIDPartition{partition: 4}
 	partitions, _, err := s.updatePartitions(session, []topicIDPartition{one, two, one, three}, nil)
 	if check("add three partitions", err, nil); !slices.Equal(partitions, []topicIDPartition{two, three, one}) {
 		t.Errorf("got partitions %v, want 2, 3, 1", partitions)

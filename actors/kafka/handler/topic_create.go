@@ -26,7 +26,8 @@ func createTopics(c *Call) {
 		request := c.Body.(*kmsg.CreateTopicsRequest)
 		r := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
-		requestErr, counts := checkTotalPartitions(c.Cluster, request), countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+		requestErr, counts := checkTotalPartitions(c.Cluster, request),
+			countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		if requestErr == nil {
@@ -63,7 +64,10 @@ func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *pr
 
 // createTopic authorizes and creates one topic, and returns its response entry. It fails if
 // duplicate or requestErr is set.
-func createTopic(ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic, budget *creationBudget, duplicate bool, requestErr *protocol.Error) kmsg.CreateTopicsResponseTopic {
+func createTopic(
+	ctx context.Context, c *Call, request *kmsg.CreateTopicsRequest, t *kmsg.CreateTopicsRequestTopic,
+	budget *creationBudget, duplicate bool, requestErr *protocol.Error,
+) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
 	n, err := parseNewTopic(t, duplicate)
@@ -119,12 +123,19 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic,
 		return nil, errDuplicateTopic
 	}
 	if isInternalTopicName(t.Topic) {
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is internal and is created automatically", t.Topic)
+		return nil, protocol.Errorf(kerr.InvalidTopicException, "topic '%s' is internal and is created automatically",
+			t.Topic)
 	}
-	n := &newTopic{name: t.Topic, partitions: int(t.NumPartitions), replicas: int(t.ReplicationFactor), configs: make(map[string]string)}
+	n := &newTopic{
+		name:       t.Topic,
+		partitions: int(t.NumPartitions),
+		replicas:   int(t.ReplicationFactor),
+		configs:    make(map[string]string),
+	}
 	for _, config := range t.Configs {
 		if config.Value == nil {
-			return nil, protocol.Errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", config.Name)
+			return nil, protocol.Errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s",
+				config.Name)
 		}
 		n.configs[config.Name] = *config.Value
 	}
@@ -132,7 +143,8 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*newTopic,
 		return n, nil
 	}
 	if t.NumPartitions != -1 || t.ReplicationFactor != -1 {
-		return nil, protocol.Errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions or replicationFactor was not set to -1.")
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"A manual partition assignment was specified, but numPartitions or replicationFactor was not set to -1.")
 	}
 	return n, n.setManualAssignment(t.ReplicaAssignment)
 }
@@ -142,7 +154,8 @@ func (n *newTopic) setManualAssignment(all []kmsg.CreateTopicsRequestTopicReplic
 	n.placement = make([][]metadata.NodeID, len(all))
 	for _, a := range all {
 		if a.Partition < 0 || int(a.Partition) >= len(all) || n.placement[a.Partition] != nil {
-			return protocol.Errorf(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return protocol.Errorf(kerr.InvalidReplicaAssignment,
+				"partitions should be a consecutive 0-based integer sequence")
 		}
 		// A non-nil slice marks the partition as assigned.
 		n.placement[a.Partition] = append([]metadata.NodeID{}, nodeIDs(a.Replicas)...)

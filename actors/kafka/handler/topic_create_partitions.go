@@ -31,7 +31,8 @@ func createPartitions(c *Call) {
 				err = c.authorizeAndAddPartitions(ctx, t, budget, request.ValidateOnly)
 			}
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
-			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage = t.Topic, protocol.Code(err), protocol.Detail(err)
+			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage =
+				t.Topic, protocol.Code(err), protocol.Detail(err)
 		})
 		c.Respond(r)
 	})
@@ -41,7 +42,9 @@ var errDuplicateTopic = protocol.Errorf(kerr.InvalidRequest, "Duplicate topic na
 
 // authorizeAndAddPartitions checks the Alter permission, the request's partition limit and the
 // mutation quota, then calls addPartitions.
-func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget, validateOnly bool) error {
+func (c *Call) authorizeAndAddPartitions(
+	ctx context.Context, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget, validateOnly bool,
+) error {
 	t, unknown := c.Topic(want.Topic, [16]byte{}, false, authz.Alter)
 	if unknown != nil {
 		return unknown
@@ -58,16 +61,21 @@ func (c *Call) authorizeAndAddPartitions(ctx context.Context, want kmsg.CreatePa
 	return addPartitions(ctx, c.Cluster, t, want, budget, validateOnly)
 }
 
-func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget, validateOnly bool) error {
+func addPartitions(
+	ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.CreatePartitionsRequestTopic, budget *creationBudget,
+	validateOnly bool,
+) error {
 	current := len(t.Partitions)
 	added := int(want.Count) - current
 	switch {
 	case added == 0:
 		return protocol.Errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
 	case added < 0:
-		return protocol.Errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, want.Count)
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, current, want.Count)
 	case t.Name == metadata.ConsumerOffsets, t.Name == metadata.TransactionState, t.Name == metadata.ShareGroupState:
-		return protocol.Errorf(kerr.InvalidPartitions, "cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"cannot add partitions to %s: its partition count determines coordinator assignment", t.Name)
 	}
 	if added > maxPartitionsPerRequest {
 		return errTooManyPartitions
@@ -92,7 +100,9 @@ func addPartitions(ctx context.Context, c Cluster, t *metadata.Topic, want kmsg.
 	if validateOnly {
 		return nil
 	}
-	command := &metadata.CreatePartitions{ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters}
+	command := &metadata.CreatePartitions{
+		ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters,
+	}
 	if placement != nil {
 		err = submitCommand(ctx, c, metadata.Command{CreatePartitions: command})
 	} else {
@@ -129,8 +139,9 @@ func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from int)
 		err = cmp.Or(failed...)
 	}
 	if err != nil {
-		return protocol.Errorf(kerr.InvalidReplicationFactor, "the partitions were added, but adding their %d read-only replicas failed; run "+
-			"`troupe topic alter %s --read-replicas %d` to retry: %v",
+		return protocol.Errorf(kerr.InvalidReplicationFactor,
+			"the partitions were added, but adding their %d read-only replicas failed; run "+
+				"`troupe topic alter %s --read-replicas %d` to retry: %v",
 			readers, topic, readers, err)
 	}
 	return nil
@@ -142,7 +153,9 @@ func manualAssignment(want kmsg.CreatePartitionsRequestTopic, added int) (placem
 		return nil, nil
 	}
 	if len(want.Assignment) != added {
-		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(want.Assignment))
+		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
+			added, len(want.Assignment))
 	}
 	for _, a := range want.Assignment {
 		placement = append(placement, nodeIDs(a.Replicas))

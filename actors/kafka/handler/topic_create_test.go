@@ -37,7 +37,11 @@ func manualAssignmentRequest(name string, validate bool, partitions ...[]int32) 
 func TestCreateTopicsValidationErrors(t *testing.T) {
 	for _, validate := range []bool{true, false} {
 		c := &limitedCluster{newFakeCluster(t, 5), 1000}
-		c.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "a.b", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1}}}})
+		c.mustSubmit(t, metadata.Command{
+			CreateTopic: &metadata.CreateTopic{
+				Name: "a.b", ID: metadata.TopicID{2}, Placement: [][]metadata.NodeID{{1}},
+			},
+		})
 		c.mustSubmit(t, metadata.Command{DrainNode: &metadata.DrainNode{Node: 4}})
 		c.mustSubmit(t, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 5}})
 		for _, tc := range []struct {
@@ -45,18 +49,25 @@ func TestCreateTopicsValidationErrors(t *testing.T) {
 			want    *kerr.Error
 			text    string
 		}{
-			{manualAssignmentRequest("n", validate, []int32{1, 9}), kerr.InvalidReplicaAssignment, "includes broker 9, but no such broker is registered"},
-			{manualAssignmentRequest("n", validate, []int32{1, 1}), kerr.InvalidReplicaAssignment, "includes the broker 1 more than once"},
+			{manualAssignmentRequest("n", validate, []int32{1, 9}), kerr.InvalidReplicaAssignment,
+				"includes broker 9, but no such broker is registered"},
+			{manualAssignmentRequest("n", validate, []int32{1, 1}), kerr.InvalidReplicaAssignment,
+				"includes the broker 1 more than once"},
 			{manualAssignmentRequest("n", validate, []int32{}), kerr.InvalidReplicaAssignment, "empty replica list"},
-			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{}), kerr.InvalidReplicaAssignment, "empty replica list"},
-			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{3}), kerr.InvalidReplicaAssignment, "a partition with 1 replica(s), but this is not consistent"},
+			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{}), kerr.InvalidReplicaAssignment,
+				"empty replica list"},
+			{manualAssignmentRequest("n", validate, []int32{1, 2}, []int32{3}), kerr.InvalidReplicaAssignment,
+				"a partition with 1 replica(s), but this is not consistent"},
 			{manualAssignmentRequest("n", validate, []int32{4}), kerr.InvalidReplicaAssignment, "node 4 is draining"},
-			{manualAssignmentRequest("n", validate, []int32{1, 5}), kerr.InvalidReplicaAssignment, "node 5 is replacing"},
-			{manualAssignmentRequest("a_b", validate, []int32{1}), kerr.InvalidTopicException, "Topic 'a_b' collides with existing topic: a.b"},
+			{manualAssignmentRequest("n", validate, []int32{1, 5}), kerr.InvalidReplicaAssignment,
+				"node 5 is replacing"},
+			{manualAssignmentRequest("a_b", validate, []int32{1}), kerr.InvalidTopicException,
+				"Topic 'a_b' collides with existing topic: a.b"},
 			{manualAssignmentRequest("t", validate, []int32{1}), kerr.TopicAlreadyExists, "Topic 't' already exists."},
 		} {
 			r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, tc.request)
-			assertKafkaError(t, fmt.Sprintf("validate only %v, %s", validate, tc.text), responseError(r.Topics[0].ErrorCode, r.Topics[0].ErrorMessage), tc.want, tc.text)
+			assertKafkaError(t, fmt.Sprintf("validate only %v, %s", validate, tc.text),
+				responseError(r.Topics[0].ErrorCode, r.Topics[0].ErrorMessage), tc.want, tc.text)
 		}
 		if len(c.Image().Topics) != 2 {
 			t.Errorf("got %d topics, want 2", len(c.Image().Topics))
@@ -77,7 +88,8 @@ func TestCreatePartitionsValidationErrors(t *testing.T) {
 		}{
 			{1, nil, kerr.InvalidPartitions, "Topic already has 1 partition(s)."},
 			{0, nil, kerr.InvalidPartitions, "The topic t currently has 1 partition(s); 0 would not be an increase."},
-			{3, []int32{1, 2, 3}, kerr.InvalidReplicaAssignment, "Attempted to add 2 additional partition(s), but only 1 assignment(s) were specified."},
+			{3, []int32{1, 2, 3}, kerr.InvalidReplicaAssignment,
+				"Attempted to add 2 additional partition(s), but only 1 assignment(s) were specified."},
 			{2, []int32{1, 2}, kerr.InvalidReplicaAssignment, "not consistent with previous partitions, which have 3"},
 			{2, []int32{1, 2, 4}, kerr.InvalidReplicaAssignment, "node 4 is draining"},
 			{2, []int32{1, 2, 9}, kerr.InvalidReplicaAssignment, "no such broker is registered"},
@@ -93,7 +105,8 @@ func TestCreatePartitionsValidationErrors(t *testing.T) {
 			}
 			r.Topics = append(r.Topics, more)
 			got := callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics[0]
-			assertKafkaError(t, fmt.Sprintf("validate only %v, %d partitions on %v", validate, tc.count, tc.nodes), responseError(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
+			assertKafkaError(t, fmt.Sprintf("validate only %v, %d partitions on %v", validate, tc.count, tc.nodes),
+				responseError(got.ErrorCode, got.ErrorMessage), tc.want, tc.text)
 		}
 	}
 }
@@ -104,7 +117,8 @@ func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
 		more := kmsg.NewCreatePartitionsRequestTopic()
 		more.Topic, more.Count = name, 2
 		topic := &metadata.Topic{Name: name, Partitions: make([]*metadata.Partition, 1)}
-		assertKafkaError(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more, new(creationBudget), false), kerr.InvalidPartitions, "determines coordinator assignment")
+		assertKafkaError(t, "another partition of "+name, addPartitions(context.Background(), nil, topic, more,
+			new(creationBudget), false), kerr.InvalidPartitions, "determines coordinator assignment")
 	}
 }
 
@@ -112,9 +126,12 @@ func TestCreatePartitionsRejectsInternalTopics(t *testing.T) {
 func TestCreateTopicsWarnsAboutTwoReplicas(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	for replicas, warned := range map[int16]bool{1: false, 2: true, 3: false} {
-		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest([]string{"n"}, 1, replicas)).Topics[0]
-		if r.ErrorCode != 0 || (r.ErrorMessage != nil) != warned || warned && !strings.Contains(*r.ErrorMessage, "unavailable while either node is down") {
-			t.Errorf("%d replicas: %d, %v", replicas, r.ErrorCode, protocol.Detail(responseError(r.ErrorCode, r.ErrorMessage)))
+		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics,
+			createTopicsRequest([]string{"n"}, 1, replicas)).Topics[0]
+		if r.ErrorCode != 0 || (r.ErrorMessage != nil) != warned ||
+			warned && !strings.Contains(*r.ErrorMessage, "unavailable while either node is down") {
+			t.Errorf("%d replicas: %d, %v",
+				replicas, r.ErrorCode, protocol.Detail(responseError(r.ErrorCode, r.ErrorMessage)))
 		}
 	}
 }
@@ -124,7 +141,13 @@ func TestCreateTopicsWarnsAboutTwoReplicas(t *testing.T) {
 func newBootstrappingCluster(t *testing.T) *limitedCluster {
 	t.Helper()
 	o := &fakeCluster{machine: metadata.NewMachine()}
-	o.mustSubmit(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}, Levels: metadata.LatestLevels()}})
+	o.mustSubmit(t, metadata.Command{
+		FormCluster: &metadata.FormCluster{
+			ClusterID:    "c",
+			InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3},
+			Levels:       metadata.LatestLevels(),
+		},
+	})
 	for id := range metadata.NodeID(2) {
 		o.register(t, id+1)
 	}
@@ -133,7 +156,11 @@ func newBootstrappingCluster(t *testing.T) *limitedCluster {
 
 func (o *fakeCluster) register(t *testing.T, id metadata.NodeID) {
 	t.Helper()
-	o.mustSubmit(t, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: metadata.Features}}})
+	o.mustSubmit(t, metadata.Command{
+		RegisterNode: &metadata.RegisterNode{
+			Node: metadata.Node{ID: id, Incarnation: uint64(id), Features: metadata.Features},
+		},
+	})
 }
 
 // During bootstrap, topic creation times out instead of using too few replicas. A retry succeeds
@@ -143,20 +170,23 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 	cancel() // Expire the wait immediately.
 	c := newBootstrappingCluster(t)
 	offsets := func(ctx context.Context) error {
-		return ensureInternalTopic(ctx, c, metadata.ConsumerOffsets, "offsets.topic.num.partitions", "offsets.topic.replication.factor")
+		return ensureInternalTopic(ctx, c, metadata.ConsumerOffsets,
+			"offsets.topic.num.partitions", "offsets.topic.replication.factor")
 	}
 	assertKafkaError(t, "offsets topic during bootstrap", offsets(ctx), kerr.RequestTimedOut, "forming")
 	request := createTopicsRequest([]string{"n"}, 1, -1)
 	request.ValidateOnly, request.TimeoutMillis = false, 1
 	r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, request).Topics[0]
-	assertKafkaError(t, "default replication factor", responseError(r.ErrorCode, r.ErrorMessage), kerr.RequestTimedOut, "forming")
+	assertKafkaError(t, "default replication factor",
+		responseError(r.ErrorCode, r.ErrorMessage), kerr.RequestTimedOut, "forming")
 	if len(c.Image().Topics) > 0 {
 		t.Fatalf("topics were created during bootstrap: %v", c.Image().Topics)
 	}
 
 	c.register(t, 3)
 	assertKafkaError(t, "offsets topic after bootstrap", offsets(ctx), nil, "")
-	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.ReplicationFactor() != 3 || p.TargetVoters != 0 {
+	if p := c.Image().Topics[metadata.ConsumerOffsets].Partitions[0]; p.ReplicationFactor() != 3 ||
+		p.TargetVoters != 0 {
 		t.Errorf("%+v", p)
 	}
 }
@@ -165,7 +195,13 @@ func TestTopicCreationWaitsForBootstrap(t *testing.T) {
 // target. Added partitions inherit it.
 func TestTargetReplicationFactorIsRecorded(t *testing.T) {
 	o := &fakeCluster{machine: metadata.NewMachine()}
-	o.mustSubmit(t, metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}})
+	o.mustSubmit(t, metadata.Command{
+		FormCluster: &metadata.FormCluster{
+			ClusterID:    "c",
+			InitialNodes: map[metadata.NodeID]uint64{1: 1},
+			Levels:       metadata.LatestLevels(),
+		},
+	})
 	o.register(t, 1)
 	c := &limitedCluster{o, 1000}
 	request := createTopicsRequest([]string{"n"}, 1, -1)
@@ -174,7 +210,8 @@ func TestTargetReplicationFactorIsRecorded(t *testing.T) {
 	o.register(t, 2)
 	more := kmsg.NewCreatePartitionsRequestTopic()
 	more.Topic, more.Count = "n", 2
-	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(creationBudget), false); err != nil {
+	if err := addPartitions(context.Background(), c, c.Image().Topics[more.Topic], more, new(creationBudget),
+		false); err != nil {
 		t.Fatal(err)
 	}
 	for i, voters := range []int{1, 2} {

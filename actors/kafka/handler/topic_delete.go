@@ -49,7 +49,9 @@ func deleteTopicKey(t kmsg.DeleteTopicsRequestTopic) metadataTopicKey {
 
 // deleteTopic deletes one topic and returns its response entry. If rejected is non-nil, it only
 // reports that error.
-func (c *Call) deleteTopic(ctx context.Context, want kmsg.DeleteTopicsRequestTopic, rejected *protocol.Error) kmsg.DeleteTopicsResponseTopic {
+func (c *Call) deleteTopic(
+	ctx context.Context, want kmsg.DeleteTopicsRequestTopic, rejected *protocol.Error,
+) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.Topic, out.TopicID = want.Topic, want.TopicID
 	if rejected != nil {
@@ -92,7 +94,9 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 		return nil, err
 	}
 	if t.Internal {
-		return t, protocol.Errorf(kerr.InvalidTopicException, "the internal topic %s cannot be deleted: internal topics store group offsets and transaction state", t.Name)
+		return t, protocol.Errorf(kerr.InvalidTopicException,
+			"the internal topic %s cannot be deleted: internal topics store group offsets and transaction state",
+			t.Name)
 	}
 	return t, nil
 }

@@ -38,7 +38,13 @@ const (
 
 func deleteRecords(c *Call) {
 	request := c.Body.(*kmsg.DeleteRecordsRequest)
-	d := &deleteRecordsState{call: c, response: request.ResponseKind().(*kmsg.DeleteRecordsResponse), done: make(chan struct{}), remaining: 1, release: c.pending.Hold()}
+	d := &deleteRecordsState{
+		call:      c,
+		response:  request.ResponseKind().(*kmsg.DeleteRecordsResponse),
+		done:      make(chan struct{}),
+		remaining: 1,
+		release:   c.pending.Hold(),
+	}
 	d.response.Topics = newDeleteRecordsResults(request)
 	for i := range d.response.Topics {
 		out := &d.response.Topics[i]
@@ -77,7 +83,8 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 			if !known {
 				k = len(out.Partitions)
 				byKey[key{t.Topic, p.Partition}] = k
-				out.Partitions = append(out.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
+				out.Partitions = append(out.Partitions,
+					kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
 			}
 			out.Partitions[k].LowWatermark, out.Partitions[k].ErrorCode = p.Offset, pendingErrorCode
 		}
@@ -93,16 +100,20 @@ func (c *Call) findTrimmableTopic(name string) (*metadata.Topic, *protocol.Error
 		return nil, err
 	}
 	if t.Internal {
-		return nil, protocol.Errorf(kerr.InvalidTopicException, "records of the internal topic %s cannot be deleted", name)
+		return nil, protocol.Errorf(kerr.InvalidTopicException, "records of the internal topic %s cannot be deleted",
+			name)
 	}
 	if policy := t.Settings().Policy; policy.Compact && !policy.Delete {
-		return nil, protocol.Errorf(kerr.PolicyViolation, "records of topic %s cannot be deleted: its cleanup.policy is compact", name)
+		return nil, protocol.Errorf(kerr.PolicyViolation,
+			"records of topic %s cannot be deleted: its cleanup.policy is compact", name)
 	}
 	return t, nil
 }
 
 // trimPartition sends one trim to the partition's leader.
-func (d *deleteRecordsState) trimPartition(t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopicPartition, err *protocol.Error) {
+func (d *deleteRecordsState) trimPartition(
+	t *metadata.Topic, part *kmsg.DeleteRecordsResponseTopicPartition, err *protocol.Error,
+) {
 	offset := part.LowWatermark
 	part.LowWatermark = -1
 	var l localPartition

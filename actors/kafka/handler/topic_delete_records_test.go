@@ -20,7 +20,8 @@ func (c *cluster) deleteRecords(topic string, timeout int32, offsets ...int64) *
 	r, t := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic()
 	r.Version, r.TimeoutMillis, t.Topic = 2, timeout, topic
 	for p, offset := range offsets {
-		t.Partitions = append(t.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: int32(p), Offset: offset})
+		t.Partitions = append(t.Partitions,
+			kmsg.DeleteRecordsRequestTopicPartition{Partition: int32(p), Offset: offset})
 	}
 	r.Topics = append(r.Topics, t)
 	return sendRequest[*kmsg.DeleteRecordsResponse](c, r)
@@ -33,11 +34,13 @@ func TestDeleteRecordsRejectsCompactedAndInternalTopics(t *testing.T) {
 		code   int16
 	}{{"compact", kerr.PolicyViolation.Code}, {"compact,delete", 0}, {"delete", 0}} {
 		c := newCluster(t, map[string]string{"cleanup.policy": want.policy})
-		if p := c.produce(9, -1, batch.Build([]batch.Record{{Key: []byte("k"), Value: []byte("v")}})); p.ErrorCode != 0 {
+		if p := c.produce(9, -1,
+			batch.Build([]batch.Record{{Key: []byte("k"), Value: []byte("v")}})); p.ErrorCode != 0 {
 			t.Fatalf("%+v", p)
 		}
 		got := c.deleteRecords(c.topic, 10_000, -1).Topics[0].Partitions[0]
-		if got.ErrorCode != want.code || got.ErrorCode == 0 && got.LowWatermark != 1 || got.ErrorCode != 0 && got.LowWatermark != -1 {
+		if got.ErrorCode != want.code || got.ErrorCode == 0 && got.LowWatermark != 1 ||
+			got.ErrorCode != 0 && got.LowWatermark != -1 {
 			t.Errorf("%s: %+v, want %v", want.policy, got, kerr.ErrorForCode(want.code))
 		}
 	}
@@ -61,7 +64,8 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	for i := range int64(4) {
-		if got := c.deleteRecords(c.topic, int32(-i), i).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.LowWatermark != i {
+		if got := c.deleteRecords(c.topic, int32(-i), i).Topics[0].Partitions[0]; got.ErrorCode != 0 ||
+			got.LowWatermark != i {
 			t.Errorf("timeout %d: %+v, want %d", -i, got, i)
 		}
 	}
@@ -69,7 +73,8 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 	r.Version, r.TimeoutMillis = 2, 1000
 	for _, offset := range []int64{7, 4, 5} {
 		t := kmsg.NewDeleteRecordsRequestTopic()
-		t.Topic, t.Partitions = c.topic, []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}, {Offset: offset + 1}}
+		t.Topic, t.Partitions =
+			c.topic, []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}, {Offset: offset + 1}}
 		r.Topics = append(r.Topics, t)
 	}
 	got := sendRequest[*kmsg.DeleteRecordsResponse](c, r)

@@ -95,14 +95,18 @@ func (c *Call) topicPageError(name string, err *protocol.Error) kmsg.DescribeTop
 	return out
 }
 
-func (c *Call) topicPage(t *metadata.Topic, partitions []*metadata.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
+func (c *Call) topicPage(
+	t *metadata.Topic, partitions []*metadata.Partition,
+) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &t.Name, t.ID, t.Internal, c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
+	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations =
+		&t.Name, t.ID, t.Internal, c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	for _, p := range partitions {
 		known := describePartition(c.Cluster, p)
 		entry := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		entry.ErrorCode, entry.Partition, entry.LeaderID, entry.LeaderEpoch = known.ErrorCode, known.Partition, known.Leader, known.LeaderEpoch
+		entry.ErrorCode, entry.Partition, entry.LeaderID, entry.LeaderEpoch =
+			known.ErrorCode, known.Partition, known.Leader, known.LeaderEpoch
 		entry.Replicas, entry.ISR, entry.OfflineReplicas = known.Replicas, known.ISR, known.OfflineReplicas
 		// Raft needs no ELR: it elects only replicas that have all committed entries.
 		entry.EligibleLeaderReplicas, entry.LastKnownELR = []int32{}, []int32{}

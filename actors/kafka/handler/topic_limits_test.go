@@ -51,7 +51,11 @@ func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), b
 	closed := make(chan struct{})
 	t.Cleanup(func() { close(closed) })
 	handle(&Call{
-		Request: &server.Request{Body: body, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{Closed: closed, Values: map[string]any{}}},
+		Request: &server.Request{
+			Body:       body,
+			Client:     fakeAddr("10.0.0.1:1"),
+			Connection: &server.Connection{Closed: closed, Values: map[string]any{}},
+		},
 		Cluster: c, log: slog.New(slog.DiscardHandler), pending: p,
 	})
 	select {
@@ -98,9 +102,11 @@ func TestPartitionLimitsCheckedBeforePlacement(t *testing.T) {
 		{[]string{"one"}, 0, 1, kerr.InvalidPartitions, ""},
 		{[]string{"one"}, -2, 1, kerr.InvalidPartitions, ""},
 	} {
-		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, createTopicsRequest(tc.names, tc.n, tc.replicas))
+		r := callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics,
+			createTopicsRequest(tc.names, tc.n, tc.replicas))
 		for _, topic := range r.Topics {
-			assertKafkaError(t, fmt.Sprintf("%v of %d", tc.names, tc.n), responseError(topic.ErrorCode, topic.ErrorMessage), tc.want, tc.text)
+			assertKafkaError(t, fmt.Sprintf("%v of %d", tc.names, tc.n),
+				responseError(topic.ErrorCode, topic.ErrorMessage), tc.want, tc.text)
 		}
 	}
 	grow := kmsg.NewPtrCreatePartitionsRequest()
@@ -178,7 +184,8 @@ func TestForEachConcurrentlyLimit(t *testing.T) {
 		active.Add(-1)
 	})
 	if all.Load() != 1000 || peak.Load() > maxRequestConcurrency {
-		t.Errorf("got %d calls with peak concurrency %d, want 1000 within maxRequestConcurrency", all.Load(), peak.Load())
+		t.Errorf("got %d calls with peak concurrency %d, want 1000 within maxRequestConcurrency",
+			all.Load(), peak.Load())
 	}
 }
 
@@ -227,7 +234,8 @@ func TestAutoCreateStopsAfterTimeout(t *testing.T) {
 	}
 	got := callHandler[*kmsg.MetadataResponse](t, l, clusterMetadata, r)
 	if l.placed > 0 || len(got.Topics) != 100 || got.Topics[99].ErrorCode != kerr.LeaderNotAvailable.Code {
-		t.Errorf("got %d placements, %d topics and last error %v; want 0, 100 and LEADER_NOT_AVAILABLE", l.placed, len(got.Topics), kerr.ErrorForCode(got.Topics[99].ErrorCode))
+		t.Errorf("got %d placements, %d topics and last error %v; want 0, 100 and LEADER_NOT_AVAILABLE",
+			l.placed, len(got.Topics), kerr.ErrorForCode(got.Topics[99].ErrorCode))
 	}
 }
 
@@ -236,7 +244,8 @@ func TestListTransactionsLimitsPattern(t *testing.T) {
 	for _, pattern := range []string{strings.Repeat("a", 2000), "(?:a{1000}|b{1000})", "a)|(b"} {
 		r := kmsg.NewPtrListTransactionsRequest()
 		r.Version, r.TransactionalIDPattern = 2, &pattern
-		if got := callHandler[*kmsg.ListTransactionsResponse](t, newACLCluster(t, metadata.LatestLevels()), listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
+		if got := callHandler[*kmsg.ListTransactionsResponse](t, newACLCluster(t, metadata.LatestLevels()),
+			listTransactions, r); got.ErrorCode != kerr.InvalidRegularExpression.Code {
 			t.Errorf("%.20s: %+v", pattern, got)
 		}
 	}

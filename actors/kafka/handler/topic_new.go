@@ -83,11 +83,13 @@ func (n *newTopic) resolveCounts(c Cluster) error {
 	if n.replicas == -1 {
 		n.useDefaultReplicationFactor(c, "default.replication.factor")
 	}
-	if eligible := c.Image().NumEligibleNodes(); n.replicas > eligible && eligible > 0 && c.Setting("replication.factor.clamp.enable").Bool() {
+	if eligible := c.Image().NumEligibleNodes(); n.replicas > eligible && eligible > 0 &&
+		c.Setting("replication.factor.clamp.enable").Bool() {
 		n.targetReplicas, n.replicas, n.clamped = n.replicas, eligible, true
 	}
 	if n.partitions < 1 {
-		return protocol.Errorf(kerr.InvalidPartitions, "Number of partitions must be larger than 0, or -1 to use the default value.")
+		return protocol.Errorf(kerr.InvalidPartitions,
+			"Number of partitions must be larger than 0, or -1 to use the default value.")
 	}
 	if n.partitions > maxPartitionsPerRequest {
 		return errTooManyPartitions
@@ -108,7 +110,12 @@ func newID() [16]byte { return metadata.WithoutLeadingDash(uuid.New()) }
 // command returns the metadata command for the planned topic, with a new topic ID.
 func (n *newTopic) command() *metadata.CreateTopic {
 	return &metadata.CreateTopic{
-		Name: n.name, ID: newID(), Internal: n.internal, Placement: n.placement, Configs: n.configs, TargetVoters: n.targetReplicas,
+		Name:         n.name,
+		ID:           newID(),
+		Internal:     n.internal,
+		Placement:    n.placement,
+		Configs:      n.configs,
+		TargetVoters: n.targetReplicas,
 	}
 }
 
@@ -160,7 +167,10 @@ func ensureInternalTopic(ctx context.Context, c Cluster, name string, partitions
 		return err
 	}
 	n := newTopic{
-		name: name, partitions: int(intSetting(c, partitions)), configs: map[string]string{"cleanup.policy": "compact"}, internal: true,
+		name:       name,
+		partitions: int(intSetting(c, partitions)),
+		configs:    map[string]string{"cleanup.policy": "compact"},
+		internal:   true,
 	}
 	n.useDefaultReplicationFactor(c, replicas)
 	err := n.plan(c)

@@ -40,8 +40,12 @@ func addOffsetsToTxn(c *Call) {
 			return
 		}
 		a := txn.AddPartitionsRequest{
-			TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch,
-			Topics: []txn.Topic{{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}}},
+			TransactionalID: request.TransactionalID,
+			ProducerID:      request.ProducerID,
+			ProducerEpoch:   request.ProducerEpoch,
+			Topics: []txn.Topic{
+				{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}},
+			},
 		}
 		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
 			coord.AddPartitions(now, a, respond)

@@ -28,7 +28,12 @@ func addPartitionsToTxn(c *Call) {
 	for _, t := range request.Topics {
 		topics = append(topics, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
 	}
-	a := txn.AddPartitionsRequest{TransactionalID: request.TransactionalID, ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch, Topics: topics}
+	a := txn.AddPartitionsRequest{
+		TransactionalID: request.TransactionalID,
+		ProducerID:      request.ProducerID,
+		ProducerEpoch:   request.ProducerEpoch,
+		Topics:          topics,
+	}
 	c.addTxnPartitionsForClient(a, false, func(errorFor partitionErrorFunc) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
@@ -61,7 +66,12 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 		out := &r.Transactions[i]
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
 		out.TransactionalID = t.TransactionalID
-		a := txn.AddPartitionsRequest{TransactionalID: t.TransactionalID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Version: 2}
+		a := txn.AddPartitionsRequest{
+			TransactionalID: t.TransactionalID,
+			ProducerID:      t.ProducerID,
+			ProducerEpoch:   t.ProducerEpoch,
+			Version:         2,
+		}
 		for _, topic := range t.Topics {
 			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}

@@ -27,9 +27,10 @@ func describeTransactions(c *Call) {
 		}
 		c.Transaction(id, authz.Describe).DoLinearizable(func(_ int64, coord *txn.Coordinator) {
 			out := coord.Describe(id)
-			out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
-				return !c.isAllowed(authz.Describe, authz.Topic, t.Topic)
-			})
+			out.Topics = slices.DeleteFunc(out.Topics,
+				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+					return !c.isAllowed(authz.Describe, authz.Topic, t.Topic)
+				})
 			coord.AfterCommit(id, func(err *kerr.Error) {
 				if err != nil {
 					reject(err)

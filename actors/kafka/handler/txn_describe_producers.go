@@ -58,7 +58,9 @@ func (c *Call) queryProducerStates(topic string, n int32, done func([]partition.
 	ref.Send(&replica.DescribeProducers{Done: done})
 }
 
-func describeProducersEntry(n int32, states []partition.ProducerState, err *protocol.Error) kmsg.DescribeProducersResponseTopicPartition {
+func describeProducersEntry(
+	n int32, states []partition.ProducerState, err *protocol.Error,
+) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.NewDescribeProducersResponseTopicPartition()
 	out.Partition, out.ActiveProducers = n, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 	if err != nil {
@@ -67,7 +69,8 @@ func describeProducersEntry(n int32, states []partition.ProducerState, err *prot
 	}
 	for _, s := range states {
 		p := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-		p.ProducerID, p.ProducerEpoch, p.LastSequence, p.LastTimestamp = s.ID, int32(s.Epoch), s.LastSequence, s.LastTimestamp
+		p.ProducerID, p.ProducerEpoch, p.LastSequence, p.LastTimestamp =
+			s.ID, int32(s.Epoch), s.LastSequence, s.LastTimestamp
 		p.CoordinatorEpoch, p.CurrentTxnStartOffset = s.CoordinatorEpoch, s.TransactionStart
 		out.ActiveProducers = append(out.ActiveProducers, p)
 	}

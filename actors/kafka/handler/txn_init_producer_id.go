@@ -71,7 +71,9 @@ func (ids *producerIDAllocator) allocate(c *Call) (int64, error) {
 	if ids.next == ids.end {
 		ctx, cancel := c.contextWithTimeout(producerIDTimeoutMS)
 		defer cancel()
-		result, err := ids.cluster.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize}})
+		result, err := ids.cluster.Submit(ctx, metadata.Command{
+			AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize},
+		})
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
 		}

@@ -16,7 +16,9 @@ import (
 )
 
 // transactionStates are the state names that Kafka exposes to clients.
-var transactionStates = []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence"}
+var transactionStates = []string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "PrepareEpochFence",
+}
 
 // Version notes
 //

@@ -69,10 +69,11 @@ func TestListTransactionsFiltersBeforeAllocating(t *testing.T) {
 	r.Version, r.TransactionalIDPattern = 2, kmsg.StringPtr("till-[012]-.*")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got := callHandler[*kmsg.ListTransactionsResponse](t, &fakeCluster{authorizer: suffixAuthorizer{suffix: "-77"}}, func(c *Call) {
-		c.transactions = all
-		listTransactions(c)
-	}, r)
+	got := callHandler[*kmsg.ListTransactionsResponse](t, &fakeCluster{authorizer: suffixAuthorizer{suffix: "-77"}},
+		func(c *Call) {
+			c.transactions = all
+			listTransactions(c)
+		}, r)
 	runtime.ReadMemStats(&after)
 	if got.ErrorCode != 0 || len(got.TransactionStates) != 3 {
 		t.Errorf("got %+v, want 3 transactions", got)
@@ -120,7 +121,8 @@ func TestListTransactionsSharesMemoryLimit(t *testing.T) {
 		}
 		defer c.Close()
 		c.SetDeadline(time.Now().Add(time.Minute))
-		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrListTransactionsRequest(), 1)); err != nil {
+		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrListTransactionsRequest(),
+			1)); err != nil {
 			t.Fatal(err)
 		}
 		<-l.handled
@@ -139,7 +141,8 @@ func TestListTransactionsSharesMemoryLimit(t *testing.T) {
 		case got.ErrorCode == 0 && n == 5*idsPerCoordinator+1:
 			complete++
 		case got.ErrorCode != kerr.CoordinatorLoadInProgress.Code || n > 0:
-			t.Errorf("got %d IDs with error %v, want a complete list or an empty retriable response", n, kerr.ErrorForCode(got.ErrorCode))
+			t.Errorf("got %d IDs with error %v, want a complete list or an empty retriable response",
+				n, kerr.ErrorForCode(got.ErrorCode))
 		}
 	}
 	if complete < 1 || complete > 6 {

@@ -23,7 +23,12 @@ import (
 // txnOffsetCommit commits a group's offsets in a producer's transaction.
 func txnOffsetCommit(c *Call) {
 	request := c.Body.(*kmsg.TxnOffsetCommitRequest)
-	t := &txnOffsetCommitState{Call: c, request: request, allTopics: request.Topics, topics: c.authorizedTopicLookup(authz.Read)}
+	t := &txnOffsetCommitState{
+		Call:      c,
+		request:   request,
+		allTopics: request.Topics,
+		topics:    c.authorizedTopicLookup(authz.Read),
+	}
 	if request.Version >= 6 {
 		t.resolveTopicNames()
 	}
@@ -63,7 +68,9 @@ func (t *txnOffsetCommitState) joinAndCommit(now int64, coord *group.Coordinator
 	guard, rejected := coord.BeginTxnCommit(t.request)
 	switch {
 	case rejected != nil:
-		t.reject(protocol.Errorf(rejected, "the group coordinator cannot currently accept transactional offsets from producer %d", t.request.ProducerID))
+		t.reject(protocol.Errorf(rejected,
+			"the group coordinator cannot currently accept transactional offsets from producer %d",
+			t.request.ProducerID))
 	case guard.Joined():
 		t.commit(now, coord, guard)
 	default:
@@ -94,9 +101,12 @@ func (t *txnOffsetCommitState) newJoinRequest() (txn.JoinRequest, *protocol.Erro
 		return txn.JoinRequest{}, err
 	}
 	return txn.JoinRequest{
-		TransactionalID: t.request.TransactionalID, ProducerID: t.request.ProducerID, ProducerEpoch: t.request.ProducerEpoch,
-		Topic: metadata.ConsumerOffsets, Partition: coordination.PartitionOf(t.request.Group, len(offsets.Partitions)),
-		VerifyOnly: t.request.Version < 5,
+		TransactionalID: t.request.TransactionalID,
+		ProducerID:      t.request.ProducerID,
+		ProducerEpoch:   t.request.ProducerEpoch,
+		Topic:           metadata.ConsumerOffsets,
+		Partition:       coordination.PartitionOf(t.request.Group, len(offsets.Partitions)),
+		VerifyOnly:      t.request.Version < 5,
 	}, nil
 }
 
@@ -153,7 +163,8 @@ func (t *txnOffsetCommitState) resolveTopicNames() {
 func (t *txnOffsetCommitState) filterAuthorizedTopics() (denied []kmsg.TxnOffsetCommitResponseTopic) {
 	var allowed []kmsg.TxnOffsetCommitRequestTopic
 	for _, topic := range t.request.Topics {
-		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown || t.authorize(authz.Read, authz.Topic, topic.Topic) {
+		if unknown := t.request.Version >= 6 && topic.Topic == ""; unknown ||
+			t.authorize(authz.Read, authz.Topic, topic.Topic) {
 			allowed = append(allowed, topic)
 		} else {
 			denied = append(denied, txnOffsetCommitTopicError(topic, errTopicDenied))
@@ -164,7 +175,9 @@ func (t *txnOffsetCommitState) filterAuthorizedTopics() (denied []kmsg.TxnOffset
 }
 
 // txnOffsetCommitTopicError returns a response entry with err set on every partition of t.
-func txnOffsetCommitTopicError(t kmsg.TxnOffsetCommitRequestTopic, err *protocol.Error) kmsg.TxnOffsetCommitResponseTopic {
+func txnOffsetCommitTopicError(
+	t kmsg.TxnOffsetCommitRequestTopic, err *protocol.Error,
+) kmsg.TxnOffsetCommitResponseTopic {
 	topic := kmsg.NewTxnOffsetCommitResponseTopic()
 	topic.Topic, topic.TopicID = t.Topic, t.TopicID
 	for _, p := range t.Partitions {

@@ -26,12 +26,17 @@ func (c *aclRevokingCluster) JoinTransaction(_ txn.JoinRequest, done func(*proto
 func TestTxnOffsetCommitCompletesAfterACLRevocation(t *testing.T) {
 	c := &aclRevokingCluster{&stubCluster{limitedCluster: &limitedCluster{newFakeCluster(t, 4), 1000}}}
 	c.authorizer = authorizerFunc(func(Permission) bool { return true })
-	c.Image().Topics[metadata.ConsumerOffsets] = &metadata.Topic{Name: metadata.ConsumerOffsets, Partitions: make([]*metadata.Partition, 1)}
-	groups := &fakeGroups{coord: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" })}
+	c.Image().Topics[metadata.ConsumerOffsets] = &metadata.Topic{
+		Name: metadata.ConsumerOffsets, Partitions: make([]*metadata.Partition, 1),
+	}
+	groups := &fakeGroups{
+		coord: group.New(group.Config{Offsets: offsets.Config{MaxMetadataBytes: 10}}, func() string { return "m" }),
+	}
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.Version, r.TransactionalID, r.Group, r.ProducerID, r.Generation = 5, "x", "g", 1, -1
 	topic := kmsg.NewTxnOffsetCommitRequestTopic()
-	topic.Topic, topic.Partitions = "t", []kmsg.TxnOffsetCommitRequestTopicPartition{kmsg.NewTxnOffsetCommitRequestTopicPartition()}
+	topic.Topic, topic.Partitions =
+		"t", []kmsg.TxnOffsetCommitRequestTopicPartition{kmsg.NewTxnOffsetCommitRequestTopicPartition()}
 	r.Topics = append(r.Topics, topic)
 	got := callHandler[*kmsg.TxnOffsetCommitResponse](t, c, func(call *Call) {
 		call.groups = groups

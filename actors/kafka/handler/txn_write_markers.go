@@ -27,7 +27,12 @@ func writeTxnMarkers(c *Call) {
 	all := make([]txnmarker.Request, len(request.Markers))
 	for i, m := range request.Markers {
 		all[i] = txnmarker.Request{
-			Marker:  batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: batch.NoCoordinator, Commit: m.Committed},
+			Marker: batch.Marker{
+				ProducerID:       m.ProducerID,
+				ProducerEpoch:    m.ProducerEpoch,
+				CoordinatorEpoch: batch.NoCoordinator,
+				Commit:           m.Committed,
+			},
 			Version: m.TransactionVersion,
 		}
 		for _, t := range m.Topics {
@@ -61,7 +66,9 @@ func (c *Call) authorizeWriteTxnMarkers() *protocol.Error {
 
 // buildWriteTxnMarkersResponse builds the response, calling code for the result of each marker and
 // partition.
-func buildWriteTxnMarkersResponse(request *kmsg.WriteTxnMarkersRequest, code func(marker int, topic string, partition int32) int16) *kmsg.WriteTxnMarkersResponse {
+func buildWriteTxnMarkersResponse(
+	request *kmsg.WriteTxnMarkersRequest, code func(marker int, topic string, partition int32) int16,
+) *kmsg.WriteTxnMarkersResponse {
 	r := request.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	for i, m := range request.Markers {
 		out := kmsg.NewWriteTxnMarkersResponseMarker()

@@ -50,7 +50,8 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		case field == nil:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
 		case *field != "":
-			return e, protocol.Errorf(kerr.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s", p.Type)
+			return e, protocol.Errorf(kerr.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s",
+				p.Type)
 		case name == "" || p.Name != nil && name == metadata.DefaultEntity:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Empty %s not supported", p.Type)
 		}
@@ -60,7 +61,8 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 	case e == metadata.QuotaEntity{}:
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid empty client quota entity")
 	case e.IP != "" && (e.User != "" || e.ClientID != ""):
-		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+		return e, protocol.Errorf(kerr.InvalidRequest,
+			"Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	case e.IP != "" && e.IP != metadata.DefaultEntity:
 		var valid bool
 		if e.IP, valid = NormalizeIP(e.IP); !valid {

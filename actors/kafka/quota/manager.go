@@ -25,7 +25,11 @@ const (
 // is as short as Kafka's because it also delays heartbeats, and longer delays would expire group
 // sessions.
 var maxThrottleTime = [numKinds]time.Duration{
-	ProduceBytes: time.Minute, FetchBytes: time.Minute, RequestTime: time.Second, ControllerMutations: time.Minute, Connections: time.Minute,
+	ProduceBytes:        time.Minute,
+	FetchBytes:          time.Minute,
+	RequestTime:         time.Second,
+	ControllerMutations: time.Minute,
+	Connections:         time.Minute,
 }
 
 // Manager tracks quota usage. It is safe for concurrent use, and callers supply the current time.
@@ -107,7 +111,9 @@ func (k *Manager) AllowConnection(q *metadata.Quotas, now time.Time, from netip.
 	return charged
 }
 
-func (k *Manager) charge(c Client, entity metadata.QuotaEntity, now time.Time, kind Kind, rate, amount float64, rejectIfOverQuota bool) (wait time.Duration, charged bool) {
+func (k *Manager) charge(
+	c Client, entity metadata.QuotaEntity, now time.Time, kind Kind, rate, amount float64, rejectIfOverQuota bool,
+) (wait time.Duration, charged bool) {
 	all := &k.kinds[kind]
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -191,7 +197,9 @@ func (k *Manager) TopUsage(n int) (all []Usage) {
 		}
 		k.kinds[kind].mu.Unlock()
 		slices.SortFunc(usages, func(a, b Usage) int {
-			return cmp.Or(cmp.Compare(b.Throttled, a.Throttled), cmp.Compare(b.Used/b.Limit, a.Used/a.Limit), cmp.Compare(a.Entity.User+"/"+a.Entity.ClientID+"/"+a.Entity.IP, b.Entity.User+"/"+b.Entity.ClientID+"/"+b.Entity.IP))
+			return cmp.Or(cmp.Compare(b.Throttled, a.Throttled), cmp.Compare(b.Used/b.Limit, a.Used/a.Limit),
+				cmp.Compare(a.Entity.User+"/"+a.Entity.ClientID+"/"+a.Entity.IP,
+					b.Entity.User+"/"+b.Entity.ClientID+"/"+b.Entity.IP))
 		})
 		all = append(all, usages[:min(n, len(usages))]...)
 	}

@@ -29,7 +29,10 @@ const (
 	numKinds
 )
 
-var kindNames = [numKinds]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+var kindNames = [numKinds]string{
+	"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
+	"connection_creation_rate",
+}
 
 // String returns Kafka's name of the quota.
 func (k Kind) String() string { return kindNames[k] }
@@ -86,4 +89,6 @@ func connectionLimit(q *metadata.Quotas, from netip.Addr) (rate float64, shared 
 }
 
 // maxIntegerLimits holds the maximum value of each kind that requires an integer limit.
-var maxIntegerLimits = map[Kind]float64{ProduceBytes: math.MaxInt64, FetchBytes: math.MaxInt64, Connections: math.MaxInt32}
+var maxIntegerLimits = map[Kind]float64{
+	ProduceBytes: math.MaxInt64, FetchBytes: math.MaxInt64, Connections: math.MaxInt32,
+}

@@ -44,7 +44,10 @@ func TestQuotaPrecedence(t *testing.T) {
 	for i, c := range []struct {
 		spec   string // entity whose quota is added
 		shared string // expected meter for user u and client ID c
-	}{{"/*", "/c"}, {"/c", "/c"}, {"*/", "u/"}, {"*/*", "u/c"}, {"*/c", "u/c"}, {"u/", "u/"}, {"u/*", "u/c"}, {"u/c", "u/c"}} {
+	}{
+		{"/*", "/c"}, {"/c", "/c"}, {"*/", "u/"}, {"*/*", "u/c"}, {"*/c", "u/c"}, {"u/", "u/"}, {"u/*", "u/c"},
+		{"u/c", "u/c"},
+	} {
 		all[c.spec] = float64(i + 1)
 		rate, shared, ok := Client{User: "u", ClientID: "c"}.limit(newQuotas(ProduceBytes, all), ProduceBytes)
 		if !ok || rate != float64(i+1) || shared != parseTestEntity(c.shared) {
@@ -80,7 +83,8 @@ func TestChargeReturnsThrottleTime(t *testing.T) {
 	q = newQuotas(ProduceBytes, map[string]float64{"*/": 100_000})
 	charge("a", 4*time.Second, 0, 0)
 	charge("a", time.Hour, 1_000_000, 0)
-	if top := k.TopUsage(1); len(top) != 1 || top[0].Entity.User != "a" || top[0].Used != 1_101_300+100 && top[0].Used != 1_101_300 || top[0].Throttled != 63*time.Second {
+	if top := k.TopUsage(1); len(top) != 1 || top[0].Entity.User != "a" ||
+		top[0].Used != 1_101_300+100 && top[0].Used != 1_101_300 || top[0].Throttled != 63*time.Second {
 		t.Errorf("%+v", top)
 	}
 }
@@ -90,11 +94,13 @@ func TestLoweredQuotaPreservesThrottleTime(t *testing.T) {
 	k, c := NewManager(), Client{User: "u"}
 	k.Charge(newQuotas(FetchBytes, map[string]float64{"u/": 1024}), startTime, c, FetchBytes, 12*1024)
 	lower := newQuotas(FetchBytes, map[string]float64{"u/": 1})
-	if got := k.Charge(lower, startTime, c, FetchBytes, 0); got != 2*time.Second || k.ExceedsMaxThrottle(lower, startTime, c, FetchBytes) {
+	if got := k.Charge(lower, startTime, c, FetchBytes, 0); got != 2*time.Second ||
+		k.ExceedsMaxThrottle(lower, startTime, c, FetchBytes) {
 		t.Errorf("got throttle time %v, want 2s", got)
 	}
 	k.Charge(lower, startTime, c, FetchBytes, 60)
-	if !k.ExceedsMaxThrottle(lower, startTime.Add(time.Second), c, FetchBytes) || k.ExceedsMaxThrottle(lower, startTime.Add(3*time.Second), c, FetchBytes) {
+	if !k.ExceedsMaxThrottle(lower, startTime.Add(time.Second), c, FetchBytes) ||
+		k.ExceedsMaxThrottle(lower, startTime.Add(3*time.Second), c, FetchBytes) {
 		t.Error("want ExceedsMaxThrottle only while the excess is at least one minute")
 	}
 }
@@ -104,7 +110,8 @@ func TestLoweredQuotaPreservesThrottleTime(t *testing.T) {
 func TestRequestTimeThrottleCapped(t *testing.T) {
 	k, q := NewManager(), newQuotas(RequestTime, map[string]float64{"u/": 100})
 	for i, amount := range []float64{1e6, 0, 0, 0} {
-		if got := k.Charge(q, startTime.Add(time.Duration(i)*time.Minute), Client{User: "u"}, RequestTime, amount); got != time.Second {
+		if got := k.Charge(q, startTime.Add(time.Duration(i)*time.Minute), Client{User: "u"}, RequestTime,
+			amount); got != time.Second {
 			t.Errorf("got throttle time %v after %d minutes, want 1s", got, i)
 		}
 	}
@@ -176,7 +183,9 @@ func TestOverflowMetersIsolateClients(t *testing.T) {
 		}
 	}
 	k, q := NewManager(), newQuotas(Connections, nil)
-	q.ByEntity[metadata.QuotaEntity{IP: metadata.DefaultEntity}] = metadata.Quota{Limits: map[string]float64{"connection_creation_rate": 1}}
+	q.ByEntity[metadata.QuotaEntity{IP: metadata.DefaultEntity}] = metadata.Quota{
+		Limits: map[string]float64{"connection_creation_rate": 1},
+	}
 	admitted := true
 	for i := range maxMeters + 20 {
 		admitted = k.AllowConnection(q, startTime, netip.AddrFrom16([16]byte{0: 0x20, 14: byte(i >> 8), 15: byte(i)}))
@@ -204,7 +213,8 @@ func TestEntityNamesSanitized(t *testing.T) {
 		k.Charge(q, startTime, Client{User: id, ClientID: id}, ProduceBytes, 5)
 	}
 	for _, u := range k.TopUsage(10) {
-		if e := u.Entity; len(e.User) > 255 || !utf8.ValidString(e.User) || len(e.ClientID) > 255 || !utf8.ValidString(e.ClientID) || e.ClientID == "" {
+		if e := u.Entity; len(e.User) > 255 || !utf8.ValidString(e.User) || len(e.ClientID) > 255 ||
+			!utf8.ValidString(e.ClientID) || e.ClientID == "" {
 			t.Errorf("unsanitized client ID %q or user %q", e.ClientID, e.User)
 		}
 	}
@@ -217,7 +227,10 @@ func TestEntities(t *testing.T) {
 		want    metadata.QuotaEntity
 		wantErr bool
 	}{
-		{parts: []Part{{UserType, name("u")}, {ClientIDType, nil}}, want: metadata.QuotaEntity{User: "u", ClientID: metadata.DefaultEntity}},
+		{
+			parts: []Part{{UserType, name("u")}, {ClientIDType, nil}},
+			want:  metadata.QuotaEntity{User: "u", ClientID: metadata.DefaultEntity},
+		},
 		{parts: []Part{{IPType, name("::ffff:10.0.0.1")}}, want: metadata.QuotaEntity{IP: "10.0.0.1"}},
 		{parts: []Part{{IPType, nil}}, want: metadata.QuotaEntity{IP: metadata.DefaultEntity}},
 		{parts: nil, wantErr: true},
@@ -246,8 +259,10 @@ func TestLimitsAreChecked(t *testing.T) {
 		value float64
 		valid bool
 	}{
-		{user, "producer_byte_rate", 1, true}, {user, "producer_byte_rate", 0, false}, {user, "producer_byte_rate", 1.5, false}, {user, "request_percentage", 0.5, true},
-		{user, "connection_creation_rate", 1, false}, {ip, "connection_creation_rate", 1, true}, {ip, "connection_creation_rate", 1 << 40, false},
+		{user, "producer_byte_rate", 1, true}, {user, "producer_byte_rate", 0, false},
+		{user, "producer_byte_rate", 1.5, false}, {user, "request_percentage", 0.5, true},
+		{user, "connection_creation_rate", 1, false}, {ip, "connection_creation_rate", 1, true},
+		{ip, "connection_creation_rate", 1 << 40, false},
 		{ip, "producer_byte_rate", 1, false}, {user, "nonsense", 1, false},
 	} {
 		if err := CheckLimit(c.of, c.name, c.value); (err == nil) != c.valid {

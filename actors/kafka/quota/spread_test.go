@@ -31,18 +31,21 @@ func TestSpreadDelays(t *testing.T) {
 func TestSpreadDelaysRandomized(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
-		throttle, timeout, sizes, total := time.Duration(r.Int64N(int64(time.Minute))), time.Duration(r.Int64N(int64(time.Minute))), make([]int, r.IntN(20)), 0
+		throttle, timeout, sizes, total := time.Duration(r.Int64N(int64(time.Minute))),
+			time.Duration(r.Int64N(int64(time.Minute))), make([]int, r.IntN(20)), 0
 		for i := range sizes {
 			sizes[i] = r.IntN(1 << 20)
 			total += sizes[i]
 		}
 		delays := SpreadDelays(throttle, timeout, sizes)
-		if len(delays) != len(sizes) || !slices.IsSorted(delays) || len(delays) > 0 && (delays[0] != 0 || delays[len(delays)-1] > min(throttle/2, timeout/4, time.Second)) {
+		if len(delays) != len(sizes) || !slices.IsSorted(delays) ||
+			len(delays) > 0 && (delays[0] != 0 || delays[len(delays)-1] > min(throttle/2, timeout/4, time.Second)) {
 			t.Fatalf("throttle %v, timeout %v, sizes %v: invalid delays %v", throttle, timeout, sizes, delays)
 		}
 		period, sent := min(throttle/2, timeout/4, time.Second), 0
 		for i := range delays {
-			if due := float64(total) * float64(delays[i]) / float64(max(period, 1)); float64(sent) > due+float64(total)/1e3+1 {
+			if due := float64(total) * float64(delays[i]) / float64(max(period, 1)); float64(sent) > due+
+				float64(total)/1e3+1 {
 				t.Fatalf("rate exceeded: %d of %d bytes sent after %v of %v", sent, total, delays[i], period)
 			}
 			sent += sizes[i]

@@ -38,6 +38,8 @@ func (k *Manager) RecentThrottles(now time.Time, n int) (all []Throttle) {
 		}
 		k.kinds[kind].mu.Unlock()
 	}
-	slices.SortFunc(all, func(a, b Throttle) int { return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(b.Total, a.Total)) })
+	slices.SortFunc(all, func(a, b Throttle) int {
+		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(b.Total, a.Total))
+	})
 	return all[:min(n, len(all))]
 }

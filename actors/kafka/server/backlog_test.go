@@ -17,7 +17,9 @@ func countPipelined(t *testing.T, n int, frame []byte, response func(*Request, *
 
 // countPipelinedAcrossConns is countPipelined for several connections. It first waits for
 // minHandled requests.
-func countPipelinedAcrossConns(t *testing.T, o Options, connections, n int, minHandled int64, frame []byte, response func(*Request, *Pending)) (handled int64) {
+func countPipelinedAcrossConns(
+	t *testing.T, o Options, connections, n int, minHandled int64, frame []byte, response func(*Request, *Pending),
+) (handled int64) {
 	var count atomic.Int64
 	pending := make(chan *Pending, connections)
 	s, address, _ := startServer(t, o, func(r *Request, p *Pending) {
@@ -57,7 +59,8 @@ func countPipelinedAcrossConns(t *testing.T, o Options, connections, n int, minH
 		c.Close()
 	}
 	eventually(t, "all memory released", func() bool {
-		return s.budget.inUse() == 0 && s.backlogBudget.bytes.Load() == 0 && s.options.Counters.Read().Outstanding() == ""
+		return s.budget.inUse() == 0 && s.backlogBudget.bytes.Load() == 0 &&
+			s.options.Counters.Read().Outstanding() == ""
 	})
 	return handled
 }
@@ -83,7 +86,10 @@ func TestBacklogBoundedPerConnection(t *testing.T) {
 	if n > 10 {
 		t.Errorf("got %d queued 300 KB responses, want at most 10", n)
 	}
-	for _, r := range []kmsg.Request{kmsg.NewPtrOffsetFetchRequest(), kmsg.NewPtrConsumerGroupDescribeRequest(), kmsg.NewPtrDescribeProducersRequest()} {
+	for _, r := range []kmsg.Request{
+		kmsg.NewPtrOffsetFetchRequest(), kmsg.NewPtrConsumerGroupDescribeRequest(),
+		kmsg.NewPtrDescribeProducersRequest(),
+	} {
 		n = countPipelined(t, 60, encode(r, min(r.MaxVersion(), 6), 2), func(_ *Request, p *Pending) {
 			time.AfterFunc(300*time.Millisecond, func() { p.Resolve(newLargeResponse(300_000)) })
 		})
@@ -129,9 +135,12 @@ func TestBacklogBoundedAcrossConnections(t *testing.T) {
 	o := Options{ResponseBytes: 4 * backlogDivisor * mib}
 	for name, response := range map[string]func(*Pending){
 		"immediate": func(p *Pending) { p.Resolve(newLargeResponse(100_000)) },
-		"later":     func(p *Pending) { time.AfterFunc(20*time.Millisecond, func() { p.Resolve(newLargeResponse(100_000)) }) },
+		"later": func(p *Pending) {
+			time.AfterFunc(20*time.Millisecond, func() { p.Resolve(newLargeResponse(100_000)) })
+		},
 	} {
-		n := countPipelinedAcrossConns(t, o, connections, each, 20, request, func(_ *Request, p *Pending) { response(p) })
+		n := countPipelinedAcrossConns(t, o, connections, each, 20, request,
+			func(_ *Request, p *Pending) { response(p) })
 		if n > 45 {
 			t.Errorf("%s: got %d queued 100 KB responses, want at most 45 with a 4 MiB budget", name, n)
 		}
@@ -141,14 +150,18 @@ func TestBacklogBoundedAcrossConnections(t *testing.T) {
 // Describe and List APIs are classified by name.
 func TestMayHaveLargeResponse(t *testing.T) {
 	for _, key := range []kmsg.Key{
-		kmsg.Metadata, kmsg.OffsetFetch, kmsg.CreateTopics, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
-		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DescribeProducers, kmsg.DescribeTransactions, kmsg.DescribeLogDirs, kmsg.DescribeQuorum,
+		kmsg.Metadata, kmsg.OffsetFetch, kmsg.CreateTopics, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeGroups,
+		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
+		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DescribeProducers, kmsg.DescribeTransactions,
+		kmsg.DescribeLogDirs, kmsg.DescribeQuorum,
 	} {
 		if !mayHaveLargeResponse[key] {
 			t.Errorf("mayHaveLargeResponse[%s] = false, want true", key.Name())
 		}
 	}
-	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetCommit, kmsg.Heartbeat, kmsg.JoinGroup} {
+	for _, key := range []kmsg.Key{
+		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetCommit, kmsg.Heartbeat, kmsg.JoinGroup,
+	} {
 		if mayHaveLargeResponse[key] {
 			t.Errorf("mayHaveLargeResponse[%s] = true, want false", key.Name())
 		}
@@ -156,7 +169,8 @@ func TestMayHaveLargeResponse(t *testing.T) {
 }
 
 func TestBacklogAllowsManySmallResponses(t *testing.T) {
-	if n := countPipelinedAcrossConns(t, Options{}, 1, 100, 100, encode(kmsg.NewPtrHeartbeatRequest(), 3, 2), echo); n != 100 {
+	if n := countPipelinedAcrossConns(t, Options{}, 1, 100, 100, encode(kmsg.NewPtrHeartbeatRequest(), 3, 2),
+		echo); n != 100 {
 		t.Errorf("got %d requests handled during the fetch, want 100", n)
 	}
 }

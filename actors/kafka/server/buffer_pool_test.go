@@ -15,10 +15,14 @@ func TestPooledBufferCapacityBounded(t *testing.T) {
 		for mib := 1; mib <= 20; mib++ {
 			putBuffer(make([]byte, 0, mib<<20+round<<10))
 		}
-		for _, bytes := range []int{maxSharedBufferBytes + 1, 3 << 20 / 2, 2 << 20, 5 << 20, 15 << 20, maxPooledBufferBytes - 1, maxPooledBufferBytes, 40 << 20} {
+		for _, bytes := range []int{
+			maxSharedBufferBytes + 1, 3 << 20 / 2, 2 << 20, 5 << 20, 15 << 20, maxPooledBufferBytes - 1,
+			maxPooledBufferBytes, 40 << 20,
+		} {
 			b := getBuffer(bytes)
 			if len(b) != 0 || cap(b) > 2*bytes {
-				t.Fatalf("getBuffer(%d): got cap %d, len %d; want an empty buffer of at most twice the size", bytes, cap(b), len(b))
+				t.Fatalf("getBuffer(%d): got cap %d, len %d; want an empty buffer of at most twice the size",
+					bytes, cap(b), len(b))
 			}
 			if cap(b) > 0 {
 				reused++

@@ -56,7 +56,13 @@ func (s *Server) Clients(filter string, upperBound int) []Client {
 }
 
 func (c *conn) describeClient() Client {
-	info := Client{Listener: c.listener, Address: c.raw.RemoteAddr().String(), Principal: authz.Anonymous.String(), Since: c.since.UTC(), Waiting: c.waiting.Load()}
+	info := Client{
+		Listener:  c.listener,
+		Address:   c.raw.RemoteAddr().String(),
+		Principal: authz.Anonymous.String(),
+		Since:     c.since.UTC(),
+		Waiting:   c.waiting.Load(),
+	}
 	if identity := c.identity.Load(); identity != nil {
 		info.Principal, info.ClientID, info.Software = identity.principal.String(), identity.id, identity.software
 		if identity.version != "" {
@@ -67,5 +73,7 @@ func (c *conn) describeClient() Client {
 }
 
 func (c *Client) matches(text string) bool {
-	return slices.ContainsFunc([]string{c.Address, c.Principal, c.ClientID, c.Software}, func(s string) bool { return strings.Contains(s, text) })
+	return slices.ContainsFunc([]string{c.Address, c.Principal, c.ClientID, c.Software}, func(s string) bool {
+		return strings.Contains(s, text)
+	})
 }

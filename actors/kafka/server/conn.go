@@ -74,9 +74,20 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		}
 	}
 	c := &conn{
-		server: s, nc: nc, raw: raw, address: address, since: time.Now(), in: bufio.NewReaderSize(nc, readBufferBytes), listener: listener, closed: closed,
+		server:   s,
+		nc:       nc,
+		raw:      raw,
+		address:  address,
+		since:    time.Now(),
+		in:       bufio.NewReaderSize(nc, readBufferBytes),
+		listener: listener,
+		closed:   closed,
 		state: &Connection{
-			ID: s.lastConnID.Add(1), Closed: closed, From: authz.Client{Principal: authz.Anonymous, Host: host}, Values: make(map[string]any), Session: session,
+			ID:      s.lastConnID.Add(1),
+			Closed:  closed,
+			From:    authz.Client{Principal: authz.Anonymous, Host: host},
+			Values:  make(map[string]any),
+			Session: session,
 		},
 		queue:              make(chan *Pending, s.options.MaxPending),
 		readerWakeup:       make(chan struct{}, 1),

@@ -30,7 +30,8 @@ func TestPartialHandshakesDoNotBlockClients(t *testing.T) {
 	if err := tls.Client(dial(t, address), clientTLS).Handshake(); err != nil {
 		t.Errorf("handshake after stalled handshakes: %v", err)
 	}
-	if upperBound := int64(preauthBudgetBytes + preauthBudgetBytes/reserveDivisor + record); s.preauthBudget.inUse() > upperBound {
+	if upperBound := int64(preauthBudgetBytes + preauthBudgetBytes/reserveDivisor +
+		record); s.preauthBudget.inUse() > upperBound {
 		t.Errorf("handshakes use %d bytes, want at most %d", s.preauthBudget.inUse(), upperBound)
 	}
 }

@@ -10,7 +10,9 @@ import (
 
 func TestFirstErrorCode(t *testing.T) {
 	produce := kmsg.NewPtrProduceResponse()
-	produce.Topics = []kmsg.ProduceResponseTopic{{Partitions: []kmsg.ProduceResponseTopicPartition{{}, {ErrorCode: 6}, {ErrorCode: 7}}}}
+	produce.Topics = []kmsg.ProduceResponseTopic{
+		{Partitions: []kmsg.ProduceResponseTopicPartition{{}, {ErrorCode: 6}, {ErrorCode: 7}}},
+	}
 	fetch := kmsg.NewPtrFetchResponse()
 	fetch.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{ErrorCode: 1}}}}
 	session := kmsg.NewPtrFetchResponse()
@@ -20,7 +22,9 @@ func TestFirstErrorCode(t *testing.T) {
 	metadata := kmsg.NewPtrMetadataResponse()
 	metadata.Topics = []kmsg.MetadataResponseTopic{{Partitions: []kmsg.MetadataResponseTopicPartition{{ErrorCode: 5}}}}
 	share := kmsg.NewPtrShareFetchResponse()
-	share.Topics = []kmsg.ShareFetchResponseTopic{{Partitions: []kmsg.ShareFetchResponseTopicPartition{{}, {AcknowledgeErrorCode: 121}}}}
+	share.Topics = []kmsg.ShareFetchResponseTopic{
+		{Partitions: []kmsg.ShareFetchResponseTopicPartition{{}, {AcknowledgeErrorCode: 121}}},
+	}
 	described := kmsg.NewPtrCreateTopicsResponse()
 	described.Topics = []kmsg.CreateTopicsResponseTopic{{ConfigErrorCode: 29}}
 	heartbeat := kmsg.NewPtrHeartbeatResponse()

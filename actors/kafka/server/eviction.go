@@ -108,10 +108,13 @@ func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 	unusedOnly := s.hasManyUnusedConns()
 	for c := range s.conns {
 		since := c.idleSince()
-		if since == 0 || time.Duration(since.NanosUntil(now)) < s.options.MinIdleTime || !s.hasFairShare(c) || unusedOnly && !c.isUnused() {
+		if since == 0 || time.Duration(since.NanosUntil(now)) < s.options.MinIdleTime || !s.hasFairShare(c) ||
+			unusedOnly && !c.isUnused() {
 			continue
 		}
-		at, _ := slices.BinarySearchFunc(all, since, func(i evictionCandidate, m latency.Timestamp) int { return cmp.Compare(i.since, m) })
+		at, _ := slices.BinarySearchFunc(all, since, func(i evictionCandidate, m latency.Timestamp) int {
+			return cmp.Compare(i.since, m)
+		})
 		if at < maxEvictionCandidates {
 			all = slices.Insert(all[:min(len(all), maxEvictionCandidates-1)], at, evictionCandidate{c, since})
 		}
@@ -132,7 +135,8 @@ func (s *Server) evictIfFull(c *conn) (evicted bool, reason string) {
 	if victim.c != nil {
 		s.metrics.evicted.Add(1)
 		victim.c.close()
-		s.log.warn("evicted longest-idle client connection: connection limit reached", "client", victim.c.nc.RemoteAddr(), "listener", victim.c.listener,
+		s.log.warn("evicted longest-idle client connection: connection limit reached",
+			"client", victim.c.nc.RemoteAddr(), "listener", victim.c.listener,
 			"idle", time.Duration(victim.since.NanosUntil(latency.Now())).Round(time.Millisecond))
 	}
 	return victim.c != nil, reason

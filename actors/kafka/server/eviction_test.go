@@ -32,7 +32,11 @@ func TestEvictionAtDescriptorLimit(t *testing.T) {
 			t.Fatalf("client %d rejected despite %d idle connections", n, s.Connections())
 		}
 		c.SetDeadline(time.Time{}) // must not time out on a slow machine
-		go func() { io.Copy(io.Discard, c); c.Close(); ended.Add(1) }()
+		go func() {
+			io.Copy(io.Discard, c)
+			c.Close()
+			ended.Add(1)
+		}()
 		eventually(t, "evicted clients closed", func() bool { return ended.Load() == s.Stats().Evicted })
 	}
 	if s.Stats().Evicted == 0 || !strings.Contains(logged.String(), "evicted longest-idle") {
@@ -67,7 +71,8 @@ func TestEvictionChoosesLongestIdle(t *testing.T) {
 // A connection is active while it sends a request or awaits a response.
 func TestEvictionSkipsActiveConnections(t *testing.T) {
 	pending := make(chan *Pending, 1)
-	s, address, logged := startServer(t, Options{MaxConnections: 2, MinIdleTime: time.Nanosecond}, func(_ *Request, p *Pending) { pending <- p })
+	s, address, logged := startServer(t, Options{MaxConnections: 2, MinIdleTime: time.Nanosecond},
+		func(_ *Request, p *Pending) { pending <- p })
 	waits, sends := dial(t, address), dial(t, address)
 	request := encode(kmsg.NewPtrMetadataRequest(), 12, 1)
 	sends.send(request)
@@ -83,7 +88,8 @@ func TestEvictionSkipsActiveConnections(t *testing.T) {
 	})
 	dial(t, address).awaitClose()
 	eventually(t, "rejection logged", func() bool {
-		return s.Stats().Rejected == 1 && strings.Contains(logged.String(), "max.connections (2) reached and no idle connection")
+		return s.Stats().Rejected == 1 &&
+			strings.Contains(logged.String(), "max.connections (2) reached and no idle connection")
 	})
 	p.Resolve(kmsg.NewPtrMetadataResponse())
 	waits.receive()
@@ -102,7 +108,11 @@ func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 
 // Addresses with few connections are exempt, and candidates are sorted longest idle first.
 func TestEvictionSkipsAddressesBelowAverage(t *testing.T) {
-	s := &Server{conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), options: Options{MinIdleTime: time.Second}}
+	s := &Server{
+		conns:          make(map[*conn]struct{}),
+		connsByAddress: make(map[string]int),
+		options:        Options{MinIdleTime: time.Second},
+	}
 	now, oldest := latency.Timestamp(time.Hour), latency.Timestamp(time.Hour)
 	for n := range 1000 {
 		c := &conn{address: "10.0.0.9"}
@@ -125,7 +135,8 @@ func TestEvictionSkipsAddressesBelowAverage(t *testing.T) {
 		t.Fatalf("got %d candidates, the first idle since %v, want %v", len(all), all[0].since, oldest)
 	}
 	for i, one := range all {
-		if one.c.address != "10.0.0.9" || i > 0 && one.since < all[i-1].since || time.Duration(one.since.NanosUntil(now)) < time.Second {
+		if one.c.address != "10.0.0.9" || i > 0 && one.since < all[i-1].since ||
+			time.Duration(one.since.NanosUntil(now)) < time.Second {
 			t.Errorf("unexpected candidate %d: %s, idle since %v", i, one.c.address, one.since)
 		}
 	}
@@ -159,7 +170,8 @@ func TestIdleTimeExcludesHandshakeProcessing(t *testing.T) {
 	s.lastRead = latency.Now() - latency.Timestamp(worked)
 	c.lastUsed.Store(int64(s.lastRead) - int64(waited))
 	read()
-	if idle := time.Duration(latency.Timestamp(c.lastUsed.Load()).NanosUntil(latency.Now())); idle < waited || idle >= waited+worked {
+	if idle := time.Duration(latency.Timestamp(c.lastUsed.Load()).NanosUntil(latency.Now())); idle < waited ||
+		idle >= waited+worked {
 		t.Errorf("got idle time %s, want about %s", idle, waited)
 	}
 	before := latency.Now()
@@ -172,7 +184,11 @@ func TestIdleTimeExcludesHandshakeProcessing(t *testing.T) {
 // A burst of connections without requests evicts its own connections rather than paused clients.
 func TestEvictionPrefersUnusedConnections(t *testing.T) {
 	const maxConns, pausing = 100, 10
-	s := &Server{conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), options: Options{MinIdleTime: time.Second}}
+	s := &Server{
+		conns:          make(map[*conn]struct{}),
+		connsByAddress: make(map[string]int),
+		options:        Options{MinIdleTime: time.Second},
+	}
 	now := latency.Timestamp(time.Hour)
 	addConns := func(n int, address string, idle time.Duration, identity *clientIdentity) {
 		for range n {

@@ -89,7 +89,8 @@ func (c *conn) growGrant(grant *requestGrant, n int) error {
 // largest backlogs, and closes slow senders and connections stalled beyond StallTimeout.
 func (s *Server) reclaimBacklog() {
 	now, lastCheck := latency.Now(), s.backlogBudget.lastCheck.Load()
-	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) < backlogCheckInterval || !s.backlogBudget.lastCheck.CompareAndSwap(lastCheck, int64(now)) {
+	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) < backlogCheckInterval ||
+		!s.backlogBudget.lastCheck.CompareAndSwap(lastCheck, int64(now)) {
 		return // another waiter has just checked
 	}
 	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) > backlogFullResetTime {

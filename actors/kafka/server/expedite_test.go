@@ -17,7 +17,9 @@ var backlogFillingRequests = slices.Repeat(encode(kmsg.NewPtrListOffsetsRequest(
 // fillBacklog fills the backlog budget using clients that each send poll and then following. Polls
 // end as they do on a real node. Produce requests go to the returned channel, and all other
 // requests complete immediately.
-func fillBacklog(t *testing.T, o Options, poll kmsg.Request, following []byte) (s *Server, address string, logged *logBuffer, clients []client, produced chan *Pending) {
+func fillBacklog(
+	t *testing.T, o Options, poll kmsg.Request, following []byte,
+) (s *Server, address string, logged *logBuffer, clients []client, produced chan *Pending) {
 	o.ResponseBytes, produced = backlogDivisor*4<<20, make(chan *Pending, 100)
 	full := make(chan struct{})
 	var polls atomic.Int64
@@ -82,16 +84,20 @@ func requirePipelining(t *testing.T, address string, produced chan *Pending) {
 
 // A paused reader cannot detect a disconnect, and the poll could otherwise wait for weeks.
 func TestBacklogReleasedAfterDisconnect(t *testing.T) {
-	s, _, _, clients, _ := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrFetchRequest(), backlogFillingRequests)
+	s, _, _, clients, _ := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrFetchRequest(),
+		backlogFillingRequests)
 	for _, c := range clients {
 		c.Close()
 	}
-	eventually(t, "backlog empty and connections closed", func() bool { return s.backlogBudget.bytes.Load() == 0 && s.Connections() == 0 })
+	eventually(t, "backlog empty and connections closed", func() bool {
+		return s.backlogBudget.bytes.Load() == 0 && s.Connections() == 0
+	})
 }
 
 // Clients with large backlogs stay connected but must not prevent pipelining by other clients.
 func TestBacklogExpeditesLargestConnections(t *testing.T) {
-	s, address, _, clients, produced := fillBacklog(t, Options{StallTimeout: time.Hour}, kmsg.NewPtrFetchRequest(), backlogFillingRequests)
+	s, address, _, clients, produced := fillBacklog(t, Options{StallTimeout: time.Hour}, kmsg.NewPtrFetchRequest(),
+		backlogFillingRequests)
 	for _, c := range clients {
 		go io.Copy(io.Discard, c)
 	}
@@ -103,7 +109,8 @@ func TestBacklogExpeditesLargestConnections(t *testing.T) {
 
 // A due response that does not complete closes its connection while the budget is full.
 func TestBacklogClosesStalledConnection(t *testing.T) {
-	s, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrJoinGroupRequest(), backlogFillingRequests)
+	s, address, logged, _, produced := fillBacklog(t, Options{StallTimeout: time.Second}, kmsg.NewPtrJoinGroupRequest(),
+		backlogFillingRequests)
 	requirePipelining(t, address, produced)
 	eventually(t, "close logged", func() bool {
 		return strings.Contains(logged.String(), "queued after a stalled request") && s.Stats().ClosedOnError > 0
@@ -136,7 +143,10 @@ func TestBacklogToleratesBriefExhaustion(t *testing.T) {
 	c.send(encode(kmsg.NewPtrJoinGroupRequest(), 5, 1))
 	c.send(encode(kmsg.NewPtrListOffsetsRequest(), 4, 2))
 	eventually(t, "response queued", func() bool { return s.backlogBudget.bytes.Load() > 0 })
-	eventually(t, "backlog scanned", func() bool { s.reclaimBacklog(); return s.backlogBudget.lastCheck.Load() != 0 })
+	eventually(t, "backlog scanned", func() bool {
+		s.reclaimBacklog()
+		return s.backlogBudget.lastCheck.Load() != 0
+	})
 	began := time.Now()
 	eventually(t, "reset time elapsed", func() bool { return time.Since(began) > 2*backlogFullResetTime })
 	s.reclaimBacklog()
@@ -147,7 +157,8 @@ func TestBacklogToleratesBriefExhaustion(t *testing.T) {
 
 // A full backlog budget shortens the write timeout only for connections that use it.
 func TestPressureTimeoutAppliesOnlyWithBacklog(t *testing.T) {
-	s, address, _, clients, _ := fillBacklog(t, Options{StallTimeout: time.Hour, PressureTimeout: time.Minute}, kmsg.NewPtrFetchRequest(), backlogFillingRequests)
+	s, address, _, clients, _ := fillBacklog(t, Options{StallTimeout: time.Hour, PressureTimeout: time.Minute},
+		kmsg.NewPtrFetchRequest(), backlogFillingRequests)
 	dial(t, address)
 	eventually(t, "additional client connected", func() bool { return s.Connections() == len(clients)+1 })
 	s.mu.Lock()
@@ -213,7 +224,10 @@ func TestBacklogReservationReleasedAtHead(t *testing.T) {
 // Reservations are reclaimed like completed responses, whether few or many connections hold them.
 func TestBacklogReclaimsReservations(t *testing.T) {
 	for _, clients := range []int64{4, 120} {
-		s := newStalledCreateServer(t, Options{StallTimeout: time.Second, ResponseBytes: backlogDivisor * clients * maxConnBacklogBytes})
+		s := newStalledCreateServer(t, Options{
+			StallTimeout:  time.Second,
+			ResponseBytes: backlogDivisor * clients * maxConnBacklogBytes,
+		})
 		for range clients {
 			c := dial(t, s.address)
 			s.create(c)

@@ -17,7 +17,9 @@ func TestImpair(t *testing.T) {
 	_, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) {
 		if r.Body.Key() == kmsg.Fetch.Int16() {
 			p.Impair(Impairment{Lost: errors.New("a test")})
-			p.Resolve(&protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse(), Release: func() { close(released) }})
+			p.Resolve(&protocol.FetchResponse{
+				FetchResponse: kmsg.NewPtrFetchResponse(), Release: func() { close(released) },
+			})
 			return
 		}
 		p.Impair(Impairment{Delay: delay})

@@ -32,13 +32,14 @@ func writeUntilBlocked(c client, frame []byte) {
 func TestConnectionBytesLimitsOneClient(t *testing.T) {
 	const mib = 1 << 20
 	pending := make(chan *Pending, 1000)
-	s, address, _ := startServer(t, Options{InFlightBytes: 16 * mib, ConnectionBytes: 4 * mib}, func(r *Request, p *Pending) {
-		if r.Body.Key() == int16(kmsg.Produce) {
-			pending <- p // nothing is ever committed
-			return
-		}
-		echo(r, p)
-	})
+	s, address, _ := startServer(t, Options{InFlightBytes: 16 * mib, ConnectionBytes: 4 * mib},
+		func(r *Request, p *Pending) {
+			if r.Body.Key() == int16(kmsg.Produce) {
+				pending <- p // nothing is ever committed
+				return
+			}
+			echo(r, p)
+		})
 	writeUntilBlocked(dial(t, address), encodeProduce(mib))
 	if n := s.budget.inUse(); n > 6*mib {
 		t.Errorf("connection holds %d bytes, want at most 6 MiB", n)
@@ -57,7 +58,10 @@ func TestInFlightBytesLimitsNode(t *testing.T) {
 	for range 8 {
 		c := dial(t, address)
 		clients = append(clients, c)
-		go func() { writeUntilBlocked(c, encodeProduce(mib)); done <- struct{}{} }()
+		go func() {
+			writeUntilBlocked(c, encodeProduce(mib))
+			done <- struct{}{}
+		}()
 	}
 	for range 8 {
 		<-done
@@ -123,7 +127,8 @@ func TestStalledSenderClosed(t *testing.T) {
 
 func TestStalledReaderClosed(t *testing.T) {
 	s, address, _ := startServer(t, Options{StallTimeout: 50 * time.Millisecond}, func(_ *Request, p *Pending) {
-		response, topic, partition := kmsg.NewPtrFetchResponse(), kmsg.NewFetchResponseTopic(), kmsg.NewFetchResponseTopicPartition()
+		response, topic, partition :=
+			kmsg.NewPtrFetchResponse(), kmsg.NewFetchResponseTopic(), kmsg.NewFetchResponseTopicPartition()
 		response.Version = 11
 		partition.RecordBatches = make([]byte, 64<<20) // exceeds the socket buffers
 		topic.Partitions = append(topic.Partitions, partition)

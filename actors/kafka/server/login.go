@@ -38,7 +38,9 @@ func (c *conn) beginAuthentication() error {
 	if evicted, full := c.server.preauthConns.Add(c, c.state.From.Host); full {
 		evicted.close()
 		c.server.metrics.rejected.Add(1)
-		c.server.log.warn("evicted unauthenticated client: too many unauthenticated connections", "client", evicted.nc.RemoteAddr(), "listener", evicted.listener, "limit", c.server.options.MaxUnauthenticated)
+		c.server.log.warn("evicted unauthenticated client: too many unauthenticated connections",
+			"client", evicted.nc.RemoteAddr(), "listener", evicted.listener,
+			"limit", c.server.options.MaxUnauthenticated)
 	}
 	c.loginDeadline = time.Now().Add(c.server.options.LoginTimeout)
 	t, encrypted := c.nc.(*tls.Conn)
@@ -97,7 +99,9 @@ func handshakeError(err error) error {
 		if s := detectWrongProtocol(header.RecordHeader[:4]); s != "" {
 			return &wrongProtocolError{s}
 		}
-		return &wrongProtocolError{"received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL"}
+		return &wrongProtocolError{
+			"received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL",
+		}
 	}
 	if isConnectionError(err) || err == io.EOF || errors.Is(err, errStopped) {
 		return err
@@ -179,7 +183,8 @@ func (c *conn) exchangeRawSASLToken() error {
 	}
 	c.state.From.Principal = c.state.Session.Principal()
 	c.nc.SetWriteDeadline(time.Now().Add(c.server.options.StallTimeout))
-	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))), response.Token...)); err != nil {
+	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))),
+		response.Token...)); err != nil {
 		return wrapIncomplete(err)
 	}
 	return c.checkSession()

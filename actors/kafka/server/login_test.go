@@ -60,7 +60,11 @@ func handleSASLHandshake(r *Request, p *Pending) {
 
 // A login need not wait for incomplete tokens to time out.
 func TestPartialSASLTokensDoNotBlockLogin(t *testing.T) {
-	_, address, _ := startServer(t, Options{Security: newPlainSecurity(t), SlowCheckInterval: 20 * time.Millisecond, StallTimeout: time.Hour}, handleSASLHandshake)
+	_, address, _ := startServer(t, Options{
+		Security:          newPlainSecurity(t),
+		SlowCheckInterval: 20 * time.Millisecond,
+		StallTimeout:      time.Hour,
+	}, handleSASLHandshake)
 	sendRawToken := func(size int, token string) client {
 		c, handshake := dial(t, address), kmsg.NewPtrSASLHandshakeRequest()
 		handshake.Mechanism = "PLAIN"
@@ -133,5 +137,8 @@ func TestHandshakeDeadlineCleared(t *testing.T) {
 	if err := client.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "handshake deadline cleared", func() bool { at := c.deadline.Load(); return at != nil && at.IsZero() })
+	eventually(t, "handshake deadline cleared", func() bool {
+		at := c.deadline.Load()
+		return at != nil && at.IsZero()
+	})
 }

@@ -47,10 +47,15 @@ type Stats struct {
 // Stats returns a snapshot of the server's metrics.
 func (s *Server) Stats() Stats {
 	r := Stats{
-		Connections: s.Connections(), Accepted: s.metrics.accepted.Load(), ClosedOnError: s.metrics.closedOnError.Load(),
-		Rejected: s.metrics.rejected.Load(), Evicted: s.metrics.evicted.Load(),
-		BytesIn: s.metrics.in.Load(), BytesOut: s.metrics.out.Load(), InFlightBytes: s.budget.inUse() + s.preauthBudget.inUse(),
-		Security: s.options.Security.Stats(),
+		Connections:   s.Connections(),
+		Accepted:      s.metrics.accepted.Load(),
+		ClosedOnError: s.metrics.closedOnError.Load(),
+		Rejected:      s.metrics.rejected.Load(),
+		Evicted:       s.metrics.evicted.Load(),
+		BytesIn:       s.metrics.in.Load(),
+		BytesOut:      s.metrics.out.Load(),
+		InFlightBytes: s.budget.inUse() + s.preauthBudget.inUse(),
+		Security:      s.options.Security.Stats(),
 	}
 	s.metrics.latencies.Range(func(k, h any) bool {
 		o := k.(requestOutcome)

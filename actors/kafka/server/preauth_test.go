@@ -17,7 +17,8 @@ import (
 func newPlainSecurity(t testing.TB) *authn.Security {
 	t.Helper()
 	return newSecurity(t, "SASL_PLAINTEXT", map[string]string{
-		"sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
+		"sasl.enabled.mechanisms": "PLAIN",
+		"sasl.jaas.config":        `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
 	})
 }
 
@@ -56,13 +57,18 @@ func TestLoginTimeout(t *testing.T) {
 		"half a handshake": {secure, []byte{22, 3, 1, 1, 0, 1}, "TLS handshake"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, address, logged := startServer(t, Options{Security: tc.security, LoginTimeout: 20 * time.Millisecond}, echo)
+			s, address, logged := startServer(t, Options{Security: tc.security, LoginTimeout: 20 * time.Millisecond},
+				echo)
 			c := dial(t, address)
 			_, _ = c.Write(tc.sent) // may already have timed out on a busy machine
 			c.awaitClose()
-			eventually(t, "timeout logged", func() bool { return strings.Contains(logged.String(), "authentication timed out") })
-			if log := logged.String(); s.Stats().ClosedOnError != 1 || !strings.Contains(log, tc.wantStep) || !strings.Contains(log, c.LocalAddr().String()) {
-				t.Errorf("got %d error closes, want 1 logged with step and address; log: %s", s.Stats().ClosedOnError, log)
+			eventually(t, "timeout logged", func() bool {
+				return strings.Contains(logged.String(), "authentication timed out")
+			})
+			if log := logged.String(); s.Stats().ClosedOnError != 1 || !strings.Contains(log, tc.wantStep) ||
+				!strings.Contains(log, c.LocalAddr().String()) {
+				t.Errorf("got %d error closes, want 1 logged with step and address; log: %s",
+					s.Stats().ClosedOnError, log)
 			}
 		})
 	}
@@ -81,13 +87,16 @@ func TestLoginRejectsOversizedInput(t *testing.T) {
 		before  func(client)
 		wantLog string
 	}{
-		"a request":                {func(client) {}, "request too large before authentication: got 524289 bytes"},
-		"a token":                  {func(c client) { begin(c, 0) }, "token size: got 524289 bytes"},
-		"reauthentication token":   {func(c client) { c.logIn(); begin(c, 0) }, "token size: got 524289 bytes"},
-		"reauthentication request": {func(c client) { c.logIn(); begin(c, 1) }, "request too large before authentication: got 524289 bytes"},
+		"a request":              {func(client) {}, "request too large before authentication: got 524289 bytes"},
+		"a token":                {func(c client) { begin(c, 0) }, "token size: got 524289 bytes"},
+		"reauthentication token": {func(c client) { c.logIn(); begin(c, 0) }, "token size: got 524289 bytes"},
+		"reauthentication request": {func(c client) { c.logIn(); begin(c, 1) },
+			"request too large before authentication: got 524289 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, address, logged := startServer(t, Options{Security: newPlainSecurity(t), LoginTimeout: time.Hour, StallTimeout: time.Hour}, handleSASLHandshake)
+			_, address, logged := startServer(t, Options{
+				Security: newPlainSecurity(t), LoginTimeout: time.Hour, StallTimeout: time.Hour,
+			}, handleSASLHandshake)
 			c := dial(t, address)
 			tc.before(c)
 			c.send(binary.BigEndian.AppendUint32(nil, 512<<10+1))
@@ -133,7 +142,9 @@ func TestNormalCloseNotLoggedAsLoginTimeout(t *testing.T) {
 
 // Authenticated connections are exempt from this eviction.
 func TestUnauthenticatedLimitEvictsOldest(t *testing.T) {
-	s, address, logged := startServer(t, Options{Security: newPlainSecurity(t), MaxUnauthenticated: 2, LoginTimeout: time.Hour}, handleSASLHandshake)
+	s, address, logged := startServer(t, Options{
+		Security: newPlainSecurity(t), MaxUnauthenticated: 2, LoginTimeout: time.Hour,
+	}, handleSASLHandshake)
 	alice := dial(t, address)
 	alice.logIn()
 	alice.roundTripApiVersions() // ensures that alice has left the pre-authentication limiter
@@ -148,7 +159,8 @@ func TestUnauthenticatedLimitEvictsOldest(t *testing.T) {
 	first.awaitClose()
 	alice.roundTripApiVersions()
 	second.roundTripApiVersions()
-	if log := logged.String(); s.Stats().Rejected != 1 || !strings.Contains(log, `too many unauthenticated connections" client=`+first.LocalAddr().String()) {
+	if log := logged.String(); s.Stats().Rejected != 1 ||
+		!strings.Contains(log, `too many unauthenticated connections" client=`+first.LocalAddr().String()) {
 		t.Errorf("got %d evictions, want only the first connection; log: %s", s.Stats().Rejected, log)
 	}
 }

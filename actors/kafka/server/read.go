@@ -48,7 +48,8 @@ func (c *conn) readRequests() error {
 // in-flight limits are reached. After StallTimeout it expedites the head response, because a paused
 // reader cannot detect a disconnect.
 func (c *conn) awaitCapacity() error {
-	for c.blocked.Load() || c.backlog.isFull() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes || c.waiting.Load() >= int64(c.server.options.MaxPending) {
+	for c.blocked.Load() || c.backlog.isFull() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes ||
+		c.waiting.Load() >= int64(c.server.options.MaxPending) {
 		var timeout <-chan time.Time
 		if !c.blocked.Load() { // a blocked write has its own deadline
 			timeout = time.After(c.server.options.StallTimeout)
@@ -78,7 +79,8 @@ func (c *conn) awaitRequest() error {
 			c.requestStart = latency.Now()
 		}
 		c.reading.Store(err == nil && !c.isUnused()) // a partial first request does not prevent eviction
-		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 || !c.state.Session.IsAuthenticated() {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 ||
+			!c.state.Session.IsAuthenticated() {
 			return err
 		}
 	}
@@ -142,7 +144,9 @@ func (c *conn) readRequest() error {
 
 // readAndDispatch reads a complete request frame and dispatches it.
 func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err error) {
-	frame, err := protocol.ReadFrame(progressReader{c, grant}, c.maxRequestBytes(), func(n int) error { return c.growGrant(grant, n) })
+	frame, err := protocol.ReadFrame(progressReader{c, grant}, c.maxRequestBytes(), func(n int) error {
+		return c.growGrant(grant, n)
+	})
 	c.receiveDeadline.Store(0)
 	if err != nil {
 		if isConnectionError(err) {
@@ -177,7 +181,10 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 			return nil, &wrongProtocolError{s}
 		}
 	case int(size) > c.maxRequestBytes():
-		return nil, authError{fmt.Errorf("request too large before authentication: got %d bytes, maximum is %d", size, c.maxRequestBytes())}
+		return nil, authError{
+			fmt.Errorf("request too large before authentication: got %d bytes, maximum is %d",
+				size, c.maxRequestBytes()),
+		}
 	case size >= 2 && size <= maxSmallRequestBytes:
 		if head, err = c.in.Peek(4 + 2); err != nil {
 			return nil, wrapIncomplete(err)
@@ -267,7 +274,8 @@ func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (k
 			return nil, err
 		}
 		if int64(n) > upperBound {
-			return nil, fmt.Errorf("%w: decoding %s request of %d bytes would exceed the request memory limit", protocol.ErrMalformed, h.Key.Name(), len(rest))
+			return nil, fmt.Errorf("%w: decoding %s request of %d bytes would exceed the request memory limit",
+				protocol.ErrMalformed, h.Key.Name(), len(rest))
 		}
 		if err := c.acquireMemory(p.requestGrant, n); err != nil {
 			return nil, err
@@ -279,7 +287,8 @@ func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (k
 	}
 	n := protocol.DecodedBytes(body) * decodedMemoryFactor
 	if int64(n) > upperBound {
-		return nil, fmt.Errorf("%w: arrays in %s request of %d bytes exceed the request memory limit", protocol.ErrMalformed, h.Key.Name(), len(rest))
+		return nil, fmt.Errorf("%w: arrays in %s request of %d bytes exceed the request memory limit",
+			protocol.ErrMalformed, h.Key.Name(), len(rest))
 	}
 	p.requestGrant.resize(int64(p.bytes + n))
 	return body, nil
@@ -301,7 +310,13 @@ func (c *conn) decode(h protocol.Header, rest []byte, p *Pending) (body kmsg.Req
 func (c *conn) newRequest(h protocol.Header, body kmsg.Request) *Request {
 	local, _, _ := net.SplitHostPort(c.nc.LocalAddr().String())
 	return &Request{
-		Body: body, ClientID: h.ClientID, Client: c.nc.RemoteAddr(), From: c.state.From, Listener: c.listener, Host: local, Connection: c.state,
+		Body:       body,
+		ClientID:   h.ClientID,
+		Client:     c.nc.RemoteAddr(),
+		From:       c.state.From,
+		Listener:   c.listener,
+		Host:       local,
+		Connection: c.state,
 	}
 }
 
@@ -311,23 +326,30 @@ func (c *conn) logCloseReason(err error) {
 	switch {
 	case c.tooSlow.Load():
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("closed client connection: request arrived too slowly while other clients waited for memory", "client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minReceiveRate, "max_receive_time", maxReceiveTime)
+		c.server.log.warn("closed client connection: request arrived too slowly while other clients waited for memory",
+			"client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minReceiveRate,
+			"max_receive_time", maxReceiveTime)
 	case errors.As(err, &protocolErr):
 		c.server.metrics.closedOnError.Add(1)
-		c.server.wrongProtocolLog.warn("closed client connection: "+protocolErr.Error(), "client", c.nc.RemoteAddr(), "listener", c.listener)
+		c.server.wrongProtocolLog.warn("closed client connection: "+protocolErr.Error(), "client", c.nc.RemoteAddr(),
+			"listener", c.listener)
 	case errors.As(err, new(authError)):
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("client authentication failed", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+		c.server.log.warn("client authentication failed",
+			"client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	case c.isLoginTimeout(err):
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("closed client connection: authentication timed out", "client", c.nc.RemoteAddr(), "listener", c.listener,
+		c.server.log.warn("closed client connection: authentication timed out",
+			"client", c.nc.RemoteAddr(), "listener", c.listener,
 			"pending_step", c.pendingAuthStep(), "after", time.Since(c.since).Round(time.Millisecond))
 	case err == io.EOF || errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed):
 	case isConnectionError(err) && (c.server.isStopping() || !errors.As(err, new(incompleteRequestError))):
 	case isConnectionError(err):
-		c.server.log.info("client connection ended mid-request", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+		c.server.log.info("client connection ended mid-request",
+			"client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	default:
 		c.server.metrics.closedOnError.Add(1)
-		c.server.log.warn("closed client connection: invalid request", "client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
+		c.server.log.warn("closed client connection: invalid request",
+			"client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)
 	}
 }

@@ -41,7 +41,9 @@ func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
 		stopping := rapid.IntRange(mediumClass, largeClass).Draw(t, "smallest stalling class")
 		var all []*requestGrant
 		stopsAt := map[*requestGrant]int64{}
-		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{100, maxSmallRequestBytes, 1 << 20, maxMediumRequestBytes, 8 << 20, 100 << 20}), 1, 40).Draw(t, "sizes") {
+		for _, size := range rapid.SliceOfN(rapid.SampledFrom([]int{
+			100, maxSmallRequestBytes, 1 << 20, maxMediumRequestBytes, 8 << 20, 100 << 20,
+		}), 1, 40).Draw(t, "sizes") {
 			c := &requestGrant{budget: b, size: size}
 			if b.beginReceive(c); c.sizeClass() >= stopping && rapid.Bool().Draw(t, "stops") {
 				stopsAt[c] = int64(size / 3)

@@ -123,7 +123,8 @@ func (r *responseGrant) grow(bytes int) bool {
 // mustWriteBeforeNext reports whether the response must be written before the next is built. That
 // applies to a large response while other responses exceed the pacing threshold.
 func (r *responseGrant) mustWriteBeforeNext() bool {
-	return r.bytes >= minSampleBytes*responseCopies && r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
+	return r.bytes >= minSampleBytes*responseCopies &&
+		r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
 }
 
 // advanceSequence marks the response as being written, which allows the next to be built.

@@ -17,7 +17,8 @@ import (
 // newFetchResponse returns a fetch response with n bytes of records.
 func newFetchResponse(n int) kmsg.Response {
 	r := &protocol.FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse()}
-	r.AddPartition(r.AddTopic(kmsg.NewFetchResponseTopic()), kmsg.NewFetchResponseTopicPartition(), protocol.RecordChunks{make([]byte, n/2), make([]byte, n-n/2)})
+	r.AddPartition(r.AddTopic(kmsg.NewFetchResponseTopic()), kmsg.NewFetchResponseTopicPartition(),
+		protocol.RecordChunks{make([]byte, n/2), make([]byte, n-n/2)})
 	return r
 }
 
@@ -46,7 +47,9 @@ func budgetedFetchHandler(want int) func(*Request, *Pending) {
 // still served.
 func TestResponseBudgetBoundsUnreadResponses(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := startServer(t, Options{ResponseBytes: 16 * mib, PressureTimeout: 2 * time.Second, StallTimeout: time.Hour}, budgetedFetchHandler(4*mib))
+	s, address, _ := startServer(t, Options{
+		ResponseBytes: 16 * mib, PressureTimeout: 2 * time.Second, StallTimeout: time.Hour,
+	}, budgetedFetchHandler(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
 	for range 40 {
 		stalled := dial(t, address)
@@ -203,7 +206,8 @@ func TestPacerIgnoresSmallFirstResponse(t *testing.T) {
 func TestResponsesBuiltInRequestOrder(t *testing.T) {
 	a := &responseBudget{limit: 800 << 20}
 	sequence := &responseSequence{}
-	first, second := responseGrant{budget: a, sequence: sequence}, responseGrant{budget: a, sequence: sequence, index: 1}
+	first, second :=
+		responseGrant{budget: a, sequence: sequence}, responseGrant{budget: a, sequence: sequence, index: 1}
 	if n, _ := first.reserve(1 << 30); n != 100<<20 {
 		t.Errorf("got a first grant of %d bytes, want an eighth of the budget (a quarter for two copies)", n)
 	}
@@ -229,7 +233,8 @@ func TestResponsesBuiltInRequestOrder(t *testing.T) {
 // Even the smallest budget admits one response at a time.
 func TestResponseBudgetAlwaysAdmitsOneResponse(t *testing.T) {
 	a := &responseBudget{limit: 1}
-	one, other := responseGrant{budget: a, sequence: &responseSequence{}}, responseGrant{budget: a, sequence: &responseSequence{}}
+	one, other :=
+		responseGrant{budget: a, sequence: &responseSequence{}}, responseGrant{budget: a, sequence: &responseSequence{}}
 	if n, _ := one.reserve(1 << 20); n == 0 {
 		t.Error("got no grant from an unused budget")
 	}
@@ -245,7 +250,8 @@ func TestResponseBudgetAlwaysAdmitsOneResponse(t *testing.T) {
 		t.Error("waiter not notified of released memory")
 	}
 	if n, _ := other.reserve(1 << 20); n == 0 || a.used.Load() != int64(n)*responseCopies {
-		t.Errorf("retry: got a grant of %d bytes with %d in use, want a nonzero grant and matching usage", n, a.used.Load())
+		t.Errorf("retry: got a grant of %d bytes with %d in use, want a nonzero grant and matching usage",
+			n, a.used.Load())
 	}
 }
 
@@ -297,7 +303,9 @@ func newPooledResponse(n int, released *atomic.Int32) kmsg.Response {
 func TestRecordBuffersReleasedAfterWrite(t *testing.T) {
 	const size, responses = 3 << 20, 10 // exceeds the socket buffers
 	var released atomic.Int32
-	_, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) { p.Resolve(newPooledResponse(size, &released)) })
+	_, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) {
+		p.Resolve(newPooledResponse(size, &released))
+	})
 	c := dial(t, address)
 	for range responses {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
@@ -313,7 +321,10 @@ func TestRecordBuffersReleasedAfterWrite(t *testing.T) {
 // A disconnect during a write releases the buffers of all queued responses exactly once.
 func TestRecordBuffersReleasedOnDisconnect(t *testing.T) {
 	var released, made atomic.Int32
-	s, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) { made.Add(1); p.Resolve(newPooledResponse(24<<20, &released)) })
+	s, address, _ := startServer(t, Options{}, func(_ *Request, p *Pending) {
+		made.Add(1)
+		p.Resolve(newPooledResponse(24<<20, &released))
+	})
 	c := dial(t, address)
 	for range 3 {
 		c.send(encode(kmsg.NewPtrFetchRequest(), 11, 1))
@@ -327,7 +338,9 @@ func TestRecordBuffersReleasedOnDisconnect(t *testing.T) {
 // A fast reader does not have to wait for stalled pipelining clients to time out.
 func TestStalledReadersDoNotStarveFastReader(t *testing.T) {
 	const mib, stalled = 1 << 20, 16
-	s, address, _ := startServer(t, Options{ResponseBytes: 16 * mib, PressureTimeout: time.Hour, StallTimeout: time.Hour}, budgetedFetchHandler(4*mib))
+	s, address, _ := startServer(t, Options{
+		ResponseBytes: 16 * mib, PressureTimeout: time.Hour, StallTimeout: time.Hour,
+	}, budgetedFetchHandler(4*mib))
 	fetch := encode(kmsg.NewPtrFetchRequest(), 11, 1)
 	for range stalled {
 		c := dial(t, address)

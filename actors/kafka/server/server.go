@@ -168,19 +168,38 @@ type Server struct {
 }
 
 // keepAlive detects unreachable clients within about two minutes.
-var keepAlive = net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4}}
+var keepAlive = net.ListenConfig{
+	KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 15 * time.Second, Count: 4},
+}
 
 // Listen binds all listeners. Clients that connect before Start wait.
 func Listen(o Options) (*Server, error) {
 	o.setDefaults()
 	s := &Server{
-		options: o, log: newLimitedLog(o.Logger, time.Second, linesPerSecond), wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
-		stopping: make(chan struct{}), conns: make(map[*conn]struct{}), connsByAddress: make(map[string]int), responseBudget: &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
-		budget:       &requestBudget{limit: o.InFlightBytes, reserve: o.InFlightBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, diskBacklogged: o.DiskBacklogged, counters: o.Counters},
-		preauthConns: preauth.NewLimiter[*conn](min(o.MaxUnauthenticated, o.MaxConnections)), backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
+		options:          o,
+		log:              newLimitedLog(o.Logger, time.Second, linesPerSecond),
+		wrongProtocolLog: newLimitedLog(o.Logger, time.Minute, wrongProtocolLinesPerMinute),
+		stopping:         make(chan struct{}),
+		conns:            make(map[*conn]struct{}),
+		connsByAddress:   make(map[string]int),
+		responseBudget:   &responseBudget{limit: o.ResponseBytes, counters: o.Counters},
+		budget: &requestBudget{
+			limit:             o.InFlightBytes,
+			reserve:           o.InFlightBytes / reserveDivisor,
+			slowCheckInterval: o.SlowCheckInterval,
+			diskBacklogged:    o.DiskBacklogged,
+			counters:          o.Counters,
+		},
+		preauthConns:  preauth.NewLimiter[*conn](min(o.MaxUnauthenticated, o.MaxConnections)),
+		backlogBudget: backlogBudget{limit: o.ResponseBytes / backlogDivisor},
 	}
 	s.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
-	s.preauthBudget = &requestBudget{limit: preauthBudgetBytes, reserve: preauthBudgetBytes / reserveDivisor, slowCheckInterval: o.SlowCheckInterval, counters: o.Counters}
+	s.preauthBudget = &requestBudget{
+		limit:             preauthBudgetBytes,
+		reserve:           preauthBudgetBytes / reserveDivisor,
+		slowCheckInterval: o.SlowCheckInterval,
+		counters:          o.Counters,
+	}
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
 		if err != nil {

@@ -218,7 +218,8 @@ func TestRequestIdentifiesClient(t *testing.T) {
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
 	first, second := <-seen, <-seen
-	if first.ClientID != "test" || first.Listener != "PLAINTEXT" || first.Host != "127.0.0.1" || first.Client.String() != c.LocalAddr().String() {
+	if first.ClientID != "test" || first.Listener != "PLAINTEXT" || first.Host != "127.0.0.1" ||
+		first.Client.String() != c.LocalAddr().String() {
 		t.Errorf("%+v", first)
 	}
 	if first.Connection == nil || first.Connection != second.Connection {
@@ -255,20 +256,26 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 		sent    []byte
 		wantLog string
 	}{
-		"a negative size":            {[]byte{0xff, 0xff, 0xff, 0xff}, "too small for a request header"},
-		"an oversized frame":         {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "exceeds socket.request.max.bytes"},
-		"an empty frame":             {[]byte{0, 0, 0, 0}, "too small for a request header"},
-		"garbage":                    {[]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "received HTTP"},
-		"an unknown key":             {frame(0x70, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
-		"a negative key":             {frame(0xff, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
-		"an old version":             {encode(kmsg.NewPtrFetchRequest(), 3, 1), "Fetch (key 1) version 3 is not supported"},
-		"a future version":           {frame(0, 1, 0x7f, 0, 0, 0, 0, 1, 0xff, 0xff), "Fetch (key 1) version 32512 is not supported"},
-		"a negative version":         {frame(0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff), "version -1 is not supported"},
-		"a truncated body":           {frame(metadata[4 : len(metadata)-2]...), "malformed request: Metadata v12"},
-		"a long client id":           {frame(0, 3, 0, 12, 0, 0, 0, 1, 0x7f, 0xff, 'x'), "field length 32767 exceeds the remaining 1 bytes"},
-		"an invalid array length":    {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff), "malformed request: Metadata v8"},
-		"a topic whose name is null": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0), "malformed request: Metadata v8"},
-		"topics that are null":       {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff), "non-nullable array is null (Produce v3)"},
+		"a negative size":    {[]byte{0xff, 0xff, 0xff, 0xff}, "too small for a request header"},
+		"an oversized frame": {[]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3}, "exceeds socket.request.max.bytes"},
+		"an empty frame":     {[]byte{0, 0, 0, 0}, "too small for a request header"},
+		"garbage":            {[]byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"), "received HTTP"},
+		"an unknown key":     {frame(0x70, 0, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
+		"a negative key":     {frame(0xff, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff), "is not supported"},
+		"an old version": {encode(kmsg.NewPtrFetchRequest(), 3, 1),
+			"Fetch (key 1) version 3 is not supported"},
+		"a future version": {frame(0, 1, 0x7f, 0, 0, 0, 0, 1, 0xff, 0xff),
+			"Fetch (key 1) version 32512 is not supported"},
+		"a negative version": {frame(0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff), "version -1 is not supported"},
+		"a truncated body":   {frame(metadata[4 : len(metadata)-2]...), "malformed request: Metadata v12"},
+		"a long client id": {frame(0, 3, 0, 12, 0, 0, 0, 1, 0x7f, 0xff, 'x'),
+			"field length 32767 exceeds the remaining 1 bytes"},
+		"an invalid array length": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff),
+			"malformed request: Metadata v8"},
+		"a topic whose name is null": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0),
+			"malformed request: Metadata v8"},
+		"topics that are null": {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff,
+			0xff, 0xff, 0xff), "non-nullable array is null (Produce v3)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, address, logged := startServer(t, Options{MaxRequestBytes: 1 << 20}, echo)
@@ -283,7 +290,9 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 			})
 			good.send(metadata)
 			good.receive()
-			eventually(t, "invalid connection closed and memory released", func() bool { return s.Connections() == 1 && s.budget.inUse() == 0 })
+			eventually(t, "invalid connection closed and memory released", func() bool {
+				return s.Connections() == 1 && s.budget.inUse() == 0
+			})
 		})
 	}
 }
@@ -298,7 +307,8 @@ func TestTruncatedFrameLogged(t *testing.T) {
 		c.Close()
 		peer := "client=" + c.LocalAddr().String() + " "
 		eventually(t, "connection removed, and logged only if mid-request", func() bool {
-			return s.lastConnID.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 && strings.Contains(logged.String(), peer) == (n > 0)
+			return s.lastConnID.Load() == uint64(i+1) && s.Connections() == 0 && s.budget.inUse() == 0 &&
+				strings.Contains(logged.String(), peer) == (n > 0)
 		})
 	}
 }
@@ -325,7 +335,8 @@ func TestMaxConnectionsEnforced(t *testing.T) {
 	first.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
 	first.receive()
 	dial(t, address).awaitClose()
-	if all := s.Clients("", 9); len(all) != 1 || all[0].Address != first.LocalAddr().String() || all[0].Principal != "User:ANONYMOUS" || all[0].Since.IsZero() {
+	if all := s.Clients("", 9); len(all) != 1 || all[0].Address != first.LocalAddr().String() ||
+		all[0].Principal != "User:ANONYMOUS" || all[0].Since.IsZero() {
 		t.Errorf("%+v", all)
 	}
 	first.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
@@ -334,12 +345,15 @@ func TestMaxConnectionsEnforced(t *testing.T) {
 
 func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 	waits := make(chan *Pending, 1)
-	_, address, _ := startServer(t, Options{IdleTimeout: 50 * time.Millisecond}, func(_ *Request, p *Pending) { waits <- p })
+	_, address, _ := startServer(t, Options{IdleTimeout: 50 * time.Millisecond},
+		func(_ *Request, p *Pending) { waits <- p })
 	var waiting client
 	eventually(t, "request received before the idle timeout", func() bool {
 		waiting = dial(t, address)
 		_, err := waiting.Write(encode(kmsg.NewPtrMetadataRequest(), 12, 1))
-		eventually(t, "request read or connection closed", func() bool { return err != nil || len(waits) > 0 || waiting.isClosed() })
+		eventually(t, "request read or connection closed", func() bool {
+			return err != nil || len(waits) > 0 || waiting.isClosed()
+		})
 		return len(waits) > 0
 	})
 	p := <-waits
@@ -377,7 +391,8 @@ func TestCloseDrainsPendingResponses(t *testing.T) {
 
 func TestCloseStopsAfterGracePeriod(t *testing.T) {
 	got := make(chan *Pending, 1)
-	s, address, _ := startServer(t, Options{CloseGrace: 10 * time.Millisecond}, func(_ *Request, p *Pending) { got <- p })
+	s, address, _ := startServer(t, Options{CloseGrace: 10 * time.Millisecond},
+		func(_ *Request, p *Pending) { got <- p })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 5))
 	p := <-got

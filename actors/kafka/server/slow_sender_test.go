@@ -43,7 +43,8 @@ func trickle(t *testing.T, c client) (closed chan struct{}) {
 
 func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	const mib = 1 << 20
-	s, address, logged := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond}, echo)
+	s, address, logged := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 50 * time.Millisecond},
+		echo)
 	slow := dial(t, address)
 	sendPartialRequest(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
@@ -68,11 +69,16 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 // never closed.
 func TestSmallRequestsOvertakePartialLargeRequest(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour}, echo)
+	s, address, _ := startServer(t, Options{
+		InFlightBytes: 4 * mib, SlowCheckInterval: time.Hour, StallTimeout: time.Hour,
+	}, echo)
 	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	var all sync.WaitGroup
-	for _, frame := range [][]byte{encode(kmsg.NewPtrMetadataRequest(), 12, 1), encodeProduce(100), encodeProduce(mib), encodeProduce(mib), encodeProduce(mib)} {
+	for _, frame := range [][]byte{
+		encode(kmsg.NewPtrMetadataRequest(), 12, 1), encodeProduce(100), encodeProduce(mib), encodeProduce(mib),
+		encodeProduce(mib),
+	} {
 		c := dial(t, address)
 		all.Go(func() {
 			for range 20 {
@@ -93,7 +99,11 @@ func TestSmallRequestsOvertakePartialLargeRequest(t *testing.T) {
 // A waiter still checks for slow senders when overtaking requests wake it repeatedly.
 func TestSlowSenderClosedUnderLoad(t *testing.T) {
 	const mib = 1 << 20
-	s, address, _ := startServer(t, Options{InFlightBytes: 4 * mib, SlowCheckInterval: 200 * time.Millisecond, StallTimeout: time.Hour}, echo)
+	s, address, _ := startServer(t, Options{
+		InFlightBytes:     4 * mib,
+		SlowCheckInterval: 200 * time.Millisecond,
+		StallTimeout:      time.Hour,
+	}, echo)
 	sendPartialRequest(dial(t, address), 64*mib, 20*mib)
 	eventually(t, "budget exceeded", func() bool { return s.budget.inUse() > 20*mib })
 	waits, small := dial(t, address), dial(t, address)
@@ -126,7 +136,11 @@ func TestCloseSlow(t *testing.T) {
 	closed := map[string]bool{}
 	var mu sync.Mutex
 	beginRequest := func(name string) *requestGrant {
-		c := &requestGrant{budget: b, onTooSlow: func() { mu.Lock(); defer mu.Unlock(); closed[name] = true }}
+		c := &requestGrant{budget: b, onTooSlow: func() {
+			mu.Lock()
+			defer mu.Unlock()
+			closed[name] = true
+		}}
 		b.beginReceive(c)
 		c.tryAcquire(1 << 10)
 		return c

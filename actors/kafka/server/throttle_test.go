@@ -11,7 +11,9 @@ import (
 
 // startThrottled sends two requests to a server that throttles the first. handled receives their
 // dispatch times.
-func startThrottled(t *testing.T, hold, mute time.Duration) (s *Server, c client, handled chan time.Time, counters *inflight.Counters) {
+func startThrottled(
+	t *testing.T, hold, mute time.Duration,
+) (s *Server, c client, handled chan time.Time, counters *inflight.Counters) {
 	t.Helper()
 	counters, handled = &inflight.Counters{}, make(chan time.Time, 2)
 	first := true // accessed only by the reader goroutine
@@ -33,7 +35,8 @@ func startThrottled(t *testing.T, hold, mute time.Duration) (s *Server, c client
 // awaitWaitCount polls until the inflight.Waits counter equals waits.
 func awaitWaitCount(t *testing.T, counters *inflight.Counters, waits int64) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); counters.Read()[inflight.Waits.String()] != waits; <-time.After(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); counters.Read()[inflight.Waits.String()] != waits; <-time.After(
+		time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("got %d waits after 20 s, want %d", counters.Read()[inflight.Waits.String()], waits)
 		}

@@ -16,7 +16,9 @@ func (p *Pending) Tracer() *tracing.Tracer { return p.tracer }
 
 // Trace starts a span in the sampled context c for the request or one of its validated batches. The
 // span ends when the response is written. Call it before p can be resolved.
-func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, location tracing.Location) *tracing.RequestTrace {
+func (p *Pending) Trace(
+	name string, c tracing.Context, parent tracing.SpanID, location tracing.Location,
+) *tracing.RequestTrace {
 	t := &tracing.RequestTrace{Context: c, Parent: parent, Name: name, Tracer: p.tracer, StartTime: p.requestStart}
 	t.SetLocation(location)
 	t.RecordStage("read", p.read)
@@ -28,7 +30,14 @@ func (p *Pending) Trace(name string, c tracing.Context, parent tracing.SpanID, l
 // TraceDelivery starts a span for a request that has just found traced records to deliver. The span
 // ends when the response is written.
 func (p *Pending) TraceDelivery(s tracing.Span) {
-	t := &tracing.RequestTrace{Context: s.Context, Parent: s.Parent, Name: s.Name, Tracer: p.tracer, StartTime: s.Begin, Delivery: s.Delivery}
+	t := &tracing.RequestTrace{
+		Context:   s.Context,
+		Parent:    s.Parent,
+		Name:      s.Name,
+		Tracer:    p.tracer,
+		StartTime: s.Begin,
+		Delivery:  s.Delivery,
+	}
 	t.SetLocation(s.Location)
 	t.RecordStage("find", latency.Now())
 	p.traced = append(p.traced, t)

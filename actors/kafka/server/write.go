@@ -126,7 +126,8 @@ func (w *writer) writeResponses() error {
 		w.sent = append(w.sent, p)
 		if p.rejectErr != nil {
 			w.c.server.metrics.closedOnError.Add(1)
-			w.c.server.log.warn("closed client connection: request rejected without a response", "client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
+			w.c.server.log.warn("closed client connection: request rejected without a response",
+				"client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
 			return nil
 		}
 		if p.response != nil {
@@ -280,7 +281,8 @@ func (w *writer) setBufferInUse(inUse bool) {
 // writeTimeout returns the time allowed for one socket write, which is shorter under memory
 // pressure.
 func (c *conn) writeTimeout() time.Duration {
-	if s := c.server; s.responseBudget.isUnderPressure() || s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0 {
+	if s := c.server; s.responseBudget.isUnderPressure() ||
+		s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0 {
 		return s.options.PressureTimeout
 	}
 	return c.server.options.StallTimeout

@@ -103,7 +103,10 @@ const (
 	TooFewReplicas   Kind = "too-few-replicas"
 )
 
-var kindsBySeverity = []Kind{NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, Waiting, UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
+var kindsBySeverity = []Kind{
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, Waiting, UnderReplicated, Lagging,
+	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+}
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
@@ -113,13 +116,23 @@ var transientKinds = []Kind{Leaderless, UnderReplicated}
 
 // Assess evaluates the snapshot and returns the cluster health, with problems sorted by severity.
 func (p Snapshot) Assess() Cluster {
-	c := Cluster{ClusterID: p.Image.ClusterID, MetaLeader: p.MetaLeader, Features: make(map[string]int16), Problems: []Problem{}, Recoveries: p.Image.Recoveries}
+	c := Cluster{
+		ClusterID:  p.Image.ClusterID,
+		MetaLeader: p.MetaLeader,
+		Features:   make(map[string]int16),
+		Problems:   []Problem{},
+		Recoveries: p.Image.Recoveries,
+	}
 	for _, name := range p.Image.FeaturesInUse() {
 		c.Features[name] = p.Image.Feature(name)
 	}
 	if c.ClusterID == "" || len(p.Image.Nodes) == 0 {
-		c.Problems = append(c.Problems, Problem{Kind: NoCluster, Node: -1, Reason: "this node is not a cluster member: it has not joined or bootstrapped a cluster yet, " +
-			"or its disk was declared lost"})
+		c.Problems = append(c.Problems, Problem{
+			Kind: NoCluster,
+			Node: -1,
+			Reason: "this node is not a cluster member: it has not joined or bootstrapped a cluster yet, " +
+				"or its disk was declared lost",
+		})
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.Image.Nodes)) {
 		c.Nodes = append(c.Nodes, p.assessNode(p.Image.Nodes[id], &c))
@@ -131,7 +144,9 @@ func (p Snapshot) Assess() Cluster {
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(slices.Index(kindsBySeverity, a.Kind), slices.Index(kindsBySeverity, b.Kind))
 	})
-	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !slices.Contains(informationalKinds, x.Kind) })
+	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool {
+		return !slices.Contains(informationalKinds, x.Kind)
+	})
 	return c
 }
 
@@ -191,7 +206,15 @@ func PartitionName(p *metadata.Partition) string {
 
 func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	r, responded := p.Reports[n.ID]
-	out := Node{ID: n.ID, Up: p.Alive(n.ID), State: n.State.String(), Version: n.Version, Rack: n.Rack, DiskUsed: r.DiskUsed, DiskFree: r.DiskFree}
+	out := Node{
+		ID:       n.ID,
+		Up:       p.Alive(n.ID),
+		State:    n.State.String(),
+		Version:  n.Version,
+		Rack:     n.Rack,
+		DiskUsed: r.DiskUsed,
+		DiskFree: r.DiskFree,
+	}
 	if len(n.Listeners) > 0 {
 		out.Kafka = fmt.Sprintf("%s:%d", n.Listeners[0].Host, n.Listeners[0].Port)
 	}
@@ -241,7 +264,13 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	}
 	var causedBy []metadata.NodeID
 	problem := func(k Kind, format string, args ...any) {
-		c.Problems = append(c.Problems, Problem{Kind: k, Node: -1, Partition: PartitionName(part), Reason: fmt.Sprintf(format, args...), CausedBy: causedBy})
+		c.Problems = append(c.Problems, Problem{
+			Kind:      k,
+			Node:      -1,
+			Partition: PartitionName(part),
+			Reason:    fmt.Sprintf(format, args...),
+			CausedBy:  causedBy,
+		})
 	}
 	switch lagging := notInSync(part, l); {
 	case !l.Known:
@@ -259,7 +288,8 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		c.nodeOf(l.Node).Leaders++
 	}
 	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < p.Image.NumEligibleNodes() {
-		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically", part.ReplicationFactor(), part.TargetVoters)
+		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically",
+			part.ReplicationFactor(), part.TargetVoters)
 	}
 	if part.IsReconfiguring() {
 		c.Partitions.Moving++
@@ -295,7 +325,8 @@ func (p Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeI
 	for _, voters := range p.voterSets(part) {
 		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
 			missing := without(voters, up)
-			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s", len(voters), len(up), need, p.formatNodes(missing))
+			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
+				len(voters), len(up), need, p.formatNodes(missing))
 			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter }) {
 				reason += `; to continue without it, run: troupe cluster recover --lost ""`
 			}
@@ -338,11 +369,19 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 	}
 	for _, q := range r.Quarantined {
 		c.Partitions.Quarantined++
-		c.Problems = append(c.Problems, Problem{Kind: OutOfService, Node: r.Node, Partition: name(q.RaftGroup), Replica: q.Replica, Reason: q.Cause})
+		c.Problems = append(c.Problems, Problem{
+			Kind:      OutOfService,
+			Node:      r.Node,
+			Partition: name(q.RaftGroup),
+			Replica:   q.Replica,
+			Reason:    q.Cause,
+		})
 	}
 	for _, a := range r.QuarantinedStores {
 		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
-			Reason: fmt.Sprintf("a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s", a.Dir, a.Bytes>>20, a.Cause)})
+			Reason: fmt.Sprintf(
+				"a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s",
+				a.Dir, a.Bytes>>20, a.Cause)})
 	}
 	for _, b := range r.Lagging {
 		c.Partitions.Lagging++
@@ -353,11 +392,23 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 		if b.Learner {
 			reason += ", non-voting"
 		}
-		c.Problems = append(c.Problems, Problem{Kind: Lagging, Node: b.Node, Partition: name(b.RaftGroup), Replica: b.Replica, MS: b.MS, Reason: reason,
-			CausedBy: p.allDown([]metadata.NodeID{b.Node})})
+		c.Problems = append(c.Problems, Problem{
+			Kind:      Lagging,
+			Node:      b.Node,
+			Partition: name(b.RaftGroup),
+			Replica:   b.Replica,
+			MS:        b.MS,
+			Reason:    reason,
+			CausedBy:  p.allDown([]metadata.NodeID{b.Node}),
+		})
 	}
 	for _, h := range r.Blockers {
-		x := Problem{Kind: ConsumersBlocked, Node: r.Node, MS: h.MS, Reason: h.Reason + p.formatBlockedGroups(h.RaftGroups...)}
+		x := Problem{
+			Kind:   ConsumersBlocked,
+			Node:   r.Node,
+			MS:     h.MS,
+			Reason: h.Reason + p.formatBlockedGroups(h.RaftGroups...),
+		}
 		if h.RaftGroup != 0 {
 			x.Partition = name(h.RaftGroup)
 		}
@@ -365,7 +416,13 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 	}
 	for _, l := range r.OverdueTxns {
 		if p.CoordinatedProducers != nil && !p.CoordinatedProducers[l.Producer] {
-			c.Problems = append(c.Problems, Problem{Kind: ConsumersBlocked, Node: r.Node, Partition: name(l.RaftGroup), MS: l.MS, Reason: l.hangingReason() + p.formatBlockedGroups(l.RaftGroup)})
+			c.Problems = append(c.Problems, Problem{
+				Kind:      ConsumersBlocked,
+				Node:      r.Node,
+				Partition: name(l.RaftGroup),
+				MS:        l.MS,
+				Reason:    l.hangingReason() + p.formatBlockedGroups(l.RaftGroup),
+			})
 		}
 	}
 	for _, w := range r.Stalls {

@@ -33,7 +33,8 @@ func (p Snapshot) formatBlockedGroups(raftGroups ...storage.RaftGroupID) string 
 	case n == 0:
 		return ""
 	case n > maxListedGroups:
-		return fmt.Sprintf("; blocked groups: %s and %d more", strings.Join(groups[:maxListedGroups], ", "), n-maxListedGroups)
+		return fmt.Sprintf("; blocked groups: %s and %d more",
+			strings.Join(groups[:maxListedGroups], ", "), n-maxListedGroups)
 	}
 	return "; blocked groups: " + strings.Join(groups, ", ")
 }

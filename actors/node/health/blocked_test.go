@@ -12,7 +12,12 @@ import (
 func TestAssessListsBlockedGroups(t *testing.T) {
 	s := newTestCluster(t)
 	first, second := s.Image.Partition("t", 0).RaftGroup, s.Image.Partition("t", 1).RaftGroup
-	s.Reports[2] = Report{Node: 2, Blockers: []Blocker{{RaftGroup: first, MS: 40_000, Reason: "it is open", RaftGroups: []storage.RaftGroupID{first, second}}}}
+	s.Reports[2] = Report{
+		Node: 2,
+		Blockers: []Blocker{
+			{RaftGroup: first, MS: 40_000, Reason: "it is open", RaftGroups: []storage.RaftGroupID{first, second}},
+		},
+	}
 	reason := func() string {
 		t.Helper()
 		c := s.Assess()

@@ -29,7 +29,8 @@ func (c *Cluster) Causes() []Cause {
 	}
 	all, position := []Cause{}, map[int]int{}
 	for i, x := range c.Problems {
-		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" && (x.Kind == Waiting || x.Kind == ConsumersBlocked) {
+		if idx, ok := partitionCause[x.Partition]; ok && x.Partition != "" &&
+			(x.Kind == Waiting || x.Kind == ConsumersBlocked) {
 			causeOf[i] = idx
 		}
 		if causeOf[i] == i {
@@ -73,7 +74,9 @@ func (p Snapshot) allDown(nodes []metadata.NodeID) []metadata.NodeID {
 func (p Snapshot) downNodesBlockingQuorum(part *metadata.Partition, up []metadata.NodeID) []metadata.NodeID {
 	for _, voters := range p.voterSets(part) {
 		if len(intersect(voters, up)) < len(voters)/2+1 {
-			return slices.DeleteFunc(without(voters, up), func(n metadata.NodeID) bool { return n == lostVoter || p.Alive(n) })
+			return slices.DeleteFunc(without(voters, up), func(n metadata.NodeID) bool {
+				return n == lostVoter || p.Alive(n)
+			})
 		}
 	}
 	return nil

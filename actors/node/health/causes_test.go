@@ -13,7 +13,10 @@ import (
 func TestCausesGroupsProblemsUnderDownNode(t *testing.T) {
 	s := newTestCluster(t)
 	s.kill(3)
-	s.Reports[1] = Report{Node: 1, Lagging: []LaggingReplica{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}}}
+	s.Reports[1] = Report{
+		Node:    1,
+		Lagging: []LaggingReplica{{RaftGroup: s.Image.Topics["t"].Partitions[0].RaftGroup, Node: 3, Entries: 7}},
+	}
 	c := s.Assess()
 	if len(c.Problems) < 5 {
 		t.Fatalf("only %d problems: %+v", len(c.Problems), c.Problems)
@@ -46,7 +49,12 @@ func TestCausesSeparatesIndependentProblems(t *testing.T) {
 func TestCausesOfManyProblems(t *testing.T) {
 	var c Cluster
 	for i := range 50_000 {
-		c.Problems = append(c.Problems, Problem{Kind: Leaderless, Node: -1, Partition: fmt.Sprint("t-", i), CausedBy: []metadata.NodeID{3}[:i%2]})
+		c.Problems = append(c.Problems, Problem{
+			Kind:      Leaderless,
+			Node:      -1,
+			Partition: fmt.Sprint("t-", i),
+			CausedBy:  []metadata.NodeID{3}[:i%2],
+		})
 	}
 	c.Problems = append(c.Problems, Problem{Kind: NodeDown, Node: 3})
 	elapsed := cputime.Time(t, func() {

@@ -32,11 +32,21 @@ func newTestCluster(t *testing.T) *testCluster {
 			t.Fatal(err, r)
 		}
 	}
-	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}}})
+	apply(metadata.Command{
+		FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1, 2: 2, 3: 3}},
+	})
 	for n := range metadata.NodeID(3) {
-		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n + 1, Incarnation: uint64(n) + 1}}})
+		apply(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n + 1, Incarnation: uint64(n) + 1}},
+		})
 	}
-	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3}}}})
+	apply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      "t",
+			ID:        metadata.TopicID{1},
+			Placement: [][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3}},
+		},
+	})
 	s := &testCluster{leaders: map[storage.RaftGroupID]Leader{}}
 	s.Snapshot = Snapshot{
 		Image: m.Image(), MetaLeader: 1,
@@ -89,12 +99,14 @@ func TestAssessHealthyCluster(t *testing.T) {
 	s := newTestCluster(t)
 	c := s.Assess()
 	checkLines(t, s.problems())
-	if !c.Healthy || c.Partitions != (Partitions{Total: 4}) || c.MetaLeader != 1 || c.Features[metadata.ClusterVersion] != 1 {
+	if !c.Healthy || c.Partitions != (Partitions{Total: 4}) || c.MetaLeader != 1 ||
+		c.Features[metadata.ClusterVersion] != 1 {
 		t.Errorf("%+v", c)
 	}
 	for i, n := range c.Nodes {
 		replicas := []int{2, 2, 3}[i]
-		if !n.Up || !n.MetadataVoter || n.Leaders != 1 || n.PreferredLeaders != 1 || n.Replicas != replicas || n.State != "active" {
+		if !n.Up || !n.MetadataVoter || n.Leaders != 1 || n.PreferredLeaders != 1 || n.Replicas != replicas ||
+			n.State != "active" {
 			t.Errorf("node %+v, want 1 leader of %d replicas", n, replicas)
 		}
 	}
@@ -103,8 +115,10 @@ func TestAssessHealthyCluster(t *testing.T) {
 func TestAssessReportsProblems(t *testing.T) {
 	s := newTestCluster(t)
 	s.kill(3)
-	checkLines(t, s.problems(), "leaderless -1 t-2: no quorum: 1 voters, 0 up, 1 required: node 3 (down)", "node-down 3 : unreachable from this node",
-		"under-replicated -1 __meta: not in sync: node 3 (down)", "under-replicated -1 t-0: not in sync: node 3 (down)", "under-replicated -1 t-1: not in sync: node 3 (down)")
+	checkLines(t, s.problems(), "leaderless -1 t-2: no quorum: 1 voters, 0 up, 1 required: node 3 (down)",
+		"node-down 3 : unreachable from this node",
+		"under-replicated -1 __meta: not in sync: node 3 (down)", "under-replicated -1 t-0: not in sync: node 3 (down)",
+		"under-replicated -1 t-1: not in sync: node 3 (down)")
 	if c := s.Assess(); c.Healthy || c.Partitions.Leaderless != 1 || c.Partitions.UnderReplicated != 3 {
 		t.Errorf("%+v", c.Partitions)
 	}
@@ -114,11 +128,19 @@ func TestAssessReportsProblems(t *testing.T) {
 	raftGroup := s.Image.Partition("t", 0).RaftGroup
 	s.Reports[1] = Report{
 		Node: 1, Draining: true, Quarantined: []Quarantined{{raftGroup, 7, "a byte flipped"}},
-		Lagging: []LaggingReplica{{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true}},
-		Stalls:  []Stall{{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"}, {Phase: Syncing, MS: 7000}},
+		Lagging: []LaggingReplica{
+			{RaftGroup: metadata.MetaRaftGroup, Replica: 3, Node: 2, Entries: 12, MS: 9000, Learner: true},
+		},
+		Stalls: []Stall{
+			{RaftGroup: raftGroup, Replica: 7, Phase: NoQuorum, MS: 6000, Detail: "nodes [2 3], which are down"},
+			{Phase: Syncing, MS: 7000},
+		},
 	}
-	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped", "node-silent 2 : connected, but its health report timed out", "waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
-		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, unresponsive, non-voting", "not-active 1 : transferring leaderships before shutdown")
+	checkLines(t, s.problems(), "quarantined 1 t-0: a byte flipped",
+		"node-silent 2 : connected, but its health report timed out",
+		"waiting 1 t-0: waiting for quorum: nodes [2 3], which are down",
+		"waiting 1 : syncing", "lagging 2 __meta: 12 entries behind, unresponsive, non-voting",
+		"not-active 1 : transferring leaderships before shutdown")
 }
 
 func TestAssessMaintenanceIsHealthy(t *testing.T) {
@@ -150,11 +172,17 @@ func TestHasOnlyTransientProblems(t *testing.T) {
 		change func(*testCluster)
 		want   bool
 	}{
-		"healthy":                          {func(*testCluster) {}, false},
-		"lagging voter":                    {lagVoter, true},
-		"a partition has no leader":        {func(s *testCluster) { s.leaders[s.Image.Topics["t"].Partitions[1].RaftGroup] = Leader{} }, true},
-		"lagging voter on a draining node": {func(s *testCluster) { lagVoter(s); s.Reports[3] = Report{Node: 3, Draining: true} }, true},
-		"a node is down":                   {func(s *testCluster) { s.kill(3) }, false},
+		"healthy":       {func(*testCluster) {}, false},
+		"lagging voter": {lagVoter, true},
+		"a partition has no leader": {func(s *testCluster) {
+			s.leaders[s.Image.Topics["t"].Partitions[1].RaftGroup] = Leader{}
+		},
+			true},
+		"lagging voter on a draining node": {func(s *testCluster) {
+			lagVoter(s)
+			s.Reports[3] = Report{Node: 3, Draining: true}
+		}, true},
+		"a node is down": {func(s *testCluster) { s.kill(3) }, false},
 		"lagging voter with a stall": {func(s *testCluster) {
 			lagVoter(s)
 			s.Reports[1] = Report{Node: 1, Stalls: []Stall{{MS: StallThresholdMS}}}
@@ -185,7 +213,8 @@ func TestStopBlockers(t *testing.T) {
 	s.Image.Topics["t"] = &metadata.Topic{
 		Name: old.Name, ID: old.ID, Partitions: old.Partitions, Configs: map[string]string{"min.insync.replicas": "3"},
 	}
-	checkLines(t, s.StopBlockers(1), "t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be rejected",
+	checkLines(t, s.StopBlockers(1),
+		"t-0: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be rejected",
 		"t-1: 2 replicas are in sync without it and min.insync.replicas is 3: writes with acks=all would be rejected")
 }
 

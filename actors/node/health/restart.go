@@ -43,7 +43,8 @@ func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID) strin
 	for _, voters := range sets {
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
-			return fmt.Sprintf("%d of %d voters are in sync without it, %d are needed; not in sync: %s", len(remaining), len(voters), need, p.formatNodes(without(voters, append(remaining, n))))
+			return fmt.Sprintf("%d of %d voters are in sync without it, %d are needed; not in sync: %s",
+				len(remaining), len(voters), need, p.formatNodes(without(voters, append(remaining, n))))
 		}
 	}
 	if len(rest) < minISR {
@@ -100,11 +101,13 @@ func DiskLossImpact(i *metadata.Image, n metadata.NodeID) (consequences []string
 		switch {
 		case !slices.Contains(voters, n) || len(remaining) > len(voters)/2:
 		case len(remaining) == 0:
-			consequences = append(consequences, PartitionName(part)+": its only replica is on this node; its data is lost permanently")
+			consequences = append(consequences,
+				PartitionName(part)+": its only replica is on this node; its data is lost permanently")
 		default:
-			consequences = append(consequences, fmt.Sprintf("%s: %d of %d voters remain, which is not a quorum: it is unavailable until recovered "+
-				"(troupe cluster recover), and records may be lost",
-				PartitionName(part), len(remaining), len(voters)))
+			consequences = append(consequences,
+				fmt.Sprintf("%s: %d of %d voters remain, which is not a quorum: it is unavailable until recovered "+
+					"(troupe cluster recover), and records may be lost",
+					PartitionName(part), len(remaining), len(voters)))
 		}
 	})
 	return consequences

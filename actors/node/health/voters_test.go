@@ -38,7 +38,8 @@ func shrinkingSnapshot() Snapshot {
 // report overrides the metadata.
 func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	p := shrinkingSnapshot()
-	checkLines(t, p.StopBlockers(1), "t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+	checkLines(t, p.StopBlockers(1),
+		"t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 
 	reportVoters := func(sets ...[]metadata.NodeID) {
 		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []VoterSets{{RaftGroup: 300, Sets: sets}}}}
@@ -47,9 +48,11 @@ func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	checkLines(t, p.StopBlockers(1))
 	checkLines(t, p.StopBlockers(4))
 	reportVoters([]metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 3, 4, 5}) // joint: both need a majority
-	checkLines(t, p.StopBlockers(2), "t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+	checkLines(t, p.StopBlockers(2),
+		"t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 	reportVoters([]metadata.NodeID{1, 2, lostVoter})
-	checkLines(t, p.StopBlockers(2), "t-0: 1 of 3 voters are in sync without it, 2 are needed; not in sync: a lost replica")
+	checkLines(t, p.StopBlockers(2),
+		"t-0: 1 of 3 voters are in sync without it, 2 are needed; not in sync: a lost replica")
 }
 
 // A node outside any cluster is unhealthy and reports the reason.
@@ -70,8 +73,9 @@ func TestDiskLossImpact(t *testing.T) {
 	p.Replicas = p.Replicas[:2]
 	two.Partitions = []*metadata.Partition{&p}
 	s.Image.Topics = map[string]*metadata.Topic{"t": &two}
-	checkLines(t, DiskLossImpact(s.Image, 2), "t-0: 1 of 2 voters remain, which is not a quorum: it is unavailable until recovered "+
-		"(troupe cluster recover), and records may be lost")
+	checkLines(t, DiskLossImpact(s.Image, 2),
+		"t-0: 1 of 2 voters remain, which is not a quorum: it is unavailable until recovered "+
+			"(troupe cluster recover), and records may be lost")
 	checkLines(t, DiskLossImpact(s.Image, 3))
 }
 
@@ -83,7 +87,8 @@ func TestAssessTooFewReplicas(t *testing.T) {
 	thin := *part
 	thin.TargetVoters = 3
 	s.Image.Topics["t"].Partitions[2] = &thin
-	checkLines(t, s.problems(), "too-few-replicas -1 t-2: has 1 of 3 desired replicas; the rest will be added automatically")
+	checkLines(t, s.problems(),
+		"too-few-replicas -1 t-2: has 1 of 3 desired replicas; the rest will be added automatically")
 	if !s.Assess().Healthy {
 		t.Error("not healthy")
 	}
@@ -99,5 +104,6 @@ func TestAssessSuggestsRecoveryForLostReplica(t *testing.T) {
 	p.Replicas = []metadata.Replica{p.Replicas[0], {ID: 99, Node: 2, Incarnation: 2, Pending: true}}
 	s.Image.Topics["t"].Partitions[0] = &p
 	s.leaders[p.RaftGroup] = Leader{}
-	checkLines(t, s.problems()[:1], `leaderless -1 t-0: no quorum: 2 voters, 1 up, 2 required: a lost replica; to continue without it, run: troupe cluster recover --lost ""`)
+	checkLines(t, s.problems()[:1],
+		`leaderless -1 t-0: no quorum: 2 voters, 1 up, 2 required: a lost replica; to continue without it, run: troupe cluster recover --lost ""`)
 }

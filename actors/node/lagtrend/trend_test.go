@@ -25,21 +25,28 @@ func TestTrend(t *testing.T) {
 		duration time.Duration
 		rate     float64
 	}{
-		"too few points":              {5, func(i int) int64 { return int64(i) }, Unknown, 0, 0},
-		"no lag":                      {50, func(int) int64 { return 0 }, Steady, 245 * time.Second, 0},
-		"noise":                       {60, func(i int) int64 { return 1000 + int64(i*i%7) }, Steady, 295 * time.Second, 0},
-		"commits once a minute":       {70, func(i int) int64 { return int64(i % 12 * 100) }, Steady, 345 * time.Second, 0},
-		"stalled consumer":            {60, func(i int) int64 { return int64(i * 50) }, Growing, 295 * time.Second, 10},
-		"recently stalled consumer":   {60, func(i int) int64 { return int64(max(i-30, 0) * 50) }, Growing, 3 * time.Minute, 8},
-		"catching up":                 {60, func(i int) int64 { return int64(10_000 - 100*i) }, Shrinking, 295 * time.Second, 20},
-		"catching up after an outage": {60, func(i int) int64 { return int64(min(i*100, 6000-i*100)) }, Shrinking, 150 * time.Second, 20},
+		"too few points": {5, func(i int) int64 { return int64(i) }, Unknown, 0, 0},
+		"no lag":         {50, func(int) int64 { return 0 }, Steady, 245 * time.Second, 0},
+		"noise": {60, func(i int) int64 { return 1000 + int64(i*i%7) }, Steady,
+			295 * time.Second, 0},
+		"commits once a minute": {70, func(i int) int64 { return int64(i % 12 * 100) }, Steady,
+			345 * time.Second, 0},
+		"stalled consumer": {60, func(i int) int64 { return int64(i * 50) }, Growing, 295 * time.Second, 10},
+		"recently stalled consumer": {60, func(i int) int64 { return int64(max(i-30, 0) * 50) }, Growing,
+			3 * time.Minute, 8},
+		"catching up": {60, func(i int) int64 { return int64(10_000 - 100*i) }, Shrinking,
+			295 * time.Second, 20},
+		"catching up after an outage": {60, func(i int) int64 { return int64(min(i*100, 6000-i*100)) }, Shrinking,
+			150 * time.Second, 20},
 	} {
 		got := sampleSeries(c.points, c.lag).Trend()
-		if got.Direction != c.want || (got.For-c.duration).Abs() > 40*time.Second || got.Rate < .7*c.rate || got.Rate > 1.3*c.rate {
+		if got.Direction != c.want || (got.For-c.duration).Abs() > 40*time.Second || got.Rate < .7*c.rate ||
+			got.Rate > 1.3*c.rate {
 			t.Errorf("%s: %+v, want %s for %v by %g", name, got, c.want, c.duration, c.rate)
 		}
 	}
-	if got := sampleSeries(60, func(i int) int64 { return int64(10_000 - 100*i) }).Trend(); got.Left.Round(time.Second) != 205*time.Second {
+	if got := sampleSeries(60,
+		func(i int) int64 { return int64(10_000 - 100*i) }).Trend(); got.Left.Round(time.Second) != 205*time.Second {
 		t.Errorf("time to catch up = %v, want 205s", got.Left)
 	}
 }
@@ -49,7 +56,8 @@ func TestTrend(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	for _, n := range []int{1, 2, 100, maxPoints, 1000, 20_000} {
 		s := sampleSeries(n, func(i int) int64 { return int64(i) })
-		if len(s) > maxPoints || s[0].Records != 0 || s[len(s)-1].Records != int64(n-1) || n >= maxPoints && len(s) < maxPoints/2 {
+		if len(s) > maxPoints || s[0].Records != 0 || s[len(s)-1].Records != int64(n-1) ||
+			n >= maxPoints && len(s) < maxPoints/2 {
 			t.Errorf("%d measurements: unexpected series of %d points from %+v to %+v", n, len(s), s[0], s[len(s)-1])
 		}
 	}
@@ -98,7 +106,8 @@ func TestSeriesKeyedByPartitionSet(t *testing.T) {
 	if s, isNew := local.Add(all, startTime.Add(time.Hour), 7); !isNew || len(s) != 1 {
 		t.Errorf("%v %v", s, isNew)
 	}
-	if remote.Read(NewGroup("g", []string{"a-0"})) != nil || remote.Read(NewGroup("g", []string{"a-0,a-1"})) != nil || remote.Read(NewGroup("h", []string{"a-0", "a-1"})) != nil {
+	if remote.Read(NewGroup("g", []string{"a-0"})) != nil || remote.Read(NewGroup("g", []string{"a-0,a-1"})) != nil ||
+		remote.Read(NewGroup("h", []string{"a-0", "a-1"})) != nil {
 		t.Error("Read returned the series of a different group or partition set")
 	}
 	local.Prepend(all, remote.Read(all))

@@ -15,7 +15,8 @@ func discardableCorruptReplicas(image *metadata.Image, survivors []Survivor) map
 	for _, s := range survivors {
 		if part := image.RaftGroup(s.RaftGroup); part != nil && !s.IsBlank() {
 			votes := func(r metadata.Replica) bool { return r.ID == s.Replica }
-			hasIntactVoter[s.RaftGroup] = hasIntactVoter[s.RaftGroup] || slices.ContainsFunc(part.CurrentVoters(), votes)
+			hasIntactVoter[s.RaftGroup] = hasIntactVoter[s.RaftGroup] ||
+				slices.ContainsFunc(part.CurrentVoters(), votes)
 		}
 	}
 	discardable := make(map[storage.ReplicaID]bool)

@@ -78,7 +78,11 @@ type Step struct {
 // other unreported replica may be on a node that is still starting, and excluding it could split
 // the Raft group.
 func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor) Plan {
-	p := Plan{Lost: slices.AppendSeq([]metadata.NodeID{}, slices.Values(lost)), Steps: []Step{}, Unrecoverable: []string{}}
+	p := Plan{
+		Lost:          slices.AppendSeq([]metadata.NodeID{}, slices.Values(lost)),
+		Steps:         []Step{},
+		Unrecoverable: []string{},
+	}
 	slices.Sort(p.Lost)
 	isExpected := func(storage.ReplicaID) bool { return false }
 	if len(lost) == 0 {
@@ -127,7 +131,8 @@ func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, sur
 			remaining = append(remaining, s)
 		}
 	}
-	return NewPlan(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}, lost, remaining)
+	return NewPlan(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta},
+		lost, remaining)
 }
 
 // intactInMetadata returns a predicate for the replicas that the metadata lists and does not
@@ -163,7 +168,9 @@ func hasUnreportedVoter(image *metadata.Image, remaining []Survivor, isExpected 
 // planRaftGroup returns the recovery step for one Raft group. It returns false if both the latest
 // and the committed configuration have a surviving majority, or if an expected voter has not
 // reported.
-func planRaftGroup(image *metadata.Image, lost []metadata.NodeID, remaining []Survivor, isExpected func(storage.ReplicaID) bool) (Step, bool) {
+func planRaftGroup(
+	image *metadata.Image, lost []metadata.NodeID, remaining []Survivor, isExpected func(storage.ReplicaID) bool,
+) (Step, bool) {
 	if hasUnreportedVoter(image, remaining, isExpected) {
 		return Step{}, false
 	}
@@ -180,15 +187,22 @@ func planRaftGroup(image *metadata.Image, lost []metadata.NodeID, remaining []Su
 		return Step{}, false
 	}
 	step := Step{
-		RaftGroup: best.RaftGroup, Name: fmt.Sprintf("Raft group %d", best.RaftGroup), Node: best.Node, Replica: best.Replica, Survivors: len(remaining), Voters: len(voters),
-		HighWatermark: best.HighWatermark, Uncommitted: best.Last - min(best.Commit, best.Last),
+		RaftGroup:     best.RaftGroup,
+		Name:          fmt.Sprintf("Raft group %d", best.RaftGroup),
+		Node:          best.Node,
+		Replica:       best.Replica,
+		Survivors:     len(remaining),
+		Voters:        len(voters),
+		HighWatermark: best.HighWatermark,
+		Uncommitted:   best.Last - min(best.Commit, best.Last),
 	}
 	if part := image.RaftGroup(best.RaftGroup); part != nil {
 		step.Name = health.PartitionName(part)
 	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}
-	for _, r := range slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters, learnersOn(image, lost, best)) {
+	for _, r := range slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters,
+		learnersOn(image, lost, best)) {
 		if !survives(r) && !slices.Contains(step.Lost, r) {
 			step.Lost = append(step.Lost, r)
 		}

@@ -10,13 +10,31 @@ import (
 
 type ids = []storage.ReplicaID
 
-func survivor(raftGroup storage.RaftGroupID, replica storage.ReplicaID, node metadata.NodeID, term, last uint64, voters, learners ids) Survivor {
-	return Survivor{RaftGroup: raftGroup, Replica: replica, Node: node, Term: term, LastTerm: term, Last: last, Commit: last - 1, HighWatermark: int64(last) * 10, Voters: voters, Learners: learners}
+func survivor(
+	raftGroup storage.RaftGroupID, replica storage.ReplicaID, node metadata.NodeID, term, last uint64,
+	voters, learners ids,
+) Survivor {
+	return Survivor{
+		RaftGroup:     raftGroup,
+		Replica:       replica,
+		Node:          node,
+		Term:          term,
+		LastTerm:      term,
+		Last:          last,
+		Commit:        last - 1,
+		HighWatermark: int64(last) * 10,
+		Voters:        voters,
+		Learners:      learners,
+	}
 }
 
 // testImage returns an image with topic t, whose four partitions are Raft groups 300 to 303.
 func testImage() *metadata.Image {
-	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{}, Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup}}
+	i := &metadata.Image{
+		Topics:     map[string]*metadata.Topic{},
+		RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{},
+		Meta:       &metadata.Partition{RaftGroup: metadata.MetaRaftGroup},
+	}
 	t := &metadata.Topic{Name: "t"}
 	for n := range int32(4) {
 		raftGroup := storage.RaftGroupID(300 + n)
@@ -44,9 +62,42 @@ func TestNewPlan(t *testing.T) {
 		t.Errorf("got lost %v, unrecoverable %v, intact %d; want [2 3], [t-3], 1", p.Lost, p.Unrecoverable, p.Intact)
 	}
 	want := []Step{
-		{RaftGroup: metadata.MetaRaftGroup, Name: "__meta", Node: 4, Replica: 5, Lost: ids{3, 4}, Survivors: 2, Voters: 3, HighWatermark: 410, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
-		{RaftGroup: 300, Name: "t-0", Node: 1, Replica: 10, Lost: ids{20, 30}, Survivors: 1, Voters: 3, HighWatermark: 1000, Uncommitted: 1, Term: 7 + storage.RecoveryTermGap},
-		{RaftGroup: 302, Name: "t-2", Node: 4, Replica: 42, Lost: ids{22, 32, 52}, Survivors: 2, Voters: 5, HighWatermark: 800, Uncommitted: 1, Term: 8 + storage.RecoveryTermGap},
+		{
+			RaftGroup:     metadata.MetaRaftGroup,
+			Name:          "__meta",
+			Node:          4,
+			Replica:       5,
+			Lost:          ids{3, 4},
+			Survivors:     2,
+			Voters:        3,
+			HighWatermark: 410,
+			Uncommitted:   1,
+			Term:          7 + storage.RecoveryTermGap,
+		},
+		{
+			RaftGroup:     300,
+			Name:          "t-0",
+			Node:          1,
+			Replica:       10,
+			Lost:          ids{20, 30},
+			Survivors:     1,
+			Voters:        3,
+			HighWatermark: 1000,
+			Uncommitted:   1,
+			Term:          7 + storage.RecoveryTermGap,
+		},
+		{
+			RaftGroup:     302,
+			Name:          "t-2",
+			Node:          4,
+			Replica:       42,
+			Lost:          ids{22, 32, 52},
+			Survivors:     2,
+			Voters:        5,
+			HighWatermark: 800,
+			Uncommitted:   1,
+			Term:          8 + storage.RecoveryTermGap,
+		},
 	}
 	if fmt.Sprint(p.Steps) != fmt.Sprint(want) {
 		t.Errorf("steps\n%+v\nwant\n%+v", p.Steps, want)
@@ -84,7 +135,8 @@ func TestPlanIDDependsOnState(t *testing.T) {
 	planID := func(last uint64, lost ...metadata.NodeID) string {
 		return NewPlan(testImage(), lost, []Survivor{survivor(300, 10, 1, 7, last, ids{10, 20, 30}, nil)}).ID
 	}
-	if planID(100, 2, 3) != planID(100, 3, 2) || planID(100, 2, 3) == planID(101, 2, 3) || planID(100, 2, 3) == planID(100, 2, 4) {
+	if planID(100, 2, 3) != planID(100, 3, 2) || planID(100, 2, 3) == planID(101, 2, 3) ||
+		planID(100, 2, 3) == planID(100, 2, 4) {
 		t.Error("plan IDs must be equal exactly when the plans are equal")
 	}
 }
@@ -93,7 +145,9 @@ func TestPlanIDDependsOnState(t *testing.T) {
 // as a survivor.
 func TestPlanIgnoresBlankReplicas(t *testing.T) {
 	blank := Survivor{RaftGroup: 300, Replica: 11, Node: 3}
-	p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3}})
+	p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{
+		blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3},
+	})
 	if fmt.Sprint(p.Unrecoverable) != "[__meta t-0 t-2 t-3]" || p.Intact > 0 {
 		t.Errorf("unexpected unrecoverable %v, intact %d", p.Unrecoverable, p.Intact)
 	}
@@ -114,8 +168,11 @@ func TestPlanWithoutLostNodes(t *testing.T) {
 	}
 	// This replica is out of service but retained.
 	i.Topics["t"].Partitions[3].Replicas = []metadata.Replica{{ID: 13, Node: 1}}
-	p := NewPlan(i, nil, []Survivor{survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil)})
-	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 || fmt.Sprint(p.Unrecoverable) != "[__meta t-2]" {
+	p := NewPlan(i, nil, []Survivor{
+		survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil),
+	})
+	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 ||
+		fmt.Sprint(p.Unrecoverable) != "[__meta t-2]" {
 		t.Errorf("%+v", p)
 	}
 }
@@ -133,7 +190,8 @@ func TestPlanDiscardsCorruptReplicas(t *testing.T) {
 	}
 	intact, pending := survivor(300, 30, 3, 7, 100, ids{10, 20, 30}, nil), survivor(301, 21, 2, 7, 50, ids{11}, ids{21})
 	p := NewPlan(i, nil, []Survivor{corrupt(300, 10, 1), corrupt(300, 20, 2), intact, corrupt(301, 11, 1), pending})
-	if len(p.Steps) != 1 || p.Steps[0].Replica != 30 || p.Steps[0].Survivors != 1 || fmt.Sprint(p.Steps[0].Lost) != "[10 20]" {
+	if len(p.Steps) != 1 || p.Steps[0].Replica != 30 || p.Steps[0].Survivors != 1 ||
+		fmt.Sprint(p.Steps[0].Lost) != "[10 20]" {
 		t.Errorf("%+v", p.Steps)
 	}
 	if p := NewPlan(i, nil, []Survivor{corrupt(300, 10, 1), intact}); len(p.Steps) != 0 {
@@ -147,9 +205,12 @@ func TestPlanWaitsForUnreportedVoter(t *testing.T) {
 	i := testImage()
 	i.Nodes = map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}, 3: {ID: 3}}
 	part := i.Topics["t"].Partitions[2]
-	part.Replicas = []metadata.Replica{{ID: 42, Node: 1, Pending: true}, {ID: 52, Node: 2, Pending: true}, {ID: 32, Node: 3}}
+	part.Replicas = []metadata.Replica{
+		{ID: 42, Node: 1, Pending: true}, {ID: 52, Node: 2, Pending: true}, {ID: 32, Node: 3},
+	}
 	part.Leaving = []metadata.Replica{{ID: 12, Node: 1, Lost: true}, {ID: 22, Node: 2, Lost: true}}
-	learner, intact := survivor(302, 42, 1, 7, 50, ids{12, 22, 32}, ids{42}), survivor(302, 32, 3, 7, 100, ids{12, 22, 32}, ids{42})
+	learner, intact :=
+		survivor(302, 42, 1, 7, 50, ids{12, 22, 32}, ids{42}), survivor(302, 32, 3, 7, 100, ids{12, 22, 32}, ids{42})
 	if p := NewPlan(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
 		t.Errorf("%+v", p.Steps)
 	}
@@ -158,7 +219,8 @@ func TestPlanWaitsForUnreportedVoter(t *testing.T) {
 	if p := NewPlan(i, nil, []Survivor{learner}); len(p.Steps) != 0 {
 		t.Errorf("with an old log: %+v", p.Steps)
 	}
-	if p := NewPlan(i, nil, []Survivor{learner, intact}); len(p.Steps) != 1 || p.Steps[0].Replica != 32 || fmt.Sprint(p.Steps[0].Lost) != "[12 22]" {
+	if p := NewPlan(i, nil, []Survivor{learner, intact}); len(p.Steps) != 1 || p.Steps[0].Replica != 32 ||
+		fmt.Sprint(p.Steps[0].Lost) != "[12 22]" {
 		t.Errorf("after the voter reported: got %+v, want recovery from replica 32", p.Steps)
 	}
 }
@@ -167,7 +229,8 @@ func TestPlanWaitsForUnreportedVoter(t *testing.T) {
 // The learner on a lost node is removed.
 func TestPlanRetainsBlankLearnerOnLiveNode(t *testing.T) {
 	i := &metadata.Image{Meta: &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{
-		{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}, {ID: 40, Node: 4, Role: metadata.Reader}, {ID: 50, Node: 5, Role: metadata.Reader},
+		{ID: 1, Node: 1}, {ID: 2, Node: 2}, {ID: 3, Node: 3}, {ID: 40, Node: 4, Role: metadata.Reader},
+		{ID: 50, Node: 5, Role: metadata.Reader},
 	}}}
 	survivors := []Survivor{survivor(metadata.MetaRaftGroup, 1, 1, 7, 40, ids{1, 2, 3}, ids{40, 50})}
 	for name, p := range map[string]Plan{

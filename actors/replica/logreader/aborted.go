@@ -19,7 +19,8 @@ func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.A
 		aborted, err := readLog.scanForAborted(chunks)
 		return chunks, aborted, err
 	}
-	return chunks, partition.Overlapping(readLog.src.Aborted, offset, ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})), nil
+	return chunks, partition.Overlapping(readLog.src.Aborted, offset,
+		ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})), nil
 }
 
 // markerScanBytes is the read size used to scan for transaction markers.
@@ -31,12 +32,14 @@ func (l *Log) scanForAborted(chunks []Chunk) ([]partition.Aborted, error) {
 	var t partition.AbortScanner
 	next := ForEachBatch(chunks, t.AddBatch)
 	for t.HasOpen() && next < l.src.AbortedFrom {
-		more, readLog, err := l.read(next, Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom}, l.src.Counter)
+		more, readLog, err := l.read(next, Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom},
+			l.src.Counter)
 		if err != nil {
 			return nil, err
 		}
 		if len(more) == 0 {
-			return nil, protocol.Errorf(kerr.KafkaStorageError, "no data at offset %d while scanning for a transaction marker", next)
+			return nil, protocol.Errorf(kerr.KafkaStorageError,
+				"no data at offset %d while scanning for a transaction marker", next)
 		}
 		l, next = readLog, ForEachBatch(more, t.AddTrailingBatch)
 	}

@@ -41,5 +41,7 @@ func (l *Log) firstLiveIndex() (uint64, error) {
 	if l.LogStart < l.src.Cleaned.Upto || l.LogStart == l.HighWatermark {
 		return l.src.First, nil // known exactly
 	}
-	return l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, func(h partition.Header) bool { return h.BaseOffset > l.LogStart })
+	return l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, func(h partition.Header) bool {
+		return h.BaseOffset > l.LogStart
+	})
 }

@@ -109,7 +109,8 @@ func (l *Log) Read(offset int64, limits Limits) ([]Chunk, error) {
 // which may be newer than l. Metadata about the records must come from that Log.
 func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, error) {
 	if offset < l.LogStart || offset > l.HighWatermark {
-		return nil, l, protocol.Errorf(kerr.OffsetOutOfRange, "offset %d is outside the range [%d, %d]", offset, l.LogStart, l.HighWatermark)
+		return nil, l, protocol.Errorf(kerr.OffsetOutOfRange, "offset %d is outside the range [%d, %d]",
+			offset, l.LogStart, l.HighWatermark)
 	}
 	if offset >= limits.Upto || l.src.Replica == 0 {
 		return nil, l, nil
@@ -144,7 +145,8 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 // compaction. A gap in the uncompacted log indicates data loss and returns an error.
 func (l *Log) emptyBatchForGap(offset, upto int64) ([]Chunk, error) {
 	if offset >= l.src.Cleaned.Upto {
-		return nil, protocol.Errorf(kerr.KafkaStorageError, "no data found at offset %d within log range [%d, %d)", offset, l.LogStart, l.HighWatermark)
+		return nil, protocol.Errorf(kerr.KafkaStorageError, "no data found at offset %d within log range [%d, %d)",
+			offset, l.LogStart, l.HighWatermark)
 	}
 	return []Chunk{Chunk(batch.Empty(offset, min(upto, l.src.Cleaned.Upto), l.EpochOf(offset)))}, nil
 }

@@ -50,7 +50,9 @@ func (s *timestampSearch) releaseSlot() {
 // OffsetForTime returns the first retained record with a timestamp of at least ms, and whether it
 // exists. It may scan much of the log. Closing canceled, which may be nil, aborts the search.
 func (l *Log) OffsetForTime(ms int64, canceled <-chan struct{}) (TimestampOffset, bool, error) {
-	return l.runSearch(canceled, func(l *Log, s *timestampSearch) (TimestampOffset, bool, error) { return l.findFirstAtOrAfter(ms, s) })
+	return l.runSearch(canceled, func(l *Log, s *timestampSearch) (TimestampOffset, bool, error) {
+		return l.findFirstAtOrAfter(ms, s)
+	})
 }
 
 // MaxTimestamp returns the first retained record with the maximum timestamp, or false if the log is
@@ -60,7 +62,9 @@ func (l *Log) MaxTimestamp(canceled <-chan struct{}) (TimestampOffset, bool, err
 }
 
 // runSearch runs f on l, retrying on a newer Log if entries were reclaimed.
-func (l *Log) runSearch(canceled <-chan struct{}, f func(*Log, *timestampSearch) (TimestampOffset, bool, error)) (TimestampOffset, bool, error) {
+func (l *Log) runSearch(
+	canceled <-chan struct{}, f func(*Log, *timestampSearch) (TimestampOffset, bool, error),
+) (TimestampOffset, bool, error) {
 	if l.src.Replica == 0 || l.HighWatermark == l.LogStart {
 		return TimestampOffset{}, false, nil
 	}
@@ -105,10 +109,12 @@ func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bo
 		}
 	}
 	best := maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64}
-	if err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch); err != nil || best.candidate == nil {
+	if err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch); err != nil ||
+		best.candidate == nil {
 		return best.at, best.found, err
 	}
-	if at, found, err = maxTimestampRecord(best.candidate, l.LogStart); err != nil || found && at.Timestamp == best.time {
+	if at, found, err = maxTimestampRecord(best.candidate, l.LogStart); err != nil ||
+		found && at.Timestamp == best.time {
 		return at, found, err
 	}
 	best = maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64, decodeAll: true}

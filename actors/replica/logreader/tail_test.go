@@ -61,7 +61,8 @@ func TestAnchorsAreBounded(t *testing.T) {
 	}
 	tail.Trim(10_000)
 	if len(tail.anchors) != 1 || cap(tail.anchors) > 16 {
-		t.Errorf("empty log has %d anchors with capacity %d, want 1 and at most 16", len(tail.anchors), cap(tail.anchors))
+		t.Errorf("empty log has %d anchors with capacity %d, want 1 and at most 16",
+			len(tail.anchors), cap(tail.anchors))
 	}
 	for n := int64(10_000); n < 20_000; n++ {
 		push(n, n+1)

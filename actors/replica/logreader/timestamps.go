@@ -37,7 +37,9 @@ func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 		}
 		return p, nil
 	}
-	p.index, err = l.binarySearchEntries(l.src.First, l.lastSearchIndex(), func(h partition.Header) bool { return h.MaxTimestamp >= ms })
+	p.index, err = l.binarySearchEntries(l.src.First, l.lastSearchIndex(), func(h partition.Header) bool {
+		return h.MaxTimestamp >= ms
+	})
 	return p, err
 }
 
@@ -56,21 +58,24 @@ func (l *Log) compactedHeader(i int) (partition.Header, error) {
 
 // scanBatches calls f for each batch starting at from, until f returns false or an error occurs.
 // beforeRead, if set, runs before each store read.
-func (l *Log) scanBatches(from readPosition, beforeRead func() error, f func(batch.Batch) (more bool, err error)) error {
-	return l.walkEntries(from, readOptions{nextReadSize: func() uint64 { return 1 << 20 }, beforeRead: beforeRead}, func(_ uint64, data []byte) (bool, error) {
-		for rest := partition.Payload(data); len(rest) > 0; {
-			b, after, ok := batch.Next(rest)
-			if !ok {
-				return false, fmt.Errorf("%w: invalid record batch framing in log entry", storage.ErrCorrupt)
+func (l *Log) scanBatches(
+	from readPosition, beforeRead func() error, f func(batch.Batch) (more bool, err error),
+) error {
+	return l.walkEntries(from, readOptions{nextReadSize: func() uint64 { return 1 << 20 }, beforeRead: beforeRead},
+		func(_ uint64, data []byte) (bool, error) {
+			for rest := partition.Payload(data); len(rest) > 0; {
+				b, after, ok := batch.Next(rest)
+				if !ok {
+					return false, fmt.Errorf("%w: invalid record batch framing in log entry", storage.ErrCorrupt)
+				}
+				more, err := f(b)
+				if err != nil || !more {
+					return false, err
+				}
+				rest = after
 			}
-			more, err := f(b)
-			if err != nil || !more {
-				return false, err
-			}
-			rest = after
-		}
-		return true, nil
-	})
+			return true, nil
+		})
 }
 
 // firstRecordAtOrAfter returns the first record in b with offset >= from and timestamp >= ms.

@@ -29,17 +29,18 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 		alloc, r.mark = b.Alloc, b.Mark()
 	}
 	var mark *bookmark
-	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead}, func(index uint64, data []byte) (bool, error) {
-		more := r.addEntry(data)
-		if mark = nil; index > 0 && len(r.out) > 0 {
-			mark = &bookmark{r.next, index}
-			if more {
-				mark.index++
+	err = l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
+		func(index uint64, data []byte) (bool, error) {
+			more := r.addEntry(data)
+			if mark = nil; index > 0 && len(r.out) > 0 {
+				mark = &bookmark{r.next, index}
+				if more {
+					mark.index++
+				}
 			}
-		}
-		r.full = r.full || r.remainingBytes() <= 0
-		return more && !r.full, nil
-	})
+			r.full = r.full || r.remainingBytes() <= 0
+			return more && !r.full, nil
+		})
 	r.releaseSparseBuffers()
 	if l.shared != nil && mark != nil {
 		l.shared.bookmarks.put(mark)
@@ -82,7 +83,9 @@ func (r *readOptions) waitForRead() error {
 
 // walkEntries calls f for each record entry in offset order, starting at from, until f returns
 // false. Compacted entries are reported with index 0.
-func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64, data []byte) (more bool, err error)) error {
+func (l *Log) walkEntries(
+	from readPosition, r readOptions, f func(index uint64, data []byte) (more bool, err error),
+) error {
 	for ; from.compacted < len(l.src.Cleaned.Retained); from.compacted++ {
 		if err := r.waitForRead(); err != nil {
 			return err
@@ -95,7 +98,8 @@ func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64,
 			return err
 		}
 	}
-	for index := partition.SkipRetainedRun(l.src.Runs, from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
+	for index := partition.SkipRetainedRun(l.src.Runs,
+		from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
 		n := r.nextReadSize()
 		if n == 0 {
 			return nil
@@ -103,7 +107,8 @@ func (l *Log) walkEntries(from readPosition, r readOptions, f func(index uint64,
 		if err := r.waitForRead(); err != nil {
 			return err
 		}
-		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index, l.src.LastRecordsIndex+1, n, r.alloc)
+		entries, err := storage.EntriesWithAlloc(l.src.Store, l.src.Replica, index,
+			l.src.LastRecordsIndex+1, n, r.alloc)
 		if err != nil {
 			return err
 		}
@@ -222,7 +227,8 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 
 // headerFrom returns the header of the first record entry in [index, hi].
 func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
-	for index = partition.SkipRetainedRun(l.src.Runs, index); index <= hi; index = partition.SkipRetainedRun(l.src.Runs, index+1) {
+	for index = partition.SkipRetainedRun(l.src.Runs, index); index <= hi; index = partition.SkipRetainedRun(l.src.Runs,
+		index+1) {
 		data, err := l.readEntry(index)
 		if err != nil {
 			return partition.Header{}, false, err

@@ -147,7 +147,8 @@ func ParseOperations(list string) (all []authz.Operation, err error) {
 		}
 		o, known := authz.ParseOperation(name)
 		if !known {
-			return nil, errors.New("unknown operation " + name + ": use all or an ACL operation such as Write, Alter or AlterConfigs")
+			return nil, errors.New("unknown operation " + name +
+				": use all or an ACL operation such as Write, Alter or AlterConfigs")
 		}
 		all = append(all, o)
 	}

@@ -27,8 +27,16 @@ func openTestLog(t *testing.T, allowed ...authz.Operation) (*Log, string) {
 
 func newDecision(host byte, o authz.Operation, allowed bool) Decision {
 	return Decision{
-		Client:   authz.Client{Principal: authz.Principal{Type: "User", Name: "alice"}, Host: netip.AddrFrom4([4]byte{10, 0, 0, host})},
-		ClientID: "billing", Service: "Kafka", API: "Produce", Operation: o, Resource: authz.Resource{Kind: authz.Topic, Name: "orders"}, Allowed: allowed,
+		Client: authz.Client{
+			Principal: authz.Principal{Type: "User", Name: "alice"},
+			Host:      netip.AddrFrom4([4]byte{10, 0, 0, host}),
+		},
+		ClientID:  "billing",
+		Service:   "Kafka",
+		API:       "Produce",
+		Operation: o,
+		Resource:  authz.Resource{Kind: authz.Topic, Name: "orders"},
+		Allowed:   allowed,
 	}
 }
 
@@ -65,7 +73,9 @@ func TestEventFormat(t *testing.T) {
 func TestAllowedOperationsFilter(t *testing.T) {
 	for want, choice := range map[int][]authz.Operation{1: nil, 2: {authz.Write}, 3: {authz.All}} {
 		l, file := openTestLog(t, choice...)
-		for _, d := range []Decision{newDecision(1, authz.Write, true), newDecision(1, authz.Read, true), newDecision(1, authz.Read, false)} {
+		for _, d := range []Decision{
+			newDecision(1, authz.Write, true), newDecision(1, authz.Read, true), newDecision(1, authz.Read, false),
+		} {
 			l.Record(d)
 		}
 		if got := len(closeAndReadLines(t, l, file)); got != want {
@@ -107,7 +117,10 @@ func TestRateLimitPerClient(t *testing.T) {
 // Log rotation renames the file, and the next event recreates it.
 func TestFileRecreatedAfterRotation(t *testing.T) {
 	l, file := openTestLog(t)
-	hasData := func(name string) bool { info, err := os.Stat(name); return err == nil && info.Size() > 0 }
+	hasData := func(name string) bool {
+		info, err := os.Stat(name)
+		return err == nil && info.Size() > 0
+	}
 	await := func(name string) {
 		for end := time.Now().Add(time.Minute); !hasData(name); <-time.After(time.Millisecond) {
 			if time.Now().After(end) {
@@ -157,7 +170,8 @@ func TestRotatedFileUsedUntilReopenSucceeds(t *testing.T) {
 }
 
 func TestParseOperations(t *testing.T) {
-	if got, err := ParseOperations("write, AlterConfigs,"); err != nil || len(got) != 2 || got[0] != authz.Write || got[1] != authz.AlterConfigs {
+	if got, err := ParseOperations("write, AlterConfigs,"); err != nil || len(got) != 2 || got[0] != authz.Write ||
+		got[1] != authz.AlterConfigs {
 		t.Errorf("%v, %v", got, err)
 	}
 	if _, err := ParseOperations("produce"); err == nil {

@@ -100,8 +100,11 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 	return event{
 		Category: applicationActivity, Class: apiActivity, Type: apiActivity*100 + activity, Activity: activity,
 		Severity: informational, Status: status, Time: now.UnixMilli(),
-		Actor: actor{namedObject{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID), []authorization{{decision, namedObject{d.Operation.String()}}}},
-		API:   api{protocol.SanitizeLabel(d.API), namedObject{d.Service}}, Source: endpoint{d.Client.Host.String()},
+		Actor: actor{
+			namedObject{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID),
+			[]authorization{{decision, namedObject{d.Operation.String()}}},
+		},
+		API: api{protocol.SanitizeLabel(d.API), namedObject{d.Service}}, Source: endpoint{d.Client.Host.String()},
 		Resources: []resource{{protocol.SanitizeLabel(d.Resource.Name), d.Resource.Kind.String()}},
 		Metadata:  metadata{"1.1.0", product{"Troupe", "Troupe", l.options.Version}},
 		Unmapped:  &unmapped{l.options.Node, l.dropped},

@@ -53,7 +53,8 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 	if ok {
 		return cred
 	}
-	salted, err := mech.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt, decoy.Iterations)
+	salted, err := mech.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt,
+		decoy.Iterations)
 	if err != nil {
 		return decoy
 	}
@@ -92,5 +93,7 @@ func (d delegationExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	expires := time.UnixMilli(min(t.Expires, t.MaxExpiry))
-	return response, &sasl.Identity{User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires}, nil
+	return response, &sasl.Identity{
+		User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires,
+	}, nil
 }

@@ -50,11 +50,14 @@ const jwksURLSetting = "sasl.oauthbearer.jwks.endpoint.url"
 func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid string) []jose.JSONWebKey, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil { // omit err, which quotes parts of the URL
-		return nil, fmt.Errorf("%s = %q is not a valid URL; percent-encode special characters in a password, for example %%2F", jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
+		return nil, fmt.Errorf(
+			"%s = %q is not a valid URL; percent-encode special characters in a password, for example %%2F",
+			jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 	}
 	switch u.Scheme {
 	case "file":
-		file, err := filewatch.New("OAuth JWKS file", []string{u.Path}, func(contents [][]byte) (*jose.JSONWebKeySet, error) { return parseKeys(contents[0]) })
+		file, err := filewatch.New("OAuth JWKS file", []string{u.Path},
+			func(contents [][]byte) (*jose.JSONWebKeySet, error) { return parseKeys(contents[0]) })
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +69,8 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 		s.keySets = append(s.keySets, k)
 		return k.find, nil
 	}
-	return nil, fmt.Errorf("%s = %q: must begin with https, http or file", jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
+	return nil, fmt.Errorf("%s = %q: must begin with https, http or file",
+		jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 }
 
 // find returns the keys with the given ID, blocking on a fetch if none is cached.
@@ -125,7 +129,8 @@ func (k *keySet) refresh(ctx context.Context, r actors.Runtime, log *slog.Logger
 		err := k.fetchIfStale(ctx, 0)
 		next := k.refreshInterval
 		if err != nil && ctx.Err() == nil {
-			log.Error("failed to fetch OAuth signing keys; continuing with cached keys", "url", configdef.RedactURL(jwksURLSetting, k.url), "error", err)
+			log.Error("failed to fetch OAuth signing keys; continuing with cached keys",
+				"url", configdef.RedactURL(jwksURLSetting, k.url), "error", err)
 			next = min(next, jwksRetryInterval)
 		}
 		if r.Wait(next, ctx.Done()) == 0 {

@@ -33,15 +33,22 @@ func TestJWKSCredentialsRedacted(t *testing.T) {
 	defer server.Close()
 	for _, endpoint := range []string{
 		strings.Replace(server.URL, "//", "//troupe:hunter2@", 1),
-		"http://troupe:hunter2@127.0.0.1:1/keys", "http://hunter2@127.0.0.1:1/keys", "http://127.0.0.1:1/keys?key=hunter2",
-		"ftp://troupe:hunter2@issuer/keys", "troupe:hunter2@issuer/keys", "https://troupe:hunter2/x@issuer/keys", "https://troupe:hunter2%@issuer/keys",
+		"http://troupe:hunter2@127.0.0.1:1/keys", "http://hunter2@127.0.0.1:1/keys",
+		"http://127.0.0.1:1/keys?key=hunter2",
+		"ftp://troupe:hunter2@issuer/keys", "troupe:hunter2@issuer/keys", "https://troupe:hunter2/x@issuer/keys",
+		"https://troupe:hunter2%@issuer/keys",
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		log := &notifyingWriter{done: cancel}
-		s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Logger: slog.New(slog.NewTextHandler(log, nil)), Settings: map[string]string{
-			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.issuer": "i", "sasl.oauthbearer.expected.audience": "a",
-			"sasl.oauthbearer.jwks.endpoint.url": endpoint,
-		}})
+		s, err := New(Options{
+			Listeners: []string{"SASL_PLAINTEXT"},
+			Logger:    slog.New(slog.NewTextHandler(log, nil)),
+			Settings: map[string]string{
+				"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.issuer": "i",
+				"sasl.oauthbearer.expected.audience": "a",
+				"sasl.oauthbearer.jwks.endpoint.url": endpoint,
+			},
+		})
 		if err == nil {
 			s.Watch(ctx, actors.Goroutines{})
 		} else {

@@ -37,7 +37,8 @@ type mechanism struct {
 func (s *Security) newListener(name string) (l *Listener, err error) {
 	in := listenerSettings{s.settings, name}
 	l = &Listener{Name: name, security: s}
-	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil || l.Protocol == Plaintext {
+	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil ||
+		l.Protocol == Plaintext {
 		return l, err
 	}
 	if l.Protocol.TLS() {
@@ -61,14 +62,17 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 		return err
 	}
 	l.TLS, err = certs.ServerConfig(source, certs.ServerOptions{
-		ClientAuth: in.text("ssl.client.auth"), Protocols: in.list("ssl.enabled.protocols"), Ciphers: in.list("ssl.cipher.suites"),
+		ClientAuth: in.text("ssl.client.auth"),
+		Protocols:  in.list("ssl.enabled.protocols"),
+		Ciphers:    in.list("ssl.cipher.suites"),
 	})
 	if err != nil {
 		return err
 	}
 	l.requiresClientCert = strings.EqualFold(in.text("ssl.client.auth"), "required")
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
-		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect", "listener", l.Name, "not_after", i.NotAfter)
+		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect",
+			"listener", l.Name, "not_after", i.NotAfter)
 	}
 	l.security.sources = append(l.security.sources, source)
 	l.security.watched = append(l.security.watched, source)
@@ -95,11 +99,15 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 	return nil
 }
 
-func (l *Listener) configureMechanism(in listenerSettings, name string) (newExchange func() (sasl.Exchange, error), err error) {
+func (l *Listener) configureMechanism(
+	in listenerSettings, name string,
+) (newExchange func() (sasl.Exchange, error), err error) {
 	switch name {
 	case sasl.NamePlain:
 		if !l.Protocol.TLS() {
-			l.security.options.Logger.Warn("SASL/PLAIN without TLS sends passwords in the clear: use a SASL_SSL listener or SCRAM-SHA-256", "listener", l.Name)
+			l.security.options.Logger.Warn(
+				"SASL/PLAIN without TLS sends passwords in the clear: use a SASL_SSL listener or SCRAM-SHA-256",
+				"listener", l.Name)
 		}
 		return l.configurePlain(in)
 	case sasl.NameScramSHA256:

@@ -26,9 +26,13 @@ func newPasswordListener(t *testing.T) (l *Listener, advanceClock func(time.Dura
 		t.Fatal(err)
 	}
 	now := time.Unix(1_000_000, 0)
-	s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { return now }, Settings: map[string]string{
-		"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "sasl.plain.users.file": users,
-	}})
+	s, err := New(Options{
+		Listeners: []string{"SASL_PLAINTEXT"},
+		Now:       func() time.Time { return now },
+		Settings: map[string]string{
+			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256", "sasl.plain.users.file": users,
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,8 @@ import (
 
 // keywords maps OIDs to their RFC 2253 names. Other attributes are printed as OIDs.
 var keywords = map[string]string{
-	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
+	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O",
+	"2.5.4.11":                   "OU",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
@@ -47,7 +48,8 @@ func formatSubject(rawSubject []byte) (string, error) {
 // isString reports whether the value has an ASN.1 string type that is printed as text.
 func (a rawAttribute) isString() bool {
 	switch a.Value.Tag {
-	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, asn1.TagUTF8String, tagUniversalString:
+	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString,
+		asn1.TagUTF8String, tagUniversalString:
 		return a.Value.Class == asn1.ClassUniversal
 	}
 	return false

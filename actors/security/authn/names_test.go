@@ -57,7 +57,12 @@ func TestMappingRulesMatchKafka(t *testing.T) {
 			t.Errorf("rules %s: got %q for %s (%v), want %q", c.rules, got, c.name, err, c.want)
 		}
 	}
-	for rules, wantErr := range map[string]string{`RULE:a/b`: "neither", `CN=x`: "neither", `RULE:(?=a)b/c/`: "look-around", `RULE:(a)\1/c/`: "look-around"} {
+	for rules, wantErr := range map[string]string{
+		`RULE:a/b`:       "neither",
+		`CN=x`:           "neither",
+		`RULE:(?=a)b/c/`: "look-around",
+		`RULE:(a)\1/c/`:  "look-around",
+	} {
 		if _, err := parseRules(rules); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%s: %v", rules, err)
 		}
@@ -72,7 +77,9 @@ func FuzzNames(f *testing.F) {
 	f.Add([]byte(" #a+b=c "), []byte{0, 0xff, ','})
 	f.Fuzz(func(t *testing.T, cn, o []byte) {
 		value := func(at int, text []byte) pkix.RelativeDistinguishedNameSET {
-			return pkix.RelativeDistinguishedNameSET{{Type: asn1.ObjectIdentifier{2, 5, 4, at}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: text}}}
+			return pkix.RelativeDistinguishedNameSET{
+				{Type: asn1.ObjectIdentifier{2, 5, 4, at}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: text}},
+			}
 		}
 		raw, err := asn1.Marshal(pkix.RDNSequence{value(10, o), value(3, cn)})
 		if err != nil {
@@ -83,7 +90,8 @@ func FuzzNames(f *testing.F) {
 			t.Fatal(err)
 		}
 		bare := regexp.MustCompile(`\\(?s:.)`).ReplaceAllString(name, "")
-		if strings.Count(bare, ",") != 1 || strings.Count(bare, "=") != 2 || strings.Contains(bare, "+") || !strings.HasPrefix(name, "CN=") || !strings.Contains(bare, ",O=") {
+		if strings.Count(bare, ",") != 1 || strings.Count(bare, "=") != 2 || strings.Contains(bare, "+") ||
+			!strings.HasPrefix(name, "CN=") || !strings.Contains(bare, ",O=") {
 			t.Errorf("CN %q and O %q formatted ambiguously as %q", cn, o, name)
 		}
 		_, _ = formatSubject(cn) // invalid input must not panic

@@ -7,7 +7,10 @@ import (
 )
 
 func withJAAS(text string) (*Security, error) {
-	return New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": text}})
+	return New(Options{
+		Listeners: []string{"SASL_PLAINTEXT"},
+		Settings:  map[string]string{"sasl.enabled.mechanisms": "PLAIN", "sasl.jaas.config": text},
+	})
 }
 
 // SASL and HTTP accept exactly the users that Kafka parses from the JAAS text.
@@ -25,13 +28,15 @@ func TestJAASUsers(t *testing.T) {
 	}
 	for login, wantOK := range map[string]bool{
 		"alice:a//b/*c": true, "bob:b": true, "carol:new": true,
-		"fired:old": false, "gone:old": false, "quoted:old": false, "carol:old": false, "other:old": false, "empty:": false,
+		"fired:old": false, "gone:old": false, "quoted:old": false, "carol:old": false, "other:old": false,
+		"empty:": false,
 	} {
 		user, password, _ := strings.Cut(login, ":")
 		if err := s.Listener("SASL_PLAINTEXT").tryPlainLogin(t, "192.0.2.1", user, password); (err == nil) != wantOK {
 			t.Errorf("%s by PLAIN: %v", login, err)
 		}
-		if _, err := s.Web().AuthenticatePassword(t.Context(), netip.MustParseAddr("192.0.2.1"), user, password); (err == nil) != wantOK {
+		if _, err := s.Web().AuthenticatePassword(t.Context(), netip.MustParseAddr("192.0.2.1"), user,
+			password); (err == nil) != wantOK {
 			t.Errorf("%s over HTTP: %v", login, err)
 		}
 	}

@@ -39,7 +39,9 @@ func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 		name, protocol, _ := strings.Cut(item, ":")
 		p, known := parseProtocol(protocol)
 		if !known {
-			return "", fmt.Errorf("listener.security.protocol.map: %q is not NAME:PROTOCOL, with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", item)
+			return "", fmt.Errorf(
+				"listener.security.protocol.map: %q is not NAME:PROTOCOL, with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+				item)
 		}
 		if strings.EqualFold(strings.TrimSpace(name), listener) {
 			return p, nil

@@ -27,8 +27,9 @@ func newScramListener(t *testing.T) *Listener {
 		t.Fatal(err)
 	}
 	s, err := New(Options{
-		Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"},
-		Users: singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)},
+		Listeners: []string{"SASL_PLAINTEXT"},
+		Settings:  map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"},
+		Users:     singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +69,10 @@ func TestScramReplayRejected(t *testing.T) {
 	if _, err := s.Handshake(sasl.NameScramSHA256, 1); err != nil { // reauthentication
 		t.Fatal(err)
 	}
-	for where, s := range map[string]*Session{"another connection": l.beginExchange(t, sasl.NameScramSHA256), "the same connection": s} {
+	for where, s := range map[string]*Session{
+		"another connection":  l.beginExchange(t, sasl.NameScramSHA256),
+		"the same connection": s,
+	} {
 		if response, err := s.Authenticate(recorded[0]); err != nil || response.Err != nil {
 			t.Fatal(err, response.Err)
 		}
@@ -83,7 +87,8 @@ func TestMechanismDowngradeRejected(t *testing.T) {
 	l := newScramListener(t)
 	for _, weaker := range []string{sasl.NamePlain, "ANONYMOUS", "scram-sha-256", ""} {
 		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
-		if offered, err := s.Handshake(weaker, 1); err != kerr.UnsupportedSaslMechanism || len(offered) != 2 || s.Err() == nil {
+		if offered, err := s.Handshake(weaker, 1); err != kerr.UnsupportedSaslMechanism || len(offered) != 2 ||
+			s.Err() == nil {
 			t.Errorf("%q: %v, %v", weaker, offered, err)
 		}
 	}
@@ -126,7 +131,11 @@ func TestScramFailsIfCredentialChangesMidExchange(t *testing.T) {
 		wantOK  bool
 	}{"the same": {credential("secret"), true}, "changed": {credential("other"), false}, "deleted": {nil, false}} {
 		users := &mutableUser{credential: credential("secret")}
-		security, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256"}, Users: users})
+		security, err := New(Options{
+			Listeners: []string{"SASL_PLAINTEXT"},
+			Settings:  map[string]string{"sasl.enabled.mechanisms": "SCRAM-SHA-256"},
+			Users:     users,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +152,8 @@ func TestScramFailsIfCredentialChangesMidExchange(t *testing.T) {
 			t.Fatal(err)
 		}
 		users.credential = c.updated
-		if response, _ = s.Authenticate([]byte(last)); s.IsAuthenticated() != c.wantOK || (response.Err == nil) != c.wantOK {
+		if response, _ = s.Authenticate([]byte(last)); s.IsAuthenticated() != c.wantOK ||
+			(response.Err == nil) != c.wantOK {
 			t.Errorf("%s: unexpected result authenticated=%v, error %v", name, s.IsAuthenticated(), response.Err)
 		}
 	}

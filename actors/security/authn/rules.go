@@ -30,7 +30,8 @@ func parseRules(setting string) (all rules, err error) {
 	for rest := setting; rest != ""; {
 		m := rulePattern.FindStringSubmatch(rest)
 		if m == nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/[L|U]", rest)
+			return nil, fmt.Errorf(
+				"ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/[L|U]", rest)
 		}
 		rest = rest[len(m[0]):]
 		if m[1] != "" {
@@ -62,7 +63,8 @@ func convertJavaReplacement(java string, groups int) string {
 			b.WriteString(strings.ReplaceAll(java[i:i+1], "$", "$$"))
 		case c == '$':
 			n, end := 0, i+1
-			for end < len(java) && java[end] >= '0' && java[end] <= '9' && (end == i+1 || n*10+int(java[end]-'0') <= groups) {
+			for end < len(java) && java[end] >= '0' && java[end] <= '9' &&
+				(end == i+1 || n*10+int(java[end]-'0') <= groups) {
 				n = n*10 + int(java[end]-'0')
 				end++
 			}

@@ -41,7 +41,8 @@ func (u *revalidatingExchange) Step(token []byte) ([]byte, *sasl.Identity, error
 	if err != nil || outcome == nil || outcome.IsDelegationToken {
 		return response, outcome, err
 	}
-	if current, ok := u.security.options.Users.Credential(u.mechanism, outcome.User); !ok || !bytes.Equal(current.StoredKey, u.key) {
+	if current, ok := u.security.options.Users.Credential(u.mechanism, outcome.User); !ok ||
+		!bytes.Equal(current.StoredKey, u.key) {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	return response, outcome, nil

@@ -79,12 +79,22 @@ func New(o Options) (*Security, error) {
 	if o.Users == nil {
 		o.Users = noUsers{}
 	}
-	s := &Security{options: o, listeners: make(map[string]*Listener), outcomes: make(map[Outcome]uint64), localDecoys: sasl.NewDecoys(NewSecret(), nil)}
+	s := &Security{
+		options:     o,
+		listeners:   make(map[string]*Listener),
+		outcomes:    make(map[Outcome]uint64),
+		localDecoys: sasl.NewDecoys(NewSecret(), nil),
+	}
 	var err error
 	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
 		return nil, err
 	}
-	s.delegationTokens = &delegationTokens{users: o.Users, key: s.settings[configdef.TokenSecret].Text(), now: o.Now, decoys: s.localDecoys}
+	s.delegationTokens = &delegationTokens{
+		users:  o.Users,
+		key:    s.settings[configdef.TokenSecret].Text(),
+		now:    o.Now,
+		decoys: s.localDecoys,
+	}
 	for _, name := range o.Listeners {
 		l, err := s.newListener(name)
 		if err != nil {

@@ -54,7 +54,8 @@ func (s *Session) IsAuthenticating() bool { return s != nil && (!s.authenticated
 // authenticated without a delegation token. A user deleted since login is denied, because a token
 // would restore access.
 func (s *Session) CanManageTokens() bool {
-	if s == nil || !s.authenticated || s.token != "" || s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {
+	if s == nil || !s.authenticated || s.token != "" ||
+		s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {
 		return false
 	}
 	return s.listener.Protocol.SASL() || s.principal != authz.Anonymous
@@ -78,7 +79,8 @@ func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
 			name, err = s.listener.rules.apply(name)
 		}
 		if err != nil {
-			return s.reject("TLS", fmt.Errorf("map certificate subject %.200s to a principal: %w", c.PeerCertificates[0].Subject, err))
+			return s.reject("TLS", fmt.Errorf("map certificate subject %.200s to a principal: %w",
+				c.PeerCertificates[0].Subject, err))
 		}
 		s.principal.Name = name
 	}
@@ -101,7 +103,8 @@ func (s *Session) CheckRequest(key int16) error {
 	case !s.authenticated && key == kmsg.ApiVersions.Int16(): // must not keep an expired session alive
 		return nil
 	case !s.authenticated:
-		return fmt.Errorf("received %s before authentication: set the client's security.protocol to %s", kmsg.NameForKey(key), s.listener.Protocol)
+		return fmt.Errorf("received %s before authentication: set the client's security.protocol to %s",
+			kmsg.NameForKey(key), s.listener.Protocol)
 	case !s.expires.IsZero() && s.listener.security.options.Now().After(s.expires):
 		return errors.New("session expired without reauthentication")
 	case s.token != "":
@@ -121,8 +124,9 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 	}
 	m := s.listener.findMechanism(mechanism)
 	if m == nil || s.authenticated && mechanism != s.mechanism {
-		_ = s.reject("SASL", fmt.Errorf("cannot use SASL mechanism %.30q: enabled mechanisms are %v, and reauthentication "+
-			"must use the original mechanism", mechanism, s.listener.Mechanisms()))
+		_ = s.reject("SASL",
+			fmt.Errorf("cannot use SASL mechanism %.30q: enabled mechanisms are %v, and reauthentication "+
+				"must use the original mechanism", mechanism, s.listener.Mechanisms()))
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
 	exchange, err := m.newExchange()
@@ -183,7 +187,11 @@ func (s *Session) step(token []byte) (Response, error) {
 	s.exchange = nil
 	if err != nil {
 		_ = s.reject(s.mechanism, s.wrapLoginError(err))
-		return Response{Delay: s.listener.failureDelay, Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s", s.mechanism, clientErrorMessage(err))}, nil
+		return Response{
+			Delay: s.listener.failureDelay,
+			Err: protocol.Errorf(kerr.SaslAuthenticationFailed, "Authentication failed by %s: %s",
+				s.mechanism, clientErrorMessage(err)),
+		}, nil
 	}
 	attempts.recordSuccess(s.from, s.claimedUser, now)
 	s.recordOutcome(s.mechanism, "ok")
@@ -197,7 +205,10 @@ func (s *Session) step(token []byte) (Response, error) {
 // completeLogin sets the principal and session expiry. Reauthentication must not change the user.
 func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 	if s.authenticated && o.User != s.principal.Name {
-		return &sasl.AuthError{User: o.User, Err: fmt.Errorf("reauthentication must use the original principal %s", s.principal)}
+		return &sasl.AuthError{
+			User: o.User,
+			Err:  fmt.Errorf("reauthentication must use the original principal %s", s.principal),
+		}
 	}
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
 	s.hadScramCredential = s.listener.security.hasScramUser(o.User)

@@ -49,10 +49,14 @@ func newAllMechanismsListener(f testing.TB) *Listener {
 	now := time.Unix(1_800_000_000, 0)
 	s, err := New(Options{
 		Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { now = now.Add(time.Second); return now },
-		Users: userWithToken{singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)}},
+		Users: userWithToken{
+			singleUser{credential: sasl.ScramSHA256.NewCredential(salted, []byte("salt"), sasl.MinIterations)},
+		},
 		Settings: map[string]string{
-			"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", configdef.TokenSecret: rand.Text(),
-			"sasl.oauthbearer.jwks.endpoint.url": "file://" + keys, "sasl.oauthbearer.expected.issuer": "i", "sasl.oauthbearer.expected.audience": "a",
+			"sasl.enabled.mechanisms":            "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+			configdef.TokenSecret:                rand.Text(),
+			"sasl.oauthbearer.jwks.endpoint.url": "file://" + keys, "sasl.oauthbearer.expected.issuer": "i",
+			"sasl.oauthbearer.expected.audience": "a",
 		},
 	})
 	if err != nil {
@@ -67,7 +71,8 @@ func FuzzSession(f *testing.F) {
 	f.Add("PLAIN", "PLAIN", []byte("\x00alice\x00secret"), []byte(""))
 	f.Add("SCRAM-SHA-256", "SCRAM-SHA-512", []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add("SCRAM-SHA-256", "PLAIN", []byte("n,,n=token,r=abc,tokenauth=true"), []byte("c=biws,r=abc,p=AAAA"))
-	f.Add("OAUTHBEARER", "OAUTHBEARER", []byte("n,,\x01auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.\x01\x01"), []byte("\x01"))
+	f.Add("OAUTHBEARER", "OAUTHBEARER", []byte("n,,\x01auth=Bearer eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.\x01\x01"),
+		[]byte("\x01"))
 	f.Fuzz(func(t *testing.T, mechanism, other string, one, two []byte) {
 		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
 		for at, name := range []string{mechanism, other, mechanism} {
@@ -75,7 +80,8 @@ func FuzzSession(f *testing.F) {
 			for _, token := range [][]byte{one, two} {
 				_, _ = s.Authenticate(token)
 				if s.IsAuthenticated() || s.Principal() != authz.Anonymous {
-					t.Fatalf("mechanisms %q, %q with tokens %q, %q authenticated as %s", mechanism, other, one, two, s.Principal())
+					t.Fatalf("mechanisms %q, %q with tokens %q, %q authenticated as %s",
+						mechanism, other, one, two, s.Principal())
 				}
 			}
 		}

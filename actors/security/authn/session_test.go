@@ -27,7 +27,9 @@ func (s *Session) mustLogIn(t *testing.T) {
 // An expired session rejects even ApiVersions, because no login timeout limits it.
 func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 	for how, end := range map[string]func(*Session, func(time.Duration)){
-		"session expired":          func(_ *Session, advanceClock func(time.Duration)) { advanceClock(time.Minute + time.Second) },
+		"session expired": func(_ *Session, advanceClock func(time.Duration)) {
+			advanceClock(time.Minute + time.Second)
+		},
 		"delegation token removed": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
 	} {
 		l, advanceClock := newPasswordListener(t)
@@ -36,7 +38,8 @@ func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 		s.mustLogIn(t)
 		end(s, advanceClock)
 		for key := range kmsg.Key(kmsg.MaxKey + 1) {
-			if err := s.CheckRequest(key.Int16()); (err == nil) != (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate) {
+			if err := s.CheckRequest(key.Int16()); (err == nil) != (key == kmsg.SASLHandshake ||
+				key == kmsg.SASLAuthenticate) {
 				t.Errorf("%s: unexpected CheckRequest(%s) result: %v", how, key.Name(), err)
 			}
 		}
@@ -57,8 +60,10 @@ func hostileTokens(bytes int) (all []string) {
 	const header = `{"alg":"ES256","kid":"a"`
 	for _, one := range []string{"{},", "[],", "0,", `"",`, "[", ",", ".", "\x00", "\x01", "a=b,", "a=b\x01", "=2C"} {
 		many := strings.Repeat(one, bytes*3/4/len(one))
-		all = append(all, many, "\x00"+many, "\x00alice\x00"+many, "n,,"+many, "n,,n="+many+",r=x", "n,,n=alice,r=x,"+many, "n,,\x01"+many+"\x01\x01",
-			bearer(many), bearer(text(header+`,"x":[`+many+`0]}`), text("{}"), "AA"), bearer(text(header+`,"x5c":[`+many+`""]}`), text("{}"), "AA"),
+		all = append(all, many, "\x00"+many, "\x00alice\x00"+many, "n,,"+many, "n,,n="+many+",r=x",
+			"n,,n=alice,r=x,"+many, "n,,\x01"+many+"\x01\x01",
+			bearer(many), bearer(text(header+`,"x":[`+many+`0]}`), text("{}"), "AA"),
+			bearer(text(header+`,"x5c":[`+many+`""]}`), text("{}"), "AA"),
 			bearer(text(header+"}"), text(`{"x":[`+many+`0]}`), "AA"), bearer(text(header+"}"), text("{}"), text(many)))
 	}
 	return all

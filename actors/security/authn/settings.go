@@ -47,13 +47,18 @@ func (s listenerSettings) millis(name string) time.Duration {
 func (s listenerSettings) stores() certs.Stores {
 	return certs.Stores{
 		Keys: certs.Store{
-			Type: s.text("ssl.keystore.type"), Location: s.text("ssl.keystore.location"), Password: s.text("ssl.keystore.password"),
-			Text:        strings.TrimSpace(s.text("ssl.keystore.key") + "\n" + s.text("ssl.keystore.certificate.chain")),
+			Type:     s.text("ssl.keystore.type"),
+			Location: s.text("ssl.keystore.location"),
+			Password: s.text("ssl.keystore.password"),
+			Text: strings.TrimSpace(s.text("ssl.keystore.key") + "\n" +
+				s.text("ssl.keystore.certificate.chain")),
 			KeyPassword: s.text("ssl.key.password"),
 		},
 		Trust: certs.Store{
-			Type: s.text("ssl.truststore.type"), Location: s.text("ssl.truststore.location"), Password: s.text("ssl.truststore.password"),
-			Text: s.text("ssl.truststore.certificates"),
+			Type:     s.text("ssl.truststore.type"),
+			Location: s.text("ssl.truststore.location"),
+			Password: s.text("ssl.truststore.password"),
+			Text:     s.text("ssl.truststore.certificates"),
 		},
 	}
 }

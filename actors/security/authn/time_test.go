@@ -31,7 +31,8 @@ func TestLoginTimingHidesUserExistence(t *testing.T) {
 			}
 		}
 		if known, unknown := fastest["alice"], fastest["mallory"]; known > 3*unknown || unknown > 3*known {
-			t.Errorf("%s: got %s for a known user and %s for an unknown user, want within a factor of 3", method, known, unknown)
+			t.Errorf("%s: got %s for a known user and %s for an unknown user, want within a factor of 3",
+				method, known, unknown)
 		}
 	}
 }

@@ -17,7 +17,8 @@ import (
 // signatureAlgorithms lists the accepted JWT algorithms, all asymmetric. HMAC-signed and unsigned
 // tokens are rejected before key lookup.
 var signatureAlgorithms = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384,
+	jose.ES512, jose.EdDSA,
 }
 
 // jwtVerifier validates OAuth bearer tokens according to sasl.oauthbearer.*.
@@ -57,7 +58,8 @@ const maxJWTHeaderBytes = 16 << 10
 // verify validates token and returns its identity. Errors never include the encoded token.
 func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
 	if header, _, _ := strings.Cut(token, "."); len(header) > maxJWTHeaderBytes {
-		return sasl.Identity{}, fmt.Errorf("JWT header too large: got %d bytes, maximum is %d", len(header), maxJWTHeaderBytes)
+		return sasl.Identity{}, fmt.Errorf("JWT header too large: got %d bytes, maximum is %d",
+			len(header), maxJWTHeaderBytes)
 	}
 	parsed, err := jwt.ParseSigned(token, signatureAlgorithms)
 	if err != nil || len(parsed.Headers) != 1 {
@@ -84,7 +86,8 @@ var errSignature = errors.New("token signature matches no key published by the i
 func (v *jwtVerifier) decodeVerifiedClaims(t *jwt.JSONWebToken, into ...any) error {
 	header := t.Headers[0]
 	for _, key := range v.keys(header.KeyID) {
-		if !key.IsPublic() || !key.Valid() || key.Use != "" && key.Use != "sig" || key.Algorithm != "" && key.Algorithm != header.Algorithm {
+		if !key.IsPublic() || !key.Valid() || key.Use != "" && key.Use != "sig" ||
+			key.Algorithm != "" && key.Algorithm != header.Algorithm {
 			continue
 		}
 		if err := t.Claims(key.Key, into...); err == nil {
@@ -106,7 +109,8 @@ func (v *jwtVerifier) validateClaims(c jwt.Claims) error {
 		return errors.New("token has no exp claim")
 	case now.After(c.Expiry.Time().Add(v.skew)):
 		return errors.New("the token has expired")
-	case c.NotBefore != nil && now.Add(v.skew).Before(c.NotBefore.Time()), c.IssuedAt != nil && now.Add(v.skew).Before(c.IssuedAt.Time()):
+	case c.NotBefore != nil && now.Add(v.skew).Before(c.NotBefore.Time()),
+		c.IssuedAt != nil && now.Add(v.skew).Before(c.IssuedAt.Time()):
 		return errors.New("token is not valid yet")
 	}
 	return nil

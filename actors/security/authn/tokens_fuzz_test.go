@@ -19,7 +19,13 @@ func FuzzToken(f *testing.F) {
 	}
 	now := func() time.Time { return time.Unix(1_800_000_000, 0) }
 	keys := []jose.JSONWebKey{{Key: key.Public(), KeyID: "a"}}
-	v := &jwtVerifier{keys: func(string) []jose.JSONWebKey { return keys }, audience: []string{"troupe"}, issuer: "i", userClaim: "sub", now: now}
+	v := &jwtVerifier{
+		keys:      func(string) []jose.JSONWebKey { return keys },
+		audience:  []string{"troupe"},
+		issuer:    "i",
+		userClaim: "sub",
+		now:       now,
+	}
 	f.Add("eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbGljZSJ9.")
 	f.Add("eyJhbGciOiJIUzI1NiIsImtpZCI6ImEifQ.eyJzdWIiOiJhbGljZSJ9.c2lnbmF0dXJl")
 	f.Add("eyJhbGciOiJFUzI1NiIsImtpZCI6ImEifQ.eyJzdWIiOiJhbGljZSJ9.c2lnbmF0dXJl")

@@ -63,7 +63,8 @@ func (i *issuer) publish(keys map[string]*ecdsa.PrivateKey) {
 
 func sign(t *testing.T, algorithm jose.SignatureAlgorithm, key any, id string, claims map[string]any) string {
 	t.Helper()
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", id))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key},
+		(&jose.SignerOptions{}).WithHeader("kid", id))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,8 @@ func sign(t *testing.T, algorithm jose.SignatureAlgorithm, key any, id string, c
 
 func unsignedToken(claims map[string]any) string {
 	text, _ := json.Marshal(claims) // cannot fail for plain values
-	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none","kid":"a"}`)) + "." + base64.RawURLEncoding.EncodeToString(text) + "."
+	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none","kid":"a"}`)) + "." +
+		base64.RawURLEncoding.EncodeToString(text) + "."
 }
 
 // A token needs the issuer's signature, the expected audience and a current validity period.
@@ -92,15 +94,24 @@ func TestTokens(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	i, a, unknownKey := newIssuer(t), newKey(t), newKey(t)
 	i.publish(map[string]*ecdsa.PrivateKey{"a": a})
-	s, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Now: func() time.Time { return now }, Settings: map[string]string{
-		"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": i.URL,
-		"sasl.oauthbearer.expected.audience": "other, troupe", "sasl.oauthbearer.expected.issuer": "https://issuer",
-	}})
+	s, err := New(Options{
+		Listeners: []string{"SASL_PLAINTEXT"},
+		Now:       func() time.Time { return now },
+		Settings: map[string]string{
+			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": i.URL,
+			"sasl.oauthbearer.expected.audience": "other, troupe", "sasl.oauthbearer.expected.issuer": "https://issuer",
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	claims := func(change ...any) map[string]any {
-		all := map[string]any{"iss": "https://issuer", "aud": []string{"troupe"}, "sub": "alice", "exp": now.Add(time.Hour).Unix()}
+		all := map[string]any{
+			"iss": "https://issuer",
+			"aud": []string{"troupe"},
+			"sub": "alice",
+			"exp": now.Add(time.Hour).Unix(),
+		}
 		for at := 0; at < len(change); at += 2 {
 			all[change[at].(string)] = change[at+1]
 			if change[at+1] == nil {
@@ -123,7 +134,8 @@ func TestTokens(t *testing.T) {
 		}
 		return outcome, err
 	}
-	if o, err := login(sign(t, jose.ES256, a, "a", claims())); err != nil || o.User != "alice" || !o.Expires.Equal(now.Add(time.Hour)) {
+	if o, err := login(sign(t, jose.ES256, a, "a", claims())); err != nil || o.User != "alice" ||
+		!o.Expires.Equal(now.Add(time.Hour)) {
 		t.Errorf("%+v, %v", o, err)
 	}
 	public, err := x509.MarshalPKIXPublicKey(a.Public())
@@ -154,7 +166,9 @@ func TestTokens(t *testing.T) {
 
 // checkKeyRotation verifies that new keys trigger rate-limited fetches and that cached keys survive
 // an outage.
-func checkKeyRotation(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login func(crypto.Signer, string) error) {
+func checkKeyRotation(
+	t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Time, login func(crypto.Signer, string) error,
+) {
 	t.Helper()
 	b := newKey(t)
 	i.publish(map[string]*ecdsa.PrivateKey{"a": a, "b": b})
@@ -183,13 +197,16 @@ func checkKeyRotation(t *testing.T, i *issuer, a *ecdsa.PrivateKey, now *time.Ti
 
 // OAUTHBEARER cannot start without a JWKS URL, audience and issuer.
 func TestTokensNeedAudienceAndIssuer(t *testing.T) {
-	for _, missing := range []string{"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer"} {
+	for _, missing := range []string{
+		"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer",
+	} {
 		settings := map[string]string{
 			"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "https://x",
 			"sasl.oauthbearer.expected.audience": "troupe", "sasl.oauthbearer.expected.issuer": "https://issuer",
 		}
 		delete(settings, missing)
-		if _, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: settings}); err == nil || !strings.Contains(err.Error(), missing) {
+		if _, err := New(Options{Listeners: []string{"SASL_PLAINTEXT"}, Settings: settings}); err == nil ||
+			!strings.Contains(err.Error(), missing) {
 			t.Errorf("without %s: %v", missing, err)
 		}
 	}

@@ -43,7 +43,9 @@ func (s *Security) configureWeb(encrypted bool) error {
 
 // AuthenticatePassword verifies the password of a SCRAM or PLAIN user and returns the principal. It
 // waits for a password check slot until ctx is canceled.
-func (w *Web) AuthenticatePassword(ctx context.Context, from netip.Addr, user, password string) (authz.Principal, error) {
+func (w *Web) AuthenticatePassword(
+	ctx context.Context, from netip.Addr, user, password string,
+) (authz.Principal, error) {
 	if !passwordCheckSlots.Acquire(from, ctx.Done()) {
 		return authz.Anonymous, errClientDisconnected
 	}

@@ -30,9 +30,20 @@ const (
 )
 
 var operationNames = map[Operation]string{
-	Read: "Read", Write: "Write", Create: "Create", Delete: "Delete", Alter: "Alter", Describe: "Describe", ClusterAction: "ClusterAction",
-	DescribeConfigs: "DescribeConfigs", AlterConfigs: "AlterConfigs", IdempotentWrite: "IdempotentWrite",
-	All: "All", CreateTokens: "CreateTokens", DescribeTokens: "DescribeTokens", TwoPhaseCommit: "TwoPhaseCommit",
+	Read:            "Read",
+	Write:           "Write",
+	Create:          "Create",
+	Delete:          "Delete",
+	Alter:           "Alter",
+	Describe:        "Describe",
+	ClusterAction:   "ClusterAction",
+	DescribeConfigs: "DescribeConfigs",
+	AlterConfigs:    "AlterConfigs",
+	IdempotentWrite: "IdempotentWrite",
+	All:             "All",
+	CreateTokens:    "CreateTokens",
+	DescribeTokens:  "DescribeTokens",
+	TwoPhaseCommit:  "TwoPhaseCommit",
 }
 
 // String returns Kafka's name.
@@ -64,7 +75,12 @@ const (
 )
 
 var kindNames = map[Kind]string{
-	Topic: "Topic", Group: "Group", Cluster: "Cluster", TransactionalID: "TransactionalId", DelegationToken: "DelegationToken", User: "User",
+	Topic:           "Topic",
+	Group:           "Group",
+	Cluster:         "Cluster",
+	TransactionalID: "TransactionalId",
+	DelegationToken: "DelegationToken",
+	User:            "User",
 }
 
 // String returns Kafka's name.

@@ -12,7 +12,11 @@ func (o allowOnly) AllowsAny(Client, Operation, Kind) bool { return false }
 
 // The bits were compared with Kafka 4.4.
 func TestOperations(t *testing.T) {
-	for r, want := range map[Resource]int32{{Topic, "t"}: 3576, ClusterResource: 8096, {Group, "g"}: 1<<Read | 1<<Delete | 1<<Describe | 1<<DescribeConfigs | 1<<AlterConfigs} {
+	for r, want := range map[Resource]int32{
+		{Topic, "t"}:    3576,
+		ClusterResource: 8096,
+		{Group, "g"}:    1<<Read | 1<<Delete | 1<<Describe | 1<<DescribeConfigs | 1<<AlterConfigs,
+	} {
 		if got := AuthorizedOperations(AllowAll{}, Client{}, r); got != want {
 			t.Errorf("%v: got %d, want %d", r, got, want)
 		}

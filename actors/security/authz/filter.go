@@ -32,7 +32,8 @@ type Filter struct {
 
 // Check returns Kafka's error if the filter contains an unknown code.
 func (f Filter) Check() *protocol.Error {
-	if !inRange(f.Kind, filterAny, maxKind) || !inRange(f.Pattern, filterAny, Prefixed) || !inRange(f.Operation, filterAny, maxOperation) || !inRange(f.Permission, filterAny, Allow) {
+	if !inRange(f.Kind, filterAny, maxKind) || !inRange(f.Pattern, filterAny, Prefixed) ||
+		!inRange(f.Operation, filterAny, maxOperation) || !inRange(f.Permission, filterAny, Allow) {
 		return protocol.Errorf(kerr.InvalidRequest, "Filters contain UNKNOWN elements")
 	}
 	return nil
@@ -44,7 +45,8 @@ func inRange(n, low, high int8) bool { return n >= low && n <= high }
 func (f Filter) Matches(a metadata.ACL) bool {
 	return (f.Kind == filterAny || f.Kind == a.Kind) && f.matchesName(a) &&
 		(f.Principal == nil || *f.Principal == a.Principal) && (f.Host == nil || *f.Host == a.Host) &&
-		(f.Operation == filterAny || f.Operation == a.Operation) && (f.Permission == filterAny || f.Permission == a.Permission)
+		(f.Operation == filterAny || f.Operation == a.Operation) &&
+		(f.Permission == filterAny || f.Permission == a.Permission)
 }
 
 func (f Filter) matchesName(a metadata.ACL) bool {
@@ -75,7 +77,8 @@ func (f Filter) Select(acls []metadata.ACL) (found []metadata.ACL) {
 func CheckACL(a metadata.ACL) *protocol.Error {
 	switch {
 	case Kind(a.Kind) == Cluster && a.Name != ClusterResource.Name:
-		return protocol.Errorf(kerr.InvalidRequest, "The only valid name for the CLUSTER resource is %s", ClusterResource.Name)
+		return protocol.Errorf(kerr.InvalidRequest, "The only valid name for the CLUSTER resource is %s",
+			ClusterResource.Name)
 	case a.Name == "":
 		return protocol.Errorf(kerr.InvalidRequest, "Invalid empty resource name")
 	case !inRange(a.Kind, int8(Topic), maxKind):
@@ -98,7 +101,8 @@ func CheckACL(a metadata.ACL) *protocol.Error {
 			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': %v", a.Host, err)
 		}
 		if net.Addr().Is4In6() { // client addresses are unmapped before matching
-			return protocol.Errorf(kerr.InvalidRequest, "Invalid CIDR notation '%s': use IPv4 notation instead of an IPv4-mapped address", a.Host)
+			return protocol.Errorf(kerr.InvalidRequest,
+				"Invalid CIDR notation '%s': use IPv4 notation instead of an IPv4-mapped address", a.Host)
 		}
 	}
 	return a.CheckSize()

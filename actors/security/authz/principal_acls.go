@@ -35,7 +35,11 @@ type principalACLs struct {
 var versionCounter atomic.Uint32
 
 func newPrincipalACLs(list []metadata.ACL) *principalACLs {
-	return &principalACLs{version: versionCounter.Add(1), list: list, indexes: sync.OnceValue(func() *[numKinds]resourceIndex { return buildIndexes(list) })}
+	return &principalACLs{
+		version: versionCounter.Add(1),
+		list:    list,
+		indexes: sync.OnceValue(func() *[numKinds]resourceIndex { return buildIndexes(list) }),
+	}
 }
 
 // isBuiltFrom reports whether b was built from this same slice, by identity.

@@ -13,7 +13,8 @@ func (r *Rules) HasHostACLs(p Principal) bool {
 		return false
 	}
 	isHostSpecific := func(a metadata.ACL) bool { return a.Host != Wildcard }
-	return slices.ContainsFunc(r.byPrincipal[p].acls(), isHostSpecific) || slices.ContainsFunc(r.wildcard.acls(), isHostSpecific)
+	return slices.ContainsFunc(r.byPrincipal[p].acls(), isHostSpecific) ||
+		slices.ContainsFunc(r.wildcard.acls(), isHostSpecific)
 }
 
 // GainsAccessVia reports whether c could gain permissions if its requests came from one of proxies.

@@ -34,9 +34,11 @@ func TestGainsAccessVia(t *testing.T) {
 			acls = append(acls, parseACL(t, one))
 		}
 		rules := NewRules(Settings{}).WithACLs(buildACLs(t, acls...))
-		known, anywhere := rules.GainsAccessVia(alice, node), rules.GainsAccessVia(Client{Principal: alice.Principal}, node)
+		known, anywhere :=
+			rules.GainsAccessVia(alice, node), rules.GainsAccessVia(Client{Principal: alice.Principal}, node)
 		if known != c.known || anywhere != c.anywhere {
-			t.Errorf("%s: unexpected results: %t for a known address, %t for an unknown address", c.acls, known, anywhere)
+			t.Errorf("%s: unexpected results: %t for a known address, %t for an unknown address",
+				c.acls, known, anywhere)
 		}
 		super := NewRules(Settings{SuperUsers: []Principal{alice.Principal}}).WithACLs(buildACLs(t, acls...))
 		if super.GainsAccessVia(alice, node) {

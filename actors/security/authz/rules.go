@@ -37,7 +37,11 @@ func NewRules(s Settings) *Rules {
 // WithACLs returns Rules for acls with the same settings, reusing the indexes of unchanged
 // principals.
 func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
-	next := &Rules{acls: acls, version: versionCounter.Add(1), byPrincipal: make(map[Principal]*principalACLs, len(r.byPrincipal))}
+	next := &Rules{
+		acls:        acls,
+		version:     versionCounter.Add(1),
+		byPrincipal: make(map[Principal]*principalACLs, len(r.byPrincipal)),
+	}
 	for p, b := range r.byPrincipal {
 		if b.super {
 			next.byPrincipal[p] = b
@@ -104,7 +108,8 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 	for _, b := range []*principalACLs{r.byPrincipal[c.Principal], r.wildcard} {
 		for _, a := range b.acls() {
 			switch {
-			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All || !parseHostPattern(a.Host).contains(c.Host):
+			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All ||
+				!parseHostPattern(a.Host).contains(c.Host):
 			case a.Permission == Allow:
 				allows = append(allows, a)
 			default:

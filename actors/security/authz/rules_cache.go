@@ -26,7 +26,10 @@ type Settings struct {
 func ParsePrincipal(s string) (Principal, *protocol.Error) {
 	kind, name, ok := strings.Cut(s, ":")
 	if !ok {
-		return Principal{}, protocol.Errorf(kerr.InvalidRequest, "Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", s)
+		return Principal{},
+			protocol.Errorf(kerr.InvalidRequest,
+				"Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)",
+				s)
 	}
 	return Principal{kind, name}, nil
 }

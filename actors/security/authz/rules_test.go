@@ -21,7 +21,14 @@ var (
 func parseACL(t testing.TB, s string) metadata.ACL {
 	t.Helper()
 	words := strings.Fields(s)
-	a := metadata.ACL{Kind: int8(Topic), Permission: Allow, Principal: words[1], Pattern: Literal, Name: words[4], Host: Wildcard}
+	a := metadata.ACL{
+		Kind:       int8(Topic),
+		Permission: Allow,
+		Principal:  words[1],
+		Pattern:    Literal,
+		Name:       words[4],
+		Host:       Wildcard,
+	}
 	if words[0] == "deny" {
 		a.Permission = Deny
 	}
@@ -48,7 +55,13 @@ func buildACLs(t testing.TB, acls ...metadata.ACL) *metadata.ACLs {
 	m := metadata.NewMachine()
 	index := uint64(0)
 	for _, c := range []metadata.Command{
-		{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}},
+		{
+			FormCluster: &metadata.FormCluster{
+				ClusterID:    "c",
+				InitialNodes: map[metadata.NodeID]uint64{1: 1},
+				Levels:       metadata.LatestLevels(),
+			},
+		},
 		{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
 	} {
 		data, err := c.Encode()
@@ -113,7 +126,8 @@ func TestTruthTable(t *testing.T) {
 		r := NewRules(Settings{AllowEveryone: c.allowEveryone}).WithACLs(buildACLs(t, acls...))
 		for _, host := range []string{"10.0.0.1", "::ffff:10.0.0.1"} {
 			if got := r.Allows(Client{alice.Principal, netip.MustParseAddr(host)}, c.operation, foo); got != c.allows {
-				t.Errorf("%q (allowEveryone=%v): %v foo from %s = %v, want %v", c.acls, c.allowEveryone, c.operation, host, got, c.allows)
+				t.Errorf("%q (allowEveryone=%v): %v foo from %s = %v, want %v",
+					c.acls, c.allowEveryone, c.operation, host, got, c.allows)
 			}
 		}
 	}
@@ -125,7 +139,8 @@ func TestSuperUsers(t *testing.T) {
 		t.Fatal(super, err)
 	}
 	r := NewRules(Settings{SuperUsers: super}).WithACLs(buildACLs(t, parseACL(t, "deny User:alice All literal *")))
-	if !r.Allows(alice, Read, foo) || !r.AllowsAny(alice, Read, Topic) || r.Allows(Client{Principal: Principal{"User", "bob"}}, Read, foo) {
+	if !r.Allows(alice, Read, foo) || !r.AllowsAny(alice, Read, Topic) ||
+		r.Allows(Client{Principal: Principal{"User", "bob"}}, Read, foo) {
 		t.Error("want full access for super users only")
 	}
 	if _, err := ParseSuperUsers("alice"); err == nil {
@@ -135,9 +150,11 @@ func TestSuperUsers(t *testing.T) {
 
 // User:* in super.users grants no access.
 func TestWildcardSuperUserIgnored(t *testing.T) {
-	r := NewRules(Settings{SuperUsers: []Principal{wildcardPrincipal}}).WithACLs(buildACLs(t, parseACL(t, "allow User:alice Read literal foo")))
+	r := NewRules(Settings{SuperUsers: []Principal{wildcardPrincipal}}).WithACLs(buildACLs(t,
+		parseACL(t, "allow User:alice Read literal foo")))
 	for name, want := range map[string]bool{"alice": true, "bob": false} {
-		if got := r.Allows(Client{Principal: Principal{Type: "User", Name: name}}, Read, Resource{Topic, "foo"}); got != want {
+		if got := r.Allows(Client{Principal: Principal{Type: "User", Name: name}}, Read,
+			Resource{Topic, "foo"}); got != want {
 			t.Errorf("%s: unexpected Allows result %v", name, got)
 		}
 	}
@@ -171,16 +188,19 @@ func TestAllowsAny(t *testing.T) {
 func referenceAllows(acls []metadata.ACL, allowEveryone bool, c Client, o Operation, r Resource) bool {
 	allowed, denied, named := false, false, false
 	for _, a := range acls {
-		if Kind(a.Kind) != r.Kind || !(a.Pattern == Literal && (a.Name == r.Name || a.Name == "*") || a.Pattern == Prefixed && strings.HasPrefix(r.Name, a.Name)) {
+		if Kind(a.Kind) != r.Kind || !(a.Pattern == Literal && (a.Name == r.Name || a.Name == "*") ||
+			a.Pattern == Prefixed && strings.HasPrefix(r.Name, a.Name)) {
 			continue
 		}
 		named = true
-		if a.Principal != c.Principal.String() && a.Principal != "User:*" || a.Host != "*" && a.Host != c.Host.String() {
+		if a.Principal != c.Principal.String() && a.Principal != "User:*" ||
+			a.Host != "*" && a.Host != c.Host.String() {
 			continue
 		}
 		op := Operation(a.Operation)
 		same := op == o || op == All
-		implies := o == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, op) || o == DescribeConfigs && op == AlterConfigs
+		implies := o == Describe && slices.Contains([]Operation{Read, Write, Delete, Alter}, op) ||
+			o == DescribeConfigs && op == AlterConfigs
 		allowed = allowed || a.Permission == Allow && (same || implies)
 		denied = denied || a.Permission == Deny && same
 	}
@@ -195,9 +215,13 @@ func TestRandomRules(t *testing.T) {
 	operations := rapid.SampledFrom([]Operation{Read, Write, Create, Describe, DescribeConfigs, AlterConfigs})
 	some := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) metadata.ACL {
 		return metadata.ACL{
-			Kind: int8(rapid.SampledFrom([]Kind{Topic, Group}).Draw(t, "kind")), Pattern: rapid.SampledFrom([]int8{Literal, Prefixed}).Draw(t, "pattern"),
-			Name: rapid.OneOf(names, rapid.Just("*")).Draw(t, "name"), Principal: "User:" + users.Draw(t, "user"), Host: rapid.OneOf(hosts, rapid.Just("*")).Draw(t, "host"),
-			Operation: int8(rapid.OneOf(operations, rapid.Just(All)).Draw(t, "operation")), Permission: rapid.SampledFrom([]int8{Deny, Allow, Allow}).Draw(t, "permission"),
+			Kind:       int8(rapid.SampledFrom([]Kind{Topic, Group}).Draw(t, "kind")),
+			Pattern:    rapid.SampledFrom([]int8{Literal, Prefixed}).Draw(t, "pattern"),
+			Name:       rapid.OneOf(names, rapid.Just("*")).Draw(t, "name"),
+			Principal:  "User:" + users.Draw(t, "user"),
+			Host:       rapid.OneOf(hosts, rapid.Just("*")).Draw(t, "host"),
+			Operation:  int8(rapid.OneOf(operations, rapid.Just(All)).Draw(t, "operation")),
+			Permission: rapid.SampledFrom([]int8{Deny, Allow, Allow}).Draw(t, "permission"),
 		}
 	}), 0, 12)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -208,7 +232,9 @@ func TestRandomRules(t *testing.T) {
 			r = r.WithACLs(acls)
 			for range 20 {
 				c := Client{Principal{"User", users.Draw(rt, "who")}, netip.MustParseAddr(hosts.Draw(rt, "from"))}
-				o, to := operations.Draw(rt, "asked"), Resource{rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to")}
+				o, to := operations.Draw(rt, "asked"), Resource{
+					rapid.SampledFrom([]Kind{Topic, Group}).Draw(rt, "of"), names.Draw(rt, "to"),
+				}
 				if got, want := r.Allows(c, o, to), referenceAllows(acls.All(), allowEveryone, c, o, to); got != want {
 					rt.Fatalf("Allows(%v, %v, %v) = %v, want %v with ACLs %+v", c, o, to, got, want, acls.All())
 				}
@@ -219,7 +245,10 @@ func TestRandomRules(t *testing.T) {
 
 // generateACLs returns n ACLs with literal, prefixed and wildcard patterns.
 func generateACLs(t testing.TB, n int) *metadata.ACLs {
-	all := []metadata.ACL{parseACL(t, "allow User:* Describe literal *"), parseACL(t, "allow User:alice Write prefix team-7"), parseACL(t, "deny User:alice Delete prefix team")}
+	all := []metadata.ACL{
+		parseACL(t, "allow User:* Describe literal *"), parseACL(t, "allow User:alice Write prefix team-7"),
+		parseACL(t, "deny User:alice Delete prefix team"),
+	}
 	for i := range n - len(all) {
 		principal, pattern := "User:alice", "literal"
 		if i%2 == 0 {
@@ -296,10 +325,13 @@ func TestCheckACLHosts(t *testing.T) {
 // A principal's version, which invalidates cached decisions, depends only on its own and the
 // wildcard ACLs, unless AllowEveryone is set.
 func TestRulesVersion(t *testing.T) {
-	mine, others, all := []metadata.ACL{parseACL(t, "allow User:alice Read literal foo")}, []metadata.ACL{parseACL(t, "allow User:bob Read literal foo")},
+	mine, others, all := []metadata.ACL{parseACL(t, "allow User:alice Read literal foo")},
+		[]metadata.ACL{parseACL(t, "allow User:bob Read literal foo")},
 		[]metadata.ACL{parseACL(t, "deny User:* Read literal foo")}
 	for _, allowEveryone := range []bool{false, true} {
-		r := NewRules(Settings{AllowEveryone: allowEveryone}).WithACLs(&metadata.ACLs{ByPrincipal: map[string][]metadata.ACL{"User:alice": mine}})
+		r := NewRules(Settings{AllowEveryone: allowEveryone}).WithACLs(&metadata.ACLs{
+			ByPrincipal: map[string][]metadata.ACL{"User:alice": mine},
+		})
 		for _, step := range []struct {
 			what string
 			of   map[string][]metadata.ACL
@@ -314,7 +346,8 @@ func TestRulesVersion(t *testing.T) {
 			r = r.WithACLs(&metadata.ACLs{ByPrincipal: step.of})
 			after := r.Version(alice.Principal)
 			if same := before.All == after.All || before.Own == after.Own; same != (step.same && !allowEveryone) {
-				t.Errorf("%s, allowEveryone=%v: unexpected version %v after %v", step.what, allowEveryone, after, before)
+				t.Errorf("%s, allowEveryone=%v: unexpected version %v after %v",
+					step.what, allowEveryone, after, before)
 			}
 		}
 	}

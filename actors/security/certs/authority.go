@@ -70,7 +70,8 @@ type Request struct {
 // the CA.
 func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	if r.Name == a.Certificate.Subject.CommonName {
-		return nil, nil, fmt.Errorf("certificate name %q must differ from the CA name, or OpenSSL treats it as self-signed", r.Name)
+		return nil, nil,
+			fmt.Errorf("certificate name %q must differ from the CA name, or OpenSSL treats it as self-signed", r.Name)
 	}
 	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -112,10 +113,17 @@ const clockSkew = 10 * time.Minute
 func newTemplate(name string, validity time.Duration) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	now := time.Now()
-	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(validity)}
+	return &x509.Certificate{
+		SerialNumber: serial,
+		Subject:      pkix.Name{CommonName: name},
+		NotBefore:    now.Add(-clockSkew),
+		NotAfter:     now.Add(validity),
+	}
 }
 
-func signCertificate(template, parent *x509.Certificate, publicKey *ecdsa.PublicKey, signer *ecdsa.PrivateKey) (*x509.Certificate, error) {
+func signCertificate(
+	template, parent *x509.Certificate, publicKey *ecdsa.PublicKey, signer *ecdsa.PrivateKey,
+) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, publicKey, signer)
 	if err != nil {
 		return nil, err

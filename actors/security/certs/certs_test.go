@@ -34,7 +34,9 @@ func newTestCerts(t *testing.T) testCerts {
 	}
 	m := testCerts{authority: a}
 	m.ca, _ = a.PEM()
-	if m.certificate, m.key, err = a.Issue(Request{Name: "broker", Hosts: []string{"localhost", "127.0.0.1"}}); err != nil {
+	if m.certificate, m.key, err = a.Issue(Request{
+		Name: "broker", Hosts: []string{"localhost", "127.0.0.1"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -74,7 +76,8 @@ func TestStores(t *testing.T) {
 		source, err := Open(name, Stores{Keys: s, Trust: Store{Text: string(m.ca)}})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
-		} else if i := source.Get(); i.Leaf().Subject.CommonName != "broker" || i.Authorities == nil || time.Until(i.NotAfter) < time.Hour {
+		} else if i := source.Get(); i.Leaf().Subject.CommonName != "broker" || i.Authorities == nil ||
+			time.Until(i.NotAfter) < time.Hour {
 			t.Errorf("%s: %+v", name, i)
 		}
 	}
@@ -87,11 +90,14 @@ func TestStores(t *testing.T) {
 		"no certificate":            {Text: string(m.key)},
 		"incorrect PKCS12 password": {Location: file("all2.p12", p12), Password: "wrong"},
 		"no such file":              {Location: filepath.Join(dir, "none")},
-		"openssl pkcs8 -topk8":      {Text: "-----BEGIN EC PRIVATE KEY-----\nDEK-Info: DES-EDE3-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n"},
-		"neither":                   {Text: "hello"},
-		"unsupported store type":    {Type: "BCFKS", Location: "x"},
+		"openssl pkcs8 -topk8": {
+			Text: "-----BEGIN EC PRIVATE KEY-----\nDEK-Info: DES-EDE3-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n",
+		},
+		"neither":                {Text: "hello"},
+		"unsupported store type": {Type: "BCFKS", Location: "x"},
 	} {
-		if _, err := Open("store", Stores{Keys: s}); err == nil || !strings.Contains(err.Error(), wantErr) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := Open("store", Stores{Keys: s}); err == nil || !strings.Contains(err.Error(), wantErr) ||
+			strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("want an error containing %q and no password, got %v", wantErr, err)
 		}
 	}
@@ -103,10 +109,14 @@ func TestEncryptedKeys(t *testing.T) {
 	const password = "hunter2"
 	m, next, file := newTestCerts(t), newTestCerts(t), filepath.Join(t.TempDir(), "broker.pem")
 	key := encryptedKey(t, m, password)
-	if _, err := Open("text", Stores{Keys: Store{Text: string(key) + string(m.certificate), KeyPassword: password}}); err != nil {
+	if _, err := Open("text", Stores{
+		Keys: Store{Text: string(key) + string(m.certificate), KeyPassword: password},
+	}); err != nil {
 		t.Error(err)
 	}
-	source, err := Open("file", Stores{Keys: Store{Location: writeFile(t, file, key, m.certificate), KeyPassword: password}})
+	source, err := Open("file", Stores{
+		Keys: Store{Location: writeFile(t, file, key, m.certificate), KeyPassword: password},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,11 +127,15 @@ func TestEncryptedKeys(t *testing.T) {
 	block, _ := pem.Decode(key)
 	block.Bytes = truncateCiphertext(t, block.Bytes)
 	for wantErr, s := range map[string]Store{
-		"set ssl.key.password":             {Text: string(key) + string(m.certificate)},
-		"incorrect password":               {Text: string(key) + string(m.certificate), KeyPassword: password + "3"},
-		"encrypted private key is corrupt": {Text: string(pem.EncodeToMemory(block)) + string(m.certificate), KeyPassword: password},
+		"set ssl.key.password": {Text: string(key) + string(m.certificate)},
+		"incorrect password":   {Text: string(key) + string(m.certificate), KeyPassword: password + "3"},
+		"encrypted private key is corrupt": {
+			Text:        string(pem.EncodeToMemory(block)) + string(m.certificate),
+			KeyPassword: password,
+		},
 	} {
-		if _, err := Open("store", Stores{Keys: s}); err == nil || !strings.Contains(err.Error(), wantErr) || strings.Contains(err.Error(), password) {
+		if _, err := Open("store", Stores{Keys: s}); err == nil || !strings.Contains(err.Error(), wantErr) ||
+			strings.Contains(err.Error(), password) {
 			t.Errorf("want an error containing %q and no password, got %v", wantErr, err)
 		}
 	}
@@ -186,7 +200,9 @@ func TestRotation(t *testing.T) {
 		}
 	}
 	swap("old")
-	source, err := Open("test", Stores{Keys: Store{Location: filepath.Join(dir, "..data", "tls.key") + "," + filepath.Join(dir, "..data", "tls.crt")}})
+	source, err := Open("test", Stores{
+		Keys: Store{Location: filepath.Join(dir, "..data", "tls.key") + "," + filepath.Join(dir, "..data", "tls.crt")},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +276,8 @@ func checkServedChain(t *testing.T, config *tls.Config, m testCerts) {
 	}()
 	pool := x509.NewCertPool()
 	pool.AddCert(m.authority.Certificate)
-	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", l.Addr().String(), &tls.Config{RootCAs: pool, ServerName: "localhost"})
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", l.Addr().String(),
+		&tls.Config{RootCAs: pool, ServerName: "localhost"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +306,11 @@ func TestSessionTicketKeyRotates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+		client := &tls.Config{
+			RootCAs:            x509.NewCertPool(),
+			ServerName:         "localhost",
+			ClientSessionCache: tls.NewLRUClientSessionCache(1),
+		}
 		client.RootCAs.AddCert(m.authority.Certificate)
 		for _, c := range []struct {
 			after   time.Duration
@@ -323,14 +344,17 @@ func TestServerOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for wantErr, o := range map[string]ServerOptions{
-		"not safe": {Protocols: []string{"TLSv1.1", "TLSv1.2"}}, "ssl.cipher.suites": {Ciphers: []string{"TLS_RSA_WITH_RC4_128_SHA"}},
+		"not safe":                {Protocols: []string{"TLSv1.1", "TLSv1.2"}},
+		"ssl.cipher.suites":       {Ciphers: []string{"TLS_RSA_WITH_RC4_128_SHA"}},
 		"ssl.truststore.location": {ClientAuth: "required"}, "requested": {ClientAuth: "maybe"},
 	} {
 		if _, err := ServerConfig(source, o); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := ServerConfig(source, ServerOptions{Ciphers: []string{"TLS_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"}}); err != nil {
+	if _, err := ServerConfig(source, ServerOptions{
+		Ciphers: []string{"TLS_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"},
+	}); err != nil {
 		t.Error(err)
 	}
 }
@@ -343,7 +367,12 @@ func (javaKDF) OID() asn1.ObjectIdentifier {
 	return asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
 }
 func (j javaKDF) DeriveKey(password, salt []byte, size int) ([]byte, pkcs8.KDFParameters, error) {
-	d := pbkdf2Params{Salt: salt, Iterations: 1000, Length: size, Hash: pkix.AlgorithmIdentifier{Algorithm: j.hash, Parameters: asn1.NullRawValue}}
+	d := pbkdf2Params{
+		Salt:       salt,
+		Iterations: 1000,
+		Length:     size,
+		Hash:       pkix.AlgorithmIdentifier{Algorithm: j.hash, Parameters: asn1.NullRawValue},
+	}
 	key, err := d.DeriveKey(password, size)
 	return key, d, err
 }
@@ -355,7 +384,8 @@ func TestDecryptJavaKeys(t *testing.T) {
 	}
 	for last := 7; last <= 11; last++ {
 		hash := asn1.ObjectIdentifier{1, 2, 840, 113549, 2, last}
-		der, err := pkcs8.MarshalPrivateKey(key, []byte("secret"), &pkcs8.Opts{Cipher: pkcs8.AES256CBC, KDFOpts: javaKDF{hash}})
+		der, err := pkcs8.MarshalPrivateKey(key, []byte("secret"),
+			&pkcs8.Opts{Cipher: pkcs8.AES256CBC, KDFOpts: javaKDF{hash}})
 		if err != nil {
 			t.Fatal(err)
 		}

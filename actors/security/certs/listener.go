@@ -29,7 +29,8 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 		return nil, err
 	}
 	if source.Get().Certificate == nil {
-		return nil, errors.New("a listener with TLS needs a certificate: ssl.keystore.location (PEM: key and certificates), or ssl.keystore.key and ssl.keystore.certificate.chain")
+		return nil, errors.New(
+			"a listener with TLS needs a certificate: ssl.keystore.location (PEM: key and certificates), or ssl.keystore.key and ssl.keystore.certificate.chain")
 	}
 	if base.ClientAuth != tls.NoClientCert && source.Get().Authorities == nil {
 		return nil, errors.New("ssl.client.auth requires trusted CAs for client certificates: set " +
@@ -55,11 +56,15 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 		newest.Store(&served{i, c, time.Now()})
 		return c
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil }}, nil
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil },
+	}, nil
 }
 
 var clientAuth = map[string]tls.ClientAuthType{
-	"": tls.NoClientCert, "none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert,
+	"": tls.NoClientCert, "none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven,
+	"required": tls.RequireAndVerifyClientCert,
 }
 
 func (o ServerOptions) config() (*tls.Config, error) {
@@ -81,7 +86,8 @@ func parseVersionRange(names []string) (oldest, newest uint16, err error) {
 	for _, name := range names {
 		v, ok := map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}[name]
 		if !ok {
-			return 0, 0, fmt.Errorf("ssl.enabled.protocols: %q is not supported: use TLSv1.2 or TLSv1.3; older versions are not safe", name)
+			return 0, 0, fmt.Errorf(
+				"ssl.enabled.protocols: %q is not supported: use TLSv1.2 or TLSv1.3; older versions are not safe", name)
 		}
 		newest = max(newest, v)
 		if oldest == 0 || v < oldest {
@@ -104,7 +110,8 @@ func parseCipherSuites(names []string) (ids []uint16, err error) {
 			for _, c := range tls.CipherSuites() {
 				known = append(known, c.Name)
 			}
-			return nil, fmt.Errorf("ssl.cipher.suites: %q is unknown or insecure; supported suites are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("ssl.cipher.suites: %q is unknown or insecure; supported suites are %s",
+				name, strings.Join(known, ", "))
 		}
 		if c := tls.CipherSuites()[at]; slices.Contains(c.SupportedVersions, tls.VersionTLS12) {
 			ids = append(ids, c.ID)

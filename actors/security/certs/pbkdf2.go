@@ -29,7 +29,9 @@ var hashesByOID = map[string]func() hash.Hash{
 }
 
 func init() {
-	pkcs8.RegisterKDF(asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}, func() pkcs8.KDFParameters { return new(pbkdf2Params) })
+	pkcs8.RegisterKDF(asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}, func() pkcs8.KDFParameters {
+		return new(pbkdf2Params)
+	})
 }
 
 // DeriveKey implements pkcs8.KDFParameters.

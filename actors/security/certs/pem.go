@@ -35,7 +35,8 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 		}
 	}
 	if h.key == nil && len(h.chain) == 0 {
-		return h, errors.New("found neither a certificate nor a private key in PEM format (-----BEGIN CERTIFICATE-----)")
+		return h, errors.New(
+			"found neither a certificate nor a private key in PEM format (-----BEGIN CERTIFICATE-----)")
 	}
 	return h, nil
 }
@@ -43,8 +44,9 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 // Errors for encrypted private keys.
 var (
 	errMissingKeyPassword = errors.New("private key is encrypted but no password is configured: set ssl.key.password")
-	errLegacyEncryption   = errors.New("private key uses insecure legacy OpenSSL encryption: convert it with openssl pkcs8 " +
-		"-topk8 -in OLD.key -out NEW.key")
+	errLegacyEncryption   = errors.New(
+		"private key uses insecure legacy OpenSSL encryption: convert it with openssl pkcs8 " +
+			"-topk8 -in OLD.key -out NEW.key")
 	errCorruptKey = errors.New("encrypted private key is corrupt")
 )
 

@@ -54,7 +54,8 @@ func TestSourcePrefix(t *testing.T) {
 	if SourcePrefix(a) != SourcePrefix(b) || SourcePrefix(a) == SourcePrefix(netip.MustParseAddr("2001:db8:0:1::1")) {
 		t.Error("IPv6 addresses are not grouped by /64")
 	}
-	if SourcePrefix(netip.MustParseAddr("::ffff:10.0.0.1")) != SourcePrefix(address(1)) || SourcePrefix(address(1)) == SourcePrefix(address(2)) {
+	if SourcePrefix(netip.MustParseAddr("::ffff:10.0.0.1")) != SourcePrefix(address(1)) ||
+		SourcePrefix(address(1)) == SourcePrefix(address(2)) {
 		t.Error("IPv4 addresses are not grouped by /32")
 	}
 }

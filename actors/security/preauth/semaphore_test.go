@@ -75,6 +75,7 @@ func TestFairSemaphoreConcurrent(t *testing.T) {
 	}
 	all.Wait()
 	if slots.free != limit || slots.rotation.Len() > 0 || len(slots.queues) > 0 {
-		t.Errorf("got %d free slots, %d rotation entries and %d queues; want 3, 0, 0", slots.free, slots.rotation.Len(), len(slots.queues))
+		t.Errorf("got %d free slots, %d rotation entries and %d queues; want 3, 0, 0",
+			slots.free, slots.rotation.Len(), len(slots.queues))
 	}
 }

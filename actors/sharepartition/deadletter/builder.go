@@ -72,7 +72,12 @@ func (s *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 	if !s.copyRecords {
 		original = batch.Record{}
 	}
-	r := batch.Record{Timestamp: s.now, Key: original.Key, Value: original.Value, Headers: slices.Concat(headers, withoutReservedHeaders(original.Headers))}
+	r := batch.Record{
+		Timestamp: s.now,
+		Key:       original.Key,
+		Value:     original.Value,
+		Headers:   slices.Concat(headers, withoutReservedHeaders(original.Headers)),
+	}
 	n := maxEncodedSize(r)
 	if batch.HeaderBytes+n > s.maxBytes { // too large to copy; write only the context headers
 		r = batch.Record{Timestamp: s.now, Headers: headers}
@@ -103,7 +108,9 @@ func (s *batchBuilder) headers(l sharedelivery.DeadLetter, offset int64) []batch
 // withoutReservedHeaders removes dead-letter headers, so that a producer cannot forge a record's
 // origin.
 func withoutReservedHeaders(all []batch.Header) []batch.Header {
-	return slices.DeleteFunc(slices.Clone(all), func(h batch.Header) bool { return strings.HasPrefix(h.Key, reservedHeaderPrefix) })
+	return slices.DeleteFunc(slices.Clone(all), func(h batch.Header) bool {
+		return strings.HasPrefix(h.Key, reservedHeaderPrefix)
+	})
 }
 
 // maxHeaderOverhead bounds the encoded bytes of a header, excluding its key and value.

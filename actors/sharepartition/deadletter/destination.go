@@ -34,13 +34,17 @@ func validateDestination(name string, t *metadata.Topic, setting func(string) co
 	case strings.HasPrefix(name, "__") || t != nil && t.Internal:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is internal", name)
 	case !strings.HasPrefix(name, prefix):
-		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic name %q does not begin with %q (%s)", name, prefix, prefixSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic name %q does not begin with %q (%s)",
+			name, prefix, prefixSetting)
 	case t == nil && !setting(createSetting).Bool():
-		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q does not exist and %s is false", name, createSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q does not exist and %s is false",
+			name, createSetting)
 	case t != nil && !t.Settings().DeadLetters:
-		return protocol.Errorf(kerr.InvalidConfig, "topic %q is not enabled as a dead-letter topic: set %s=true", name, topicSetting)
+		return protocol.Errorf(kerr.InvalidConfig, "topic %q is not enabled as a dead-letter topic: set %s=true",
+			name, topicSetting)
 	case t != nil && t.Settings().Policy.Compact:
-		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic %q is compacted and would retain only the last record per key", name)
+		return protocol.Errorf(kerr.InvalidConfig,
+			"dead-letter topic %q is compacted and would retain only the last record per key", name)
 	}
 	return nil
 }

@@ -59,7 +59,10 @@ func NewRedriveRecord(deadLetter, original *kgo.Record) *kgo.Record {
 	if original != nil {
 		from = original
 	}
-	mark := kgo.RecordHeader{Key: HeaderRedriven, Value: fmt.Appendf(nil, "%s-%d-%d", deadLetter.Topic, deadLetter.Partition, deadLetter.Offset)}
+	mark := kgo.RecordHeader{
+		Key:   HeaderRedriven,
+		Value: fmt.Appendf(nil, "%s-%d-%d", deadLetter.Topic, deadLetter.Partition, deadLetter.Offset),
+	}
 	return &kgo.Record{Key: from.Key, Value: from.Value, Headers: append(userHeaders(from.Headers), mark)}
 }
 

@@ -14,7 +14,9 @@ type ReadFunc func(offset int64) (batch.Batch, error)
 
 // readOriginals reads the source records in ranges, up to targetBytes or one record, and returns
 // the exclusive end offset covered. It omits unreadable records and records larger than maxBytes.
-func readOriginals(ranges []sharedelivery.DeadLetter, read ReadFunc, targetBytes, maxBytes int) (found map[int64]batch.Record, upto int64) {
+func readOriginals(
+	ranges []sharedelivery.DeadLetter, read ReadFunc, targetBytes, maxBytes int,
+) (found map[int64]batch.Record, upto int64) {
 	found = make(map[int64]batch.Record)
 	end := ranges[len(ranges)-1].Last + 1
 	for next, remaining := ranges[0].First, targetBytes; next < end; {
@@ -26,7 +28,8 @@ func readOriginals(ranges []sharedelivery.DeadLetter, read ReadFunc, targetBytes
 		// A record that reaches this header limit already exceeds maxBytes. The error is ignored
 		// because unreadable records are omitted.
 		_ = b.EachWithMaxHeaders(maxBytes/maxHeaderOverhead+1, func(r batch.Record) bool {
-			if n := maxEncodedSize(r); r.Offset >= next && n <= maxBytes && nextOffsetInRanges(ranges, r.Offset) == r.Offset {
+			if n := maxEncodedSize(r); r.Offset >= next && n <= maxBytes &&
+				nextOffsetInRanges(ranges, r.Offset) == r.Offset {
 				if remaining -= n; remaining < 0 && len(found) > 0 {
 					full = r.Offset
 					return false
@@ -46,7 +49,9 @@ func readOriginals(ranges []sharedelivery.DeadLetter, read ReadFunc, targetBytes
 // nextOffsetInRanges returns the first offset in ranges at or after offset, or the exclusive end of
 // the last range.
 func nextOffsetInRanges(ranges []sharedelivery.DeadLetter, offset int64) int64 {
-	i, _ := slices.BinarySearchFunc(ranges, offset, func(l sharedelivery.DeadLetter, o int64) int { return cmp.Compare(l.Last, o) })
+	i, _ := slices.BinarySearchFunc(ranges, offset, func(l sharedelivery.DeadLetter, o int64) int {
+		return cmp.Compare(l.Last, o)
+	})
 	if i == len(ranges) {
 		return ranges[i-1].Last + 1
 	}

@@ -150,8 +150,10 @@ func (w *Writer) dropRecords(t *task, upto int64, err error) {
 	}
 	n := countBelow(t.Ranges, upto)
 	w.failed.Add(n)
-	w.options.Logger.Error("failed to write dead-letter records; the group skips them and they remain in the source topic",
-		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", t.Ranges[0].First, "last", upto-1, "records", n, "dead_letter_topic", t.To.Topic, "error", err)
+	w.options.Logger.Error(
+		"failed to write dead-letter records; the group skips them and they remain in the source topic",
+		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", t.Ranges[0].First,
+		"last", upto-1, "records", n, "dead_letter_topic", t.To.Topic, "error", err)
 	if t.OnDropped != nil {
 		t.OnDropped(err)
 	}
@@ -193,11 +195,18 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	maxBytes := to.Settings().MaxMessageBytes
 	sourceTopic := w.options.Image().ByID[t.Topic]
 	s := batchBuilder{
-		group: t.Group, topic: w.sourceTopicName(t), partition: t.Partition, now: w.options.Runtime.Now().UnixMilli(), targetBytes: min(targetBatchBytes, maxBytes), maxBytes: maxBytes,
-		copyRecords: t.To.Copy, countHops: sourceTopic != nil && sourceTopic.Settings().DeadLetters,
+		group:       t.Group,
+		topic:       w.sourceTopicName(t),
+		partition:   t.Partition,
+		now:         w.options.Runtime.Now().UnixMilli(),
+		targetBytes: min(targetBatchBytes, maxBytes),
+		maxBytes:    maxBytes,
+		copyRecords: t.To.Copy,
+		countHops:   sourceTopic != nil && sourceTopic.Settings().DeadLetters,
 	}
 	if s.topic == to.Name {
-		return 0, protocol.Errorf(kerr.InvalidConfig, "the dead-letter topic is the source topic, which would redeliver records indefinitely")
+		return 0, protocol.Errorf(kerr.InvalidConfig,
+			"the dead-letter topic is the source topic, which would redeliver records indefinitely")
 	}
 	read := t.Read
 	if !s.copyRecords && !s.countHops {
@@ -205,9 +214,13 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	}
 	upto = s.fill(t.Ranges, read)
 	if len(s.records) == 0 {
-		return upto + 1, protocol.Errorf(kerr.InvalidConfig, "record was already forwarded between dead-letter topics %d times; the topics probably form a cycle", maxHops)
+		return upto + 1,
+			protocol.Errorf(kerr.InvalidConfig,
+				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
+				maxHops)
 	}
-	if err := w.options.Append(ctx, to.Name, t.Partition%int32(len(to.Partitions)), batch.Build(s.records)); err != nil {
+	if err := w.options.Append(ctx, to.Name, t.Partition%int32(len(to.Partitions)),
+		batch.Build(s.records)); err != nil {
 		return 0, err
 	}
 	return upto, nil
@@ -224,7 +237,8 @@ func (w *Writer) ensureTopic(ctx context.Context, name string) (*metadata.Topic,
 		case t != nil:
 			return t, nil
 		case created:
-			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q was created but is not yet in the local metadata", name)
+			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition,
+				"topic %q was created but is not yet in the local metadata", name)
 		}
 		if err := w.options.Create(ctx, name, maps.Clone(newTopicSettings)); err != nil {
 			return nil, err

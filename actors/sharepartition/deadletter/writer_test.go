@@ -47,16 +47,29 @@ const group, source, target = "g", "jobs", "dlq.jobs"
 
 func newWriterFixture(t *testing.T) *writerFixture {
 	newTopic := func(name string, id byte, configs map[string]string) *metadata.Topic {
-		return &metadata.Topic{Name: name, ID: metadata.TopicID{id}, Configs: configs, Partitions: make([]*metadata.Partition, 2)}
+		return &metadata.Topic{
+			Name:       name,
+			ID:         metadata.TopicID{id},
+			Configs:    configs,
+			Partitions: make([]*metadata.Partition, 2),
+		}
 	}
-	jobs, dead := newTopic(source, 1, nil), newTopic(target, 2, map[string]string{topicSetting: "true", "max.message.bytes": "2000"})
+	jobs, dead := newTopic(source, 1, nil),
+		newTopic(target, 2, map[string]string{topicSetting: "true", "max.message.bytes": "2000"})
 	d := &writerFixture{T: t, isLeader: true, settings: map[string]string{prefixSetting: "dlq."}}
-	d.image = &metadata.Image{Topics: map[string]*metadata.Topic{source: jobs, target: dead}, ByID: map[metadata.TopicID]*metadata.Topic{jobs.ID: jobs, dead.ID: dead}}
+	d.image = &metadata.Image{
+		Topics: map[string]*metadata.Topic{source: jobs, target: dead},
+		ByID:   map[metadata.TopicID]*metadata.Topic{jobs.ID: jobs, dead.ID: dead},
+	}
 	d.w = New(Options{
-		Runtime: immediateTimers{}, Logger: slog.New(slog.DiscardHandler), Context: context.Background(), Do: func(f func()) bool { go f(); return true },
-		Image: func() *metadata.Image { return d.image },
+		Runtime: immediateTimers{},
+		Logger:  slog.New(slog.DiscardHandler),
+		Context: context.Background(),
+		Do:      func(f func()) bool { go f(); return true },
+		Image:   func() *metadata.Image { return d.image },
 		Setting: func(name string) configdef.Value {
-			return metadata.LocalConfig{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image, name)
+			return metadata.LocalConfig{Static: configdef.StoredValues(configdef.Broker, d.settings)}.Setting(d.image,
+				name)
 		},
 		Create: func(_ context.Context, name string, configs map[string]string) error {
 			d.image.Topics[name] = newTopic(name, 3, configs)
@@ -78,7 +91,10 @@ func newWriterFixture(t *testing.T) *writerFixture {
 func (d *writerFixture) read(offset int64) (batch.Batch, error) {
 	var records []batch.Record
 	for i := range 5 {
-		r := batch.Record{Value: fmt.Append(nil, "job ", i), Headers: []batch.Header{{Key: "mine"}, {Key: HeaderTopic, Value: []byte("elsewhere")}}}
+		r := batch.Record{
+			Value:   fmt.Append(nil, "job ", i),
+			Headers: []batch.Header{{Key: "mine"}, {Key: HeaderTopic, Value: []byte("elsewhere")}},
+		}
 		if offset >= 5 && i == 4 {
 			r.Value = make([]byte, 3000)
 		}
@@ -93,12 +109,22 @@ func (d *writerFixture) read(offset int64) (batch.Batch, error) {
 func (d *writerFixture) write(to Destination, all ...sharedelivery.DeadLetter) int64 {
 	d.Helper()
 	done := make(chan int64, 2)
-	d.w.Write(Request{Key: sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5}, IsLeader: func() bool { return d.isLeader }, Read: d.read, To: to, Ranges: all, OnDropped: func(err error) { d.dropErr = err }}, func(upto int64) { done <- upto })
+	d.w.Write(Request{
+		Key:       sharestate.Key{Group: group, Topic: [16]byte{1}, Partition: 5},
+		IsLeader:  func() bool { return d.isLeader },
+		Read:      d.read,
+		To:        to,
+		Ranges:    all,
+		OnDropped: func(err error) { d.dropErr = err },
+	}, func(upto int64) { done <- upto })
 	return <-done
 }
 
 func rejectedRange(first, last int64) sharedelivery.DeadLetter {
-	return sharedelivery.DeadLetter{Batch: sharedelivery.Batch{First: first, Last: last, State: sharedelivery.Archiving, Count: 3}, Rejected: true}
+	return sharedelivery.DeadLetter{
+		Batch:    sharedelivery.Batch{First: first, Last: last, State: sharedelivery.Archiving, Count: 3},
+		Rejected: true,
+	}
 }
 
 // written returns the source offset and value of each dead-letter record.
@@ -123,21 +149,26 @@ func TestWriterBuildsRecords(t *testing.T) {
 	if upto := d.write(Destination{target, true}, all...); upto != 10 || d.partition != 1 {
 		t.Errorf("got end offset %d in partition %d, want 10 in 1", upto, d.partition)
 	}
-	if got, want := d.written(), []string{"1 job 1", "3 job 3", "4 job 4", "5 job 0", "6 job 1", "9 "}; !slices.Equal(got, want) {
+	if got, want :=
+		d.written(), []string{"1 job 1", "3 job 3", "4 job 4", "5 job 0", "6 job 1", "9 "}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	first, _ := d.appended[0].Records()
 	want := []batch.Header{
-		{Key: HeaderTopic, Value: []byte(source)}, {Key: HeaderPartition, Value: []byte("5")}, {Key: HeaderOffset, Value: []byte("1")}, {Key: HeaderGroup, Value: []byte(group)},
+		{Key: HeaderTopic, Value: []byte(source)}, {Key: HeaderPartition, Value: []byte("5")},
+		{Key: HeaderOffset, Value: []byte("1")}, {Key: HeaderGroup, Value: []byte(group)},
 		{Key: HeaderCount, Value: []byte("3")}, {Key: HeaderMessage, Value: []byte(causeRejected)}, {Key: "mine"},
 	}
-	if !slices.EqualFunc(first[0].Headers, want, func(a, b batch.Header) bool { return a.Key == b.Key && string(a.Value) == string(b.Value) }) {
+	if !slices.EqualFunc(first[0].Headers, want, func(a, b batch.Header) bool {
+		return a.Key == b.Key && string(a.Value) == string(b.Value)
+	}) {
 		t.Errorf("unexpected headers %q", first[0].Headers)
 	}
 	d.appended = nil
 	upto := d.write(Destination{Topic: target}, rejectedRange(0, 99))
 	if got := d.written(); upto >= 99 || int(upto) != len(got) || got[0] != "0 " || len(d.appended[0]) > 2000 {
-		t.Errorf("got end offset %d with %d records in %d bytes, want a partial write of at most 2000 bytes", upto, len(got), len(d.appended[0]))
+		t.Errorf("got end offset %d with %d records in %d bytes, want a partial write of at most 2000 bytes",
+			upto, len(got), len(d.appended[0]))
 	}
 	if got, want := d.w.Stats(), (Stats{Written: 6 + upto}); got != want {
 		t.Errorf("got stats %+v, want %+v", got, want)
@@ -153,12 +184,24 @@ func TestWriterRetriesAndDrops(t *testing.T) {
 		upto   int64
 		want   Stats
 	}{
-		"leader recovers":          {func(d *writerFixture) { d.failures = []error{unavailable, errors.New("no response"), unavailable} }, target, 1, Stats{1, 0}},
-		"leader stays unavailable": {func(d *writerFixture) { d.failures = slices.Repeat([]error{unavailable}, maxAttempts) }, target, 1, Stats{0, 1}},
-		"permanent error":          {func(d *writerFixture) { d.failures = []error{protocol.Errorf(kerr.InvalidRecord, "")} }, target, 1, Stats{0, 1}},
-		"no topic":                 {nil, "dlq.other", 1, Stats{0, 1}},
-		"topic auto-created":       {func(d *writerFixture) { d.settings[createSetting] = "true" }, "dlq.other", 1, Stats{1, 0}},
-		"wrong prefix":             {func(d *writerFixture) { d.settings[prefixSetting] = "dead." }, target, 1, Stats{0, 1}},
+		"leader recovers": {func(d *writerFixture) {
+			d.failures = []error{
+				unavailable, errors.New("no response"), unavailable,
+			}
+		}, target, 1, Stats{1, 0}},
+		"leader stays unavailable": {func(d *writerFixture) {
+			d.failures = slices.Repeat([]error{unavailable},
+				maxAttempts)
+		}, target, 1, Stats{0, 1}},
+		"permanent error": {func(d *writerFixture) {
+			d.failures = []error{protocol.Errorf(kerr.InvalidRecord,
+				"")}
+		}, target, 1, Stats{0, 1}},
+		"no topic": {nil, "dlq.other", 1, Stats{0, 1}},
+		"topic auto-created": {func(d *writerFixture) { d.settings[createSetting] = "true" }, "dlq.other", 1,
+			Stats{1, 0}},
+		"wrong prefix": {func(d *writerFixture) { d.settings[prefixSetting] = "dead." }, target, 1,
+			Stats{0, 1}},
 		"topic not enabled": {func(d *writerFixture) {
 			d.settings[prefixSetting] = ""
 			d.image.Topics["t"] = &metadata.Topic{Name: "t"}
@@ -167,7 +210,10 @@ func TestWriterRetriesAndDrops(t *testing.T) {
 			d.settings[prefixSetting] = ""
 			d.image.Topics[source].Configs = map[string]string{topicSetting: "true"}
 		}, source, 1, Stats{0, 1}},
-		"compacted topic": {func(d *writerFixture) { d.image.Topics[target].Configs["cleanup.policy"] = "delete,compact" }, target, 1, Stats{0, 1}},
+		"compacted topic": {func(d *writerFixture) {
+			d.image.Topics[target].Configs["cleanup.policy"] = "delete,compact"
+		},
+			target, 1, Stats{0, 1}},
 		"no destination":  {nil, "", 1, Stats{0, 1}},
 		"leadership lost": {func(d *writerFixture) { d.isLeader = false }, target, 0, Stats{}},
 	} {
@@ -189,7 +235,11 @@ func TestWriterRetriesAndDrops(t *testing.T) {
 // Many requests for a stalled topic do not delay other topics.
 func TestWriterIsolatesStalledTopic(t *testing.T) {
 	d := newWriterFixture(t)
-	d.image.Topics["dlq.other"] = &metadata.Topic{Name: "dlq.other", Configs: d.image.Topics[target].Configs, Partitions: make([]*metadata.Partition, 1)}
+	d.image.Topics["dlq.other"] = &metadata.Topic{
+		Name:       "dlq.other",
+		Configs:    d.image.Topics[target].Configs,
+		Partitions: make([]*metadata.Partition, 1),
+	}
 	stuck := make(chan struct{})
 	d.w.options.Append = func(_ context.Context, topic string, _ int32, _ batch.Batch) error {
 		if topic == target {
@@ -199,7 +249,12 @@ func TestWriterIsolatesStalledTopic(t *testing.T) {
 	}
 	done := make(chan string, 100)
 	submit := func(to string) {
-		d.w.Write(Request{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, IsLeader: func() bool { return true }, To: Destination{Topic: to}, Ranges: []sharedelivery.DeadLetter{rejectedRange(0, 0)}}, func(int64) { done <- to })
+		d.w.Write(Request{
+			Key:      sharestate.Key{Group: group, Topic: [16]byte{1}},
+			IsLeader: func() bool { return true },
+			To:       Destination{Topic: to},
+			Ranges:   []sharedelivery.DeadLetter{rejectedRange(0, 0)},
+		}, func(int64) { done <- to })
 	}
 	for range 20 {
 		submit(target)
@@ -226,14 +281,22 @@ func TestWriterEnforcesHopLimit(t *testing.T) {
 	read := func(int64) (batch.Batch, error) {
 		var records []batch.Record
 		for _, hops := range []string{"", "9", "10", "9223372036854775807", "-5"} {
-			records = append(records, batch.Record{Value: []byte("x"), Headers: []batch.Header{{Key: headerHops, Value: []byte(hops)}}})
+			records = append(records, batch.Record{
+				Value: []byte("x"), Headers: []batch.Header{{Key: headerHops, Value: []byte(hops)}},
+			})
 		}
 		return batch.Build(records), nil
 	}
 	var ends []int64
 	for first := int64(0); first < 5; first = ends[len(ends)-1] {
 		done := make(chan int64, 1)
-		d.w.Write(Request{Key: sharestate.Key{Group: group, Topic: [16]byte{1}}, IsLeader: func() bool { return true }, Read: read, To: Destination{Topic: target}, Ranges: []sharedelivery.DeadLetter{rejectedRange(first, 4)}},
+		d.w.Write(Request{
+			Key:      sharestate.Key{Group: group, Topic: [16]byte{1}},
+			IsLeader: func() bool { return true },
+			Read:     read,
+			To:       Destination{Topic: target},
+			Ranges:   []sharedelivery.DeadLetter{rejectedRange(first, 4)},
+		},
 			func(upto int64) { done <- upto })
 		ends = append(ends, <-done)
 	}
@@ -258,7 +321,8 @@ func TestHeadersAreBounded(t *testing.T) {
 	b := batch.Build([]batch.Record{{Headers: make([]batch.Header, headers)}, {Value: []byte("x")}})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	found, upto := readOriginals([]sharedelivery.DeadLetter{rejectedRange(0, 1)}, func(int64) (batch.Batch, error) { return b, nil }, maxBytes, maxBytes)
+	found, upto := readOriginals([]sharedelivery.DeadLetter{rejectedRange(0, 1)},
+		func(int64) (batch.Batch, error) { return b, nil }, maxBytes, maxBytes)
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > headers {
 		t.Errorf("allocated %d bytes, want at most 1 MiB", took)

@@ -43,10 +43,12 @@ func TestJobsLimitsAndOwnership(t *testing.T) {
 		t.Errorf("got %v and %v, want ErrAlreadyRunning and ErrBusy", twice, more)
 	}
 	if jobs.Get("b", "0") != nil || len(jobs.all) > maxRetainedJobs {
-		t.Errorf("got job %+v for another owner and %d retained jobs, want nil and at most maxRetainedJobs", jobs.Get("b", "0"), len(jobs.all))
+		t.Errorf("got job %+v for another owner and %d retained jobs, want nil and at most maxRetainedJobs",
+			jobs.Get("b", "0"), len(jobs.all))
 	}
 	jobs.Close()
-	if status := jobs.Get("a", "0"); status.Ended.IsZero() || status.Err != context.Canceled || begin("a", 0) != ErrBusy {
+	if status := jobs.Get("a", "0"); status.Ended.IsZero() || status.Err != context.Canceled ||
+		begin("a", 0) != ErrBusy {
 		t.Errorf("after Close: got %+v, want a canceled job and no new jobs", status)
 	}
 }

@@ -115,7 +115,9 @@ func (r *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte,
 	request, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	request.MaxBytes, request.MaxWaitMillis = bytes, 2000 // waits for broker memory, not for new records
 	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, p.Offset, bytes
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	request.Topics = []kmsg.FetchRequestTopic{
+		{Topic: p.Topic, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{partition}},
+	}
 	response, err := request.RequestWith(ctx, r.Kafka.Broker(int(leader)))
 	if err != nil {
 		return nil, err
@@ -143,7 +145,9 @@ func (r *execution) logStartOffset(ctx context.Context, partition int32) (int64,
 
 // decodeBatch returns the records of b in [from.Offset, upto), up to about maxBufferedBytes, and
 // the offset at which to continue.
-func (r *execution) decodeBatch(ctx context.Context, b batch.Batch, from Position, upto int64) (all []*kgo.Record, next int64, err error) {
+func (r *execution) decodeBatch(
+	ctx context.Context, b batch.Batch, from Position, upto int64,
+) (all []*kgo.Record, next int64, err error) {
 	if next = min(b.NextOffset(), upto); b.Control() {
 		return nil, next, nil
 	}
@@ -179,7 +183,13 @@ func (r *execution) decodeBatch(ctx context.Context, b batch.Batch, from Positio
 }
 
 func copyRecord(x batch.Record, in Position) *kgo.Record {
-	r := &kgo.Record{Topic: in.Topic, Partition: in.Partition, Offset: x.Offset, Key: slices.Clone(x.Key), Value: slices.Clone(x.Value)}
+	r := &kgo.Record{
+		Topic:     in.Topic,
+		Partition: in.Partition,
+		Offset:    x.Offset,
+		Key:       slices.Clone(x.Key),
+		Value:     slices.Clone(x.Value),
+	}
 	for _, h := range x.Headers {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
 	}

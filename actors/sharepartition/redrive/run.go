@@ -47,9 +47,16 @@ type execution struct {
 // run, such as cancellation. If onProgress is not nil, it is called periodically.
 func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Result, error) {
 	r := &execution{
-		Client: c, Request: o, onProgress: onProgress, counts: map[string]TopicCount{}, topics: map[string]topicMetadata{}, committed: map[int32]int64{},
-		out: Result{Next: map[int32]int64{}}, deadLetterCache: fetchCache{bytes: 512 << 10}, sourceCache: fetchCache{bytes: 64 << 10},
-		probed: map[int32]bool{},
+		Client:          c,
+		Request:         o,
+		onProgress:      onProgress,
+		counts:          map[string]TopicCount{},
+		topics:          map[string]topicMetadata{},
+		committed:       map[int32]int64{},
+		out:             Result{Next: map[int32]int64{}},
+		deadLetterCache: fetchCache{bytes: 512 << 10},
+		sourceCache:     fetchCache{bytes: 64 << 10},
+		probed:          map[int32]bool{},
 	}
 	for _, s := range slices.Backward(o.Spans) {
 		r.out.Next[s.Partition] = s.From
@@ -87,7 +94,8 @@ func (r *execution) snapshotResult() Result {
 // buffered records may be flushed with the next span.
 func (r *execution) processSpan(ctx context.Context, s Span, last bool) error {
 	at := Position{r.DeadLetterTopic, s.Partition, max(s.From, r.committed[s.Partition])}
-	for lastReport := time.Now(); at.Offset < s.Upto && !r.shouldStop() && !r.hasFailed(s.Partition) && ctx.Err() == nil; {
+	for lastReport := time.Now(); at.Offset < s.Upto && !r.shouldStop() && !r.hasFailed(s.Partition) &&
+		ctx.Err() == nil; {
 		next, more := r.processBatch(ctx, at, s.Upto)
 		if at.Offset = next; !more {
 			break
@@ -159,7 +167,10 @@ func (r *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 	}
 	count, known := r.counts[l.Topic]
 	if !known && len(r.counts) == maxTopics {
-		r.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: fmt.Errorf("dead-letter records refer to more than %d topics", maxTopics)})
+		r.failPartition(ctx, Failure{
+			Position: positionOf(deadLetter),
+			Err:      fmt.Errorf("dead-letter records refer to more than %d topics", maxTopics),
+		})
 		return false
 	}
 	record, err := r.buildRecord(ctx, l, deadLetter)
@@ -228,7 +239,8 @@ func (r *execution) commitOffsets(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
 	defer cancel()
 	if err := kadm.NewClient(r.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(r.Group), done); err != nil {
-		return fmt.Errorf("republished %d records but failed to commit redrive progress: %w", r.out.Written-r.writtenAtCommit, err)
+		return fmt.Errorf("republished %d records but failed to commit redrive progress: %w",
+			r.out.Written-r.writtenAtCommit, err)
 	}
 	done.Each(func(o kadm.Offset) { r.committed[o.Partition] = o.At })
 	r.writtenAtCommit = r.out.Written

@@ -29,7 +29,8 @@ func (r *execution) bufferRecord(ctx context.Context, deadLetter Position, recor
 		return false
 	}
 	record.Partition %= int32(len(to.leaders))
-	if (time.Now().Before(r.nextSend) || !r.fitsInBuffer(record)) && !r.flush(ctx, deadLetter) || r.waitForRateLimit(ctx) != nil {
+	if (time.Now().Before(r.nextSend) || !r.fitsInBuffer(record)) && !r.flush(ctx, deadLetter) ||
+		r.waitForRateLimit(ctx) != nil {
 		return false
 	}
 	r.buffered = append(r.buffered, pendingRecord{deadLetter, record})
@@ -48,7 +49,8 @@ func (r *execution) fitsInBuffer(record *kgo.Record) bool {
 		limit = min(limit, r.Rate/int(time.Second/maxCatchUp))
 	}
 	return len(r.buffered) == 0 ||
-		r.probed[r.buffered[0].source.Partition] && len(r.buffered) < limit && bytes < maxBufferedBytes && r.buffered[0].record.Topic == record.Topic
+		r.probed[r.buffered[0].source.Partition] && len(r.buffered) < limit && bytes < maxBufferedBytes &&
+			r.buffered[0].record.Topic == record.Topic
 }
 
 // maxCatchUp limits the lost time that the rate limiter recovers. It covers a write, but not a long

@@ -55,8 +55,14 @@ func NewChunkRequest(p *raft.ChunkRequest) *ChunkRequest {
 // ToRaft is the inverse of NewChunkRequest.
 func (r *ChunkRequest) ToRaft() *raft.ChunkRequest {
 	return &raft.ChunkRequest{
-		RaftGroup: storage.RaftGroupID(r.Group), From: storage.ReplicaID(r.FromReplica), To: storage.ReplicaID(r.ToReplica),
-		Stream: r.Stream, Seq: r.Sequence, Next: r.NextIndex, Upto: r.LastIndex, Credit: r.Credit,
+		RaftGroup: storage.RaftGroupID(r.Group),
+		From:      storage.ReplicaID(r.FromReplica),
+		To:        storage.ReplicaID(r.ToReplica),
+		Stream:    r.Stream,
+		Seq:       r.Sequence,
+		Next:      r.NextIndex,
+		Upto:      r.LastIndex,
+		Credit:    r.Credit,
 	}
 }
 

@@ -105,7 +105,10 @@ func TestChunkValidation(t *testing.T) {
 		"entry index": func(c *Chunk) { *c.Entries[1].Index++ },
 		"entry data":  func(c *Chunk) { c.Entries[0].Data[0]++ },
 		"truncated":   func(c *Chunk) { c.Entries = c.Entries[:1] },
-		"empty":       func(c *Chunk) { c.Entries = nil; c.Checksum = c.computeChecksum() },
+		"empty": func(c *Chunk) {
+			c.Entries = nil
+			c.Checksum = c.computeChecksum()
+		},
 	} {
 		chunk := NewChunk(testChunk())
 		modify(chunk)

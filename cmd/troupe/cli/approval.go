@@ -12,7 +12,8 @@ type Approval struct{ yes, dryRun bool }
 
 // AddFlags adds --yes and --dry-run to c.
 func (a *Approval) AddFlags(c *cobra.Command) {
-	c.Flags().BoolVarP(&a.yes, "yes", "y", false, "apply the changes; otherwise only print the plan and exit with code 1")
+	c.Flags().BoolVarP(&a.yes, "yes", "y", false,
+		"apply the changes; otherwise only print the plan and exit with code 1")
 	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan without applying it and exit with code 0")
 }
 

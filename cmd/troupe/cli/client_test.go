@@ -12,7 +12,9 @@ import (
 // Untrusted text cannot inject terminal control sequences.
 func TestSanitizeEscapesAndTruncates(t *testing.T) {
 	hostile := "\x1b]0;owned\x07\r\x00\u009b2J\u202e\xff"
-	for name, shown := range map[string]string{"cell": Sanitize(hostile), "record": string(SanitizeForTerminal([]byte(hostile)))} {
+	for name, shown := range map[string]string{
+		"cell": Sanitize(hostile), "record": string(SanitizeForTerminal([]byte(hostile))),
+	} {
 		if strings.ContainsAny(shown, "\x1b\x07\r\x00\u009b\u202e") || !strings.Contains(shown, "owned") {
 			t.Errorf("%s was not escaped correctly: %q", name, shown)
 		}
@@ -24,7 +26,8 @@ func TestSanitizeEscapesAndTruncates(t *testing.T) {
 	if got := Sanitize(long); len(got) > 2*maxCellBytes || !strings.Contains(got, "20971520 bytes") {
 		t.Errorf("long name not truncated correctly: got %d bytes", len(got))
 	}
-	if got := string(SanitizeForTerminal([]byte(long))); len(got) > 2*maxTerminalRecordBytes || !strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
+	if got := string(SanitizeForTerminal([]byte(long))); len(got) > 2*maxTerminalRecordBytes ||
+		!strings.HasSuffix(got, "(20971520 bytes; --raw shows all)\n") {
 		t.Errorf("long record not truncated correctly: got %d bytes", len(got))
 	}
 }
@@ -39,7 +42,8 @@ func TestSettings(t *testing.T) {
 		return c.Execute()
 	}
 	for _, args := range [][]string{
-		{"set", "prod", "brokers=a:1", "user=alice", "pass=x=y", "tls.ca=/ca"}, {"set", "prod", "tls.ca="}, {"use", "prod"},
+		{"set", "prod", "brokers=a:1", "user=alice", "pass=x=y", "tls.ca=/ca"}, {"set", "prod", "tls.ca="},
+		{"use", "prod"},
 	} {
 		if err := set(args...); err != nil {
 			t.Fatal(args, err)
@@ -54,7 +58,12 @@ func TestSettings(t *testing.T) {
 	t.Setenv("TROUPE_BROKERS", "b:2")
 	t.Setenv("TROUPE_X_SASL_USERNAME", "bob")
 	got, err := (&Tool{set: []string{"sasl.mechanism=PLAIN"}}).resolveSettings()
-	want := settings{"bootstrap.servers": "b:2", "sasl.username": "bob", "sasl.password": "x=y", "sasl.mechanism": "PLAIN"}
+	want := settings{
+		"bootstrap.servers": "b:2",
+		"sasl.username":     "bob",
+		"sasl.password":     "x=y",
+		"sasl.mechanism":    "PLAIN",
+	}
 	if err != nil || len(got) != len(want) {
 		t.Fatalf("%v, %v", got, err)
 	}
@@ -66,7 +75,11 @@ func TestSettings(t *testing.T) {
 	if got, err := (&Tool{brokers: "c:3"}).resolveSettings(); err != nil || got["bootstrap.servers"] != "c:3" {
 		t.Errorf("%v, %v", got, err)
 	}
-	for invalid, wantErr := range map[string]string{"security.protocol=TLS": "SASL_SSL", "ssl.ca.location=/none": "/none", "sasl.mechanism=GSSAPI": "SCRAM"} {
+	for invalid, wantErr := range map[string]string{
+		"security.protocol=TLS": "SASL_SSL",
+		"ssl.ca.location=/none": "/none",
+		"sasl.mechanism=GSSAPI": "SCRAM",
+	} {
 		s, err := (&Tool{set: []string{invalid}}).resolveSettings()
 		if err == nil {
 			_, err = s.clientOptions("test")
@@ -88,7 +101,8 @@ func TestProfileRename(t *testing.T) {
 		c := (&Tool{}).ProfileCommand()
 		c.SetArgs(strings.Fields(step.line))
 		c.SilenceUsage, c.SilenceErrors = true, true
-		if err := c.Execute(); (err == nil) != (step.wantErr == "") || err != nil && !strings.Contains(err.Error(), step.wantErr) {
+		if err := c.Execute(); (err == nil) != (step.wantErr == "") ||
+			err != nil && !strings.Contains(err.Error(), step.wantErr) {
 			t.Fatalf("%s: %v", step.line, err)
 		}
 	}
@@ -104,7 +118,10 @@ func TestHasPendingTopics(t *testing.T) {
 	for _, c := range []struct {
 		topic, partition error
 		want             bool
-	}{{nil, nil, false}, {kerr.UnknownTopicOrPartition, nil, true}, {nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, false}} {
+	}{
+		{nil, nil, false}, {kerr.UnknownTopicOrPartition, nil, true}, {nil, kerr.LeaderNotAvailable, true},
+		{kerr.TopicAuthorizationFailed, nil, false},
+	} {
 		d := kadm.TopicDetail{Topic: "t", Err: c.topic, Partitions: kadm.PartitionDetails{0: {Err: c.partition}}}
 		if got := hasPendingTopics(kadm.TopicDetails{"t": d}); got != c.want {
 			t.Errorf("%+v: %t", c, got)

@@ -38,7 +38,8 @@ func TestCommandErrorPreservesJoinedFailures(t *testing.T) {
 		t.Errorf("CommandError(%v) = %v, want nil", pipeErr, err)
 	}
 	for _, failed := range []error{Failf("rejected"), errors.New("rejected")} {
-		if err := CommandError(errors.Join(errors.Join(pipeErr, failed), pipeErr)); !errors.As(err, new(Failure)) || err.Error() != "rejected" {
+		if err := CommandError(errors.Join(errors.Join(pipeErr, failed), pipeErr)); !errors.As(err, new(Failure)) ||
+			err.Error() != "rejected" {
 			t.Errorf("%T: got %v, want only the joined failure", failed, err)
 		}
 	}
@@ -54,7 +55,8 @@ func TestPrintResultsToClosedPipe(t *testing.T) {
 	r.Close()
 	for _, p := range []Printer{{Out: w}, {Out: w, JSON: true}, {Out: w, awk: true}} {
 		all := []Result{{Name: "a", Result: "deleted"}, {"b", "failed", "rejected"}}
-		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) || !strings.HasSuffix(err.Error(), "b: rejected") {
+		if err := CommandError(p.PrintResults(all)); !errors.As(err, new(Failure)) ||
+			!strings.HasSuffix(err.Error(), "b: rejected") {
 			t.Errorf("%+v: got %v, want the item's failure", p, err)
 		}
 		if err := CommandError(p.PrintResults(all[:1])); err != nil {

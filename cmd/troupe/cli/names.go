@@ -21,11 +21,15 @@ func LookupOffset(all kadm.ListedOffsets, topic string, partition int32) *int64 
 
 // CompleteTopics provides shell completion for topic names.
 func (t *Tool) CompleteTopics(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return CompleteNames(t, c, func(ctx context.Context, s *Session) (kadm.TopicDetails, error) { return s.Admin.ListTopics(ctx) })
+	return CompleteNames(t, c, func(ctx context.Context, s *Session) (kadm.TopicDetails, error) {
+		return s.Admin.ListTopics(ctx)
+	})
 }
 
 // CompleteNames returns the sorted keys that list fetches from the cluster, for shell completion.
-func CompleteNames[M ~map[string]V, V any](t *Tool, c *cobra.Command, list func(context.Context, *Session) (M, error)) ([]string, cobra.ShellCompDirective) {
+func CompleteNames[M ~map[string]V, V any](
+	t *Tool, c *cobra.Command, list func(context.Context, *Session) (M, error),
+) ([]string, cobra.ShellCompDirective) {
 	var names []string
 	err := t.WithSession(func(ctx context.Context, s *Session, _ []string) error {
 		all, err := list(ctx, s)

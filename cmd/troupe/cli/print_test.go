@@ -6,7 +6,12 @@ import (
 )
 
 func TestJSONHasNoControlCharacters(t *testing.T) {
-	for text, want := range map[string]string{"\u202e€": `"\u202e€"`, "\u061c": `"\u061c"`, "\x7f": `"\u007f"`, "\u0080\u009b2J\u009f§ä": `"\u0080\u009b2J\u009f§ä"`} {
+	for text, want := range map[string]string{
+		"\u202e€":                `"\u202e€"`,
+		"\u061c":                 `"\u061c"`,
+		"\x7f":                   `"\u007f"`,
+		"\u0080\u009b2J\u009f§ä": `"\u0080\u009b2J\u009f§ä"`,
+	} {
 		var out strings.Builder
 		if err := (&Printer{Out: &out}).PrintJSON(text); err != nil || out.String() != want+"\n" {
 			t.Errorf("%q is printed as %q, %v", text, out.String(), err)

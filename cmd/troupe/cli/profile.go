@@ -84,7 +84,8 @@ func (s settings) applyProfile(name string) error {
 	}
 	p, ok := all.Profiles[name]
 	if !ok && named {
-		return fmt.Errorf("profile %q not found: create it with `troupe profile set %s bootstrap.servers=host:port`", name, name)
+		return fmt.Errorf("profile %q not found: create it with `troupe profile set %s bootstrap.servers=host:port`",
+			name, name)
 	}
 	maps.Copy(s, p)
 	return nil
@@ -102,7 +103,8 @@ func (t *Tool) ProfileCommand() *cobra.Command {
   troupe profile use prod
   TROUPE_X_SASL_PASSWORD=… troupe topic list`,
 	}
-	c.AddCommand(profileListCommand(), profileSetCommand(), profileUseCommand(), profileRenameCommand(), profileDeleteCommand())
+	c.AddCommand(profileListCommand(), profileSetCommand(), profileUseCommand(), profileRenameCommand(),
+		profileDeleteCommand())
 	return c
 }
 
@@ -111,7 +113,8 @@ func settingsHelp() string {
 	for _, k := range knownSettings {
 		fmt.Fprintf(&b, "  %-36s %s\n", k.name, k.doc)
 	}
-	return b.String() + "Environment variables use the prefix TROUPE_X_ and the uppercase name, such as " + knownSettings[len(knownSettings)-1].envVar() + "."
+	return b.String() + "Environment variables use the prefix TROUPE_X_ and the uppercase name, such as " +
+		knownSettings[len(knownSettings)-1].envVar() + "."
 }
 
 type profileRow struct {
@@ -143,7 +146,9 @@ func profileListCommand() *cobra.Command {
 
 func profileSetCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "set NAME SETTING=VALUE…", Short: "Create or update a profile; an empty value removes a setting", Args: cobra.MinimumNArgs(2),
+		Use:     "set NAME SETTING=VALUE…",
+		Short:   "Create or update a profile; an empty value removes a setting",
+		Args:    cobra.MinimumNArgs(2),
 		Example: "  troupe profile set local bootstrap.servers=127.0.0.1:9092",
 		RunE: func(c *cobra.Command, args []string) error {
 			return updateProfiles(func(all *profiles) error {

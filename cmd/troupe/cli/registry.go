@@ -63,6 +63,10 @@ func (t *Tool) registryOptions(address string) (*schema.Options, error) {
 		c.RootCAs = all // Trust both the broker CAs and the system CAs.
 	}
 	return &schema.Options{
-		URL: address, Login: s["schema.registry.basic.auth.user.info"], Token: s["schema.registry.bearer.auth.token"], TLS: c, UserAgent: "troupe/" + t.Version,
+		URL:       address,
+		Login:     s["schema.registry.basic.auth.user.info"],
+		Token:     s["schema.registry.bearer.auth.token"],
+		TLS:       c,
+		UserAgent: "troupe/" + t.Version,
 	}, nil
 }

@@ -36,17 +36,23 @@ var knownSettings = []setting{
 	{"enable.ssl.certificate.verification", "", "false disables broker certificate verification (for testing only)"},
 	{"sasl.mechanism", "sasl.mechanisms", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default) or OAUTHBEARER"},
 	{"sasl.username", "user", "SASL user name"},
-	{"sasl.password", "pass", "SASL password; prefer TROUPE_X_SASL_PASSWORD or a profile, because other users can see command lines"},
+	{"sasl.password", "pass",
+		"SASL password; prefer TROUPE_X_SASL_PASSWORD or a profile, because other users can see command lines"},
 	{"sasl.tokenauth", "", "true to use a delegation token ID and secret as the user name and password"},
 	{"sasl.oauthbearer.token", "", "bearer token for OAUTHBEARER"},
-	{"schema.registry.url", "registry.hosts", "schema registry URL for consume, produce and registry, such as http://localhost:8081"},
+	{"schema.registry.url", "registry.hosts",
+		"schema registry URL for consume, produce and registry, such as http://localhost:8081"},
 	{"schema.registry.basic.auth.user.info", "basic.auth.user.info", "schema registry credentials, as name:password"},
-	{"schema.registry.bearer.auth.token", "bearer.auth.token", "schema registry bearer token, as an alternative to basic authentication"},
+	{"schema.registry.bearer.auth.token", "bearer.auth.token",
+		"schema registry bearer token, as an alternative to basic authentication"},
 	{"client.id", "", "client ID sent to brokers; default: troupe/VERSION"},
 }
 
 // secretSettings lists the settings whose values are always redacted.
-var secretSettings = []string{"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info", "schema.registry.bearer.auth.token"}
+var secretSettings = []string{
+	"sasl.password", "sasl.oauthbearer.token", "schema.registry.basic.auth.user.info",
+	"schema.registry.bearer.auth.token",
+}
 
 // redactValue returns a setting's value with secrets removed. In an address it redacts everything
 // before the last @ without parsing, because a password may make the URL invalid.
@@ -73,7 +79,9 @@ func (s setting) envVar() string {
 
 // add sets a value by setting name or alias.
 func (s settings) add(name, value string) error {
-	i := slices.IndexFunc(knownSettings, func(k setting) bool { return name == k.name || name == k.alias && name != "" })
+	i := slices.IndexFunc(knownSettings, func(k setting) bool {
+		return name == k.name || name == k.alias && name != ""
+	})
 	if i < 0 {
 		names := make([]string, len(knownSettings))
 		for i, k := range knownSettings {
@@ -138,7 +146,8 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 	if protocol != "" && !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 		return nil, fmt.Errorf("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, got %q", protocol)
 	}
-	if strings.HasSuffix(protocol, "SSL") || protocol == "" && (s["ssl.ca.location"] != "" || s["ssl.certificate.location"] != "") {
+	if strings.HasSuffix(protocol, "SSL") ||
+		protocol == "" && (s["ssl.ca.location"] != "" || s["ssl.certificate.location"] != "") {
 		c, err := s.tlsConfig()
 		if err != nil {
 			return nil, err
@@ -156,7 +165,10 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 }
 
 func (s settings) tlsConfig() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s["enable.ssl.certificate.verification"] == "false"}
+	c := &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		InsecureSkipVerify: s["enable.ssl.certificate.verification"] == "false",
+	}
 	if file := s["ssl.ca.location"]; file != "" {
 		pem, err := os.ReadFile(file)
 		if err != nil {
@@ -167,7 +179,8 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if s["ssl.certificate.location"] != "" {
-		cert, err := tls.LoadX509KeyPair(s["ssl.certificate.location"], cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"]))
+		cert, err := tls.LoadX509KeyPair(s["ssl.certificate.location"],
+			cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"]))
 		if err != nil {
 			return nil, fmt.Errorf("ssl.certificate.location, ssl.key.location: %w", err)
 		}
@@ -197,5 +210,6 @@ func (s settings) saslMechanism() (sasl.Mechanism, error) {
 	case "SCRAM-SHA-512":
 		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism(), nil
 	}
-	return nil, fmt.Errorf("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, got %q", mechanism)
+	return nil, fmt.Errorf("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, got %q",
+		mechanism)
 }

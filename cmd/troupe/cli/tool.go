@@ -29,10 +29,12 @@ type Tool struct {
 // AddFlags adds the shared flags to c and its subcommands.
 func (t *Tool) AddFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.StringVarP(&t.brokers, "brokers", "b", "", "comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
+	f.StringVarP(&t.brokers, "brokers", "b", "",
+		"comma-separated bootstrap servers, as host:port (env TROUPE_BROKERS; default "+defaultBrokers+")")
 	f.StringVar(&t.profile, "profile", "", "connection profile to use (env TROUPE_PROFILE; see troupe profile --help)")
-	f.StringArrayVarP(&t.set, "config-opt", "X", nil, "connection setting as name=value, using librdkafka names such as sasl.username (see "+
-		"troupe profile --help)")
+	f.StringArrayVarP(&t.set, "config-opt", "X", nil,
+		"connection setting as name=value, using librdkafka names such as sasl.username (see "+
+			"troupe profile --help)")
 	f.DurationVar(&t.Timeout, "timeout", 30*time.Second, "maximum time to wait for the cluster")
 	if f.Lookup("format") == nil {
 		f.StringVarP(&t.format, "format", "o", "text", "output format: text, json or awk (tab-separated, no header)")
@@ -50,7 +52,9 @@ type Session struct {
 
 // WithSession returns a cobra RunE function that connects to the cluster and calls do. The context
 // expires after --timeout.
-func (t *Tool) WithSession(do func(ctx context.Context, s *Session, args []string) error) func(*cobra.Command, []string) error {
+func (t *Tool) WithSession(
+	do func(ctx context.Context, s *Session, args []string) error,
+) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if _, err := OutputFormat(c); err != nil {
 			return err

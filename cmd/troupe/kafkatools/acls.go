@@ -45,27 +45,32 @@ func newACLsCommand(s *script) *cobra.Command {
 	f.StringArrayVar(&o.topics, "topic", nil, "topic to which the ACLs apply")
 	f.StringArrayVar(&o.groups, "group", nil, "consumer group to which the ACLs apply")
 	f.StringArrayVar(&o.txns, "transactional-id", nil, "transactional ID to which the ACLs apply")
-	f.StringArrayVar(&o.users, "user-principal", nil, "user resource for CreateTokens and DescribeTokens, such as User:alice")
+	f.StringArrayVar(&o.users, "user-principal", nil,
+		"user resource for CreateTokens and DescribeTokens, such as User:alice")
 	f.StringArrayVar(&o.tokens, "delegation-token", nil, "delegation token ID to which the ACLs apply")
 	f.BoolVar(&o.cluster, "cluster", false, "apply the ACLs to the cluster resource")
-	f.StringVar(&o.pattern, "resource-pattern-type", "literal", "literal or prefixed; --list and --remove also accept any and match")
+	f.StringVar(&o.pattern,
+		"resource-pattern-type", "literal", "literal or prefixed; --list and --remove also accept any and match")
 	f.StringArrayVar(&o.principals, "principal", nil, "with --list, show only this principal's ACLs")
 	f.BoolVar(&o.producer, "producer", false, "use the standard producer permissions for --topic")
-	f.BoolVar(&o.idempotent, "idempotent", false, "with --producer, include IdempotentWrite (required before Kafka 3.0)")
+	f.BoolVar(&o.idempotent, "idempotent", false,
+		"with --producer, include IdempotentWrite (required before Kafka 3.0)")
 	f.BoolVar(&o.consumer, "consumer", false, "use the standard consumer permissions for --topic and --group")
 	f.BoolVar(&o.force, "force", false, "proceed without confirmation")
 	return c
 }
 
 var patterns = map[string]kmsg.ACLResourcePatternType{
-	"literal": kmsg.ACLResourcePatternTypeLiteral, "prefixed": kmsg.ACLResourcePatternTypePrefixed, "any": kmsg.ACLResourcePatternTypeAny, "match": kmsg.ACLResourcePatternTypeMatch,
+	"literal": kmsg.ACLResourcePatternTypeLiteral, "prefixed": kmsg.ACLResourcePatternTypePrefixed,
+	"any": kmsg.ACLResourcePatternTypeAny, "match": kmsg.ACLResourcePatternTypeMatch,
 }
 
 // resources returns the resources selected by the flags.
 func (o *aclsOptions) resources() []acls.Resource {
 	all := slices.Concat(
 		acls.Resources(kmsg.ACLResourceTypeTopic, o.topics), acls.Resources(kmsg.ACLResourceTypeGroup, o.groups),
-		acls.Resources(kmsg.ACLResourceTypeTransactionalId, o.txns), acls.Resources(kmsg.ACLResourceTypeDelegationToken, o.tokens),
+		acls.Resources(kmsg.ACLResourceTypeTransactionalId, o.txns),
+		acls.Resources(kmsg.ACLResourceTypeDelegationToken, o.tokens),
 		acls.Resources(kmsg.ACLResourceTypeUser, o.users),
 	)
 	if o.cluster {
@@ -97,7 +102,8 @@ func (o *aclsOptions) validate() error {
 
 // checkNames validates resource names, principals and the pattern type.
 func (o *aclsOptions) checkNames() error {
-	if err := acls.CheckNonEmpty(o.allow, o.deny, o.allowFrom, o.denyFrom, o.topics, o.groups, o.txns, o.users, o.tokens, o.principals); err != nil {
+	if err := acls.CheckNonEmpty(o.allow, o.deny, o.allowFrom, o.denyFrom, o.topics, o.groups, o.txns, o.users,
+		o.tokens, o.principals); err != nil {
 		return err
 	}
 	if _, known := patterns[o.pattern]; !known || o.add && o.pattern != "literal" && o.pattern != "prefixed" {
@@ -122,7 +128,8 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 		}
 	}
 	if o.producer {
-		on(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate)
+		on(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe,
+			kmsg.ACLOperationCreate)
 		on(kmsg.ACLResourceTypeTransactionalId, o.txns, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
 	}
 	if o.consumer {
@@ -146,7 +153,12 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 		}
 	}
 	if o.idempotent { // the cluster resource is always literal
-		all = append(all, acls.Set{Resources: []acls.Resource{acls.ClusterResource}, Pattern: kmsg.ACLResourcePatternTypeLiteral, Subjects: o.subjects(), Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite}})
+		all = append(all, acls.Set{
+			Resources:  []acls.Resource{acls.ClusterResource},
+			Pattern:    kmsg.ACLResourcePatternTypeLiteral,
+			Subjects:   o.subjects(),
+			Operations: []kmsg.ACLOperation{kmsg.ACLOperationIdempotentWrite},
+		})
 	}
 	return all, nil
 }
@@ -154,11 +166,13 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 // supportedOperations lists the valid operations for each resource type, in addition to All.
 var supportedOperations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeTopic: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe,
+		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete,
+		kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe,
 		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
 	},
 	kmsg.ACLResourceTypeGroup: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
+		kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs,
+		kmsg.ACLOperationAlterConfigs,
 	},
 	kmsg.ACLResourceTypeCluster: {
 		kmsg.ACLOperationCreate, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction,
@@ -286,7 +300,8 @@ func (o *aclsOptions) listACLs(ctx context.Context, r *session, filters []acls.A
 	}
 	for _, p := range o.principals {
 		r.print("ACLs for principal `%s`\n", p)
-		currentACLListing(slices.DeleteFunc(slices.Clone(found), func(a acls.ACL) bool { return a.Principal != p })).print(r)
+		currentACLListing(slices.DeleteFunc(slices.Clone(found),
+			func(a acls.ACL) bool { return a.Principal != p })).print(r)
 	}
 	return nil
 }
@@ -307,11 +322,13 @@ type aclListing struct {
 }
 
 func formatResource(a acls.ACL) string {
-	return cli.EscapeNonPrintable(fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)", a.Kind, a.Name, a.Pattern))
+	return cli.EscapeNonPrintable(fmt.Sprintf("ResourcePattern(resourceType=%s, name=%s, patternType=%s)",
+		a.Kind, a.Name, a.Pattern))
 }
 
 func formatEntry(a acls.ACL) string {
-	return cli.EscapeNonPrintable(fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)", a.Principal, a.Host, a.Operation, a.Permission))
+	return cli.EscapeNonPrintable(fmt.Sprintf("(principal=%s, host=%s, operation=%s, permissionType=%s)",
+		a.Principal, a.Host, a.Operation, a.Permission))
 }
 
 func (l *aclListing) add(a acls.ACL) {

@@ -43,7 +43,11 @@ var entityTypes = []entityType{
 	{kind: "brokers", resource: kmsg.ConfigResourceTypeBroker, source: kmsg.ConfigSourceDynamicBrokerConfig},
 	{kind: "broker-loggers", resource: kmsg.ConfigResourceTypeBrokerLogger},
 	{kind: "ips", quota: "ip"},
-	{kind: "client-metrics", resource: kmsg.ConfigResourceTypeClientMetrics, source: kmsg.ConfigSourceClientMetricsConfig},
+	{
+		kind:     "client-metrics",
+		resource: kmsg.ConfigResourceTypeClientMetrics,
+		source:   kmsg.ConfigSourceClientMetricsConfig,
+	},
 	{kind: "groups", resource: kmsg.ConfigResourceTypeGroupConfig, source: kmsg.ConfigSourceGroupConfig},
 }
 
@@ -81,7 +85,8 @@ func newConfigsCommand(s *script) *cobra.Command {
 	f.BoolVar(&o.describe, "describe", false, "print settings")
 	f.BoolVar(&o.alter, "alter", false, "change settings")
 	requireOneAction(c, "describe", "alter")
-	f.StringArrayVar(&o.kinds, "entity-type", nil, "topics, brokers, broker-loggers, groups, users, clients, ips or client-metrics; users and clients may be given together")
+	f.StringArrayVar(&o.kinds, "entity-type", nil,
+		"topics, brokers, broker-loggers, groups, users, clients, ips or client-metrics; users and clients may be given together")
 	f.Func("entity-name", "entity `name` or broker ID", func(name string) error {
 		o.names = append(o.names, name)
 		return nil

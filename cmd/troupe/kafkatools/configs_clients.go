@@ -21,8 +21,10 @@ import (
 
 // Valid quota keys for users and clients, and for IP addresses.
 var (
-	clientQuotaKeys = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}
-	ipQuotaKeys     = []string{"connection_creation_rate"}
+	clientQuotaKeys = []string{
+		"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
+	}
+	ipQuotaKeys = []string{"connection_creation_rate"}
 )
 
 var mechanisms = map[string]kadm.ScramMechanism{"SCRAM-SHA-256": kadm.ScramSha256, "SCRAM-SHA-512": kadm.ScramSha512}
@@ -54,7 +56,8 @@ func (o *configsOptions) describeClientConfigs(ctx context.Context, r *session) 
 		if u.Err == nil {
 			r.print("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(has, ", "))
 		} else if !errors.Is(u.Err, kerr.ResourceNotFound) { // omit users without credentials
-			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, cli.DescribeError(u.Err, u.ErrMessage))
+			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n",
+				u.User, cli.DescribeError(u.Err, u.ErrMessage))
 		}
 	}
 	return nil
@@ -100,7 +103,9 @@ func (o *configsOptions) alterClientConfigs(ctx context.Context, r *session, cha
 		if _, ok := mechanisms[c.Name]; ok && o.kinds[0] == "users" && len(o.kinds) == 1 {
 			passwords++
 		} else if !slices.Contains(known, c.Name) {
-			return cli.Usagef("entity type %s does not support %q: use %s or, for a single user, SCRAM-SHA-256 or SCRAM-SHA-512", strings.Join(o.kinds, " and "), c.Name, strings.Join(known, ", "))
+			return cli.Usagef(
+				"entity type %s does not support %q: use %s or, for a single user, SCRAM-SHA-256 or SCRAM-SHA-512",
+				strings.Join(o.kinds, " and "), c.Name, strings.Join(known, ", "))
 		}
 	}
 	switch {
@@ -140,7 +145,8 @@ func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []
 			return err
 		}
 		err = checkDeletedKeysExist(changes, func(name string) bool {
-			return len(now) > 0 && slices.ContainsFunc(now[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == name })
+			return len(now) > 0 &&
+				slices.ContainsFunc(now[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == name })
 		})
 		if err != nil {
 			return err
@@ -188,5 +194,7 @@ func alterCredentials(ctx context.Context, r *session, user string, changes []ka
 	if err != nil {
 		return err
 	}
-	return joinItemErrors(done.Sorted(), func(a kadm.AlteredUserSCRAM) (string, string, error) { return a.User, a.ErrMessage, a.Err })
+	return joinItemErrors(done.Sorted(), func(a kadm.AlteredUserSCRAM) (string, string, error) {
+		return a.User, a.ErrMessage, a.Err
+	})
 }

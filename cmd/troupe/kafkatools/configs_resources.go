@@ -33,10 +33,12 @@ func (o *configsOptions) describeResources(ctx context.Context, r *session, enti
 		if name == "" {
 			r.print("Default configs for %s in the cluster are:\n", entity.kind)
 		} else {
-			r.print("%s configs for %s %s are:\n", cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(entity.kind, "s"), name)
+			r.print("%s configs for %s %s are:\n",
+				cli.IfElse(o.all, "All", "Dynamic"), strings.TrimSuffix(entity.kind, "s"), name)
 		}
 		for _, c := range all {
-			r.print("  %s=%s sensitive=%t synonyms={%s}\n", c.Name, valueOrNull(c.Value), c.IsSensitive, formatSynonyms(c.ConfigSynonyms))
+			r.print("  %s=%s sensitive=%t synonyms={%s}\n",
+				c.Name, valueOrNull(c.Value), c.IsSensitive, formatSynonyms(c.ConfigSynonyms))
 		}
 	}
 	return nil
@@ -79,7 +81,9 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 
 // fetchConfigs returns an entity's overrides, or all effective settings if all is true, sorted by
 // name.
-func fetchConfigs(ctx context.Context, r *session, entity *entityType, name string, all bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func fetchConfigs(
+	ctx context.Context, r *session, entity *entityType, name string, all bool,
+) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	q, one := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = entity.resource, name
 	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
@@ -102,14 +106,19 @@ func fetchConfigs(ctx context.Context, r *session, entity *entityType, name stri
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(found, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
 	return found, nil
 }
 
 func valueOrNull(v *string) string { return *cmp.Or(v, new("null")) }
 
 // javaSources maps config sources to their Java names where those differ from kmsg's.
-var javaSources = map[kmsg.ConfigSource]string{kmsg.ConfigSourceClientMetricsConfig: "DYNAMIC_CLIENT_METRICS_CONFIG", kmsg.ConfigSourceGroupConfig: "DYNAMIC_GROUP_CONFIG"}
+var javaSources = map[kmsg.ConfigSource]string{
+	kmsg.ConfigSourceClientMetricsConfig: "DYNAMIC_CLIENT_METRICS_CONFIG",
+	kmsg.ConfigSourceGroupConfig:         "DYNAMIC_GROUP_CONFIG",
+}
 
 func formatSynonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
 	var parts []string
@@ -119,7 +128,9 @@ func formatSynonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynony
 	return strings.Join(parts, ", ")
 }
 
-func (o *configsOptions) alterResource(ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig) error {
+func (o *configsOptions) alterResource(
+	ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig,
+) error {
 	q, one := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
 	one.ResourceType, one.ResourceName = entity.resource, o.names[0]
 	for _, c := range changes {

@@ -31,22 +31,28 @@ type consumerOptions struct {
 func newConsoleConsumerCommand(s *script) *cobra.Command {
 	o := &consumerOptions{script: s}
 	c := &cobra.Command{
-		Use: "kafka-console-consumer", Short: "Consume and print records (compatible with kafka-console-consumer.sh)", RunE: func(c *cobra.Command, _ []string) error { return o.run(c) },
+		Use:     "kafka-console-consumer",
+		Short:   "Consume and print records (compatible with kafka-console-consumer.sh)",
+		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 		Example: "  troupe kafka-console-consumer --topic orders --from-beginning --max-messages 5\n  troupe kafka-console-consumer --topic orders --property print.key=true",
 	}
 	f := c.Flags()
 	f.StringVar(&o.topic, "topic", "", "topic to consume")
 	f.StringVar(&o.include, "include", "", "consume all topics matching this regular expression")
-	f.BoolVar(&o.fromBeginning, "from-beginning", false, "start at the earliest offset if the group has no committed offset")
+	f.BoolVar(&o.fromBeginning, "from-beginning", false,
+		"start at the earliest offset if the group has no committed offset")
 	f.IntVar(&o.maxMessages, "max-messages", 0, "exit after this number of records (default: unlimited)")
-	f.Int64Var(&o.idleTimeoutMS, "timeout-ms", 0, "exit if no record arrives for this many milliseconds (default: no timeout)")
+	f.Int64Var(&o.idleTimeoutMS, "timeout-ms", 0,
+		"exit if no record arrives for this many milliseconds (default: no timeout)")
 	f.StringVar(&o.group, "group", "", "read as a member of this group")
 	f.Int32Var(&o.partition, "partition", -1, "consume only this partition")
 	f.StringVar(&o.offset, "offset", "latest", "earliest, latest or an offset, with --partition")
-	f.StringVar(&o.isolation, "isolation-level", "read_uncommitted", "transaction isolation level: read_uncommitted or read_committed")
-	f.StringArrayVar(&o.property, "property", nil, "output options: print.key, print.value, print.timestamp, print.partition, "+
-		"print.offset, print.epoch, print.headers (true or false);\n"+
-		"key.separator (tab), line.separator, headers.separator (,) and null.literal (null)")
+	f.StringVar(&o.isolation,
+		"isolation-level", "read_uncommitted", "transaction isolation level: read_uncommitted or read_committed")
+	f.StringArrayVar(&o.property, "property", nil,
+		"output options: print.key, print.value, print.timestamp, print.partition, "+
+			"print.offset, print.epoch, print.headers (true or false);\n"+
+			"key.separator (tab), line.separator, headers.separator (,) and null.literal (null)")
 	f.StringArrayVar(&o.formatter, "formatter-property", nil, "alias for --property")
 	f.StringVar(&o.key, "key-deserializer", "", "shorthand for --formatter-property key.deserializer")
 	f.StringVar(&o.value, "value-deserializer", "", "shorthand for --formatter-property value.deserializer")
@@ -131,7 +137,8 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 	} else if o.offset != "latest" {
 		at, err := strconv.ParseInt(o.offset, 10, 64)
 		if err != nil || at < 0 || o.partition < 0 {
-			return nil, fmt.Errorf("--offset must be earliest, latest or, with --partition, a non-negative number; got %q", o.offset)
+			return nil, fmt.Errorf(
+				"--offset must be earliest, latest or, with --partition, a non-negative number; got %q", o.offset)
 		}
 		from = from.At(at)
 	}
@@ -144,7 +151,8 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 		return nil, fmt.Errorf("--isolation-level must be read_committed or read_uncommitted, got %q", o.isolation)
 	}
 	if o.partition >= 0 {
-		return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.topic: {o.partition: from}})), nil
+		return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.topic: {o.partition: from}})),
+			nil
 	}
 	if o.include == "" {
 		options = append(options, kgo.ConsumeTopics(o.topic))

@@ -20,7 +20,12 @@ var printableFields = []string{"timestamp", "partition", "offset", "delivery", "
 
 // defaultLiterals returns Kafka's default separators and null literal.
 func defaultLiterals() map[string]string {
-	return map[string]string{"key.separator": "\t", "line.separator": "\n", "headers.separator": ",", "null.literal": "null"}
+	return map[string]string{
+		"key.separator":     "\t",
+		"line.separator":    "\n",
+		"headers.separator": ",",
+		"null.literal":      "null",
+	}
 }
 
 // stringDeserializer is the only supported deserializer. It prints bytes unchanged.
@@ -40,9 +45,13 @@ func newRecordFormatter(set map[string]string) (*recordFormatter, error) {
 		case text:
 			p.literals[name] = value
 		case !slices.Contains(deserializers, name):
-			return nil, fmt.Errorf("--formatter-property: %s is not supported; use `troupe consume --format` for other output formats", name)
+			return nil, fmt.Errorf(
+				"--formatter-property: %s is not supported; use `troupe consume --format` for other output formats",
+				name)
 		case value != stringDeserializer:
-			return nil, fmt.Errorf("%s: only StringDeserializer is supported, got %s; use `troupe consume` for Avro and Protobuf", name, value)
+			return nil, fmt.Errorf(
+				"%s: only StringDeserializer is supported, got %s; use `troupe consume` for Avro and Protobuf",
+				name, value)
 		}
 	}
 	return p, nil

@@ -27,7 +27,9 @@ func newConsumerGroupsCommand(s *script) *cobra.Command { return (&groupsOptions
 
 func (g *groupsOptions) command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "kafka-consumer-groups", Short: "Manage consumer groups (compatible with kafka-consumer-groups.sh)", RunE: func(c *cobra.Command, _ []string) error { return g.run(c) },
+		Use:     "kafka-consumer-groups",
+		Short:   "Manage consumer groups (compatible with kafka-consumer-groups.sh)",
+		RunE:    func(c *cobra.Command, _ []string) error { return g.run(c) },
 		Example: "  troupe kafka-consumer-groups --describe --group billing\n  troupe kafka-consumer-groups --reset-offsets --group billing --topic orders --to-earliest --execute",
 	}
 	f := c.Flags()
@@ -71,10 +73,12 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	case g.describe:
 		return g.describeGroups(c)
 	case g.remove:
-		if err := g.runNativeCommand(c, new([]any), append([]string{"group", "delete", "--yes", "--"}, g.groups...)...); err != nil {
+		if err := g.runNativeCommand(c, new([]any),
+			append([]string{"group", "delete", "--yes", "--"}, g.groups...)...); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n", cli.EscapeNonPrintable(strings.Join(g.groups, "', '")))
+		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n",
+			cli.EscapeNonPrintable(strings.Join(g.groups, "', '")))
 		return nil
 	}
 	if g.deleteOffsets {
@@ -92,7 +96,8 @@ func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	printRow(w, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range g.groups {
 		var done []struct{ Name, Error string }
-		err = errors.Join(err, g.runNativeCommand(c, &done, "group", "offset-delete", "--yes", "--topic", strings.Join(g.topics, ","), "--", name))
+		err = errors.Join(err, g.runNativeCommand(c, &done,
+			"group", "offset-delete", "--yes", "--topic", strings.Join(g.topics, ","), "--", name))
 		for _, one := range done {
 			at := strings.LastIndexByte(one.Name, '-')
 			if one.Error == "" && at > 0 {

@@ -74,26 +74,34 @@ func cellsIf(wanted bool, cells ...any) []any {
 }
 
 func (t *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
-	printRow(w, slices.Concat([]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"}, cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), []any{"#MEMBERS"})...)
+	printRow(w, slices.Concat([]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"},
+		cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), []any{"#MEMBERS"})...)
 	at := fmt.Sprintf("%s  (%d)", t.Address, t.Coordinator)
-	printRow(w, slices.Concat([]any{t.Group, at, cmp.Or(t.Assignor, "-"), t.State}, cellsIf(verbose, numberOrDash(t.Epoch), numberOrDash(t.AssignmentEpoch)), []any{len(t.Members)})...)
+	printRow(w, slices.Concat([]any{t.Group, at, cmp.Or(t.Assignor, "-"), t.State},
+		cellsIf(verbose, numberOrDash(t.Epoch), numberOrDash(t.AssignmentEpoch)), []any{len(t.Members)})...)
 }
 
 func (t *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
 	named := slices.ContainsFunc(t.Members, func(m memberDescription) bool { return m.Instance != nil })
 	mixed := verbose && t.hasMemberWithProtocol(true) && t.hasMemberWithProtocol(false)
-	printRow(w, slices.Concat([]any{"GROUP", "CONSUMER-ID"}, cellsIf(named, "GROUP-INSTANCE-ID"), []any{"HOST", "CLIENT-ID", "#PARTITIONS"},
-		cellsIf(verbose, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"), cellsIf(mixed, "UPGRADED"))...)
+	printRow(w, slices.Concat([]any{"GROUP", "CONSUMER-ID"}, cellsIf(named, "GROUP-INSTANCE-ID"),
+		[]any{"HOST", "CLIENT-ID", "#PARTITIONS"},
+		cellsIf(verbose, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"),
+		cellsIf(mixed, "UPGRADED"))...)
 	for _, m := range t.Members {
-		printRow(w, slices.Concat([]any{t.Group, m.Member}, cellsIf(named, *cmp.Or(m.Instance, new(""))), []any{m.Host, cmp.Or(m.Client, "-"), len(m.Assigned)},
-			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(t.AssignmentEpoch), formatPartitions(m.Target)), cellsIf(mixed, !*cmp.Or(m.Classic, new(true))))...)
+		printRow(w, slices.Concat([]any{t.Group, m.Member}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
+			[]any{m.Host, cmp.Or(m.Client, "-"), len(m.Assigned)},
+			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(t.AssignmentEpoch),
+				formatPartitions(m.Target)), cellsIf(mixed, !*cmp.Or(m.Classic, new(true))))...)
 	}
 }
 
 // hasMemberWithProtocol reports whether any member uses the classic protocol or, if classic is
 // false, the consumer protocol.
 func (t *groupDescription) hasMemberWithProtocol(classic bool) bool {
-	return slices.ContainsFunc(t.Members, func(m memberDescription) bool { return m.Classic != nil && *m.Classic == classic })
+	return slices.ContainsFunc(t.Members, func(m memberDescription) bool {
+		return m.Classic != nil && *m.Classic == classic
+	})
 }
 
 // formatPartitions formats orders-0 and orders-1 as orders:0,1, with semicolons between topics.
@@ -114,7 +122,8 @@ func formatPartitions(names []string) string {
 }
 
 func (t *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
-	printRow(w, slices.Concat([]any{"GROUP", "TOPIC", "PARTITION"}, cellsIf(verbose, "LEADER-EPOCH"), []any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"})...)
+	printRow(w, slices.Concat([]any{"GROUP", "TOPIC", "PARTITION"}, cellsIf(verbose, "LEADER-EPOCH"),
+		[]any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"})...)
 	for _, p := range t.Lag {
 		host, name := "-", "-"
 		for _, m := range t.Members {
@@ -125,7 +134,9 @@ func (t *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 		if p.Committed == nil {
 			p.Lag = nil // match Kafka's output
 		}
-		printRow(w, slices.Concat([]any{t.Group, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name})...)
+		printRow(w, slices.Concat([]any{t.Group, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
+			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,
+		})...)
 	}
 }
 

@@ -49,8 +49,10 @@ func (f *filterFlag) matches(value string) bool {
 
 // Valid values of --state and --type. The lists are disjoint.
 var (
-	groupStates = []string{"preparingrebalance", "completingrebalance", "stable", "dead", "empty", "assigning", "reconciling"}
-	groupTypes  = []string{"classic", "consumer", "share", "streams"}
+	groupStates = []string{
+		"preparingrebalance", "completingrebalance", "stable", "dead", "empty", "assigning", "reconciling",
+	}
+	groupTypes = []string{"classic", "consumer", "share", "streams"}
 )
 
 // parseFilterArgs assigns positional arguments to --state and --type. Kafka's script accepts a

@@ -24,7 +24,12 @@ type lineParser struct {
 
 // defaultSeparators returns Kafka's default input separators by property name.
 func defaultSeparators() map[string]string {
-	return map[string]string{"key.separator": "\t", "headers.delimiter": "\t", "headers.separator": ",", "headers.key.separator": ":"}
+	return map[string]string{
+		"key.separator":         "\t",
+		"headers.delimiter":     "\t",
+		"headers.separator":     ",",
+		"headers.key.separator": ":",
+	}
 }
 
 // newLineParser builds a parser from the reader properties.
@@ -43,7 +48,8 @@ func newLineParser(set map[string]string) (*lineParser, error) {
 			f.null = value
 		default:
 			if _, ok := f.separators[name]; !ok {
-				return nil, fmt.Errorf("--property: %s is not supported; use `troupe produce --format` for other input formats", name)
+				return nil, fmt.Errorf(
+					"--property: %s is not supported; use `troupe produce --format` for other input formats", name)
 			}
 			f.separators[name] = value
 		}
@@ -59,7 +65,8 @@ func (f *lineParser) validate() error {
 		}
 	}
 	b := f.separators
-	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] || b["headers.separator"] == b["headers.key.separator"] {
+	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] ||
+		b["headers.separator"] == b["headers.key.separator"] {
 		return errors.New("--property: headers.delimiter, headers.separator and headers.key.separator have to differ")
 	}
 	return nil

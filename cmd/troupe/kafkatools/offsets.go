@@ -61,12 +61,14 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 	})
 	c.Flags().StringVar(&topic, "topic", "", "regular expression for topic names (default: all topics)")
 	c.Flags().Int32SliceVar(&partitions, "partitions", nil, "comma-separated partitions to include")
-	c.Flags().StringVar(&topicPartitions, "topic-partitions", "", "comma-separated TOPIC:PARTITION or TOPIC:START-END filters; TOPIC is a regular "+
-		"expression, END is exclusive, and each part is optional")
+	c.Flags().StringVar(&topicPartitions,
+		"topic-partitions", "", "comma-separated TOPIC:PARTITION or TOPIC:START-END filters; TOPIC is a regular "+
+			"expression, END is exclusive, and each part is optional")
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "topic")
 	c.MarkFlagsMutuallyExclusive("topic-partitions", "partitions")
-	c.Flags().StringVar(&at, "time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), or Unix milliseconds to find the "+
-		"first record at or after that time")
+	c.Flags().StringVar(&at,
+		"time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), or Unix milliseconds to find the "+
+			"first record at or after that time")
 	c.Flags().BoolVar(&excludeInternal, "exclude-internal-topics", false, "exclude internal topics")
 	return c
 }
@@ -90,7 +92,8 @@ func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 	for item := range strings.SplitSeq(list, ",") {
 		parts := topicPartitionPattern.FindStringSubmatch(item)
 		if parts == nil {
-			return nil, cli.Usagef("--topic-partitions: invalid filter %q: use TOPIC, TOPIC:PARTITION or TOPIC:START-END", item)
+			return nil, cli.Usagef(
+				"--topic-partitions: invalid filter %q: use TOPIC, TOPIC:PARTITION or TOPIC:START-END", item)
 		}
 		topic, err := compileNameFilter(parts[1])
 		if err != nil {
@@ -143,7 +146,8 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 	}
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
-		return nil, cli.UsageError(fmt.Errorf("--time must be latest, earliest, max-timestamp or Unix milliseconds, got %q", at))
+		return nil, cli.UsageError(
+			fmt.Errorf("--time must be latest, earliest, max-timestamp or Unix milliseconds, got %q", at))
 	}
 	return admin.ListOffsetsAfterMilli(ctx, ms, topics...)
 }

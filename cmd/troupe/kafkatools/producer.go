@@ -14,7 +14,8 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 	var topic, codec, acks string
 	var property, reader []string
 	c := &cobra.Command{
-		Use: "kafka-console-producer", Short: "Produce one record per input line (compatible with kafka-console-producer.sh)",
+		Use:     "kafka-console-producer",
+		Short:   "Produce one record per input line (compatible with kafka-console-producer.sh)",
 		Example: "  troupe kafka-console-producer --topic orders < lines\n  troupe kafka-console-producer --topic orders --property parse.key=true --property key.separator=:",
 		RunE: func(c *cobra.Command, _ []string) error {
 			set, err := javacompat.ParsePairs("--property", append(property, reader...))
@@ -34,17 +35,20 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 				c.SetIn(&jsonLineReader{lineParser: form, in: bufio.NewReader(c.InOrStdin())})
 			}
 			settings, err := s.Settings()
-			if err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"), settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks")); err != nil {
+			if err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"),
+				settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks")); err != nil {
 				return err
 			}
-			return s.runNativeCommand(c, nil, "produce", "--format", inputFormat, "--compression", codec, "--acks", acks, "--", topic)
+			return s.runNativeCommand(c, nil, "produce", "--format", inputFormat, "--compression", codec,
+				"--acks", acks, "--", topic)
 		},
 	}
 	f := c.Flags()
 	f.StringVar(&topic, "topic", "", "topic to produce to")
-	f.StringArrayVar(&property, "property", nil, "input options: parse.key=true, parse.headers=true, null.marker=WORD, ignore.error=true,\n"+
-		"key.separator (tab), headers.delimiter (tab), headers.separator (,) and "+
-		"headers.key.separator (:)")
+	f.StringArrayVar(&property, "property", nil,
+		"input options: parse.key=true, parse.headers=true, null.marker=WORD, ignore.error=true,\n"+
+			"key.separator (tab), headers.delimiter (tab), headers.separator (,) and "+
+			"headers.key.separator (:)")
 	f.StringArrayVar(&reader, "reader-property", nil, "alias for --property")
 	f.StringVar(&codec, "compression-codec", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&acks, "request-required-acks", "all", "required acknowledgements: all (-1), 1 or 0")

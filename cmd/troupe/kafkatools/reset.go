@@ -32,8 +32,9 @@ type resetOptions struct {
 }
 
 func (o *resetOptions) addResetFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&o.topics, "topic", nil, "topic for --reset-offsets or --delete-offsets (repeatable); --reset-offsets also "+
-		"accepts partitions, such as orders:0,1")
+	f.StringArrayVar(&o.topics, "topic", nil,
+		"topic for --reset-offsets or --delete-offsets (repeatable); --reset-offsets also "+
+			"accepts partitions, such as orders:0,1")
 	f.BoolVar(&o.allTopics, "all-topics", false, "with --reset-offsets, select all topics with committed offsets")
 	f.BoolVar(&o.earliest, "to-earliest", false, "reset to the earliest offset")
 	f.BoolVar(&o.latest, "to-latest", false, "reset to the latest offset")
@@ -49,7 +50,9 @@ func (o *resetOptions) addResetFlags(f *pflag.FlagSet) {
 }
 
 // resetScenarioFlags lists the mutually exclusive flags that select the new offset.
-var resetScenarioFlags = []string{"to-earliest", "to-latest", "to-current", "to-datetime", "by-duration", "to-offset", "shift-by", "from-file"}
+var resetScenarioFlags = []string{
+	"to-earliest", "to-latest", "to-current", "to-datetime", "by-duration", "to-offset", "shift-by", "from-file",
+}
 
 // resetTarget holds the committed and new offsets of one partition.
 type resetTarget struct {
@@ -100,7 +103,9 @@ func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(group string, 
 }
 
 // resetGroup applies or previews one group's reset and returns the new offsets.
-func (g *groupsOptions) resetGroup(c *cobra.Command, name string, args []string, fromFile map[string][]resetTarget) (all []resetTarget, err error) {
+func (g *groupsOptions) resetGroup(
+	c *cobra.Command, name string, args []string, fromFile map[string][]resetTarget,
+) (all []resetTarget, err error) {
 	if fromFile == nil {
 		all, err = g.planReset(c, name, args)
 	} else if all = fromFile[name]; len(all) == 0 {
@@ -130,7 +135,8 @@ func (g *groupsOptions) planReset(c *cobra.Command, name string, args []string) 
 	c.SetErr(stderr)
 	all = slices.DeleteFunc(all, func(p resetTarget) bool { return !g.selectsPartition(p) })
 	if err == nil && len(all) == 0 {
-		err = cli.Failf("no partitions selected: they do not exist or group %s has no committed offsets for them", cli.Sanitize(name))
+		err = cli.Failf("no partitions selected: they do not exist or group %s has no committed offsets for them",
+			cli.Sanitize(name))
 	}
 	for i := range all {
 		err = errors.Join(err, g.resolveRelativeTarget(&all[i]))
@@ -144,7 +150,8 @@ func (g *groupsOptions) resolveRelativeTarget(p *resetTarget) error {
 	case g.current:
 		p.New = *cmp.Or(p.Committed, &p.New)
 	case g.shifted && p.Committed == nil: // assuming a base offset could skip unconsumed records
-		return cli.Failf("cannot shift %s: the group has no committed offset", cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)))
+		return cli.Failf("cannot shift %s: the group has no committed offset",
+			cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)))
 	case g.shifted:
 		p.New = records.ShiftOffset(*p.Committed, g.shift)
 	}
@@ -157,7 +164,8 @@ func (g *groupsOptions) executionFlag() string { return cli.IfElse(g.execute, "-
 func (g *groupsOptions) selectsPartition(p resetTarget) bool {
 	return g.allTopics && p.Committed != nil || slices.ContainsFunc(g.topics, func(t string) bool {
 		topic, partitions, some := strings.Cut(t, ":")
-		return topic == p.Topic && (!some || slices.Contains(strings.Split(partitions, ","), strconv.Itoa(int(p.Partition))))
+		return topic == p.Topic &&
+			(!some || slices.Contains(strings.Split(partitions, ","), strconv.Itoa(int(p.Partition))))
 	})
 }
 
@@ -180,7 +188,8 @@ func (g *groupsOptions) readResetFile(in io.Reader) (map[string][]resetTarget, e
 			line = append([]string{g.groups[0]}, line...)
 		}
 		if len(line) != 4 {
-			return nil, errors.New("each line must be group,topic,partition,offset or, with a single --group, topic,partition,offset")
+			return nil, errors.New(
+				"each line must be group,topic,partition,offset or, with a single --group, topic,partition,offset")
 		}
 		partition, partitionErr := strconv.ParseInt(line[2], 10, 32)
 		offset, err := strconv.ParseInt(line[3], 10, 64)

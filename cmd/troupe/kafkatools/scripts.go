@@ -30,8 +30,11 @@ type script struct {
 func Commands(version string) []*cobra.Command {
 	var all []*cobra.Command
 	for _, newCommand := range []func(*script) *cobra.Command{
-		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand, newConsoleProducerCommand, newConsoleConsumerCommand,
-		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand), adaptCommand(perftest.NewConsumerCommand), adaptCommand(perftest.NewShareConsumerCommand), adaptCommand(perftest.NewLatencyCommand),
+		newTopicsCommand, newConsumerGroupsCommand, newConfigsCommand, newACLsCommand, newGetOffsetsCommand,
+		newConsoleProducerCommand, newConsoleConsumerCommand,
+		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand),
+		adaptCommand(perftest.NewConsumerCommand), adaptCommand(perftest.NewShareConsumerCommand),
+		adaptCommand(perftest.NewLatencyCommand),
 		adaptCommand(verifiable.NewProducerCommand), adaptCommand(verifiable.NewConsumerCommand),
 	} {
 		s := &script{Client: javacompat.Client{Version: version}}

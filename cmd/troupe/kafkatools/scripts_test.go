@@ -15,7 +15,8 @@ import (
 
 func TestParseAddConfig(t *testing.T) {
 	got, err := parseAddConfig("retention.ms=1,cleanup.policy=[compact,delete],segment.ms=")
-	if err != nil || len(got) != 3 || *got[1].Value != "compact,delete" || got[1].Name != "cleanup.policy" || *got[2].Value != "" {
+	if err != nil || len(got) != 3 || *got[1].Value != "compact,delete" || got[1].Name != "cleanup.policy" ||
+		*got[2].Value != "" {
 		t.Errorf("%+v %v", got, err)
 	}
 	for _, wrong := range []string{"retention.ms", "=1", "a=[b,c"} {
@@ -59,10 +60,11 @@ func TestTopicPartitions(t *testing.T) {
 func TestFormatRecord(t *testing.T) {
 	r := &kgo.Record{Key: []byte("k"), Partition: 1, Offset: 1 << 62, Headers: []kgo.RecordHeader{{Key: "a"}}}
 	for set, want := range map[string]string{
-		"": "null", "print.key=true": "k\tnull", "print.key=true print.offset=true key.separator=| null.literal=none": "Offset:4611686018427387904|k|none",
-		"print.headers=true print.partition=true print.value=false": "Partition:1\ta:null",
-		"print.key=True print.epoch=TRUE print.value=no":            "Epoch:0\tk",
-		"value.deserializer=" + stringDeserializer:                  "null",
+		"": "null", "print.key=true": "k\tnull",
+		"print.key=true print.offset=true key.separator=| null.literal=none": "Offset:4611686018427387904|k|none",
+		"print.headers=true print.partition=true print.value=false":          "Partition:1\ta:null",
+		"print.key=True print.epoch=TRUE print.value=no":                     "Epoch:0\tk",
+		"value.deserializer=" + stringDeserializer:                           "null",
 	} {
 		set, err := javacompat.ParsePairs("--property", strings.Fields(set))
 		form, wrong := newRecordFormatter(set)
@@ -78,14 +80,23 @@ func TestFormatRecord(t *testing.T) {
 // Unsupported properties are rejected, and separators are used verbatim.
 func TestFormatterProperties(t *testing.T) {
 	r := &kgo.Record{Value: []byte("v"), Headers: []kgo.RecordHeader{{Key: "a"}, {Key: "b"}}}
-	form, err := newRecordFormatter(map[string]string{"print.headers": "true", "headers.separator": ";", "line.separator": "|", "null.literal": ""})
+	form, err := newRecordFormatter(map[string]string{
+		"print.headers":     "true",
+		"headers.separator": ";",
+		"line.separator":    "|",
+		"null.literal":      "",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := string(form.formatRecord(r)); got != "a:;b:\tv|" {
 		t.Errorf("%q", got)
 	}
-	for name, value := range map[string]string{"print.colour": "true", "key-separator": ":", "value.deserializer": "org.apache.kafka.common.serialization.LongDeserializer"} {
+	for name, value := range map[string]string{
+		"print.colour":       "true",
+		"key-separator":      ":",
+		"value.deserializer": "org.apache.kafka.common.serialization.LongDeserializer",
+	} {
 		if _, err := newRecordFormatter(map[string]string{name: value}); err == nil {
 			t.Errorf("unsupported property %s=%s was accepted", name, value)
 		}
@@ -107,7 +118,8 @@ func TestArgsForScriptName(t *testing.T) {
 // As in Kafka, --remove deletes only the specified ACLs.
 func TestACLsToRemove(t *testing.T) {
 	for _, wrong := range []aclsOptions{
-		{}, {allow: []string{"User:a"}}, {operations: []string{"Read"}}, {consumer: true, topics: []string{"t"}}, {consumer: true, groups: []string{"g"}}, {producer: true, txns: []string{"x"}},
+		{}, {allow: []string{"User:a"}}, {operations: []string{"Read"}}, {consumer: true, topics: []string{"t"}},
+		{consumer: true, groups: []string{"g"}}, {producer: true, txns: []string{"x"}},
 		{topics: []string{"t"}, allow: []string{"a"}}, {topics: []string{"t"}, idempotent: true},
 	} {
 		wrong.remove, wrong.force, wrong.pattern = true, true, "literal"
@@ -115,14 +127,22 @@ func TestACLsToRemove(t *testing.T) {
 			t.Errorf("%+v removes %+v", wrong, got)
 		}
 	}
-	named := aclsOptions{remove: true, force: true, pattern: "literal", topics: []string{"t"}, allow: []string{"User:a"}}
+	named := aclsOptions{
+		remove:  true,
+		force:   true,
+		pattern: "literal",
+		topics:  []string{"t"},
+		allow:   []string{"User:a"},
+	}
 	sets, err := named.buildSets()
 	if err != nil || len(sets) != 1 {
 		t.Fatal(sets, err)
 	}
 	want := acls.ACL{
-		Resource: acls.Resource{Kind: kmsg.ACLResourceTypeTopic, Name: "t"}, Pattern: kmsg.ACLResourcePatternTypeLiteral,
-		Subject: acls.Subject{Permission: kmsg.ACLPermissionTypeAllow, Principal: "User:a", Host: "*"}, Operation: kmsg.ACLOperationAll,
+		Resource:  acls.Resource{Kind: kmsg.ACLResourceTypeTopic, Name: "t"},
+		Pattern:   kmsg.ACLResourcePatternTypeLiteral,
+		Subject:   acls.Subject{Permission: kmsg.ACLPermissionTypeAllow, Principal: "User:a", Host: "*"},
+		Operation: kmsg.ACLOperationAll,
 	}
 	if got := sets[0].ACLs(); !slices.Equal(got, []acls.ACL{want}) {
 		t.Errorf("got removal filters %+v, want only the exact ACL", got)

@@ -46,16 +46,20 @@ func newTopicsCommand(s *script) *cobra.Command {
 	f.StringVar(&t.topic, "topic", "", "topic name for --create; a regular expression for other actions")
 	f.Int32Var(&t.partitions, "partitions", -1, "number of partitions")
 	f.Int16Var(&t.replicas, "replication-factor", -1, "number of replicas per partition")
-	f.StringVar(&t.replicaAssignment, "replica-assignment", "", "broker IDs per partition, preferred leader first; 1:2,2:3 defines two partitions")
+	f.StringVar(&t.replicaAssignment,
+		"replica-assignment", "", "broker IDs per partition, preferred leader first; 1:2,2:3 defines two partitions")
 	c.MarkFlagsMutuallyExclusive("replica-assignment", "replication-factor")
 	f.StringArrayVar(&t.config, "config", nil, "topic setting for --create, as name=value")
 	f.BoolVar(&t.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	f.BoolVar(&t.ifExists, "if-exists", false, "succeed if the topic does not exist")
 	f.BoolVar(&t.excludeInternal, "exclude-internal", false, "exclude internal topics")
-	f.BoolVar(&t.underReplicated, "under-replicated-partitions", false, "show only partitions with out-of-sync replicas")
+	f.BoolVar(&t.underReplicated, "under-replicated-partitions", false,
+		"show only partitions with out-of-sync replicas")
 	f.BoolVar(&t.unavailable, "unavailable-partitions", false, "show only partitions without a leader")
-	f.BoolVar(&t.underMinISR, "under-min-isr-partitions", false, "show only partitions with an ISR smaller than min.insync.replicas")
-	f.BoolVar(&t.atMinISR, "at-min-isr-partitions", false, "show only partitions with an ISR size equal to min.insync.replicas")
+	f.BoolVar(&t.underMinISR, "under-min-isr-partitions", false,
+		"show only partitions with an ISR smaller than min.insync.replicas")
+	f.BoolVar(&t.atMinISR, "at-min-isr-partitions", false,
+		"show only partitions with an ISR size equal to min.insync.replicas")
 	f.BoolVar(&t.override, "topics-with-overrides", false, "show only topics with non-default settings")
 	return c
 }
@@ -100,7 +104,9 @@ func (t *topicsOptions) runAction(ctx context.Context, r *session, found []kadm.
 		return t.describeTopics(ctx, r, found)
 	case t.remove:
 		done, err := r.admin.DeleteTopics(ctx, topicNames(found)...)
-		return errors.Join(err, joinItemErrors(done.Sorted(), func(d kadm.DeleteTopicResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
+		return errors.Join(err, joinItemErrors(done.Sorted(), func(d kadm.DeleteTopicResponse) (string, string, error) {
+			return d.Topic, d.ErrMessage, d.Err
+		}))
 	}
 	if t.partitions < 1 {
 		return cli.UsageError(errors.New("--alter requires --partitions; use kafka-configs to change settings"))
@@ -109,7 +115,8 @@ func (t *topicsOptions) runAction(ctx context.Context, r *session, found []kadm.
 		return t.addAssignedPartitions(ctx, r, found)
 	}
 	done, err := r.admin.UpdatePartitions(ctx, int(t.partitions), topicNames(found)...)
-	return errors.Join(err, joinItemErrors(done.Sorted(), func(d kadm.CreatePartitionsResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
+	return errors.Join(err, joinItemErrors(done.Sorted(),
+		func(d kadm.CreatePartitionsResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
 }
 
 func topicNames(all []kadm.TopicDetail) (names []string) {
@@ -141,7 +148,9 @@ func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 		if !ok {
 			return cli.UsageError(fmt.Errorf("--config: %q is not name=value", pair))
 		}
-		one.Configs = append(one.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value))})
+		one.Configs = append(one.Configs, kmsg.CreateTopicsRequestTopicConfig{
+			Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value)),
+		})
 	}
 	if t.replicaAssignment != "" {
 		all, err := parseReplicaAssignment(t.replicaAssignment)
@@ -152,7 +161,8 @@ func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 			return cli.UsageError(err)
 		}
 		for p, on := range all {
-			one.ReplicaAssignment = append(one.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: on})
+			one.ReplicaAssignment = append(one.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: on})
 		}
 	}
 	q.Topics = append(q.Topics, one)
@@ -178,7 +188,8 @@ func (t *topicsOptions) hasPartitionFilter() bool {
 }
 
 func (t *topicsOptions) matchesPartitionFilter(p kadm.PartitionDetail, minISR int) bool {
-	return !t.hasPartitionFilter() || t.underReplicated && len(p.ISR) < len(p.Replicas) || t.unavailable && p.Leader < 0 ||
+	return !t.hasPartitionFilter() || t.underReplicated && len(p.ISR) < len(p.Replicas) ||
+		t.unavailable && p.Leader < 0 ||
 		t.underMinISR && (p.Leader < 0 || len(p.ISR) < minISR) || t.atMinISR && len(p.ISR) == minISR
 }
 
@@ -201,7 +212,8 @@ func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []ka
 		}
 		if !t.hasPartitionFilter() {
 			r.print("Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
-				d.Topic, base64.RawURLEncoding.EncodeToString(d.ID[:]), len(d.Partitions), d.Partitions.NumReplicas(), strings.Join(set, ","))
+				d.Topic, base64.RawURLEncoding.EncodeToString(d.ID[:]), len(d.Partitions), d.Partitions.NumReplicas(),
+				strings.Join(set, ","))
 		}
 		for _, p := range d.Partitions.Sorted() {
 			if t.override || !t.matchesPartitionFilter(p, minISR) {
@@ -211,7 +223,8 @@ func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []ka
 			if p.Leader >= 0 {
 				leader = strconv.Itoa(int(p.Leader))
 			}
-			r.print("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: N/A\tLastKnownElr: N/A\n", d.Topic, p.Partition, leader, joinIDs(p.Replicas), joinIDs(p.ISR))
+			r.print("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: N/A\tLastKnownElr: N/A\n",
+				d.Topic, p.Partition, leader, joinIDs(p.Replicas), joinIDs(p.ISR))
 		}
 	}
 	return nil

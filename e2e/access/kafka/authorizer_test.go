@@ -44,7 +44,8 @@ func TestAuthorizerMatchesKafka(t *testing.T) {
 	}
 	t.Logf("%d differences in %d sets; %d queries, %d allowed", different, *sets, total, allowedCount)
 	if *sets >= 100 && (allowedCount < total/10 || allowedCount > total*9/10) {
-		t.Errorf("%d of %d queries were allowed, want between 10 and 90 percent for useful coverage", allowedCount, total)
+		t.Errorf("%d of %d queries were allowed, want between 10 and 90 percent for useful coverage",
+			allowedCount, total)
 	}
 }
 

@@ -36,9 +36,11 @@ type aclClient struct {
 
 // operations lists Kafka's ACL operations by resource type.
 var operations = map[authz.Kind][]authz.Operation{
-	authz.Topic:           {authz.Read, authz.Write, authz.Create, authz.Delete, authz.Alter, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
-	authz.Group:           {authz.Read, authz.Delete, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
-	authz.Cluster:         {authz.Create, authz.Alter, authz.Describe, authz.ClusterAction, authz.DescribeConfigs, authz.AlterConfigs, authz.IdempotentWrite},
+	authz.Topic: {authz.Read, authz.Write, authz.Create, authz.Delete, authz.Alter, authz.Describe,
+		authz.DescribeConfigs, authz.AlterConfigs},
+	authz.Group: {authz.Read, authz.Delete, authz.Describe, authz.DescribeConfigs, authz.AlterConfigs},
+	authz.Cluster: {authz.Create, authz.Alter, authz.Describe, authz.ClusterAction, authz.DescribeConfigs,
+		authz.AlterConfigs, authz.IdempotentWrite},
 	authz.TransactionalID: {authz.Write, authz.Describe, authz.TwoPhaseCommit},
 	authz.DelegationToken: {authz.Describe},
 	authz.User:            {authz.CreateTokens, authz.DescribeTokens},
@@ -50,8 +52,13 @@ func (g *aclClient) addACL(permission int8, o authz.Operation, k authz.Kind) {
 		name = authz.ClusterResource.Name
 	}
 	g.acls = append(g.acls, kmsg.CreateACLsRequestCreation{
-		ResourceType: kmsg.ACLResourceType(k), ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Principal: authz.Anonymous.String(), Host: g.address, Operation: kmsg.ACLOperation(o), PermissionType: kmsg.ACLPermissionType(permission),
+		ResourceType:        kmsg.ACLResourceType(k),
+		ResourceName:        name,
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal:           authz.Anonymous.String(),
+		Host:                g.address,
+		Operation:           kmsg.ACLOperation(o),
+		PermissionType:      kmsg.ACLPermissionType(permission),
 	})
 }
 
@@ -65,12 +72,20 @@ func (g *aclClient) allowAll() {
 // aclClients returns clients with no permissions, all permissions, each permission alone, and all
 // permissions except each one.
 func aclClients() []*aclClient {
-	all := []*aclClient{{address: "127.0.1.1", description: "nothing"}, {address: "127.0.1.2", description: "everything"}}
+	all := []*aclClient{
+		{address: "127.0.1.1", description: "nothing"}, {address: "127.0.1.2", description: "everything"},
+	}
 	all[1].allowAll()
 	for _, k := range slices.Sorted(maps.Keys(operations)) {
 		for _, o := range operations[k] {
-			with := &aclClient{address: fmt.Sprintf("127.0.2.%d", len(all)), description: fmt.Sprint("only ", o, " ", k)}
-			without := &aclClient{address: fmt.Sprintf("127.0.3.%d", len(all)), description: fmt.Sprint("all but ", o, " ", k)}
+			with := &aclClient{
+				address:     fmt.Sprintf("127.0.2.%d", len(all)),
+				description: fmt.Sprint("only ", o, " ", k),
+			}
+			without := &aclClient{
+				address:     fmt.Sprintf("127.0.3.%d", len(all)),
+				description: fmt.Sprint("all but ", o, " ", k),
+			}
 			with.addACL(authz.Allow, o, k)
 			without.allowAll()
 			without.addACL(authz.Deny, o, k)
@@ -90,7 +105,8 @@ type server struct {
 // which Kafka's broker contacts its controller.
 func startServer(t *testing.T, flavor cluster.Flavor, all []*aclClient) *server {
 	t.Helper()
-	c := cluster.Start(t, 1, cluster.WithFlavor(flavor), cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+	c := cluster.Start(t, 1, cluster.WithFlavor(flavor), cluster.NoVerify(),
+		cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("group.initial.rebalance.delay.ms", "0"))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -148,7 +164,8 @@ func waitInternalTopics(ctx context.Context, t *testing.T, client *kgo.Client) {
 
 // denials lists the authorization errors.
 var denials = []*kerr.Error{
-	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.DelegationTokenAuthorizationFailed,
+	kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+	kerr.TransactionalIDAuthorizationFailed, kerr.DelegationTokenAuthorizationFailed,
 }
 
 // authorizationFields extracts a response's authorization errors, authorized operations and
@@ -207,12 +224,22 @@ func (s *server) collectResponses(t *testing.T, g *aclClient) map[string]string 
 	t.Helper()
 	all := make(map[string]string)
 	named := kversion.Stable()
-	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.Metadata: 9, kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.DeleteTopics: 5, kmsg.AddPartitionsToTxn: 3, kmsg.FindCoordinator: 3} {
+	for key, version := range map[kmsg.Key]int16{
+		kmsg.Produce:            12,
+		kmsg.Fetch:              12,
+		kmsg.Metadata:           9,
+		kmsg.OffsetCommit:       9,
+		kmsg.OffsetFetch:        9,
+		kmsg.DeleteTopics:       5,
+		kmsg.AddPartitionsToTxn: 3,
+		kmsg.FindCoordinator:    3,
+	} {
 		named.SetMaxKeyVersion(int16(key), version)
 	}
 	for form, versions := range map[string]*kversion.Versions{"": kversion.Stable(), " by names": named} {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(g.address)}}
-		client, err := kgo.NewClient(kgo.SeedBrokers(s.Seeds()...), kgo.Dialer(d.DialContext), kgo.MaxVersions(versions), kgo.RequestRetries(0))
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.Seeds()...), kgo.Dialer(d.DialContext),
+			kgo.MaxVersions(versions), kgo.RequestRetries(0))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,14 +12,23 @@ import (
 // addresses use Kafka's format because Kafka compares text while Troupe compares addresses.
 // Networks that only Kafka parses (10.0.0.0/08, fe80::%1/64) are omitted.
 var (
-	words           = []string{"a", "b", "é", "-", "😀", "\uffee", "kafka-cluster", "hardcode"}
-	principals      = []string{"User:alice", "User:alice", "User:bob", "User:*", "Group:alice", "User:CN=a,O=b", "User:a:b", "User:"}
-	queryPrincipals = []string{"User:alice", "User:alice", "User:alice", "User:bob", "Group:alice", "User:CN=a,O=b", "User:a:b", "User:ANONYMOUS"}
-	hosts           = []string{
-		"*", "*", "*", "10.0.0.1", "10.0.0.2", "10.0.0.0/8", "10.0.0.0/31", "10.0.0.1/32", "10.0.0.9/0", "0:0:0:0:0:0:0:1", "::/0", "2001:db8::/32", "::1/128",
+	words      = []string{"a", "b", "é", "-", "😀", "\uffee", "kafka-cluster", "hardcode"}
+	principals = []string{
+		"User:alice", "User:alice", "User:bob", "User:*", "Group:alice", "User:CN=a,O=b", "User:a:b", "User:",
+	}
+	queryPrincipals = []string{
+		"User:alice", "User:alice", "User:alice", "User:bob", "Group:alice", "User:CN=a,O=b", "User:a:b",
+		"User:ANONYMOUS",
+	}
+	hosts = []string{
+		"*", "*", "*", "10.0.0.1", "10.0.0.2", "10.0.0.0/8", "10.0.0.0/31", "10.0.0.1/32", "10.0.0.9/0",
+		"0:0:0:0:0:0:0:1", "::/0", "2001:db8::/32", "::1/128",
 		"client.example",
 	}
-	unusualHosts    = []string{"", "10.0.0.0/33", "10.0.0/8", "/", "10.0.0.1/", "x/8", "::/129", "::ffff:10.0.0.0/104", " 10.0.0.0/8", "10.0.0.0/8/8", "10.0.0.0/+8"}
+	unusualHosts = []string{
+		"", "10.0.0.0/33", "10.0.0/8", "/", "10.0.0.1/", "x/8", "::/129", "::ffff:10.0.0.0/104", " 10.0.0.0/8",
+		"10.0.0.0/8/8", "10.0.0.0/+8",
+	}
 	sourceAddresses = []string{"10.0.0.1", "10.0.0.1", "10.0.0.2", "11.0.0.1", "::1", "2001:db8::7", "::ffff:10.0.0.1"}
 )
 
@@ -49,8 +58,13 @@ func (d generator) operation() int8 { return int8(authz.Read) + int8(d.IntN(13))
 
 func (d generator) acl() acl {
 	a := acl{
-		Kind: d.kind(), Pattern: pick(d, []int8{authz.Literal, authz.Prefixed}), Name: d.name(), Principal: pick(d, principals), Host: pick(d, hosts),
-		Operation: d.operation(), Permission: pick(d, []int8{authz.Deny, authz.Allow, authz.Allow}),
+		Kind:       d.kind(),
+		Pattern:    pick(d, []int8{authz.Literal, authz.Prefixed}),
+		Name:       d.name(),
+		Principal:  pick(d, principals),
+		Host:       pick(d, hosts),
+		Operation:  d.operation(),
+		Permission: pick(d, []int8{authz.Deny, authz.Allow, authz.Allow}),
 	}
 	if a.Kind == int8(authz.Cluster) && d.IntN(4) > 0 {
 		a.Name = authz.ClusterResource.Name
@@ -79,7 +93,14 @@ func (d generator) acl() acl {
 
 // query returns a random authorization query that usually matches or nearly matches an ACL.
 func (d generator) query(acls []acl) authzQuery {
-	q := authzQuery{Principal: pick(d, queryPrincipals), Host: pick(d, sourceAddresses), Operation: d.operation(), Kind: d.kind(), Name: d.name(), Any: d.IntN(8) == 0}
+	q := authzQuery{
+		Principal: pick(d, queryPrincipals),
+		Host:      pick(d, sourceAddresses),
+		Operation: d.operation(),
+		Kind:      d.kind(),
+		Name:      d.name(),
+		Any:       d.IntN(8) == 0,
+	}
 	if len(acls) > 0 && d.IntN(3) > 0 {
 		base := pick(d, acls)
 		if base.Kind >= int8(authz.Topic) && base.Kind <= int8(authz.User) && base.Name != "" {
@@ -109,8 +130,13 @@ func (d generator) filter(acls []acl) filter {
 		base = pick(d, acls)
 	}
 	f := filter{
-		Kind: pick(d, []int8{1, base.Kind}), Pattern: pick(d, []int8{1, 2, base.Pattern}), Name: text(base.Name), Principal: text(base.Principal),
-		Host: text(base.Host), Operation: pick(d, []int8{1, base.Operation}), Permission: pick(d, []int8{1, base.Permission}),
+		Kind:       pick(d, []int8{1, base.Kind}),
+		Pattern:    pick(d, []int8{1, 2, base.Pattern}),
+		Name:       text(base.Name),
+		Principal:  text(base.Principal),
+		Host:       text(base.Host),
+		Operation:  pick(d, []int8{1, base.Operation}),
+		Permission: pick(d, []int8{1, base.Permission}),
 	}
 	if f.Name != nil && d.IntN(3) == 0 {
 		*f.Name += pick(d, words)
@@ -119,7 +145,12 @@ func (d generator) filter(acls []acl) filter {
 }
 
 func (d generator) set() aclScenario {
-	s := aclScenario{Super: pick(d, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}), AllowEveryone: d.IntN(3) == 0, ACLs: []acl{}, Filters: []filter{}}
+	s := aclScenario{
+		Super:         pick(d, []string{"", "", "User:bob", "User:CN=a,O=b; User:root"}),
+		AllowEveryone: d.IntN(3) == 0,
+		ACLs:          []acl{},
+		Filters:       []filter{},
+	}
 	for range d.IntN(12) {
 		s.ACLs = append(s.ACLs, d.acl())
 	}

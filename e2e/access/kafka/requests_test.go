@@ -64,14 +64,21 @@ func requestCases(a *handler.API) (all []requestCase) {
 		add("of all", func(r kmsg.Request, _ testResources) { r.(*kmsg.DescribeTopicPartitionsRequest).Topics = nil })
 	case kmsg.FindCoordinator:
 		for kind, name := range []string{"of a group", "of a transaction"} {
-			add(name, func(r kmsg.Request, _ testResources) { r.(*kmsg.FindCoordinatorRequest).CoordinatorType = int8(kind) })
+			add(name, func(r kmsg.Request, _ testResources) {
+				r.(*kmsg.FindCoordinatorRequest).CoordinatorType = int8(kind)
+			})
 		}
 	case kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs:
 		for _, resource := range []struct {
 			kind kmsg.ConfigResourceType
 			name string
-		}{{kmsg.ConfigResourceTypeTopic, "t"}, {kmsg.ConfigResourceTypeBroker, "1"}, {kmsg.ConfigResourceTypeGroupConfig, "g"}, {kmsg.ConfigResourceTypeBrokerLogger, "1"}} {
-			add("of a "+resource.kind.String(), func(r kmsg.Request, _ testResources) { setConfigResource(r, resource.kind, resource.name) })
+		}{
+			{kmsg.ConfigResourceTypeTopic, "t"}, {kmsg.ConfigResourceTypeBroker, "1"},
+			{kmsg.ConfigResourceTypeGroupConfig, "g"}, {kmsg.ConfigResourceTypeBrokerLogger, "1"},
+		} {
+			add("of a "+resource.kind.String(), func(r kmsg.Request, _ testResources) {
+				setConfigResource(r, resource.kind, resource.name)
+			})
 		}
 	case kmsg.OffsetFetch:
 		add("", nil)
@@ -83,7 +90,8 @@ func requestCases(a *handler.API) (all []requestCase) {
 		add("", nil)
 		add("with unknown topics", func(r kmsg.Request, _ testResources) {
 			d := r.(*kmsg.DeleteTopicsRequest)
-			d.TopicNames, d.Topics = []string{"nothing"}, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("nothing")}}
+			d.TopicNames, d.Topics =
+				[]string{"nothing"}, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("nothing")}}
 		})
 	case kmsg.ElectLeaders:
 		add("", nil)
@@ -110,7 +118,8 @@ func setConfigResource(r kmsg.Request, kind kmsg.ConfigResourceType, name string
 func removeSideEffects(r kmsg.Request) {
 	switch r := r.(type) {
 	case *kmsg.FetchRequest:
-		r.MaxWaitMillis, r.SessionEpoch, r.SessionID, r.ForgottenTopics, r.ReplicaID, r.ReplicaState.ID = 0, -1, 0, nil, -1, -1
+		r.MaxWaitMillis, r.SessionEpoch, r.SessionID, r.ForgottenTopics, r.ReplicaID, r.ReplicaState.ID =
+			0, -1, 0, nil, -1, -1
 	case *kmsg.ListOffsetsRequest:
 		r.ReplicaID = -1
 	case *kmsg.OffsetForLeaderEpochRequest:
@@ -147,14 +156,31 @@ func removeSideEffects(r kmsg.Request) {
 	case *kmsg.UnregisterBrokerRequest:
 		r.BrokerID = 99
 	case *kmsg.CreateACLsRequest:
-		r.Creations[0] = kmsg.CreateACLsRequestCreation{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-			Principal: "User:nobody", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}
+		r.Creations[0] = kmsg.CreateACLsRequestCreation{
+			ResourceType:        kmsg.ACLResourceTypeTopic,
+			ResourceName:        "t",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal:           "User:nobody",
+			Host:                "*",
+			Operation:           kmsg.ACLOperationRead,
+			PermissionType:      kmsg.ACLPermissionTypeAllow,
+		}
 	case *kmsg.DeleteACLsRequest:
-		r.Filters[0] = kmsg.DeleteACLsRequestFilter{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Principal: kmsg.StringPtr("User:somebody"), Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
+		r.Filters[0] = kmsg.DeleteACLsRequestFilter{
+			ResourceType:        kmsg.ACLResourceTypeAny,
+			ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Principal:           kmsg.StringPtr("User:somebody"),
+			Operation:           kmsg.ACLOperationAny,
+			PermissionType:      kmsg.ACLPermissionTypeAny,
+		}
 	case *kmsg.DescribeACLsRequest:
-		*r = kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Principal: kmsg.StringPtr("User:somebody"), Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
+		*r = kmsg.DescribeACLsRequest{
+			ResourceType:        kmsg.ACLResourceTypeAny,
+			ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Principal:           kmsg.StringPtr("User:somebody"),
+			Operation:           kmsg.ACLOperationAny,
+			PermissionType:      kmsg.ACLPermissionTypeAny,
+		}
 	case *kmsg.AlterReplicaLogDirsRequest:
 		r.Dirs[0].Dir = "/nowhere"
 	case *kmsg.ListTransactionsRequest:

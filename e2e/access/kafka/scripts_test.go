@@ -36,11 +36,15 @@ func runTroupeScript(t *testing.T, server, login, line string) (out string, fail
 func TestScriptOutputMatchesKafka(t *testing.T) {
 	login, users := writeAliceCredentials(t)
 	start := func() string {
-		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
-			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer), troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
+		return troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
+			troupetest.Setting("sasl.plain.users.file", users),
+			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+			troupetest.Setting("super.users", "User:ANONYMOUS;User:alice"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN")).ListenerAddresses("SASL_PLAINTEXT")[0]
 	}
-	kafka, troupeAddr := operator{Operator: javatools.Operator{Java: javatools.Start(t), CommandConfig: login, Server: start()}}, start()
+	kafka, troupeAddr := operator{
+		Operator: javatools.Operator{Java: javatools.Start(t), CommandConfig: login, Server: start()},
+	}, start()
 	for _, server := range []string{kafka.Server, troupeAddr} {
 		if out, failed := runTroupeScript(t, server, login, "topics --create --topic orders"); failed {
 			t.Fatal(out)

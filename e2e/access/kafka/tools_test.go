@@ -147,8 +147,12 @@ func writeAliceCredentials(t *testing.T) (login, users string) {
 	t.Helper()
 	dir := t.TempDir()
 	login, users = filepath.Join(dir, "alice.properties"), filepath.Join(dir, "users")
-	for file, text := range map[string]string{users: "alice:a\n", login: "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
-		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="a";` + "\n"} {
+	for file, text := range map[string]string{
+		users: "alice:a\n",
+		login: "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+			`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="a";` +
+			"\n",
+	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -160,17 +164,33 @@ func writeAliceCredentials(t *testing.T) (login, users string) {
 func TestToolOutputMatchesKafka(t *testing.T) {
 	login, users := writeAliceCredentials(t)
 	settings := map[string]string{
-		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice", configdef.TokenSecret: "secret", "sasl.enabled.mechanisms": "PLAIN",
+		"authorizer.class.name": configdef.StandardAuthorizer, "super.users": "User:ANONYMOUS;User:alice",
+		configdef.TokenSecret: "secret", "sasl.enabled.mechanisms": "PLAIN",
 	}
-	troupeOpts := []troupetest.Option{troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users)}
+	troupeOpts := []troupetest.Option{
+		troupetest.Listener("SASL_PLAINTEXT"), troupetest.Setting("sasl.plain.users.file", users),
+	}
 	flavor := cluster.Kafka{Jars: javatools.Jars(t), Users: map[string]string{"alice": "a"}}
 	kafkaOpts := []cluster.Option{cluster.WithFlavor(flavor), cluster.NoVerify()}
 	for name, value := range settings {
-		troupeOpts, kafkaOpts = append(troupeOpts, troupetest.Setting(name, value)), append(kafkaOpts, cluster.Set(name, value))
+		troupeOpts, kafkaOpts =
+			append(troupeOpts, troupetest.Setting(name, value)), append(kafkaOpts, cluster.Set(name, value))
 	}
 	process := javatools.Start(t)
-	kafka := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: flavor.SASLAddr(cluster.Start(t, 1, kafkaOpts...).Nodes[0])}}
-	troupe := operator{Operator: javatools.Operator{Java: process, CommandConfig: login, Server: troupetest.Start(t, troupeOpts...).ListenerAddresses("SASL_PLAINTEXT")[0]}}
+	kafka := operator{
+		Operator: javatools.Operator{
+			Java:          process,
+			CommandConfig: login,
+			Server:        flavor.SASLAddr(cluster.Start(t, 1, kafkaOpts...).Nodes[0]),
+		},
+	}
+	troupe := operator{
+		Operator: javatools.Operator{
+			Java:          process,
+			CommandConfig: login,
+			Server:        troupetest.Start(t, troupeOpts...).ListenerAddresses("SASL_PLAINTEXT")[0],
+		},
+	}
 	total, different := 0, 0
 	for line := range strings.Lines(commands) {
 		if line = strings.TrimSpace(line); line == "" {
@@ -178,7 +198,8 @@ func TestToolOutputMatchesKafka(t *testing.T) {
 		}
 		total++
 		got, want := troupe.runNormalized(line), kafka.runNormalized(line)
-		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) && time.Since(began) < propagationTimeout; {
+		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) &&
+			time.Since(began) < propagationTimeout; {
 			want = kafka.runNormalized(line)
 		}
 		if got != want {

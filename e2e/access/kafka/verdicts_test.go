@@ -100,12 +100,14 @@ func (j recordedCase) reportDifferences(t *testing.T, index int) (n int) {
 	}
 	for i, allowed := range want.Allowed {
 		if got.Allowed[i] != allowed {
-			differ("query %s: got %v, want %v, with ACLs %s", toJSON(s.Queries[i]), got.Allowed[i], allowed, toJSON(s.ACLs))
+			differ("query %s: got %v, want %v, with ACLs %s",
+				toJSON(s.Queries[i]), got.Allowed[i], allowed, toJSON(s.ACLs))
 		}
 	}
 	for i := range s.Filters {
 		if !slices.Equal(got.Matched[i], want.Matched[i]) {
-			differ("%s matches %v of %s, in Kafka %v", toJSON(s.Filters[i]), got.Matched[i], toJSON(s.ACLs), want.Matched[i])
+			differ("%s matches %v of %s, in Kafka %v",
+				toJSON(s.Filters[i]), got.Matched[i], toJSON(s.ACLs), want.Matched[i])
 		}
 	}
 	return n
@@ -121,7 +123,15 @@ func evaluateWithTroupe(t *testing.T, s aclScenario) (v verdict) {
 	t.Helper()
 	var valid []metadata.ACL
 	for _, a := range s.ACLs {
-		one := metadata.ACL{Kind: a.Kind, Pattern: a.Pattern, Name: a.Name, Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.Permission}
+		one := metadata.ACL{
+			Kind:       a.Kind,
+			Pattern:    a.Pattern,
+			Name:       a.Name,
+			Principal:  a.Principal,
+			Host:       a.Host,
+			Operation:  a.Operation,
+			Permission: a.Permission,
+		}
 		ok := authz.CheckACL(one) == nil
 		v.Valid = append(v.Valid, ok)
 		if ok {
@@ -132,13 +142,15 @@ func evaluateWithTroupe(t *testing.T, s aclScenario) (v verdict) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.AllowEveryone}).WithACLs(applyACLs(t, valid))
+	rules := authz.NewRules(authz.Settings{SuperUsers: super, AllowEveryone: s.AllowEveryone}).WithACLs(applyACLs(t,
+		valid))
 	for _, q := range s.Queries {
 		principal, err := authz.ParsePrincipal(q.Principal)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, o, k := authz.Client{Principal: principal, Host: netip.MustParseAddr(q.Host)}, authz.Operation(q.Operation), authz.Kind(q.Kind)
+		c, o, k := authz.Client{Principal: principal, Host: netip.MustParseAddr(q.Host)}, authz.Operation(q.Operation),
+			authz.Kind(q.Kind)
 		if q.Any {
 			v.Allowed = append(v.Allowed, rules.AllowsAny(c, o, k))
 		} else {
@@ -160,7 +172,13 @@ func applyACLs(t *testing.T, acls []metadata.ACL) *metadata.ACLs {
 	t.Helper()
 	m := metadata.NewMachine()
 	for i, c := range []metadata.Command{
-		{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels()}},
+		{
+			FormCluster: &metadata.FormCluster{
+				ClusterID:    "c",
+				InitialNodes: map[metadata.NodeID]uint64{1: 1},
+				Levels:       metadata.LatestLevels(),
+			},
+		},
 		{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
 	} {
 		data, err := c.Encode()

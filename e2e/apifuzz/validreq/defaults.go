@@ -49,7 +49,10 @@ func (h *Client) Fill(v reflect.Value, name string) {
 }
 
 // nullFields lists the nullable fields that typical clients omit.
-var nullFields = []string{"TransactionID", "InstanceID", "ClusterID", "MemberID", "OwnerPrincipalType", "OwnerPrincipalName", "TransactionalIDPattern"}
+var nullFields = []string{
+	"TransactionID", "InstanceID", "ClusterID", "MemberID", "OwnerPrincipalType", "OwnerPrincipalName",
+	"TransactionalIDPattern",
+}
 
 func (h *Client) fillFields(v reflect.Value) {
 	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {

@@ -94,7 +94,9 @@ func (h *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeart
 	r.ProcessID = kmsg.StringPtr("process")
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	if m.epoch == 0 {
-		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{h.subtopology()}}
+		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{h.subtopology()},
+		}
 	}
 	return r
 }
@@ -110,12 +112,21 @@ func (h *Client) subtopology() kmsg.StreamsGroupHeartbeatRequestTopologySubtopol
 
 // topologyDescription returns a description in which every list is populated.
 func (h *Client) topologyDescription() kmsg.TopologyDescription {
-	source := kmsg.TopologyDescriptionNode{Name: "source", NodeType: 1, SourceTopics: []string{h.topic}, Successors: []string{"count"}}
-	count := kmsg.TopologyDescriptionNode{Name: "count", NodeType: 2, Stores: []string{"counts"}, Successors: []string{"sink"}}
+	source := kmsg.TopologyDescriptionNode{
+		Name:         "source",
+		NodeType:     1,
+		SourceTopics: []string{h.topic},
+		Successors:   []string{"count"},
+	}
+	count := kmsg.TopologyDescriptionNode{
+		Name: "count", NodeType: 2, Stores: []string{"counts"}, Successors: []string{"sink"},
+	}
 	sink := kmsg.TopologyDescriptionNode{Name: "sink", NodeType: 3, SinkTopic: kmsg.StringPtr(h.topic)}
 	return kmsg.TopologyDescription{
-		Subtopologies: []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{source, count, sink}}},
-		GlobalStores:  []kmsg.TopologyDescriptionGlobalStore{{Source: source, Processor: count}},
+		Subtopologies: []kmsg.TopologyDescriptionSubtopology{
+			{SubtopologyID: "0", Nodes: []kmsg.TopologyDescriptionNode{source, count, sink}},
+		},
+		GlobalStores: []kmsg.TopologyDescriptionGlobalStore{{Source: source, Processor: count}},
 	}
 }
 
@@ -169,7 +180,8 @@ func (h *Client) openShareSession() error {
 	h.shareEpoch = 0
 	r := h.shareFetchRequest(0)
 	t := kmsg.NewShareFetchRequestTopic()
-	t.TopicID, t.Partitions = h.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
+	t.TopicID, t.Partitions =
+		h.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
 	_, err := h.Do(r)
 	return err

@@ -36,7 +36,8 @@ func (h *Client) beginTransaction() error {
 		return err
 	}
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = 3, h.producer.transaction, h.producer.id, h.producer.epoch
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch =
+		3, h.producer.transaction, h.producer.id, h.producer.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: h.topic, Partitions: []int32{0}}}
 	_, err := h.Do(r)
 	return err
@@ -51,7 +52,8 @@ func (h *Client) beginOffsetTransaction() (group string, err error) {
 		return group, err
 	}
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = 3, h.producer.transaction, h.producer.id, h.producer.epoch, group
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
+		3, h.producer.transaction, h.producer.id, h.producer.epoch, group
 	_, err = h.Do(r)
 	return group, err
 }

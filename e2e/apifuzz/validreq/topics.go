@@ -102,7 +102,8 @@ func (h *Client) deleteFuzzedTopics() error {
 	}
 	var fuzzed []string
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if t.Topic != nil && !t.IsInternal && (!strings.HasPrefix(*t.Topic, namePrefix) || strings.HasPrefix(*t.Topic, h.resourceName("made"))) {
+		if t.Topic != nil && !t.IsInternal &&
+			(!strings.HasPrefix(*t.Topic, namePrefix) || strings.HasPrefix(*t.Topic, h.resourceName("made"))) {
 			fuzzed = append(fuzzed, *t.Topic)
 		}
 	}

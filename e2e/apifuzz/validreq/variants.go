@@ -27,7 +27,11 @@ func (w Variant) String() string {
 
 // newVariant returns a variant that applies to all versions.
 func newVariant[R kmsg.Request](name string, f func(h *Client, r R) error) Variant {
-	return Variant{Name: name, maxVersion: math.MaxInt16, prepare: func(h *Client, r kmsg.Request) error { return f(h, r.(R)) }}
+	return Variant{
+		Name:       name,
+		maxVersion: math.MaxInt16,
+		prepare:    func(h *Client, r kmsg.Request) error { return f(h, r.(R)) },
+	}
 }
 
 // sinceVersion returns w restricted to version and later.
@@ -36,7 +40,9 @@ func (w Variant) sinceVersion(version int16) Variant { w.minVersion = version; r
 func (w Variant) expectError(err error) Variant { w.WantErr = err; return w }
 
 // variantTables lists the variants by API area.
-var variantTables = []map[kmsg.Key][]Variant{recordVariants, groupVariants, shareVariants, transactionVariants, topicVariants, adminVariants, authVariants}
+var variantTables = []map[kmsg.Key][]Variant{
+	recordVariants, groupVariants, shareVariants, transactionVariants, topicVariants, adminVariants, authVariants,
+}
 
 // Variants returns the variants for an API version. An API without table entries uses its default
 // request.

@@ -25,8 +25,10 @@ var adminVariants = map[kmsg.Key][]Variant{
 			return nil
 		}),
 		newVariant("of a group", func(h *Client, r *kmsg.AlterConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ResourceName = kmsg.ConfigResourceTypeGroupConfig, h.resourceName("configured")
-			r.Resources[0].Configs[0].Name, r.Resources[0].Configs[0].Value = "consumer.session.timeout.ms", kmsg.StringPtr("50000")
+			r.Resources[0].ResourceType, r.Resources[0].ResourceName =
+				kmsg.ConfigResourceTypeGroupConfig, h.resourceName("configured")
+			r.Resources[0].Configs[0].Name, r.Resources[0].Configs[0].Value =
+				"consumer.session.timeout.ms", kmsg.StringPtr("50000")
 			return nil
 		}),
 		newVariant("of a broker", func(h *Client, r *kmsg.AlterConfigsRequest) error {
@@ -65,7 +67,8 @@ var adminVariants = map[kmsg.Key][]Variant{
 		}),
 	},
 	kmsg.ElectLeaders: {
-		newVariant("", func(*Client, *kmsg.ElectLeadersRequest) error { return nil }).expectError(kerr.ElectionNotNeeded),
+		newVariant("", func(*Client, *kmsg.ElectLeadersRequest) error { return nil }).expectError(
+			kerr.ElectionNotNeeded),
 		newVariant("of all", func(_ *Client, r *kmsg.ElectLeadersRequest) error {
 			r.Topics = nil
 			return nil
@@ -73,9 +76,12 @@ var adminVariants = map[kmsg.Key][]Variant{
 	},
 	// The only node cannot be added or removed, so these requests name an unknown node until
 	// mutated.
-	kmsg.AddRaftVoter:     {newVariant("", func(*Client, *kmsg.AddRaftVoterRequest) error { return nil }).expectError(kerr.VoterNotFound)},
-	kmsg.RemoveRaftVoter:  {newVariant("", func(*Client, *kmsg.RemoveRaftVoterRequest) error { return nil }).expectError(kerr.VoterNotFound)},
-	kmsg.UnregisterBroker: {newVariant("", func(*Client, *kmsg.UnregisterBrokerRequest) error { return nil }).expectError(kerr.BrokerIDNotRegistered)},
+	kmsg.AddRaftVoter: {newVariant("", func(*Client, *kmsg.AddRaftVoterRequest) error { return nil }).expectError(
+		kerr.VoterNotFound)},
+	kmsg.RemoveRaftVoter: {newVariant("", func(*Client, *kmsg.RemoveRaftVoterRequest) error { return nil }).expectError(
+		kerr.VoterNotFound)},
+	kmsg.UnregisterBroker: {newVariant("",
+		func(*Client, *kmsg.UnregisterBrokerRequest) error { return nil }).expectError(kerr.BrokerIDNotRegistered)},
 	kmsg.AlterReplicaLogDirs: {
 		newVariant("", func(h *Client, r *kmsg.AlterReplicaLogDirsRequest) (err error) {
 			r.Dirs[0].Dir, err = h.logDir()
@@ -90,7 +96,8 @@ var adminVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.UpdateFeatures: {
 		newVariant("", func(_ *Client, r *kmsg.UpdateFeaturesRequest) error {
-			r.FeatureUpdates[0].Feature, r.FeatureUpdates[0].MaxVersionLevel, r.FeatureUpdates[0].UpgradeType = "transaction.version", 2, 1
+			r.FeatureUpdates[0].Feature, r.FeatureUpdates[0].MaxVersionLevel, r.FeatureUpdates[0].UpgradeType =
+				"transaction.version", 2, 1
 			return nil
 		}),
 	},
@@ -128,14 +135,18 @@ var adminVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.DescribeACLs: {
 		newVariant("", func(_ *Client, r *kmsg.DescribeACLsRequest) error {
-			r.ResourceType, r.ResourcePatternType, r.Operation, r.PermissionType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+			r.ResourceType, r.ResourcePatternType, r.Operation, r.PermissionType =
+				kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead,
+				kmsg.ACLPermissionTypeAllow
 			return nil
 		}),
 	},
 	kmsg.CreateACLs: {
 		newVariant("", func(_ *Client, r *kmsg.CreateACLsRequest) error {
 			c := &r.Creations[0]
-			c.ResourceType, c.ResourcePatternType, c.Operation, c.PermissionType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+			c.ResourceType, c.ResourcePatternType, c.Operation, c.PermissionType =
+				kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead,
+				kmsg.ACLPermissionTypeAllow
 			c.Principal, c.Host = "User:somebody", "*"
 			return nil
 		}),
@@ -143,7 +154,8 @@ var adminVariants = map[kmsg.Key][]Variant{
 	kmsg.DeleteACLs: {
 		newVariant("", func(_ *Client, r *kmsg.DeleteACLsRequest) error {
 			f := &r.Filters[0]
-			f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+			f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType =
+				kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 			f.ResourceName, f.Principal, f.Host = nil, nil, nil
 			return nil
 		}),
@@ -156,7 +168,8 @@ const scramSHA256 = 1 // the mechanism SCRAM-SHA-256
 func (h *Client) upsertSCRAMRequest() *kmsg.AlterUserSCRAMCredentialsRequest {
 	r := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-	u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword = h.resourceName("user"), scramSHA256, 4096, make([]byte, 16), make([]byte, 32)
+	u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword =
+		h.resourceName("user"), scramSHA256, 4096, make([]byte, 16), make([]byte, 32)
 	r.Upsertions = append(r.Upsertions, u)
 	return r
 }
@@ -166,7 +179,9 @@ func (h *Client) resetConfigs() error {
 	r := kmsg.NewPtrAlterConfigsRequest()
 	r.Version = 2
 	r.Resources = []kmsg.AlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: h.topic}, {ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(h.node)},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: h.topic}, {
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(h.node),
+		},
 		{ResourceType: kmsg.ConfigResourceTypeBroker},
 	}
 	_, err := h.Do(r)
@@ -184,7 +199,8 @@ func (h *Client) deleteQuotas() error {
 	for _, e := range resp.(*kmsg.DescribeClientQuotasResponse).Entries {
 		out := kmsg.NewAlterClientQuotasRequestEntry()
 		for _, entity := range e.Entity {
-			out.Entity = append(out.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: entity.Type, Name: entity.Name})
+			out.Entity = append(out.Entity,
+				kmsg.AlterClientQuotasRequestEntryEntity{Type: entity.Type, Name: entity.Name})
 		}
 		for _, v := range e.Values {
 			out.Ops = append(out.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: v.Key, Remove: true})

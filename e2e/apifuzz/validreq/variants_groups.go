@@ -18,7 +18,9 @@ var groupVariants = map[kmsg.Key][]Variant{
 			err := h.rejoinGroup()
 			r.Group, r.MemberID, r.Generation = h.classic.group, h.classic.id, h.classic.generation
 			r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
-			r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: r.MemberID, MemberAssignment: assignment}}
+			r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{
+				{MemberID: r.MemberID, MemberAssignment: assignment},
+			}
 			return err
 		}),
 	},
@@ -74,7 +76,8 @@ var groupVariants = map[kmsg.Key][]Variant{
 		}),
 		newVariant("as a consumer", func(h *Client, r *kmsg.OffsetFetchRequest) error {
 			err := h.ensureConsumerMember()
-			r.Groups[0].Group, r.Groups[0].MemberID, r.Groups[0].MemberEpoch = h.consumer.group, &h.consumer.id, h.consumer.epoch
+			r.Groups[0].Group, r.Groups[0].MemberID, r.Groups[0].MemberEpoch =
+				h.consumer.group, &h.consumer.id, h.consumer.epoch
 			return err
 		}).sinceVersion(9),
 	},

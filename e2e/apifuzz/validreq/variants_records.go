@@ -70,7 +70,8 @@ func (h *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, -1
 	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic, t.Partitions = h.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
+	t.Topic, t.Partitions =
+		h.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
 	req.Topics = append(req.Topics, t)
 	resp, err := h.Do(req)
 	if err == nil {

@@ -78,7 +78,8 @@ var shareVariants = map[kmsg.Key][]Variant{
 func (h *Client) fillShareFetch(r *kmsg.ShareFetchRequest, epoch int32) {
 	template := h.shareFetchRequest(epoch)
 	r.GroupID, r.MemberID, r.ShareSessionEpoch, r.ForgottenTopicsData = template.GroupID, template.MemberID, epoch, nil
-	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize = template.MaxWaitMillis, template.MinBytes, template.MaxBytes, template.MaxRecords, template.BatchSize
+	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize =
+		template.MaxWaitMillis, template.MinBytes, template.MaxBytes, template.MaxRecords, template.BatchSize
 }
 
 // createEmptyShareGroup returns a share group that has state for the client's topic but no members.

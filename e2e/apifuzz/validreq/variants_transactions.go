@@ -11,12 +11,14 @@ var transactionVariants = map[kmsg.Key][]Variant{
 		}),
 		newVariant("with an open transaction", func(h *Client, r *kmsg.InitProducerIDRequest) error {
 			err := h.beginTransaction()
-			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = &h.producer.transaction, 60_000, -1, -1
+			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch =
+				&h.producer.transaction, 60_000, -1, -1
 			return err
 		}),
 		newVariant("epoch bump", func(h *Client, r *kmsg.InitProducerIDRequest) error {
 			err := h.ensureProducer()
-			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch = &h.producer.transaction, 60_000, h.producer.id, h.producer.epoch
+			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch =
+				&h.producer.transaction, 60_000, h.producer.id, h.producer.epoch
 			return err
 		}).sinceVersion(3),
 	},
@@ -47,7 +49,8 @@ var transactionVariants = map[kmsg.Key][]Variant{
 	kmsg.EndTxn: {
 		newVariant("", func(h *Client, r *kmsg.EndTxnRequest) error {
 			_, err := h.beginOffsetTransaction()
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = h.producer.transaction, h.producer.id, h.producer.epoch, true
+			r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit =
+				h.producer.transaction, h.producer.id, h.producer.epoch, true
 			return err
 		}),
 	},
@@ -68,7 +71,8 @@ var transactionVariants = map[kmsg.Key][]Variant{
 	kmsg.ListTransactions: {
 		newVariant("", func(h *Client, r *kmsg.ListTransactionsRequest) error {
 			err := h.beginTransaction()
-			r.StateFilters, r.ProducerIDFilters, r.DurationFilterMillis = []string{"Ongoing"}, []int64{h.producer.id}, -1
+			r.StateFilters, r.ProducerIDFilters, r.DurationFilterMillis =
+				[]string{"Ongoing"}, []int64{h.producer.id}, -1
 			return err
 		}),
 	},

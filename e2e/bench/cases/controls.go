@@ -57,7 +57,9 @@ func listenTLS(a *certs.Authority) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13})
+	return tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+		Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13,
+	})
 }
 
 // chunkBytes is the write size of the control workloads.
@@ -77,7 +79,8 @@ func writeAtRate(ctx context.Context, rate int, write func() error) (string, err
 			stop()
 		}
 	})
-	return fmt.Sprintf("%.1f MiB/s in evenly paced chunks", float64(written)/measure.MiB/time.Since(begin).Seconds()), err
+	return fmt.Sprintf("%.1f MiB/s in evenly paced chunks",
+		float64(written)/measure.MiB/time.Since(begin).Seconds()), err
 }
 
 // runPacedTenant produces at the throttled tenant's quota in small, evenly paced records. It models

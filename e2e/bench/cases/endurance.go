@@ -38,8 +38,12 @@ type EnduranceReport struct {
 func EnduranceCommand() *cobra.Command {
 	o, h, plot := measure.Options{}, EnduranceReport{}, ""
 	c := &cobra.Command{
-		Use: "endurance", Short: "Measure p99.9 latency per minute during a one-hour mixed workload", Long: enduranceHelp, Args: cobra.NoArgs, SilenceUsage: true,
-		Example: "  task bench:endurance -- --plot hour.svg\n  task bench:endurance -- --for 5m --rate 10000",
+		Use:          "endurance",
+		Short:        "Measure p99.9 latency per minute during a one-hour mixed workload",
+		Long:         enduranceHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
+		Example:      "  task bench:endurance -- --plot hour.svg\n  task bench:endurance -- --for 5m --rate 10000",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -78,10 +82,12 @@ func (h *EnduranceReport) measure(ctx context.Context, o *measure.Options) (err 
 	p.Pause, p.Retention = o.Duration/12, max(o.Duration/6, time.Minute) // allow time to consume the backlog
 	return measure.WithHost(func(host *measure.Host) error {
 		b := measure.NewBench(o, cluster.Start(host, 3, cluster.NoVerify()))
-		s, err := b.Measure(ctx, measure.Workload{Run: func(ctx context.Context, b *measure.Bench) (_ *measure.Sample, err error) {
-			h.Result, err = p.Run(ctx, b)
-			return &measure.Sample{}, err
-		}}, false)
+		s, err := b.Measure(ctx, measure.Workload{
+			Run: func(ctx context.Context, b *measure.Bench) (_ *measure.Sample, err error) {
+				h.Result, err = p.Run(ctx, b)
+				return &measure.Sample{}, err
+			},
+		}, false)
 		if err == nil {
 			h.Nodes = s.Nodes
 		}
@@ -91,17 +97,22 @@ func (h *EnduranceReport) measure(ctx context.Context, o *measure.Options) (err 
 
 // print reports the median window percentiles and maximum latency for each sixth of the run.
 func (h *EnduranceReport) print(w io.Writer) {
-	fmt.Fprintf(w, "troupe %s; %s, %d cores; %d records acknowledged and read; catching up at %.0f MiB/s\n\n", h.Versions.Troupe, h.Machine.CPU, h.Machine.Cores, h.Result.Records, h.Result.CatchUpMiBPerSec)
+	fmt.Fprintf(w, "troupe %s; %s, %d cores; %d records acknowledged and read; catching up at %.0f MiB/s\n\n",
+		h.Versions.Troupe, h.Machine.CPU, h.Machine.Cores, h.Result.Records, h.Result.CatchUpMiBPerSec)
 	t := measure.NewTable(w)
 	fmt.Fprintln(t, "until\tacknowledged: p50, ms\tp99\tp99.9\tmax\tread: p50\tp99\tp99.9\tmax\t")
 	const windows = 10
 	for at := 0; at < len(h.Result.Acknowledged); at += windows {
 		to := min(at+windows, len(h.Result.Acknowledged))
-		fmt.Fprintf(t, "%v\t%s\t%s\t\n", (time.Duration(to) * h.Plan.Window).Round(time.Second), formatWindows(h.Result.Acknowledged[at:to]), formatWindows(h.Result.Read[at:to]))
+		fmt.Fprintf(t, "%v\t%s\t%s\t\n", (time.Duration(to) * h.Plan.Window).Round(time.Second),
+			formatWindows(h.Result.Acknowledged[at:to]), formatWindows(h.Result.Read[at:to]))
 	}
 	t.Flush()
-	stalled := slices.DeleteFunc(slices.Clone(h.Result.Acknowledged), func(l *measure.Latency) bool { return l.Max <= mixedload.StallThresholdMS })
-	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n", len(stalled), len(h.Result.Acknowledged), mixedload.StallThresholdMS)
+	stalled := slices.DeleteFunc(slices.Clone(h.Result.Acknowledged), func(l *measure.Latency) bool {
+		return l.Max <= mixedload.StallThresholdMS
+	})
+	fmt.Fprintf(w, "\n%d of %d windows have a record that waited more than %d ms (goal 0)\n",
+		len(stalled), len(h.Result.Acknowledged), mixedload.StallThresholdMS)
 }
 
 // formatWindows formats the median percentiles and maximum latency of windows as table cells.
@@ -111,8 +122,10 @@ func formatWindows(windows []*measure.Latency) string {
 	for _, l := range windows {
 		runs, maxLatency = append(runs, &measure.Sample{Latency: l}), max(maxLatency, l.Max)
 	}
-	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f", measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P50 }),
-		measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P99 }), measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P999 }), maxLatency)
+	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%.1f",
+		measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P50 }),
+		measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P99 }),
+		measure.Median(runs, func(s *measure.Sample) float64 { return s.Latency.P999 }), maxLatency)
 }
 
 // writePlot writes the latency chart to path, unless path is empty.

@@ -38,8 +38,12 @@ type footprint struct {
 func FootprintCommand() *cobra.Command {
 	o := measure.Options{}
 	c := &cobra.Command{
-		Use: "footprint", Short: "Measure binary size, startup time and idle memory", Long: footprintHelp, Args: cobra.NoArgs, SilenceUsage: true,
-		Example: "  task bench:footprint\n  task bench:footprint -- --runs 1 --for 2m",
+		Use:          "footprint",
+		Short:        "Measure binary size, startup time and idle memory",
+		Long:         footprintHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
+		Example:      "  task bench:footprint\n  task bench:footprint -- --runs 1 --for 2m",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -96,8 +100,12 @@ func printFootprints(out io.Writer, nodes int, all []footprint) {
 	}
 	fmt.Fprintf(out, "%d node(s)  ready after %.2f s (goal 0.3); resident %.1f MiB (goal 45), %.1f MiB "+
 		"anonymous; used %.1f MiB\n", nodes,
-		measure.Median(all, func(f footprint) float64 { return f.ready.Seconds() }), mib(func(f footprint) int64 { return f.idle.Resident }),
-		mib(func(f footprint) int64 { return f.idle.Anonymous }), mib(func(f footprint) int64 { return f.used.Resident }))
+		measure.Median(all, func(f footprint) float64 { return f.ready.Seconds() }), mib(func(f footprint) int64 {
+			return f.idle.Resident
+		}),
+		mib(func(f footprint) int64 { return f.idle.Anonymous }), mib(func(f footprint) int64 {
+			return f.used.Resident
+		}))
 }
 
 // measure starts c and samples its idle memory before and after the first record.

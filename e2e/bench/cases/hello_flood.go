@@ -36,7 +36,8 @@ func runHelloFlood(ctx context.Context, t targetCluster, onStarted func()) (stri
 	}
 	onStarted()
 	all.Wait()
-	return fmt.Sprintf("%.0f incomplete handshakes per minute", float64(responses.Load())/time.Since(begin).Minutes()), first.Get()
+	return fmt.Sprintf("%.0f incomplete handshakes per minute",
+		float64(responses.Load())/time.Since(begin).Minutes()), first.Get()
 }
 
 // captureClientHello returns an encoded TLS ClientHello.

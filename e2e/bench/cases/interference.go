@@ -31,7 +31,8 @@ type targetCluster struct {
 
 // newProducer returns a client that produces uncompressed records to the topic.
 func (t targetCluster) newProducer(to kgo.Partitioner, more ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(more, kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.tlsConfig), kgo.DefaultProduceTopic(t.topic),
+	return kgo.NewClient(append(more, kgo.SeedBrokers(t.seeds...), kgo.DialTLSConfig(t.tlsConfig),
+		kgo.DefaultProduceTopic(t.topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(to))...)
 }
 
@@ -49,7 +50,8 @@ func (t targetCluster) partitionsOnLeaders(ctx context.Context, c *kgo.Client, n
 		}
 	}
 	if len(leaders) < nodes {
-		return nil, fmt.Errorf("need %d leader nodes, but only %d lead partitions of %s: increase --partitions", nodes, len(leaders), t.topic)
+		return nil, fmt.Errorf("need %d leader nodes, but only %d lead partitions of %s: increase --partitions",
+			nodes, len(leaders), t.topic)
 	}
 	return chosen, nil
 }
@@ -61,29 +63,37 @@ const interfereCommandName = "interfere"
 func InterfereCommand() *cobra.Command {
 	var t targetCluster
 	var authority string
-	c := &cobra.Command{Use: interfereCommandName + " NAME", Hidden: true, Args: cobra.ExactArgs(1), SilenceUsage: true, RunE: func(c *cobra.Command, args []string) error {
-		at := slices.IndexFunc(interferences, func(d interference) bool { return d.name == args[0] && d.run != nil })
-		if at < 0 {
-			return fmt.Errorf("unknown interference workload %q", args[0])
-		}
-		pem, err := os.ReadFile(authority)
-		if err != nil {
-			return err
-		}
-		t.tlsConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
-		t.tlsConfig.RootCAs.AppendCertsFromPEM(pem)
-		ctx, cancel := context.WithCancel(c.Context())
-		defer cancel()
-		go func() {
+	c := &cobra.Command{
+		Use:          interfereCommandName + " NAME",
+		Hidden:       true,
+		Args:         cobra.ExactArgs(1),
+		SilenceUsage: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			at := slices.IndexFunc(interferences, func(d interference) bool {
+				return d.name == args[0] && d.run != nil
+			})
+			if at < 0 {
+				return fmt.Errorf("unknown interference workload %q", args[0])
+			}
+			pem, err := os.ReadFile(authority)
+			if err != nil {
+				return err
+			}
+			t.tlsConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+			t.tlsConfig.RootCAs.AppendCertsFromPEM(pem)
+			ctx, cancel := context.WithCancel(c.Context())
 			defer cancel()
-			_, _ = io.Copy(io.Discard, c.InOrStdin()) // wait for the parent to finish or exit
-		}()
-		summary, err := interferences[at].run(ctx, t, func() { fmt.Fprintln(c.OutOrStdout(), "begun") })
-		if err == nil {
-			fmt.Fprintln(c.OutOrStdout(), summary)
-		}
-		return err
-	}}
+			go func() {
+				defer cancel()
+				_, _ = io.Copy(io.Discard, c.InOrStdin()) // wait for the parent to finish or exit
+			}()
+			summary, err := interferences[at].run(ctx, t, func() { fmt.Fprintln(c.OutOrStdout(), "begun") })
+			if err == nil {
+				fmt.Fprintln(c.OutOrStdout(), summary)
+			}
+			return err
+		},
+	}
 	c.Flags().StringSliceVar(&t.seeds, "seeds", nil, "addresses of brokers")
 	c.Flags().StringVar(&t.topic, "topic", "", "topic to produce to")
 	c.Flags().StringVar(&t.dir, "dir", "", "a directory on the disk of the nodes")
@@ -111,7 +121,8 @@ func runHandshakes(ctx context.Context, t targetCluster, onStarted func()) (stri
 	all.Wait()
 	rate := float64(started) / time.Since(begin).Minutes()
 	if rate < 0.9*handshakesPerMinute {
-		first.Set(fmt.Errorf("achieved only %.0f of %d handshakes per minute; the machine may be overloaded", rate, handshakesPerMinute))
+		first.Set(fmt.Errorf("achieved only %.0f of %d handshakes per minute; the machine may be overloaded",
+			rate, handshakesPerMinute))
 	}
 	return fmt.Sprintf("%.0f handshakes per minute", rate), first.Get()
 }
@@ -172,7 +183,8 @@ func (s *throttleObserver) summarize() (string, error) {
 	}
 	rate, quota := float64(s.sent)/measure.MiB/time.Since(s.since).Seconds(), float64(s.nodes*tenantQuota)/measure.MiB
 	if rate < quota*2/3 {
-		return "", fmt.Errorf("tenant achieved only %.1f of its %.0f MiB/s quota; the machine may be overloaded", rate, quota)
+		return "", fmt.Errorf("tenant achieved only %.1f of its %.0f MiB/s quota; the machine may be overloaded",
+			rate, quota)
 	}
 	return fmt.Sprintf("%.1f MiB/s from a tenant throttled to %.0f MiB/s", rate, quota), nil
 }
@@ -194,10 +206,15 @@ func runThrottledTenant(ctx context.Context, t targetCluster, nodes int, onStart
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watchdog := time.AfterFunc(time.Minute, cancel) // an unthrottled tenant would fill the disk
-	hook := &throttleObserver{nodes: nodes, onAllThrottled: func() { watchdog.Stop(); onStarted() }, throttledBy: map[int32]bool{}}
+	hook := &throttleObserver{
+		nodes:          nodes,
+		onAllThrottled: func() { watchdog.Stop(); onStarted() },
+		throttledBy:    map[int32]bool{},
+	}
 	// With the default 10 s timeout, the client would resend throttled requests on a new
 	// connection.
-	client, err := t.newProducer(kgo.ManualPartitioner(), kgo.ClientID(id), kgo.WithHooks(hook), kgo.RequestTimeoutOverhead(time.Minute))
+	client, err := t.newProducer(kgo.ManualPartitioner(), kgo.ClientID(id), kgo.WithHooks(hook),
+		kgo.RequestTimeoutOverhead(time.Minute))
 	if err != nil {
 		return "", err
 	}
@@ -210,11 +227,12 @@ func runThrottledTenant(ctx context.Context, t targetCluster, nodes int, onStart
 	_, _ = rand.Read(value) // never fails
 	var first measure.FirstError
 	for n := 0; ctx.Err() == nil; n++ {
-		client.Produce(ctx, &kgo.Record{Value: value, Partition: partitions[n%len(partitions)]}, func(_ *kgo.Record, err error) {
-			if err != nil && ctx.Err() == nil {
-				first.Set(err)
-			}
-		})
+		client.Produce(ctx, &kgo.Record{Value: value, Partition: partitions[n%len(partitions)]},
+			func(_ *kgo.Record, err error) {
+				if err != nil && ctx.Err() == nil {
+					first.Set(err)
+				}
+			})
 	}
 	summary, err := hook.summarize()
 	return summary, errors.Join(err, first.Get(), drainTenant(client, id))
@@ -233,7 +251,8 @@ func drainTenant(client *kgo.Client, id string) error {
 func setProduceQuota(ctx context.Context, c *kgo.Client, id string, rate float64) error {
 	name := id
 	set, err := kadm.NewClient(c).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &name}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: &name}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
 	}})
 	if err == nil {
 		err = set[0].Err

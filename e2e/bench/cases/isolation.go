@@ -27,8 +27,10 @@ type interference struct {
 
 // interferences lists the workloads. "none" measures the noise that a real effect must exceed.
 var interferences = []interference{
-	{"none", nil, 0}, {"handshakes", runHandshakes, 0}, {"tenant-one", runTenantOnOneNode, 3 * minTenantDuration}, {"tenant", runTenantOnAllNodes, minTenantDuration},
-	{"hello-flood", runHelloFlood, 0}, {"local-handshakes", runLocalHandshakes, 0}, {"paced-tenant", runPacedTenant, 0}, {"disk", runDiskWrites, 0},
+	{"none", nil, 0}, {"handshakes", runHandshakes, 0}, {"tenant-one", runTenantOnOneNode, 3 * minTenantDuration},
+	{"tenant", runTenantOnAllNodes, minTenantDuration},
+	{"hello-flood", runHelloFlood, 0}, {"local-handshakes", runLocalHandshakes, 0}, {"paced-tenant", runPacedTenant, 0},
+	{"disk", runDiskWrites, 0},
 }
 
 // maxP99Ratio is the target limit for probe p99 latency relative to the baseline.
@@ -50,7 +52,8 @@ func runIsolation(ctx context.Context, o *measure.Options, d *securityProfile, r
 			return fmt.Errorf("%s: %w", x.name, err)
 		}
 		fmt.Fprintf(out, "%-16s %v (goal %.2f×)\n", x.name, all, maxP99Ratio)
-		fmt.Fprintf(out, "%-16s probe rate %d records/s; baseline CPU idle %.0f %%\n", x.name, rate, 100*all.medianIdle())
+		fmt.Fprintf(out, "%-16s probe rate %d records/s; baseline CPU idle %.0f %%\n",
+			x.name, rate, 100*all.medianIdle())
 		if quiet := all.withLowSteal(); 0 < len(quiet) && len(quiet) < len(all) {
 			fmt.Fprintf(out, "%-16s runs with low CPU steal: %v\n", x.name, quiet)
 		}
@@ -60,7 +63,9 @@ func runIsolation(ctx context.Context, o *measure.Options, d *securityProfile, r
 
 // measurePairs measures the probe with and without x. The order alternates to cancel drift in disk
 // speed. Topics are reused so that the partition count stays constant.
-func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *measure.Bench, rate, runs int) (all runPairs, err error) {
+func (x interference) measurePairs(
+	ctx context.Context, d *securityProfile, b *measure.Bench, rate, runs int,
+) (all runPairs, err error) {
 	probeTopic, loadTopic := b.CreateTopic(b.Partitions), b.CreateTopic(b.Partitions)
 	b = b.With(func(o *measure.Options) { o.Duration = max(o.Duration, x.minDuration) })
 	probe := func() (*measure.Sample, error) { return measure.OpenLoopTo(ctx, b, probeTopic, rate, 0) }
@@ -73,7 +78,10 @@ func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *m
 				p.idle = measure.ReadCPUTicks().IdleSince(before)
 				return err
 			},
-			func() (err error) { p.loaded, err = p99Of(x.measureDuring(ctx, d, b, loadTopic, probe)); return err },
+			func() (err error) {
+				p.loaded, err = p99Of(x.measureDuring(ctx, d, b, loadTopic, probe))
+				return err
+			},
 		}
 		if run%2 == 1 {
 			slices.Reverse(steps)
@@ -86,7 +94,8 @@ func (x interference) measurePairs(ctx context.Context, d *securityProfile, b *m
 		}
 		p.stolen = measure.ReadCPUTicks().StolenSince(before)
 		all = append(all, p)
-		measure.Logf("%-16s p99 %.2f ms baseline, %.2f ms with interference; CPU steal %.0f %%", x.name, p.baseline, p.loaded, 100*p.stolen)
+		measure.Logf("%-16s p99 %.2f ms baseline, %.2f ms with interference; CPU steal %.0f %%",
+			x.name, p.baseline, p.loaded, 100*p.stolen)
 	}
 	return all, nil
 }
@@ -99,7 +108,9 @@ func p99Of(s *measure.Sample, err error) (float64, error) {
 }
 
 // measureDuring runs probe while x generates load on a separate topic.
-func (x interference) measureDuring(ctx context.Context, d *securityProfile, b *measure.Bench, topic string, probe func() (*measure.Sample, error)) (*measure.Sample, error) {
+func (x interference) measureDuring(
+	ctx context.Context, d *securityProfile, b *measure.Bench, topic string, probe func() (*measure.Sample, error),
+) (*measure.Sample, error) {
 	end, err := x.startProcess(ctx, d, b, topic)
 	if err != nil {
 		return nil, err
@@ -115,7 +126,9 @@ func (x interference) measureDuring(ctx context.Context, d *securityProfile, b *
 
 // startProcess runs x in a child process; end stops it and returns its summary. The process has
 // idle priority to model remote clients, which use no broker or probe CPU.
-func (x interference) startProcess(ctx context.Context, d *securityProfile, b *measure.Bench, topic string) (end func() (string, error), err error) {
+func (x interference) startProcess(
+	ctx context.Context, d *securityProfile, b *measure.Bench, topic string,
+) (end func() (string, error), err error) {
 	if x.run == nil {
 		return func() (string, error) { return "none", nil }, nil
 	}
@@ -123,7 +136,8 @@ func (x interference) startProcess(ctx context.Context, d *securityProfile, b *m
 	if err != nil {
 		return nil, err
 	}
-	c := lowPriorityCommand(ctx, self, interfereCommandName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","), "--authority", d.caFile, "--topic", topic, "--dir", b.Dir)
+	c := lowPriorityCommand(ctx, self, interfereCommandName, x.name, "--seeds", strings.Join(b.Cluster.Seeds(), ","),
+		"--authority", d.caFile, "--topic", topic, "--dir", b.Dir)
 	// Limit GC: even at idle priority, two parallel collections per second raised the probe's p99.
 	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=256MiB")
 	in, err := c.StdinPipe()

@@ -40,7 +40,11 @@ func NetworkDelayCommand() *cobra.Command {
 	o := measure.Options{}
 	var trips []time.Duration
 	c := &cobra.Command{
-		Use: "network-delay", Short: "Measure performance with network latency between nodes", Long: networkDelayHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use:          "network-delay",
+		Short:        "Measure performance with network latency between nodes",
+		Long:         networkDelayHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 		Example: "  go run ./e2e/bench network-delay --for 4s\n" +
 			"  go run ./e2e/bench network-delay --rtt 10ms --only sequential --runs 5",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -54,7 +58,9 @@ func NetworkDelayCommand() *cobra.Command {
 	o.BatchBytes, f.Lookup("batch").DefValue = 1<<20, strconv.Itoa(1<<20)
 	f.IntVar(&o.Runs, "runs", 1, "number of runs per round-trip time")
 	f.StringSliceVar(&o.Only, "only", nil, "workloads to run: sequential, throughput, single-partition")
-	f.DurationSliceVar(&trips, "rtt", []time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond}, "round-trip times between nodes")
+	f.DurationSliceVar(&trips, "rtt", []time.Duration{
+		0, 2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond,
+	}, "round-trip times between nodes")
 	return c
 }
 
@@ -76,12 +82,18 @@ func runNetworkDelay(ctx context.Context, o *measure.Options, trips []time.Durat
 		}
 	}
 	t := measure.NewTable(out)
-	fmt.Fprintln(t, "RTT\techo: p50, ms\tsequential: p50\tp99\tthroughput, MiB/s\ts/GiB\tsingle-partition, MiB/s\ts/GiB\t")
+	fmt.Fprintln(t,
+		"RTT\techo: p50, ms\tsequential: p50\tp99\tthroughput, MiB/s\ts/GiB\tsingle-partition, MiB/s\ts/GiB\t")
 	speed, cost := (*measure.Sample).MiBPerSec, (*measure.Sample).CPUPerGiB
-	p50, p99 := func(s *measure.Sample) float64 { return s.Latency.P50 }, func(s *measure.Sample) float64 { return s.Latency.P99 }
+	p50, p99 := func(s *measure.Sample) float64 {
+		return s.Latency.P50
+	}, func(s *measure.Sample) float64 { return s.Latency.P99 }
 	for _, a := range all {
-		fmt.Fprintln(t, strings.Join([]string{a.rtt.String(), a.formatMedian("echo", p50), a.formatMedian("sequential", p50), a.formatMedian("sequential", p99),
-			a.formatMedian("throughput", speed), a.formatMedian("throughput", cost), a.formatMedian("single-partition", speed), a.formatMedian("single-partition", cost), ""}, "\t"))
+		fmt.Fprintln(t,
+			strings.Join([]string{a.rtt.String(), a.formatMedian("echo", p50), a.formatMedian("sequential", p50),
+				a.formatMedian("sequential", p99),
+				a.formatMedian("throughput", speed), a.formatMedian("throughput", cost),
+				a.formatMedian("single-partition", speed), a.formatMedian("single-partition", cost), ""}, "\t"))
 	}
 	return t.Flush()
 }
@@ -111,11 +123,16 @@ func (a *delayResults) measure(ctx context.Context, o *measure.Options) error {
 			return err
 		}
 		onOne := b.With(func(o *measure.Options) { o.Partitions = 1 })
-		return errors.Join(a.run(ctx, onOne, "sequential", measure.ProduceSequentially), a.run(ctx, b, "throughput", measure.ThroughputWorkload(0)), a.run(ctx, onOne, "single-partition", measure.ThroughputWorkload(0)))
+		return errors.Join(a.run(ctx, onOne, "sequential", measure.ProduceSequentially),
+			a.run(ctx, b, "throughput", measure.ThroughputWorkload(0)),
+			a.run(ctx, onOne, "single-partition", measure.ThroughputWorkload(0)))
 	})
 }
 
-func (a *delayResults) run(ctx context.Context, b *measure.Bench, workload string, run func(context.Context, *measure.Bench) (*measure.Sample, error)) error {
+func (a *delayResults) run(
+	ctx context.Context, b *measure.Bench, workload string,
+	run func(context.Context, *measure.Bench) (*measure.Sample, error),
+) error {
 	if !b.IsSelected(workload) {
 		return nil
 	}

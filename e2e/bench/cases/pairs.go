@@ -55,8 +55,10 @@ func medianConfidenceInterval(sorted []float64) (lower, upper float64) {
 
 // String reports the ratio of medians, and the median ratio with its confidence interval.
 func (all runPairs) String() string {
-	baseline, loaded := measure.Median(all, func(p runPair) float64 { return p.baseline }), measure.Median(all, func(p runPair) float64 { return p.loaded })
+	baseline, loaded := measure.Median(all, func(p runPair) float64 { return p.baseline }),
+		measure.Median(all, func(p runPair) float64 { return p.loaded })
 	lower, upper := medianConfidenceInterval(all.ratios())
 	return fmt.Sprintf("probe p99 %.2f ms, baseline %.2f ms: %.2f×; median of %d pairs %.2f×, confidence "+
-		"interval %.2f to %.2f", loaded, baseline, loaded/baseline, len(all), measure.Median(all, runPair.ratio), lower, upper)
+		"interval %.2f to %.2f", loaded, baseline, loaded/baseline, len(all), measure.Median(all, runPair.ratio),
+		lower, upper)
 }

@@ -34,7 +34,8 @@ func startProbe(ctx context.Context, b *measure.Bench, rate int) (*latencyProbe,
 		return nil, err
 	}
 	o := &latencyProbe{process: exec.CommandContext(ctx, "nice", "-n", "-10", self, probeCommandName,
-		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--topic", b.CreateTopic(b.Partitions), "--rate", strconv.Itoa(rate))}
+		"--seeds", strings.Join(b.Cluster.Seeds(), ","), "--topic", b.CreateTopic(b.Partitions),
+		"--rate", strconv.Itoa(rate))}
 	o.process.Stderr = os.Stderr
 	if o.in, err = o.process.StdinPipe(); err != nil {
 		return nil, err
@@ -66,28 +67,35 @@ func ProbeCommand() *cobra.Command {
 	var seeds []string
 	var topic string
 	var rate int
-	c := &cobra.Command{Use: probeCommandName, Hidden: true, Args: cobra.NoArgs, SilenceUsage: true, RunE: func(c *cobra.Command, _ []string) error {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
-			kgo.MaxBufferedRecords(1<<20))
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		ctx, stop := context.WithCancel(c.Context())
-		defer stop()
-		var writes latencyRecorder
-		go func() {
-			value := make([]byte, 1<<10)
-			_ = measure.Pace(ctx, rate, 24*time.Hour, func(due time.Time) { // until it is stopped
-				cl.Produce(ctx, &kgo.Record{Value: value}, func(*kgo.Record, error) { writes.add(time.Since(due)) })
-			})
-		}()
-		for input := bufio.NewScanner(c.InOrStdin()); input.Scan(); {
-			elapsed := writes.drain()
-			fmt.Fprintf(c.OutOrStdout(), "p99 %.0f, max %.0f ms\n", elapsed.P99, elapsed.Max)
-		}
-		return nil
-	}}
+	c := &cobra.Command{
+		Use:          probeCommandName,
+		Hidden:       true,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
+		RunE: func(c *cobra.Command, _ []string) error {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0),
+				kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+				kgo.MaxBufferedRecords(1<<20))
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			ctx, stop := context.WithCancel(c.Context())
+			defer stop()
+			var writes latencyRecorder
+			go func() {
+				value := make([]byte, 1<<10)
+				_ = measure.Pace(ctx, rate, 24*time.Hour, func(due time.Time) { // until it is stopped
+					cl.Produce(ctx, &kgo.Record{Value: value}, func(*kgo.Record, error) { writes.add(time.Since(due)) })
+				})
+			}()
+			for input := bufio.NewScanner(c.InOrStdin()); input.Scan(); {
+				elapsed := writes.drain()
+				fmt.Fprintf(c.OutOrStdout(), "p99 %.0f, max %.0f ms\n", elapsed.P99, elapsed.Max)
+			}
+			return nil
+		},
+	}
 	c.Flags().StringSliceVar(&seeds, "seeds", nil, "addresses of brokers")
 	c.Flags().StringVar(&topic, "topic", "", "topic to produce to")
 	c.Flags().IntVar(&rate, "rate", 0, "records produced per second")

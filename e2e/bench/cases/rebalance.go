@@ -44,7 +44,11 @@ type rebalanceConfig struct {
 func RebalanceCommand() *cobra.Command {
 	g := rebalanceConfig{Options: &measure.Options{}}
 	c := &cobra.Command{
-		Use: "rebalance", Short: "Measure rebalances with 10,000 members in 100 groups", Long: rebalanceHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use:          "rebalance",
+		Short:        "Measure rebalances with 10,000 members in 100 groups",
+		Long:         rebalanceHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -65,13 +69,15 @@ func (g *rebalanceConfig) run(ctx context.Context, out io.Writer) error {
 	if err := g.ValidateCommon(); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(g.kinds, func(k string) bool { return !slices.Contains(rebalance.Kinds(), k) }); i >= 0 || len(g.kinds) == 0 {
+	if i := slices.IndexFunc(g.kinds, func(k string) bool { return !slices.Contains(rebalance.Kinds(), k) }); i >= 0 ||
+		len(g.kinds) == 0 {
 		return fmt.Errorf("--kinds must be one or more of %s", strings.Join(rebalance.Kinds(), ", "))
 	}
 	os.Setenv("E2E_BIN", g.Binary)
 	os.Setenv("TMPDIR", g.Dir)
 	return measure.WithHost(func(h *measure.Host) error {
-		b := measure.NewBench(g.Options, cluster.Start(h, 3, cluster.NoVerify(), cluster.Set("offsets.topic.num.partitions", "50"), cluster.Set("group.initial.rebalance.delay.ms", "3000")))
+		b := measure.NewBench(g.Options, cluster.Start(h, 3, cluster.NoVerify(),
+			cluster.Set("offsets.topic.num.partitions", "50"), cluster.Set("group.initial.rebalance.delay.ms", "3000")))
 		c, err := g.newGroupFleet(ctx, b)
 		if err != nil {
 			return err
@@ -92,7 +98,9 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 		do              func(context.Context)
 	}{
 		{"baseline", false, func(ctx context.Context) { sleepContext(ctx, c.Duration) }},
-		{fmt.Sprintf("%d join", c.config.groups*c.config.members), false, func(ctx context.Context) { c.addMembers(ctx, c.config.members) }},
+		{fmt.Sprintf("%d join", c.config.groups*c.config.members), false, func(ctx context.Context) {
+			c.addMembers(ctx, c.config.members)
+		}},
 		{"half of them leave", false, func(ctx context.Context) { c.removeMembers(ctx, c.config.members/2) }},
 		{"replacements join", false, func(ctx context.Context) { c.addMembers(ctx, c.config.members/2) }},
 		{"a node is killed", true, func(context.Context) { c.Cluster.Nodes[0].Kill() }},
@@ -105,7 +113,9 @@ func (c *groupFleet) runPhases(ctx context.Context, out io.Writer) error {
 }
 
 // runPhase calls do, waits for all groups to stabilize and prints the results.
-func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, requireResponse bool, do func(context.Context)) error {
+func (c *groupFleet) runPhase(
+	ctx context.Context, out io.Writer, name string, requireResponse bool, do func(context.Context),
+) error {
 	before, err := compare.ReadUsages(c.Bench)
 	if err != nil {
 		return err
@@ -130,7 +140,8 @@ func (c *groupFleet) runPhase(ctx context.Context, out io.Writer, name string, r
 	}
 	heartbeats := c.heartbeats.drain()
 	probe, err := c.probe.readLatency()
-	fmt.Fprintf(out, "%-20s stable %s; heartbeats p99 %.0f, max %.0f ms; probe %s; nodes %s\n", name, stableTimes, heartbeats.P99, heartbeats.Max, probe, formatUsageDelta(before, after))
+	fmt.Fprintf(out, "%-20s stable %s; heartbeats p99 %.0f, max %.0f ms; probe %s; nodes %s\n",
+		name, stableTimes, heartbeats.P99, heartbeats.Max, probe, formatUsageDelta(before, after))
 	return err
 }
 
@@ -170,7 +181,8 @@ func (c *groupFleet) awaitStable(ctx context.Context, since, respondedSince time
 			}
 		}
 		if time.Since(since) > c.config.timeout {
-			return "", fmt.Errorf("members or partitions are idle after %s: %s", c.config.timeout, strings.Join(idle, ", "))
+			return "", fmt.Errorf("members or partitions are idle after %s: %s",
+				c.config.timeout, strings.Join(idle, ", "))
 		}
 	}
 	var all []string

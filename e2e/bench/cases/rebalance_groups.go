@@ -40,7 +40,8 @@ func (g *rebalanceConfig) newGroupFleet(ctx context.Context, b *measure.Bench) (
 	topic := rebalance.Topic{Name: name, ID: found[name].ID, Partitions: int32(g.members)}
 	for i := range g.groups {
 		group := rebalance.NewGroup(fmt.Sprint(c.groupType(i), "-", i), c.groupType(i), topic)
-		c.groups, c.members, c.coordinators = append(c.groups, group), append(c.members, nil), append(c.coordinators, &coordinatorCache{admin: c.admin, group: group.Name})
+		c.groups, c.members, c.coordinators = append(c.groups, group), append(c.members, nil),
+			append(c.coordinators, &coordinatorCache{admin: c.admin, group: group.Name})
 	}
 	return c, nil
 }
@@ -52,7 +53,11 @@ func (c *groupFleet) addMembers(ctx context.Context, n int) {
 	for i, g := range c.groups {
 		for range n {
 			c.joinCount++
-			s := &memberClient{Member: g.Join(fmt.Sprintf("%s-%d", g.Name, c.joinCount)), coordinator: c.coordinators[i], heartbeats: &c.heartbeats}
+			s := &memberClient{
+				Member:      g.Join(fmt.Sprintf("%s-%d", g.Name, c.joinCount)),
+				coordinator: c.coordinators[i],
+				heartbeats:  &c.heartbeats,
+			}
 			var memberCtx context.Context
 			memberCtx, s.stop = context.WithCancel(ctx)
 			s.running.Go(func() { s.runLoop(memberCtx) })

@@ -114,7 +114,8 @@ func (s *memberClient) roundTrip(ctx context.Context, r kmsg.Request) (kmsg.Resp
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })()
-	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("storm")).AppendRequest(nil, r, 1)); err != nil {
+	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("storm")).AppendRequest(nil, r,
+		1)); err != nil {
 		return nil, err
 	}
 	var size [4]byte

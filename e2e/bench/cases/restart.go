@@ -61,8 +61,12 @@ func RestartCommand() *cobra.Command {
 	var gibs float64
 	var nodes int
 	c := &cobra.Command{
-		Use: "restart", Short: "Measure crash recovery time with a large data set", Long: restartHelp, Args: cobra.NoArgs, SilenceUsage: true,
-		Example: "  task bench:restart\n  task bench:restart -- --gib 2 --nodes 3",
+		Use:          "restart",
+		Short:        "Measure crash recovery time with a large data set",
+		Long:         restartHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
+		Example:      "  task bench:restart\n  task bench:restart -- --gib 2 --nodes 3",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -118,7 +122,9 @@ func runRestart(ctx context.Context, o *measure.Options, nodes int, bytes int64)
 func (r *RestartReport) measure(ctx context.Context, b *measure.Bench, bytes int64) error {
 	compare.StartCluster(b)
 	measure.Logf("writing %.1f GiB to %d partitions", float64(bytes)/measure.GiB, b.Partitions)
-	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool { return int64(sent)*int64(b.RecordBytes) < bytes })
+	s, err := measure.RunThroughput(ctx, b, 1, restartLinger, func(_ time.Duration, sent int) bool {
+		return int64(sent)*int64(b.RecordBytes) < bytes
+	})
 	if err != nil {
 		return err
 	}
@@ -148,7 +154,8 @@ func checkFreeSpace(dir string, bytes int64) error {
 	}
 	free, need := int64(s.Bavail)*int64(s.Bsize), bytes+bytes/8+2*measure.GiB
 	if free < need {
-		return fmt.Errorf("%s has %.1f GiB free, need %.1f GiB: free disk space, change --dir, or reduce --gib or --nodes",
+		return fmt.Errorf(
+			"%s has %.1f GiB free, need %.1f GiB: free disk space, change --dir, or reduce --gib or --nodes",
 			dir, float64(free)/measure.GiB, float64(need)/measure.GiB)
 	}
 	return nil
@@ -168,13 +175,15 @@ func restartAll(ctx context.Context, b *measure.Bench, dropCache bool) (*restart
 	}
 	ctx, cancel := context.WithTimeout(ctx, measure.ConsumeTimeout)
 	defer cancel()
-	base := append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.RecordRetries(1<<20), kgo.DefaultProduceTopic(b.Dataset.Topic))
+	base := append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.RecordRetries(1<<20),
+		kgo.DefaultProduceTopic(b.Dataset.Topic))
 	producer, err := b.NewClient(append(base, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return nil, err
 	}
 	defer producer.Close()
-	consumer, err := b.NewClient(append(base, kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	consumer, err := b.NewClient(append(base, kgo.ConsumeTopics(b.Dataset.Topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -248,14 +257,19 @@ const restartGoal = 3.0 // seconds, for 10 GB in 1,000 partitions
 
 // print writes a line for each start.
 func (r *RestartReport) print(w io.Writer) {
-	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n", r.Versions.Troupe, r.Versions.Go, r.Machine.CPU, r.Machine.Cores,
+	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n",
+		r.Versions.Troupe, r.Versions.Go, r.Machine.CPU, r.Machine.Cores,
 		r.Machine.Memory, r.Machine.Kernel, r.Machine.FileSystem, r.Machine.Load)
-	fmt.Fprintf(w, "kill -9 of %d of %d nodes with %.1f GiB in %d partitions each (written in %.0f s), seconds from the start; goal: serving within %g\n\n",
+	fmt.Fprintf(w,
+		"kill -9 of %d of %d nodes with %.1f GiB in %d partitions each (written in %.0f s), seconds from the start; goal: serving within %g\n\n",
 		r.Nodes, r.Nodes, float64(r.Bytes)/measure.GiB, r.Partitions, r.FillSeconds, restartGoal)
 	t := measure.NewTable(w)
-	fmt.Fprintln(t, strings.Join([]string{"pages", "ready", "acknowledged", "all partitions", "fetched", "serving", "resident MiB", ""}, "\t"))
+	fmt.Fprintln(t, strings.Join([]string{
+		"pages", "ready", "acknowledged", "all partitions", "fetched", "serving", "resident MiB", "",
+	}, "\t"))
 	for _, s := range r.Starts {
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t\n", s.Pages, s.Ready, s.Acknowledged, s.All, s.Fetched, s.timeToServe(), s.Resident)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t\n", s.Pages, s.Ready, s.Acknowledged, s.All, s.Fetched,
+			s.timeToServe(), s.Resident)
 	}
 	t.Flush()
 }

@@ -39,7 +39,11 @@ func ScaleCommand() *cobra.Command {
 	o := measure.Options{}
 	var sizes []int
 	c := &cobra.Command{
-		Use: "scale", Short: "Measure topic creation, idle cost, latency, failover and restart with many partitions", Long: scaleHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use:          "scale",
+		Short:        "Measure topic creation, idle cost, latency, failover and restart with many partitions",
+		Long:         scaleHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -95,7 +99,8 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 
 // print writes one column for each number of partitions.
 func (s *ScaleReport) print(w io.Writer) {
-	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n\n", s.Versions.Troupe, s.Versions.Go, s.Machine.CPU, s.Machine.Cores,
+	fmt.Fprintf(w, "troupe %s, %s; %s, %d cores, %s, Linux %s, %s; load %s\n\n",
+		s.Versions.Troupe, s.Versions.Go, s.Machine.CPU, s.Machine.Cores,
 		s.Machine.Memory, s.Machine.Kernel, s.Machine.FileSystem, s.Machine.Load)
 	t := measure.NewTable(w)
 	fmt.Fprint(t, "partitions\t")

@@ -58,7 +58,9 @@ func newSecurityProfiles(dir string) ([]securityProfile, error) {
 		return nil, err
 	}
 	member := certs.Member{Cluster: "bench", Node: certs.AnyNode}
-	certificate, key, err := authority.Issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}, URI: member.URI().String()})
+	certificate, key, err := authority.Issue(certs.Request{
+		Name: "broker", Hosts: []string{"127.0.0.1"}, URI: member.URI().String(),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -72,15 +74,26 @@ func newSecurityProfiles(dir string) ([]securityProfile, error) {
 	maps.Copy(peerTLS, clientTLS)
 	return []securityProfile{
 		{name: profilePlaintext, baseline: profilePlaintext, goal: 1},
-		{name: profileTLS, baseline: profilePlaintext, goal: 0.85, tlsConfig: tlsConfig, caFile: caFile, settings: clientTLS},
+		{
+			name:      profileTLS,
+			baseline:  profilePlaintext,
+			goal:      0.85,
+			tlsConfig: tlsConfig,
+			caFile:    caFile,
+			settings:  clientTLS,
+		},
 		{name: profileACLs, baseline: profilePlaintext, goal: 0.99, acls: unrelatedACLs, settings: map[string]string{
 			"authorizer.class.name": configdef.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
 		}},
 		{name: profilePeerTLS, baseline: profileKafkaTLS, goal: 1.5, tlsConfig: tlsConfig, settings: peerTLS},
-		{name: profileKafkaTLS, baseline: profileKafkaTLS, goal: 1, tlsConfig: tlsConfig, kafka: true, settings: map[string]string{
-			"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
-			"ssl.keystore.type": "PEM", "ssl.keystore.location": certFile, "ssl.truststore.type": "PEM", "ssl.truststore.location": caFile,
-		}},
+		{name: profileKafkaTLS, baseline: profileKafkaTLS, goal: 1, tlsConfig: tlsConfig, kafka: true,
+			settings: map[string]string{
+				"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
+				"inter.broker.listener.name":     "PLAINTEXT",
+				"ssl.keystore.type":              "PEM", "ssl.keystore.location": certFile,
+				"ssl.truststore.type":     "PEM",
+				"ssl.truststore.location": caFile,
+			}},
 	}, errors.Join(os.WriteFile(certFile, append(key, certificate...), 0o600), os.WriteFile(caFile, public, 0o600))
 }
 
@@ -112,7 +125,11 @@ from 1.2 requires hundreds of run pairs, so the report includes a confidence int
 func SecurityCommand() *cobra.Command {
 	o, probeRate := measure.Options{}, 0
 	c := &cobra.Command{
-		Use: "security", Short: "Measure TLS and ACL overhead, and isolation between clients", Long: securityHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use:          "security",
+		Short:        "Measure TLS and ACL overhead, and isolation between clients",
+		Long:         securityHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 		Example: "  go run ./e2e/bench security --for 4s --runs 4\n  go run ./e2e/bench security --only TLS-nodes,Kafka-TLS\n" +
 			"  go run ./e2e/bench security --only none,handshakes,tenant --for 1s --runs 25",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -147,7 +164,8 @@ func runSecurity(ctx context.Context, o *measure.Options, probeRate int, out io.
 	os.Setenv("E2E_BIN", o.Binary)
 	os.Setenv("TMPDIR", o.Dir)
 	clientTLS := all[slices.IndexFunc(all, func(d securityProfile) bool { return d.name == profileTLS })]
-	if err := compareThroughput(ctx, o, slices.DeleteFunc(all, func(d securityProfile) bool { return !o.IsSelected(d.name) }), out); err != nil {
+	if err := compareThroughput(ctx, o,
+		slices.DeleteFunc(all, func(d securityProfile) bool { return !o.IsSelected(d.name) }), out); err != nil {
 		return err
 	}
 	return runIsolation(ctx, o, &clientTLS, probeRate, out)
@@ -169,9 +187,11 @@ func compareThroughput(ctx context.Context, o *measure.Options, all []securityPr
 	}
 	for _, d := range all {
 		speed := measure.Median(runs[d.name], (*measure.Sample).MiBPerSec)
-		fmt.Fprintf(out, "%-9s %6.1f MiB/s  %5.1f s/GiB", d.name, speed, measure.Median(runs[d.name], (*measure.Sample).CPUPerGiB))
+		fmt.Fprintf(out, "%-9s %6.1f MiB/s  %5.1f s/GiB",
+			d.name, speed, measure.Median(runs[d.name], (*measure.Sample).CPUPerGiB))
 		if of := runs[d.baseline]; d.baseline != d.name && of != nil {
-			fmt.Fprintf(out, "  %.2f× %s (goal %.2f×)", speed/measure.Median(of, (*measure.Sample).MiBPerSec), d.baseline, d.goal)
+			fmt.Fprintf(out, "  %.2f× %s (goal %.2f×)",
+				speed/measure.Median(of, (*measure.Sample).MiBPerSec), d.baseline, d.goal)
 		}
 		fmt.Fprintln(out)
 	}
@@ -230,8 +250,10 @@ func (d *securityProfile) createACLs(ctx context.Context, admin *kadm.Client) er
 	if d.acls == 0 {
 		return nil
 	}
-	all := kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Topics("*").Groups("*").Clusters().Operations(kmsg.ACLOperationAll).ResourcePatternType(kmsg.ACLResourcePatternTypeLiteral)
-	others := kadm.NewACLs().Allow("User:other").AllowHosts("*").Operations(kmsg.ACLOperationRead).ResourcePatternType(kmsg.ACLResourcePatternTypePrefixed)
+	all := kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Topics("*").Groups("*").Clusters().Operations(
+		kmsg.ACLOperationAll).ResourcePatternType(kmsg.ACLResourcePatternTypeLiteral)
+	others := kadm.NewACLs().Allow("User:other").AllowHosts("*").Operations(kmsg.ACLOperationRead).ResourcePatternType(
+		kmsg.ACLResourcePatternTypePrefixed)
 	var names []string
 	for n := range d.acls {
 		names = append(names, fmt.Sprint("bench-other-", n))

@@ -74,7 +74,8 @@ var loadGroups = []caseGroup{
 	}},
 	{"many", []benchCase{
 		{"rate-1000-1000", with1000Partitions(atRate(1000, 0)), []metric{
-			{"1,000/s on 1,000 partitions: p50", "ms", p50, false, []goal{{kafkaName, 0.1}, {singlePartitionTitle, 1.5}}},
+			{"1,000/s on 1,000 partitions: p50", "ms", p50, false,
+				[]goal{{kafkaName, 0.1}, {singlePartitionTitle, 1.5}}},
 			{"  p99", "ms", p99, false, nil},
 		}},
 	}},
@@ -83,27 +84,33 @@ var loadGroups = []caseGroup{
 			{"256 B records, 5 ms linger, 100,000/s: p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
 		}},
 		{"small-throughput", withSmallRecords(measure.ThroughputWorkload(5 * time.Millisecond)), []metric{
-			{"256 B records, 5 ms linger: throughput", "k/s", func(s *measure.Sample) float64 { return s.Rate() / 1000 }, true, []goal{{kafkaName, 1}}},
+			{"256 B records, 5 ms linger: throughput", "k/s",
+				func(s *measure.Sample) float64 { return s.Rate() / 1000 }, true, []goal{{kafkaName, 1}}},
 		}},
 	}},
 	{"throughput", []benchCase{
 		{"throughput", measure.ThroughputWorkload(0), []metric{
-			{throughputTitle, "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {flushedName, 2}, {"", 200}}},
+			{throughputTitle, "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{kafkaName, 2}, {flushedName, 2}, {"", 200}}},
 			{"  broker CPU time", "s/GiB", (*measure.Sample).CPUPerGiB, false, []goal{{kafkaName, 0.45}, {"", 7}}},
 			{"  write amplification per node", "B", (*measure.Sample).WriteAmplification, false, []goal{{"", 1.15}}},
-			{"  resident memory of the largest node", "MiB", (*measure.Sample).MaxResidentMiB, false, []goal{{"", 600}}},
+			{"  resident memory of the largest node", "MiB", (*measure.Sample).MaxResidentMiB, false,
+				[]goal{{"", 600}}},
 			{"  anonymous memory", "MiB", (*measure.Sample).MaxAnonymousMiB, false, []goal{{"", 200}}},
 		}},
 		{"consume", measure.Consume, []metric{
-			{"consume from the start, just written", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {"", 1100}}},
+			{"consume from the start, just written", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{kafkaName, 2}, {"", 1100}}},
 		}},
 		{"consume-cold", measure.ColdConsume, []metric{
-			{"consume from the start, cold after restart", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 1}}},
+			{"consume from the start, cold after restart", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{kafkaName, 1}}},
 		}},
 	}},
 	{"throughput-two", []benchCase{
 		{"throughput-two", multiProducerWorkload(2), []metric{
-			{"throughput, two clients, 5 ms linger", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}, {flushedName, 2}, {"", 227}}},
+			{"throughput, two clients, 5 ms linger", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{kafkaName, 2}, {flushedName, 2}, {"", 227}}},
 		}},
 	}},
 	{"throughput-many", []benchCase{
@@ -112,10 +119,14 @@ var loadGroups = []caseGroup{
 		}},
 	}},
 	{"shapes", []benchCase{
-		{"throughput-100B", withRecordSize(100, measure.ThroughputWorkload(5*time.Millisecond)), throughputMetrics("100 B records, 5 ms linger")},
-		{"throughput-lz4", withCodec("lz4", measure.ThroughputWorkload(5*time.Millisecond)), throughputMetrics("lz4 from the client, 5 ms linger")},
-		{"throughput-zstd", withCodec("zstd", measure.ThroughputWorkload(5*time.Millisecond)), throughputMetrics("zstd from the client, 5 ms linger")},
-		{"throughput-100KB", withRecordSize(100_000, measure.ThroughputWorkload(0)), throughputMetrics("100 KB records")},
+		{"throughput-100B", withRecordSize(100, measure.ThroughputWorkload(5*time.Millisecond)),
+			throughputMetrics("100 B records, 5 ms linger")},
+		{"throughput-lz4", withCodec("lz4", measure.ThroughputWorkload(5*time.Millisecond)),
+			throughputMetrics("lz4 from the client, 5 ms linger")},
+		{"throughput-zstd", withCodec("zstd", measure.ThroughputWorkload(5*time.Millisecond)),
+			throughputMetrics("zstd from the client, 5 ms linger")},
+		{"throughput-100KB", withRecordSize(100_000, measure.ThroughputWorkload(0)),
+			throughputMetrics("100 KB records")},
 	}},
 	{"clients", []benchCase{
 		{"mixed", measureMixed, []metric{
@@ -124,7 +135,8 @@ var loadGroups = []caseGroup{
 			{"  end-to-end: p99", "ms", customMetric("read_p99"), false, nil},
 			{"  catch-up read throughput", "MiB/s", customMetric("caught_up"), true, nil},
 		}},
-		{"throughput-100", withOptions(multiProducerWorkload(100), func(o *measure.Options) { o.Partitions = 100 }), throughputMetrics("100 producers, 100 partitions, 5 ms linger")},
+		{"throughput-100", withOptions(multiProducerWorkload(100), func(o *measure.Options) { o.Partitions = 100 }),
+			throughputMetrics("100 producers, 100 partitions, 5 ms linger")},
 		{"consume-100", measure.ConsumeEach, []metric{
 			{"100 consumers, from the start", "MiB/s", (*measure.Sample).MiBPerSec, true, nil},
 		}},
@@ -135,13 +147,16 @@ var loadGroups = []caseGroup{
 		}},
 	}},
 	{"50ms", []benchCase{
-		{"throughput-50ms", withOptions(measure.ThroughputWorkload(0), func(o *measure.Options) { o.Partitions, o.BatchBytes = 1, 1_000_000 }), []metric{
-			{"50 ms RTT, throughput of one partition, batches of 1 MB", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{"", 50}}},
+		{"throughput-50ms", withOptions(measure.ThroughputWorkload(0),
+			func(o *measure.Options) { o.Partitions, o.BatchBytes = 1, 1_000_000 }), []metric{
+			{"50 ms RTT, throughput of one partition, batches of 1 MB", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{"", 50}}},
 		}},
 	}},
 	{"memory-limit", []benchCase{
 		{"throughput-memory-limit", measure.ThroughputWorkload(0), []metric{
-			{"throughput, 256 MiB nodes in 512 MiB cgroups", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{throughputTitle, 0.7}}},
+			{"throughput, 256 MiB nodes in 512 MiB cgroups", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{throughputTitle, 0.7}}},
 			{"  resident memory of the largest node", "MiB", (*measure.Sample).MaxResidentMiB, false, nil},
 		}},
 	}},
@@ -151,12 +166,14 @@ var loadGroups = []caseGroup{
 		{"txn-20-1", transactionWorkload(20, 1, 0), transactionMetrics("20 producers, 1 record each")},
 		{"txn-20-100", transactionWorkload(20, 100, 0), transactionMetrics("20 producers, 100 records each")},
 		{"txn-20-100-paced", transactionWorkload(20, 100, 50), []metric{
-			{"transactions, 20 producers, 100 records each, 50/s at most", "/s", customMetric("transactions"), true, nil},
+			{"transactions, 20 producers, 100 records each, 50/s at most", "/s",
+				customMetric("transactions"), true, nil},
 			{"  commit: p50", "ms", p50, false, nil},
 			{"  commit: p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
 		}},
 		{"txn-rate", transactionWorkload(20, 10, 20), []metric{
-			{"transactions, 20 producers, together 20/s, 10 records each: commit: p50", "ms", p50, false, []goal{{kafkaName, 0.5}}},
+			{"transactions, 20 producers, together 20/s, 10 records each: commit: p50", "ms", p50, false,
+				[]goal{{kafkaName, 0.5}}},
 			{"  p99", "ms", p99, false, []goal{{kafkaName, 0.5}}},
 		}},
 		{"txn-read", measureReadCommitted, []metric{
@@ -164,7 +181,8 @@ var loadGroups = []caseGroup{
 			{"  p99", "ms", p99, false, nil},
 		}},
 		{"txn-java-1-1", javaTransactionWorkload(1, 1), transactionMetrics("Java, 1 producer, 1 record each")},
-		{"txn-java-20-100", javaTransactionWorkload(20, 100), transactionMetrics("Java, 20 producers, 100 records each")},
+		{"txn-java-20-100", javaTransactionWorkload(20, 100),
+			transactionMetrics("Java, 20 producers, 100 records each")},
 	}},
 	{"shares", []benchCase{
 		{"share-1", withSmallRecords(shareThroughputWorkload(1)), shareThroughputMetrics("1 consumer")},
@@ -174,7 +192,8 @@ var loadGroups = []caseGroup{
 	}},
 	{"java", []benchCase{
 		{"java-produce", javaProduce, []metric{
-			{"Kafka's ProducerPerformance, 16 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true, []goal{{kafkaName, 2}}},
+			{"Kafka's ProducerPerformance, 16 partitions", "MiB/s", (*measure.Sample).MiBPerSec, true,
+				[]goal{{kafkaName, 2}}},
 			{"  broker CPU time", "s/GiB", (*measure.Sample).CPUPerGiB, false, []goal{{kafkaName, 0.45}}},
 			{"  p99", "ms", p99, false, nil},
 		}},
@@ -208,7 +227,8 @@ func transactionMetrics(label string) []metric {
 
 func shareThroughputMetrics(label string) []metric {
 	return []metric{
-		{"share group, " + label + ", 256 B records", "k/s", func(s *measure.Sample) float64 { return s.Rate() / 1000 }, true, []goal{{kafkaName, 1.5}}},
+		{"share group, " + label + ", 256 B records", "k/s", func(s *measure.Sample) float64 { return s.Rate() / 1000 },
+			true, []goal{{kafkaName, 1.5}}},
 	}
 }
 

@@ -28,7 +28,11 @@ func allSystems(jars, before string) []system {
 	all := []system{
 		{name: kafkaName, flavor: cluster.Kafka{Jars: jars, Stock: true}},
 		{name: troupeName, flavor: cluster.Troupe{}},
-		{name: flushedName, flavor: cluster.Kafka{Jars: jars, Stock: true}, settings: map[string]string{"log.flush.interval.messages": "1"}},
+		{
+			name:     flushedName,
+			flavor:   cluster.Kafka{Jars: jars, Stock: true},
+			settings: map[string]string{"log.flush.interval.messages": "1"},
+		},
 	}
 	if before != "" {
 		all = append(all, system{name: beforeName, flavor: cluster.Troupe{}, commit: before})
@@ -62,7 +66,11 @@ SIGTERM stops the comparison and discards the incomplete group. Use --only for a
 func Command() *cobra.Command {
 	o := compareOptions{}
 	c := &cobra.Command{
-		Use: "kafka", Short: "Compare with Apache Kafka, interleaved, and print ratios", Long: compareHelp, Args: cobra.NoArgs, SilenceUsage: true,
+		Use:          "kafka",
+		Short:        "Compare with Apache Kafka, interleaved, and print ratios",
+		Long:         compareHelp,
+		Args:         cobra.NoArgs,
+		SilenceUsage: true,
 		Example: "  task bench:kafka\n  task bench:kafka -- --only throughput,sequential --rounds 2\n  task bench:kafka -- --json docs/bench/kafka.json --plot docs/bench/kafka.svg\n" +
 			"  task bench:kafka -- --before HEAD~20 --systems Troupe,\"Troupe before\" --only throughput,sequential --rounds 4",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -81,12 +89,15 @@ func Command() *cobra.Command {
 	f.IntVar(&o.Rounds, "rounds", 1, "number of runs per case group; 0 only prints the results in --json")
 	f.StringVar(&o.JSON, "json", "", "append results to this JSON file after each case group")
 	f.StringVar(&o.Plot, "plot", "", "write a chart of the ratios to this SVG file")
-	f.BoolVar(&o.Lifecycle, "lifecycle", false, "compare bootstrap, idle cost, partition scaling, failover and rebalances instead of "+
-		"throughput and latency")
+	f.BoolVar(&o.Lifecycle, "lifecycle", false,
+		"compare bootstrap, idle cost, partition scaling, failover and rebalances instead of "+
+			"throughput and latency")
 	f.StringSliceVar(&o.Only, "only", nil, "cases to run: "+strings.Join(caseNames(allCases()), ", "))
-	f.StringVar(&o.Profile, "profile", "", "write CPU profiles for each case to this directory; requires --systems Troupe")
+	f.StringVar(&o.Profile,
+		"profile", "", "write CPU profiles for each case to this directory; requires --systems Troupe")
 	f.StringSliceVar(&o.Systems, "systems", nil, `systems to measure: "`+strings.Join(systemNames, `", "`)+`"`)
-	f.StringVar(&o.Before, "before", "", "also measure this Git revision, labeled "+beforeName+", to detect regressions")
+	f.StringVar(&o.Before,
+		"before", "", "also measure this Git revision, labeled "+beforeName+", to detect regressions")
 	return c
 }
 
@@ -126,11 +137,19 @@ func (o *compareOptions) openComparison(ctx context.Context) (*Comparison, error
 	if err != nil {
 		return nil, err
 	}
-	d.Versions = map[string]string{"Troupe": v.Troupe, "Go": v.Go, "Apache Kafka": kafkaVersion, "Java": javaVersion(ctx), "client": v.Client}
+	d.Versions = map[string]string{
+		"Troupe":       v.Troupe,
+		"Go":           v.Go,
+		"Apache Kafka": kafkaVersion,
+		"Java":         javaVersion(ctx),
+		"client":       v.Client,
+	}
 	d.Settings = map[string]string{
-		"cluster":   "three nodes and the clients on one machine; a new cluster for each case group",
-		"topics":    "replication factor 3, min.insync.replicas 2",
-		"producer":  fmt.Sprintf("acks=all, idempotent, records of %d random bytes round robin, batches up to %d KiB, %s a run", o.RecordBytes, o.BatchBytes>>10, o.Duration),
+		"cluster": "three nodes and the clients on one machine; a new cluster for each case group",
+		"topics":  "replication factor 3, min.insync.replicas 2",
+		"producer": fmt.Sprintf(
+			"acks=all, idempotent, records of %d random bytes round robin, batches up to %d KiB, %s a run",
+			o.RecordBytes, o.BatchBytes>>10, o.Duration),
 		"Troupe":    "defaults: synced by a majority before it is acknowledged",
 		"Kafka":     "defaults, KRaft with every node broker and controller, -Xmx1G and the start script's JVM options; not synced",
 		flushedName: "the same with log.flush.interval.messages=1",

@@ -30,7 +30,10 @@ var membershipGroups = []caseGroup{
 // memberLossMetrics returns a rebalance time metric for each group size.
 func memberLossMetrics(event string) (all []metric) {
 	for _, s := range groupSizes {
-		all = append(all, metric{fmt.Sprintf("1 of %d members %s → stable", s.members, event), "s", customMetric(s.name()), false, []goal{{kafkaName, 0.5}}})
+		all = append(all, metric{
+			fmt.Sprintf("1 of %d members %s → stable", s.members, event), "s", customMetric(s.name()), false,
+			[]goal{{kafkaName, 0.5}},
+		})
 	}
 	return all
 }
@@ -71,7 +74,8 @@ func populateGroups(ctx context.Context, b *measure.Bench, f map[string]float64)
 			return nil, err
 		}
 		f["join"] = elapsed.Seconds()
-		measure.Logf("    %d members in %d groups: stable after %.2f s", s.members*s.groups, s.groups, elapsed.Seconds())
+		measure.Logf("    %d members in %d groups: stable after %.2f s",
+			s.members*s.groups, s.groups, elapsed.Seconds())
 	}
 	return c, nil
 }
@@ -138,7 +142,9 @@ func measureMemberCrash(ctx context.Context, b *measure.Bench) (*measure.Sample,
 
 // measureMemberLoss repeatedly removes a member from each group and reports the median rebalance
 // time per group size.
-func measureMemberLoss(ctx context.Context, b *measure.Bench, times int, lose func(*members.Group) error) (*measure.Sample, error) {
+func measureMemberLoss(
+	ctx context.Context, b *measure.Bench, times int, lose func(*members.Group) error,
+) (*measure.Sample, error) {
 	f, begin := map[string]float64{}, time.Now()
 	c, err := populateGroups(ctx, b, f)
 	if err != nil {
@@ -157,7 +163,9 @@ func measureMemberLoss(ctx context.Context, b *measure.Bench, times int, lose fu
 	return &measure.Sample{Seconds: time.Since(begin).Seconds(), Metrics: f}, nil
 }
 
-func (c *groupFleet) removeOneFromEach(ctx context.Context, lose func(*members.Group) error, elapsed map[groupSize][]time.Duration) error {
+func (c *groupFleet) removeOneFromEach(
+	ctx context.Context, lose func(*members.Group) error, elapsed map[groupSize][]time.Duration,
+) error {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	var first measure.FirstError

@@ -23,13 +23,17 @@ const javaRecords = 300_000
 
 func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	topic := b.CreateTopic(b.Partitions)
-	out, err := runJava(ctx, b, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", strconv.Itoa(javaRecords),
-		"--record-size", strconv.Itoa(b.RecordBytes), "--throughput", "-1", "--producer-props", "bootstrap.servers="+bootstrapServers(b), "acks=all",
-		"batch.size="+strconv.Itoa(int(b.BatchBytes)), "partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner")
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.ProducerPerformance", "--topic", topic,
+		"--num-records", strconv.Itoa(javaRecords),
+		"--record-size", strconv.Itoa(b.RecordBytes),
+		"--throughput", "-1", "--producer-props", "bootstrap.servers="+bootstrapServers(b), "acks=all",
+		"batch.size="+strconv.Itoa(int(b.BatchBytes)),
+		"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner")
 	if err != nil {
 		return nil, err
 	}
-	n, err := extractNumbers(out, `(?m)^(\d+) records sent, ([\d.]+) records/sec .*, ([\d.]+) ms max latency, (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99.9th\.\s*\z`)
+	n, err := extractNumbers(out,
+		`(?m)^(\d+) records sent, ([\d.]+) records/sec .*, ([\d.]+) ms max latency, (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99.9th\.\s*\z`)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +45,8 @@ func javaProduce(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 }
 
 func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
-	out, err := runJava(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Dataset.Topic, "--num-records", strconv.Itoa(int(b.Dataset.Records)),
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.ConsumerPerformance", "--topic", b.Dataset.Topic,
+		"--num-records", strconv.Itoa(int(b.Dataset.Records)),
 		"--bootstrap-server", bootstrapServers(b), "--hide-header", "--timeout", "60000")
 	if err != nil {
 		return nil, err
@@ -57,7 +62,8 @@ func javaConsume(ctx context.Context, b *measure.Bench) (*measure.Sample, error)
 
 func javaLatency(ctx context.Context, b *measure.Bench) (*measure.Sample, error) {
 	const records = 3000
-	out, err := runJava(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", bootstrapServers(b), "--topic", b.CreateTopic(1),
+	out, err := runJava(ctx, b, "org.apache.kafka.tools.EndToEndLatency", "--bootstrap-server", bootstrapServers(b),
+		"--topic", b.CreateTopic(1),
 		"--num-records", strconv.Itoa(records), "--producer-acks", "all", "--record-size", strconv.Itoa(b.RecordBytes))
 	if err != nil {
 		return nil, err
@@ -84,7 +90,8 @@ func runJava(ctx context.Context, b *measure.Bench, class string, args ...string
 	if err != nil {
 		return "", err
 	}
-	out, err := exec.CommandContext(ctx, "java", append([]string{"-Xmx512m", "-cp", filepath.Join(jars, "*"), class}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(ctx,
+		"java", append([]string{"-Xmx512m", "-cp", filepath.Join(jars, "*"), class}, args...)...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", class, err, out)
 	}

@@ -30,7 +30,10 @@ func javaTransactionWorkload(producers, records int) workload {
 			return nil, err
 		}
 		args := []string{bootstrapServers(b), b.CreateTopic(b.Partitions)}
-		for _, n := range []int{int(b.Partitions), producers, records, b.RecordBytes, warmTransactions, minCommits, int(b.Duration.Milliseconds())} {
+		for _, n := range []int{
+			int(b.Partitions), producers, records, b.RecordBytes, warmTransactions, minCommits,
+			int(b.Duration.Milliseconds()),
+		} {
 			args = append(args, strconv.Itoa(n))
 		}
 		out, err := runJava(ctx, b, program, args...)

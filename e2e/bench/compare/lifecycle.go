@@ -46,7 +46,8 @@ var tenThousandPartitions = caseGroup{"ten-thousand", []benchCase{
 	{"partitions-10000", withClusterStart(PartitionScaleWorkload(10_000)), []metric{
 		{"10,000 partitions: created and in sync", "s", customMetric("create"), false, nil},
 		{"  CPU time of an idle node", "%", customMetric("cpu"), false, []goal{{"", 5}}},
-		{"  kill -9 of a leader: partition unavailability p99", "ms", customMetric("gap_p99"), false, []goal{{"", 1000}}},
+		{"  kill -9 of a leader: partition unavailability p99", "ms", customMetric("gap_p99"), false,
+			[]goal{{"", 1000}}},
 		{"  stalled partitions on other leaders", "", customMetric("gap_others"), false, []goal{{"", 0}}},
 		{"  restart → ready", "s", customMetric("restart"), false, nil},
 	}},
@@ -70,7 +71,8 @@ func MeasureBootstrap(ctx context.Context, b *measure.Bench) (*measure.Sample, e
 	for _, n := range b.Cluster.Nodes {
 		n.Start()
 	}
-	cl, err := kgo.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("first"))...)
+	cl, err := kgo.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.AllowAutoTopicCreation(),
+		kgo.DefaultProduceTopic("first"))...)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +82,10 @@ func MeasureBootstrap(ctx context.Context, b *measure.Bench) (*measure.Sample, e
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("first")).FirstErr(); err != nil {
 		return nil, err
 	}
-	s := &measure.Sample{Seconds: time.Since(begin).Seconds(), Metrics: map[string]float64{"form": time.Since(begin).Seconds()}}
+	s := &measure.Sample{
+		Seconds: time.Since(begin).Seconds(),
+		Metrics: map[string]float64{"form": time.Since(begin).Seconds()},
+	}
 	b.CreateTopic(15)
 	idle, err := measureIdle(ctx, b)
 	if err != nil {
@@ -149,7 +154,8 @@ func PartitionScaleWorkload(n int32) workload {
 			return nil, err
 		}
 		f["resident"], f["anonymous"], f["cpu"] = idle.resident, idle.anonymous, idle.cpu
-		measure.Logf("    created in %.1f s; per node: %.0f MiB (%.0f anonymous), %.1f %% CPU", f["create"], idle.resident, idle.anonymous, idle.cpu)
+		measure.Logf("    created in %.1f s; per node: %.0f MiB (%.0f anonymous), %.1f %% CPU",
+			f["create"], idle.resident, idle.anonymous, idle.cpu)
 		load, err := produceAtRate(ctx, b, topic, 1000, max(b.Duration, timeForTwoPasses(n)), func() {})
 		if err != nil {
 			return nil, err
@@ -160,7 +166,8 @@ func PartitionScaleWorkload(n int32) workload {
 		if err := measureFailover(ctx, b, topic, f); err != nil {
 			return nil, err
 		}
-		measure.Logf("    failover unavailability: p50 %.0f p99 %.0f max %.0f ms; %.0f unrelated partitions stalled", f["gap_p50"], f["gap_p99"], f["gap_max"], f["gap_others"])
+		measure.Logf("    failover unavailability: p50 %.0f p99 %.0f max %.0f ms; %.0f unrelated partitions stalled",
+			f["gap_p50"], f["gap_p99"], f["gap_max"], f["gap_others"])
 		begin = time.Now()
 		b.Cluster.Nodes[0].Restart()
 		f["restart"] = time.Since(begin).Seconds()
@@ -217,8 +224,11 @@ const killAfter = 2 * time.Second
 
 // produceAtRate produces round-robin at rate records per second with fast leader discovery. It
 // calls event once, after killAfter.
-func produceAtRate(ctx context.Context, b *measure.Bench, topic string, rate int, duration time.Duration, event func()) (partitionLatencies, error) {
-	cl, err := b.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20),
+func produceAtRate(
+	ctx context.Context, b *measure.Bench, topic string, rate int, duration time.Duration, event func(),
+) (partitionLatencies, error) {
+	cl, err := b.NewClient(append(cluster.ClientOptions(b.Cluster.Seeds()...), kgo.DefaultProduceTopic(topic),
+		kgo.MaxBufferedRecords(1<<20),
 		kgo.RecordRetries(1000))...)
 	if err != nil {
 		return nil, err

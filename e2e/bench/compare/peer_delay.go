@@ -77,9 +77,11 @@ func (all *Relays) delayKafkaPeers(c *cluster.Cluster, rtt time.Duration) error 
 		if err != nil {
 			return err
 		}
-		listeners := fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s,BETWEEN://", n.Addr(), loopbackAddress(n.Ports.Control))
+		listeners := fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s,BETWEEN://", n.Addr(),
+			loopbackAddress(n.Ports.Control))
 		for _, setting := range []string{
-			"listeners=" + listeners + loopbackAddress(n.Ports.Bulk), "advertised.listeners=" + listeners + far, "inter.broker.listener.name=BETWEEN",
+			"listeners=" + listeners + loopbackAddress(n.Ports.Bulk), "advertised.listeners=" + listeners + far,
+			"inter.broker.listener.name=BETWEEN",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,BETWEEN:PLAINTEXT",
 		} {
 			n.Args("--override", setting)

@@ -39,14 +39,25 @@ func (d *Comparison) writePlot(path string) error {
 	}
 	var b strings.Builder
 	height := plotTop + plotLine*len(shown) + 20
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`+"\n", plotLabels+plotBars+90, height)
+	fmt.Fprintf(&b,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`+"\n",
+		plotLabels+plotBars+90, height)
 	fmt.Fprintln(&b, `<rect width="100%" height="100%" fill="white"/>`)
-	fmt.Fprintf(&b, `<text x="10" y="20" font-size="14" font-weight="bold">Performance relative to Apache Kafka %s (right of the line: Troupe is better)</text>`+"\n", html.EscapeString(d.Versions["Apache Kafka"]))
-	fmt.Fprintf(&b, `<rect x="10" y="32" width="12" height="10" fill="%s"/><text x="27" y="42">vs. Kafka defaults (no fsync)</text>`+"\n", colors[kafkaName])
-	fmt.Fprintf(&b, `<rect x="300" y="32" width="12" height="10" fill="%s"/><text x="317" y="42">vs. Kafka with fsync for every batch</text>`+"\n", colors[flushedName])
+	fmt.Fprintf(&b,
+		`<text x="10" y="20" font-size="14" font-weight="bold">Performance relative to Apache Kafka %s (right of the line: Troupe is better)</text>`+
+			"\n",
+		html.EscapeString(d.Versions["Apache Kafka"]))
+	fmt.Fprintf(&b,
+		`<rect x="10" y="32" width="12" height="10" fill="%s"/><text x="27" y="42">vs. Kafka defaults (no fsync)</text>`+
+			"\n", colors[kafkaName])
+	fmt.Fprintf(&b,
+		`<rect x="300" y="32" width="12" height="10" fill="%s"/><text x="317" y="42">vs. Kafka with fsync for every batch</text>`+
+			"\n",
+		colors[flushedName])
 	for i, c := range shown {
 		y := plotTop + plotLine*i
-		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", plotLabels-8, y+17, html.EscapeString(title[c]))
+		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`+"\n", plotLabels-8, y+17,
+			html.EscapeString(title[c]))
 		for k, name := range []string{kafkaName, flushedName} {
 			drawBar(&b, c, name, y+3+12*k)
 		}
@@ -73,6 +84,8 @@ func drawBar(b *strings.Builder, c *metricResult, name string, y int) {
 		ratio = 1 / ratio
 	}
 	from, to := min(plotX(1), plotX(ratio)), max(plotX(1), plotX(ratio))
-	fmt.Fprintf(b, `<rect x="%.1f" y="%d" width="%.1f" height="10" fill="%s"/><text x="%.1f" y="%d" font-size="10">%.2f</text>`+"\n",
+	fmt.Fprintf(b,
+		`<rect x="%.1f" y="%d" width="%.1f" height="10" fill="%s"/><text x="%.1f" y="%d" font-size="10">%.2f</text>`+
+			"\n",
 		from, y, max(to-from, 1), colors[name], to+4, y+9, ratio)
 }

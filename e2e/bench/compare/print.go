@@ -48,7 +48,9 @@ func (d *Comparison) metricResults() []*metricResult {
 			c := &metricResult{metric: f, row: r.name, median: map[string]float64{}, runs: map[string]int{}}
 			for name, runs := range samples {
 				// Older runs may lack this metric.
-				runs = slices.DeleteFunc(slices.Clone(runs), func(s *measure.Sample) bool { return math.IsNaN(f.Value(s)) })
+				runs = slices.DeleteFunc(slices.Clone(runs), func(s *measure.Sample) bool {
+					return math.IsNaN(f.Value(s))
+				})
 				if len(runs) > 0 {
 					c.median[name], c.runs[name] = measure.Median(runs, f.Value), len(runs)
 				}
@@ -120,7 +122,8 @@ func (d *Comparison) print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "hardware baseline, median of %d runs: append + fdatasync of 16 KiB %.2f ms, of 1 MiB "+
 		"%.0f MiB/s; loopback round trip %.3f ms\n\n", len(d.GroupRuns),
-		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[0].Latency.P50 }), d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[2].MiBs }),
+		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[0].Latency.P50 }),
+		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Disk[2].MiBs }),
 		d.baselineMedian(func(r *measure.HardwareBaseline) float64 { return r.Loopback.P50 }))
 	d.printCPUSteal(w)
 	t := measure.NewTable(w)
@@ -129,7 +132,8 @@ func (d *Comparison) print(w io.Writer) {
 	if slices.ContainsFunc(all, func(c *metricResult) bool { return c.runs[beforeName] > 0 }) {
 		others = append(others, beforeName)
 	}
-	fmt.Fprintf(t, "\t%s\t%s\tvs. %s\truns\t\t\n", strings.Join(others, "\t"), troupeName, strings.Join(others, "\tvs. "))
+	fmt.Fprintf(t, "\t%s\t%s\tvs. %s\truns\t\t\n",
+		strings.Join(others, "\t"), troupeName, strings.Join(others, "\tvs. "))
 	for _, c := range all {
 		fmt.Fprintf(t, "%s, %s\t", c.Title, c.Unit)
 		for _, name := range append(slices.Clone(others), troupeName) {

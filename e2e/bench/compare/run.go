@@ -68,7 +68,9 @@ func (o *compareOptions) selectedGroups() (wanted []caseGroup) {
 
 // selectedSystems returns the systems filtered by --systems.
 func (o *compareOptions) selectedSystems(jars string) []system {
-	return slices.DeleteFunc(allSystems(jars, o.Before), func(c system) bool { return len(o.Systems) > 0 && !slices.Contains(o.Systems, c.name) })
+	return slices.DeleteFunc(allSystems(jars, o.Before), func(c system) bool {
+		return len(o.Systems) > 0 && !slices.Contains(o.Systems, c.name)
+	})
 }
 
 // RunOrder rotates and periodically reverses all to remove ordering bias between rounds. Three
@@ -186,6 +188,10 @@ func StartCluster(b *measure.Bench) {
 type Setup func(*measure.Host, *cluster.Cluster) error
 
 // setups maps case group names to their optional cluster setup.
-var setups = map[string]Setup{"10ms": WithPeerDelay(10 * time.Millisecond), "50ms": WithPeerDelay(50 * time.Millisecond), "memory-limit": withMemoryLimit(512)}
+var setups = map[string]Setup{
+	"10ms":         WithPeerDelay(10 * time.Millisecond),
+	"50ms":         WithPeerDelay(50 * time.Millisecond),
+	"memory-limit": withMemoryLimit(512),
+}
 
 func isKafka(c *cluster.Cluster) bool { return c.Flavor() == cluster.Kafka{}.Name() }

@@ -47,7 +47,11 @@ func TestComparisonLoadUpgradesNames(t *testing.T) {
 	if err := d.load(path); err != nil {
 		t.Fatalf("load missing file: %v", err)
 	}
-	d.GroupRuns = append(d.GroupRuns, &GroupRun{When: time.Unix(1, 0).UTC(), Group: "flood", SystemRuns: []*SystemRun{{kafkaName, map[string]*measure.Sample{"flood": {Records: 2}}}}}, &GroupRun{Group: "rates"})
+	d.GroupRuns = append(d.GroupRuns, &GroupRun{
+		When:       time.Unix(1, 0).UTC(),
+		Group:      "flood",
+		SystemRuns: []*SystemRun{{kafkaName, map[string]*measure.Sample{"flood": {Records: 2}}}},
+	}, &GroupRun{Group: "rates"})
 	if err := measure.Save(path, d); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +59,8 @@ func TestComparisonLoadUpgradesNames(t *testing.T) {
 	if err := again.load(path); err != nil {
 		t.Fatal(err)
 	}
-	if again.runCount("throughput") != 1 || again.runCount("rates") != 1 || again.GroupRuns[0].SystemRuns[0].Samples["throughput"].Records != 2 {
+	if again.runCount("throughput") != 1 || again.runCount("rates") != 1 ||
+		again.GroupRuns[0].SystemRuns[0].Samples["throughput"].Records != 2 {
 		t.Fatalf("%+v", again)
 	}
 }
@@ -100,7 +105,11 @@ func TestSetupsNameExistingGroups(t *testing.T) {
 // Older runs lack request counts. A missing value must not count as zero and meet a goal.
 func TestMissingMetricMeetsNoGoal(t *testing.T) {
 	uncounted := &measure.Sample{Records: 1, Bytes: 1, Latency: &measure.Latency{}, Nodes: []measure.Usage{{CPU: 1}}}
-	d := &Comparison{GroupRuns: []*GroupRun{{SystemRuns: []*SystemRun{{troupeName, map[string]*measure.Sample{"rate-2000": uncounted}}}}}}
+	d := &Comparison{
+		GroupRuns: []*GroupRun{
+			{SystemRuns: []*SystemRun{{troupeName, map[string]*measure.Sample{"rate-2000": uncounted}}}},
+		},
+	}
 	all := d.metricResults()
 	c := all[slices.IndexFunc(all, func(c *metricResult) bool { return strings.HasSuffix(c.Title, "per request") })]
 	if shown, verdict := c.formatValue(troupeName), d.formatGoals(c, all); shown != "–" || verdict != "" {

@@ -78,7 +78,12 @@ func shareAckWorkload(consumers int) workload {
 		})
 		writing.Wait()
 		n := c.consumed.Load() - before
-		return &measure.Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: measure.SummarizeLatencies(times.drain())}, errors.Join(err, c.failed.Get())
+		return &measure.Sample{
+			Records: n,
+			Bytes:   n * int64(b.RecordBytes),
+			Seconds: time.Since(begin).Seconds(),
+			Latency: measure.SummarizeLatencies(times.drain()),
+		}, errors.Join(err, c.failed.Get())
 	}
 }
 
@@ -129,7 +134,8 @@ func newShareGroup(ctx context.Context, b *measure.Bench, consumers int, more ..
 		return nil, err
 	}
 	for range consumers {
-		cl, err := b.NewClient(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(onAck))...)
+		cl, err := b.NewClient(append(more, kgo.ShareGroup(topic), kgo.ConsumeTopics(topic),
+			kgo.ShareAckCallback(onAck))...)
 		if err != nil {
 			c.close()
 			return nil, err
@@ -145,7 +151,8 @@ func newShareGroup(ctx context.Context, b *measure.Bench, consumers int, more ..
 
 // setResetToEarliest requests share.auto.offset.reset=earliest for a group.
 func setResetToEarliest(ctx context.Context, b *measure.Bench, group string) error {
-	r, of, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(), kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	r, of, set := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource(),
+		kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	of.ResourceType, of.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
 	set.Name, set.Value = "share.auto.offset.reset", kmsg.StringPtr("earliest")
 	of.Configs, r.Resources = append(of.Configs, set), append(r.Resources, of)

@@ -53,14 +53,20 @@ func transactionWorkload(producers, records, rate int) workload {
 func transactionSample(b *measure.Bench, commits []time.Duration, records int, elapsed time.Duration) *measure.Sample {
 	n := int64(len(commits) * records)
 	return &measure.Sample{
-		Records: n, Bytes: n * int64(b.RecordBytes), Seconds: elapsed.Seconds(), Latency: measure.SummarizeLatencies(commits),
+		Records: n,
+		Bytes:   n * int64(b.RecordBytes),
+		Seconds: elapsed.Seconds(),
+		Latency: measure.SummarizeLatencies(commits),
 		Metrics: map[string]float64{"transactions": float64(len(commits)) / elapsed.Seconds()},
 	}
 }
 
 // runTransactions commits transactions on all clients while shouldContinue is true and returns the
 // commit latencies. A positive rate is distributed round-robin across clients.
-func runTransactions(ctx context.Context, b *measure.Bench, all []*kgo.Client, records, rate int, shouldContinue func(since time.Duration, ended int) bool) ([]time.Duration, error) {
+func runTransactions(
+	ctx context.Context, b *measure.Bench, all []*kgo.Client, records, rate int,
+	shouldContinue func(since time.Duration, ended int) bool,
+) ([]time.Duration, error) {
 	var (
 		mu      sync.Mutex
 		commits []time.Duration
@@ -127,14 +133,17 @@ func measureReadCommitted(ctx context.Context, b *measure.Bench) (*measure.Sampl
 		return nil, err
 	}
 	defer producer.Close()
-	consumer, err := b.NewClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	consumer, err := b.NewClient(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return nil, err
 	}
 	defer consumer.Close()
 	began := time.Now()
 	write := func(due time.Time) error {
-		_, err := runTransaction(ctx, producer, committedRecords, func() []byte { return b.Payload.NextWithTimestamp(int64(due.Sub(began))) })
+		_, err := runTransaction(ctx, producer, committedRecords, func() []byte {
+			return b.Payload.NextWithTimestamp(int64(due.Sub(began)))
+		})
 		return err
 	}
 	for range warmTransactions / 4 {
@@ -156,11 +165,17 @@ func measureReadCommitted(ctx context.Context, b *measure.Bench) (*measure.Sampl
 			}
 		})
 	})
-	latencies, err := measure.ConsumeLatencies(ctx, consumer, int(b.Duration.Seconds()*committedRate)*committedRecords, began)
+	latencies, err := measure.ConsumeLatencies(ctx, consumer, int(b.Duration.Seconds()*committedRate)*committedRecords,
+		began)
 	writing.Wait()
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	n := int64(len(latencies))
-	return &measure.Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: measure.SummarizeLatencies(latencies)}, nil
+	return &measure.Sample{
+		Records: n,
+		Bytes:   n * int64(b.RecordBytes),
+		Seconds: time.Since(begin).Seconds(),
+		Latency: measure.SummarizeLatencies(latencies),
+	}, nil
 }

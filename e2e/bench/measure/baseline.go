@@ -62,7 +62,11 @@ func appendAndSync(ctx context.Context, dir string, size int) (d DiskBaseline, e
 		latencies = append(latencies, time.Since(t))
 	}
 	seconds := time.Since(begin).Seconds()
-	return DiskBaseline{Bytes: size, MiBs: float64(len(latencies)*size) / MiB / seconds, Latency: *SummarizeLatencies(latencies)}, ctx.Err()
+	return DiskBaseline{
+		Bytes:   size,
+		MiBs:    float64(len(latencies)*size) / MiB / seconds,
+		Latency: *SummarizeLatencies(latencies),
+	}, ctx.Err()
 }
 
 // measureLoopback measures direct TCP round trips over loopback.

@@ -22,7 +22,8 @@ func Consume(ctx context.Context, b *Bench) (*Sample, error) {
 	if b.Dataset.Topic == "" {
 		return nil, errNoDataset
 	}
-	return consumeExactly(ctx, b, b.Dataset.Records, kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	return consumeExactly(ctx, b, b.Dataset.Records, kgo.ConsumeTopics(b.Dataset.Topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 }
 
 // ConsumeEach is like Consume but uses one client per partition.
@@ -39,7 +40,8 @@ func ConsumeEach(ctx context.Context, b *Bench) (*Sample, error) {
 	first, begin := FirstError{}, time.Now()
 	for p, end := range ends[b.Dataset.Topic] {
 		all.Go(func() {
-			s, err := consumeExactly(ctx, b, end.Offset, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Dataset.Topic: {p: kgo.NewOffset().AtStart()}}))
+			s, err := consumeExactly(ctx, b, end.Offset,
+				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.Dataset.Topic: {p: kgo.NewOffset().AtStart()}}))
 			if err != nil {
 				first.Set(err)
 				return
@@ -72,7 +74,10 @@ func consumeExactly(ctx context.Context, b *Bench, records int64, opts ...kgo.Op
 		if err := fetches.Err(); err != nil {
 			return nil, fmt.Errorf("after %d of %d records: %w", s.Records, records, err)
 		}
-		fetches.EachRecord(func(r *kgo.Record) { s.Records++; s.Bytes += int64(len(r.Value)) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			s.Records++
+			s.Bytes += int64(len(r.Value))
+		})
 	}
 	s.Seconds = time.Since(begin).Seconds()
 	if s.Records != records {

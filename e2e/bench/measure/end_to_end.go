@@ -39,11 +39,12 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	}()
 	first := FirstError{}
 	err = Pace(ctx, endToEndRate, b.Duration, func(due time.Time) {
-		producer.Produce(ctx, &kgo.Record{Value: b.Payload.NextWithTimestamp(int64(due.Sub(begin)))}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				first.Set(err)
-			}
-		})
+		producer.Produce(ctx, &kgo.Record{Value: b.Payload.NextWithTimestamp(int64(due.Sub(begin)))},
+			func(_ *kgo.Record, err error) {
+				if err != nil {
+					first.Set(err)
+				}
+			})
 	})
 	if err != nil {
 		return nil, err
@@ -59,7 +60,12 @@ func endToEnd(ctx context.Context, b *Bench) (*Sample, error) {
 	}
 	latencies := <-got
 	n := int64(len(latencies))
-	return &Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: SummarizeLatencies(latencies)}, nil
+	return &Sample{
+		Records: n,
+		Bytes:   n * int64(b.RecordBytes),
+		Seconds: time.Since(begin).Seconds(),
+		Latency: SummarizeLatencies(latencies),
+	}, nil
 }
 
 // ConsumeLatencies consumes at least n records and returns their end-to-end latencies. Each value
@@ -74,7 +80,9 @@ func ConsumeLatencies(ctx context.Context, cl *kgo.Client, n int, begin time.Tim
 		if err := fetches.Err(); err != nil {
 			return nil, err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { latencies = append(latencies, now-time.Duration(ParseTimestamp(r.Value))) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			latencies = append(latencies, now-time.Duration(ParseTimestamp(r.Value)))
+		})
 	}
 	return latencies, nil
 }

@@ -24,8 +24,12 @@ type Machine struct {
 // DescribeMachine describes the local host and the file system that contains dir.
 func DescribeMachine(dir string) Machine {
 	return Machine{
-		CPU: ReadProcField("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), Memory: ReadProcField("/proc/meminfo", "MemTotal"),
-		Kernel: ReadProcField("/proc/sys/kernel/osrelease", ""), FileSystem: fileSystem(dir), Load: ReadProcField("/proc/loadavg", ""),
+		CPU:        ReadProcField("/proc/cpuinfo", "model name"),
+		Cores:      runtime.NumCPU(),
+		Memory:     ReadProcField("/proc/meminfo", "MemTotal"),
+		Kernel:     ReadProcField("/proc/sys/kernel/osrelease", ""),
+		FileSystem: fileSystem(dir),
+		Load:       ReadProcField("/proc/loadavg", ""),
 	}
 }
 

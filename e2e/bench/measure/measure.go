@@ -85,7 +85,8 @@ func (b *Bench) snapshotUsage(ctx context.Context) (*usageSnapshot, error) {
 
 // getDebugEndpoint sends an HTTP GET to a node's metrics port and returns the body.
 func getDebugEndpoint(ctx context.Context, n *cluster.Node, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d%s", n.Ports.Metrics, path), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d%s", n.Ports.Metrics, path), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -89,7 +89,8 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&o.Only, "only", nil, "workloads to run: "+strings.Join(workloadNames(), ", "))
 	f.StringVar(&o.JSON, "json", "", "write all samples and histograms to this JSON file")
 	f.StringArrayVar(&o.Set, "set", nil, "setting to apply to every node, as name=value (repeatable)")
-	f.StringVar(&o.Codec, "compression", "", "producer codec: gzip, snappy, lz4 or zstd; also makes values about 2:1 compressible (default: none)")
+	f.StringVar(&o.Codec, "compression", "",
+		"producer codec: gzip, snappy, lz4 or zstd; also makes values about 2:1 compressible (default: none)")
 	f.StringVar(&o.Profile, "profile", "", "write node CPU profiles for each workload's first run to this directory")
 	return c
 }
@@ -117,7 +118,8 @@ func (o *Options) AddCommonFlags(c *cobra.Command) {
 func (o *Options) validate() error {
 	for _, name := range o.Only {
 		if !slices.Contains(workloadNames(), name) {
-			return fmt.Errorf("--only: unknown workload %s: must be one of %s", name, strings.Join(workloadNames(), ", "))
+			return fmt.Errorf("--only: unknown workload %s: must be one of %s",
+				name, strings.Join(workloadNames(), ", "))
 		}
 	}
 	switch {
@@ -134,7 +136,8 @@ func (o *Options) validate() error {
 // ValidateCommon validates the flags registered by AddCommonFlags.
 func (o *Options) ValidateCommon() error {
 	if o.Duration < time.Second || o.Partitions < 1 || o.RecordBytes < timeBytes {
-		return fmt.Errorf("--for must be at least 1s, --partitions at least 1, and --record at least %d bytes", timeBytes)
+		return fmt.Errorf("--for must be at least 1s, --partitions at least 1, and --record at least %d bytes",
+			timeBytes)
 	}
 	if _, err := os.Stat(o.Binary); err != nil {
 		return fmt.Errorf("--binary: %w (run `task build` to create bin/troupe)", err)

@@ -62,7 +62,8 @@ func makeCompressible(b []byte) {
 }
 
 var codecs = map[string]func() kgo.CompressionCodec{
-	"gzip": kgo.GzipCompression, "snappy": kgo.SnappyCompression, "lz4": kgo.Lz4Compression, "zstd": kgo.ZstdCompression,
+	"gzip": kgo.GzipCompression, "snappy": kgo.SnappyCompression, "lz4": kgo.Lz4Compression,
+	"zstd": kgo.ZstdCompression,
 }
 
 func (o *Options) compression() kgo.CompressionCodec {

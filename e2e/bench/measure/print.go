@@ -13,9 +13,11 @@ import (
 func (r *Report) print(w io.Writer) {
 	m, v, s := r.Machine, r.Versions, r.Settings
 	fmt.Fprintf(w, "troupe %s, %s, %s; %s\n", v.Troupe, v.Go, v.Client, r.When.Format(time.RFC3339))
-	fmt.Fprintf(w, "%s, %d cores, %s, Linux %s, %s; load %s; the clients share the cores\n", m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem, m.Load)
+	fmt.Fprintf(w, "%s, %d cores, %s, Linux %s, %s; load %s; the clients share the cores\n",
+		m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem, m.Load)
 	fmt.Fprintf(w, "%d nodes, replication factor %d, acks=%s, sync %s\n", s.Nodes, s.Replication, s.Acks, s.Sync)
-	fmt.Fprintf(w, "%d partitions, records of %d bytes (compression %s), batches up to %d KiB; medians of %d runs of %s\n\n",
+	fmt.Fprintf(w,
+		"%d partitions, records of %d bytes (compression %s), batches up to %d KiB; medians of %d runs of %s\n\n",
 		s.Partitions, s.RecordBytes, s.Compression, s.BatchBytes>>10, s.Runs, s.Duration)
 	r.Raw.print(w)
 	r.printResults(w)
@@ -33,7 +35,8 @@ func (raw *HardwareBaseline) print(w io.Writer) {
 	t := NewTable(w)
 	fmt.Fprintln(t, "hardware baseline\tMiB/s\tp50 ms\tp99 ms\tp99.9 ms\t")
 	for _, d := range raw.Disk {
-		fmt.Fprintf(t, "append + fdatasync %d KiB\t%.0f\t%.2f\t%.2f\t%.2f\t\n", d.Bytes>>10, d.MiBs, d.Latency.P50, d.Latency.P99, d.Latency.P999)
+		fmt.Fprintf(t, "append + fdatasync %d KiB\t%.0f\t%.2f\t%.2f\t%.2f\t\n",
+			d.Bytes>>10, d.MiBs, d.Latency.P50, d.Latency.P99, d.Latency.P999)
 	}
 	l := raw.Loopback
 	fmt.Fprintf(t, "loopback round trip 1 KiB\t\t%.3f\t%.3f\t%.3f\t\n\n", l.P50, l.P99, l.P999)
@@ -42,14 +45,16 @@ func (raw *HardwareBaseline) print(w io.Writer) {
 
 func (r *Report) printResults(w io.Writer) {
 	t := NewTable(w)
-	fmt.Fprintln(t, "\trecords/s\tMiB/s\tp50 ms\tp99 ms\tp99.9 ms\tnodes' CPU s/GiB\tclient's\twrite amplification\tlargest node MiB\t")
+	fmt.Fprintln(t,
+		"\trecords/s\tMiB/s\tp50 ms\tp99 ms\tp99.9 ms\tnodes' CPU s/GiB\tclient's\twrite amplification\tlargest node MiB\t")
 	for _, result := range r.Results {
 		f := result.Median
 		latency := "\t\t"
 		if l := f.Latency; l != nil {
 			latency = fmt.Sprintf("%.2f\t%.2f\t%.2f", l.P50, l.P99, l.P999)
 		}
-		fmt.Fprintf(t, "%s\t%.0f\t%.1f\t%s\t%.1f\t%.1f\t%.2f\t%.0f\t\n", result.Name, f.RecordsPerSecond, f.MiBPerSecond, latency,
+		fmt.Fprintf(t, "%s\t%.0f\t%.1f\t%s\t%.1f\t%.1f\t%.2f\t%.0f\t\n", result.Name, f.RecordsPerSecond,
+			f.MiBPerSecond, latency,
 			f.NodeCPUPerGiB, f.ClientCPUPerGiB, f.WrittenPerByte, f.MemoryMiB)
 	}
 	t.Flush()
@@ -72,7 +77,8 @@ func (r *Result) printStages(w io.Writer) {
 	fmt.Fprintln(t, "stage\tcount\tmean ms\tp50 ms\tp99 ms\tp99.9 ms\t")
 	for _, name := range stageOrder {
 		c := r.Stages[name]
-		fmt.Fprintf(t, "%s\t%d\t%.3f\t%.3f\t%.3f\t%.3f\t\n", name, c.Count, c.Mean()/1e6, quantileMS(c, 0.5), quantileMS(c, 0.99), quantileMS(c, 0.999))
+		fmt.Fprintf(t, "%s\t%d\t%.3f\t%.3f\t%.3f\t%.3f\t\n", name, c.Count, c.Mean()/1e6, quantileMS(c, 0.5),
+			quantileMS(c, 0.99), quantileMS(c, 0.999))
 	}
 	t.Flush()
 	for _, name := range sizeHistograms {

@@ -20,7 +20,8 @@ func (b *Bench) startProfiles(ctx context.Context, title string) <-chan error {
 		go func() {
 			body, err := getDebugEndpoint(ctx, n, path)
 			if err == nil {
-				err = errors.Join(os.MkdirAll(b.Profile, 0o755), os.WriteFile(filepath.Join(b.Profile, fmt.Sprintf("%s-node%d.pprof", name, n.ID)), body, 0o644))
+				err = errors.Join(os.MkdirAll(b.Profile, 0o755),
+					os.WriteFile(filepath.Join(b.Profile, fmt.Sprintf("%s-node%d.pprof", name, n.ID)), body, 0o644))
 			}
 			each <- err
 		}()

@@ -14,9 +14,10 @@ import (
 // openLoopWorkloads returns one workload per configured rate.
 func openLoopWorkloads(o *Options) (all []Workload) {
 	for _, r := range o.Rates {
-		all = append(all, Workload{fmt.Sprintf("open loop, %d/s", r), func(ctx context.Context, b *Bench) (*Sample, error) {
-			return OpenLoop(ctx, b, r, 0)
-		}})
+		all = append(all,
+			Workload{fmt.Sprintf("open loop, %d/s", r), func(ctx context.Context, b *Bench) (*Sample, error) {
+				return OpenLoop(ctx, b, r, 0)
+			}})
 	}
 	return all
 }
@@ -30,7 +31,8 @@ func OpenLoop(ctx context.Context, b *Bench, rate int, linger time.Duration) (*S
 // OpenLoopTo is like OpenLoop but uses an existing topic with b.Partitions partitions.
 func OpenLoopTo(ctx context.Context, b *Bench, topic string, rate int, linger time.Duration) (*Sample, error) {
 	var sent produceCounter
-	cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger), kgo.WithHooks(&sent))
+	cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(linger),
+		kgo.WithHooks(&sent))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +66,13 @@ func OpenLoopTo(ctx context.Context, b *Bench, topic string, rate int, linger ti
 		return nil, err
 	}
 	n := int64(len(latencies))
-	return &Sample{Records: n, Requests: sent.Load(), Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: SummarizeLatencies(latencies)}, nil
+	return &Sample{
+		Records:  n,
+		Requests: sent.Load(),
+		Bytes:    n * int64(b.RecordBytes),
+		Seconds:  time.Since(begin).Seconds(),
+		Latency:  SummarizeLatencies(latencies),
+	}, nil
 }
 
 // produceCounter is a client hook that counts Produce requests.

@@ -61,8 +61,12 @@ type Summary struct {
 func (r *Result) summarize() {
 	m := func(f func(*Sample) float64) float64 { return Median(r.Runs, f) }
 	r.Median = Summary{
-		RecordsPerSecond: m((*Sample).Rate), MiBPerSecond: m((*Sample).MiBPerSec), NodeCPUPerGiB: m((*Sample).CPUPerGiB),
-		ClientCPUPerGiB: m((*Sample).clientPerGiB), WrittenPerByte: m((*Sample).WriteAmplification), MemoryMiB: m((*Sample).MaxAnonymousMiB),
+		RecordsPerSecond: m((*Sample).Rate),
+		MiBPerSecond:     m((*Sample).MiBPerSec),
+		NodeCPUPerGiB:    m((*Sample).CPUPerGiB),
+		ClientCPUPerGiB:  m((*Sample).clientPerGiB),
+		WrittenPerByte:   m((*Sample).WriteAmplification),
+		MemoryMiB:        m((*Sample).MaxAnonymousMiB),
 	}
 	if r.Runs[0].Latency != nil {
 		r.Median.Latency = &Latency{

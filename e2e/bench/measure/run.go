@@ -24,7 +24,13 @@ type Bench struct {
 
 // NewBench returns a Bench for c.
 func NewBench(o *Options, c *cluster.Cluster) *Bench {
-	return &Bench{Options: o, Cluster: c, Payload: newPayload(o.RecordBytes, o.Codec != ""), topics: new(int), Dataset: new(Dataset)}
+	return &Bench{
+		Options: o,
+		Cluster: c,
+		Payload: newPayload(o.RecordBytes, o.Codec != ""),
+		topics:  new(int),
+		Dataset: new(Dataset),
+	}
 }
 
 // With returns a copy of b with modified options. It shares the cluster and dataset.
@@ -134,7 +140,9 @@ const (
 // WarmUp produces unmeasured load to open connections, create files and page in code.
 func (b *Bench) WarmUp(ctx context.Context) error {
 	Logf("  warming up")
-	_, err := RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.RecordBytes < warmUpBytes })
+	_, err := RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool {
+		return sent*b.RecordBytes < warmUpBytes
+	})
 	return err
 }
 
@@ -144,7 +152,9 @@ func (b *Bench) WarmUpLong(ctx context.Context) error {
 	if err := b.WarmUp(ctx); err != nil {
 		return err
 	}
-	_, err := OpenLoop(ctx, b.With(func(o *Options) { o.RecordBytes, o.Duration = 256, warmUpRecords*time.Second/warmUpRate }), warmUpRate, 5*time.Millisecond)
+	_, err := OpenLoop(ctx,
+		b.With(func(o *Options) { o.RecordBytes, o.Duration = 256, warmUpRecords*time.Second/warmUpRate }), warmUpRate,
+		5*time.Millisecond)
 	return err
 }
 

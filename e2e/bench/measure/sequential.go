@@ -27,5 +27,10 @@ func ProduceSequentially(ctx context.Context, b *Bench) (*Sample, error) {
 		latencies = append(latencies, time.Since(sent))
 	}
 	n := int64(len(latencies))
-	return &Sample{Records: n, Bytes: n * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds(), Latency: SummarizeLatencies(latencies)}, nil
+	return &Sample{
+		Records: n,
+		Bytes:   n * int64(b.RecordBytes),
+		Seconds: time.Since(begin).Seconds(),
+		Latency: SummarizeLatencies(latencies),
+	}, nil
 }

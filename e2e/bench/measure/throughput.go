@@ -32,14 +32,17 @@ func (b *Bench) WithinDuration(since time.Duration, _ int) bool { return since <
 
 // RunThroughput produces to a new topic as fast as possible with concurrent clients, and saves it
 // as b's dataset.
-func RunThroughput(ctx context.Context, b *Bench, clients int, linger time.Duration, shouldContinue continueFunc) (*Sample, error) {
+func RunThroughput(
+	ctx context.Context, b *Bench, clients int, linger time.Duration, shouldContinue continueFunc,
+) (*Sample, error) {
 	topic := b.CreateTopic(b.Partitions)
 	var acked atomic.Int64
 	var all sync.WaitGroup
 	first := FirstError{}
 	begin := time.Now()
 	for range clients {
-		cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger), kgo.MaxBufferedRecords(bufferLimit(clients, b.RecordBytes)))
+		cl, err := b.NewClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger),
+			kgo.MaxBufferedRecords(bufferLimit(clients, b.RecordBytes)))
 		if err != nil {
 			return nil, err
 		}
@@ -58,7 +61,11 @@ func RunThroughput(ctx context.Context, b *Bench, clients int, linger time.Durat
 		return nil, err
 	}
 	*b.Dataset = Dataset{topic, acked.Load()}
-	return &Sample{Records: acked.Load(), Bytes: acked.Load() * int64(b.RecordBytes), Seconds: time.Since(begin).Seconds()}, nil
+	return &Sample{
+		Records: acked.Load(),
+		Bytes:   acked.Load() * int64(b.RecordBytes),
+		Seconds: time.Since(begin).Seconds(),
+	}, nil
 }
 
 // bufferLimit returns the maximum buffered records per client. The total is limited to 64 MiB
@@ -72,7 +79,9 @@ const recordsPerClockCheck = 64
 
 // produceWhile produces while shouldContinue is true, flushes, and returns the acknowledged record
 // count.
-func produceWhile(ctx context.Context, cl *kgo.Client, p *payload, begin time.Time, shouldContinue continueFunc) (int64, error) {
+func produceWhile(
+	ctx context.Context, cl *kgo.Client, p *payload, begin time.Time, shouldContinue continueFunc,
+) (int64, error) {
 	var acked atomic.Int64
 	first := FirstError{}
 	done := func(_ *kgo.Record, err error) {
@@ -82,7 +91,8 @@ func produceWhile(ctx context.Context, cl *kgo.Client, p *payload, begin time.Ti
 		}
 		acked.Add(1)
 	}
-	for sent := 0; first.Get() == nil && ctx.Err() == nil && shouldContinue(time.Since(begin), sent); sent += recordsPerClockCheck {
+	for sent := 0; first.Get() == nil && ctx.Err() == nil &&
+		shouldContinue(time.Since(begin), sent); sent += recordsPerClockCheck {
 		for range recordsPerClockCheck {
 			cl.Produce(ctx, &kgo.Record{Value: p.Next()}, done)
 		}

@@ -164,7 +164,8 @@ func (g *Group) idleCountLocked() (n int) {
 func (g *Group) state() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return fmt.Sprintf("%d members; %d idle members or partitions; %d partitions", len(g.members), g.idleCountLocked(), len(g.readers))
+	return fmt.Sprintf("%d members; %d idle members or partitions; %d partitions",
+		len(g.members), g.idleCountLocked(), len(g.readers))
 }
 
 // setConsuming records whether m is consuming the given partitions.

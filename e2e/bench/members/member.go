@@ -80,7 +80,9 @@ func (m *member) heartbeatLoop(ctx context.Context) error {
 	}
 }
 
-func (m *member) sendHeartbeat(ctx context.Context, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+func (m *member) sendHeartbeat(
+	ctx context.Context, r *kmsg.ConsumerGroupHeartbeatRequest,
+) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	got, err := r.RequestWith(ctx, m.cl.SeedBrokers()[0])
 	if err != nil {
 		return nil, err
@@ -93,7 +95,8 @@ func (m *member) newHeartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = m.g.name, m.id, epoch
 	if epoch == joinEpoch {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics = 60_000, []string{m.g.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
+			60_000, []string{m.g.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	return r
 }
@@ -135,7 +138,10 @@ func (m *member) applyAssignment(ctx context.Context, all []int32) bool {
 }
 
 func subtractSorted(all, some []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(all), func(p int32) bool { _, found := slices.BinarySearch(some, p); return found })
+	return slices.DeleteFunc(slices.Clone(all), func(p int32) bool {
+		_, found := slices.BinarySearch(some, p)
+		return found
+	})
 }
 
 // fetchFirstRecords requests the committed offsets, then fetches until each partition returns a
@@ -194,6 +200,9 @@ func (m *member) fetch(ctx context.Context, leader int32, partitions []int32) (g
 	slices.Sort(got)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.g.setConsuming(m, slices.DeleteFunc(slices.Clone(got), func(p int32) bool { _, has := slices.BinarySearch(m.assignment, p); return !has }), true)
+	m.g.setConsuming(m, slices.DeleteFunc(slices.Clone(got), func(p int32) bool {
+		_, has := slices.BinarySearch(m.assignment, p)
+		return !has
+	}), true)
 	return got, nil
 }

@@ -33,10 +33,17 @@ func Join(ctx context.Context, b *measure.Bench, members int) (*Group, error) {
 	if members < 1 || members > int(b.Partitions) {
 		return nil, fmt.Errorf("invalid group size %d: must be between 1 and the partition count", members)
 	}
-	g := &Group{changed: make(chan struct{}, 1), assignedCounts: make([]int, members), next: make(map[int32]int64), watch: func(*kgo.Record) {}}
+	g := &Group{
+		changed:        make(chan struct{}, 1),
+		assignedCounts: make([]int, members),
+		next:           make(map[int32]int64),
+		watch:          func(*kgo.Record) {},
+	}
 	for i := range members {
-		cl, err := b.NewClient(kgo.ConsumerGroup(b.Dataset.Topic), kgo.ConsumeTopics(b.Dataset.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-			kgo.OnPartitionsAssigned(g.assignmentCallback(i, +1)), kgo.OnPartitionsRevoked(g.assignmentCallback(i, -1)), kgo.OnPartitionsLost(g.assignmentCallback(i, -1)))
+		cl, err := b.NewClient(kgo.ConsumerGroup(b.Dataset.Topic), kgo.ConsumeTopics(b.Dataset.Topic),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.OnPartitionsAssigned(g.assignmentCallback(i, +1)), kgo.OnPartitionsRevoked(g.assignmentCallback(i, -1)),
+			kgo.OnPartitionsLost(g.assignmentCallback(i, -1)))
 		if err != nil {
 			g.Close()
 			return nil, err

@@ -46,7 +46,8 @@ func (p Plan) Run(ctx context.Context, b *measure.Bench) (*Result, error) {
 		return nil, err
 	}
 	defer g.Close()
-	producer, err := b.NewClient(kgo.DefaultProduceTopic(b.Dataset.Topic), kgo.MaxBufferedRecords(1<<20), kgo.ProducerLinger(p.Linger))
+	producer, err := b.NewClient(kgo.DefaultProduceTopic(b.Dataset.Topic), kgo.MaxBufferedRecords(1<<20),
+		kgo.ProducerLinger(p.Linger))
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +63,9 @@ func (p Plan) Run(ctx context.Context, b *measure.Bench) (*Result, error) {
 
 // produceBacklog creates the topic, produces the backlog and configures retention.
 func (p Plan) produceBacklog(ctx context.Context, b *measure.Bench) error {
-	_, err := measure.RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool { return sent*b.RecordBytes < p.Backlog })
+	_, err := measure.RunThroughput(ctx, b, 1, 0, func(_ time.Duration, sent int) bool {
+		return sent*b.RecordBytes < p.Backlog
+	})
 	if err != nil || p.Retention == 0 {
 		return err
 	}
@@ -103,7 +106,9 @@ func (p Plan) runClients(ctx context.Context, b *measure.Bench, producer *kgo.Cl
 const reportDelay = time.Second
 
 // produce sends timestamped records at the planned rate and sets d.Records and d.Stolen.
-func (p Plan) produce(ctx context.Context, b *measure.Bench, cl *kgo.Client, latencies *latencyWindows, d *Result) error {
+func (p Plan) produce(
+	ctx context.Context, b *measure.Bench, cl *kgo.Client, latencies *latencyWindows, d *Result,
+) error {
 	first, ticks := measure.FirstError{}, measure.ReadCPUTicks()
 	err := measure.Pace(ctx, p.Rate, b.Duration, func(due time.Time) {
 		if completed := len(d.Stolen); latencies.indexOf(due.Add(-reportDelay)) > completed {
@@ -112,13 +117,14 @@ func (p Plan) produce(ctx context.Context, b *measure.Bench, cl *kgo.Client, lat
 			go latencies.logProgress(completed, d.Stolen[completed]) // sorting must not delay the next record
 		}
 		d.Records++
-		cl.Produce(ctx, &kgo.Record{Value: b.Payload.NextWithTimestamp(int64(due.Sub(latencies.begin)))}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				first.Set(err)
-				return
-			}
-			latencies.add(due)
-		})
+		cl.Produce(ctx, &kgo.Record{Value: b.Payload.NextWithTimestamp(int64(due.Sub(latencies.begin)))},
+			func(_ *kgo.Record, err error) {
+				if err != nil {
+					first.Set(err)
+					return
+				}
+				latencies.add(due)
+			})
 	})
 	if err == nil {
 		err = cl.Flush(ctx)

@@ -39,7 +39,8 @@ func TestWindowsUseScheduledTime(t *testing.T) {
 func TestPlotClampsValues(t *testing.T) {
 	d := Result{Acknowledged: []*measure.Latency{{}, {P50: 0.5, P99: 10, P999: 100, Max: 1e6}}}
 	svg := d.Plot(Plan{Window: time.Minute})
-	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil || !strings.Contains(svg, `points="430.0,360.0 790.0,60.0 "`) {
+	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil ||
+		!strings.Contains(svg, `points="430.0,360.0 790.0,60.0 "`) {
 		t.Errorf("%v:\n%s", err, svg)
 	}
 }

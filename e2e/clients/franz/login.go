@@ -32,5 +32,7 @@ func authOptions() ([]kgo.Opt, error) {
 		"SCRAM-SHA-512": auth.AsSha512Mechanism(),
 		"OAUTHBEARER":   oauth.Auth{Token: os.Getenv("SASL_TOKEN")}.AsMechanism(),
 	}[name]
-	return []kgo.Opt{kgo.SASL(mechanism), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12})}, nil
+	return []kgo.Opt{
+		kgo.SASL(mechanism), kgo.DialTLSConfig(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}),
+	}, nil
 }

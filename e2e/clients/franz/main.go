@@ -61,11 +61,13 @@ func createTopic(brokers []kgo.Opt, topic string) error {
 }
 
 var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 func produce(brokers []kgo.Opt, topic, codec string) error {
-	cl, err := kgo.NewClient(append(brokers, kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchCompression(codecs[codec]))...)
+	cl, err := kgo.NewClient(append(brokers, kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(codecs[codec]))...)
 	if err != nil {
 		return err
 	}
@@ -81,7 +83,8 @@ func produce(brokers []kgo.Opt, topic, codec string) error {
 func consume(brokers []kgo.Opt, topic, group string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return err
 	}
@@ -94,6 +97,8 @@ func consume(brokers []kgo.Opt, topic, group string) error {
 		if err := fetches.Err(); err != nil {
 			return err
 		}
-		fetches.EachRecord(func(r *kgo.Record) { fmt.Printf("%d\t%d\t%s\t%s\n", r.Partition, r.Offset, r.Key, r.Value) })
+		fetches.EachRecord(func(r *kgo.Record) {
+			fmt.Printf("%d\t%d\t%s\t%s\n", r.Partition, r.Offset, r.Key, r.Value)
+		})
 	}
 }

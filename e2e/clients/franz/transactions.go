@@ -17,7 +17,8 @@ func runTransactions(brokers []kgo.Opt, topic, group, count string) error {
 	if err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(append(brokers, kgo.TransactionalID("by-"+group), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	cl, err := kgo.NewClient(append(brokers, kgo.TransactionalID("by-"+group), kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,9 @@ func commitTxnOffset(ctx context.Context, cl *kgo.Client, topic, group string, o
 	}
 	part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	part.Offset = offset
-	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{part}}}
+	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
+		{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{part}},
+	}
 	resp, err := r.RequestWith(ctx, cl)
 	if err != nil {
 		return err
@@ -77,7 +80,8 @@ func printCommitted(brokers []kgo.Opt, topic, count string) error {
 	if err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
 		return err
 	}

@@ -54,6 +54,7 @@ func command() *cobra.Command {
 	c.Flags().IntVar(&p.Cases, "cases", 0, "maximum number of requests; 0 is unlimited")
 	c.Flags().IntVar(&p.Clients, "clients", 4, "number of concurrent fuzzing clients")
 	c.Flags().StringVar(&p.APIPrefix, "api", "", "restrict requests to an API or API version, such as 'Fetch v18'")
-	c.Flags().DurationVar(&limits.MaxLatency, "max-latency", time.Second, "maximum response time for a well-behaved client")
+	c.Flags().DurationVar(&limits.MaxLatency, "max-latency", time.Second,
+		"maximum response time for a well-behaved client")
 	return c
 }

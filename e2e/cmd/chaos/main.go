@@ -52,7 +52,9 @@ type options struct {
 func command() *cobra.Command {
 	o := options{}
 	c := &cobra.Command{
-		Use: "chaos", Short: "Inject faults into a cluster under load and verify its consistency", Long: help + faultHelp(),
+		Use:   "chaos",
+		Short: "Inject faults into a cluster under load and verify its consistency",
+		Long:  help + faultHelp(),
 		Example: "  task chaos                      # each fault once, then combinations for two minutes\n" +
 			"  task chaos -- --duration 2h --seed 7\n" +
 			"  task chaos -- --faults split,pause --max-faults 2 --duration 10m\n" +

@@ -38,7 +38,8 @@ func soak(ctx context.Context, t testing.TB, c config) error {
 	s := &soakRun{config: c, t: t}
 	s.c = cluster.Start(t, c.nodes, cluster.Set("log.retention.check.interval.ms", "1000"))
 	retentionBytes := strconv.FormatInt(c.retainMiB<<20, 10)
-	created, err := s.c.Admin().CreateTopic(ctx, int32(c.partitions), int16(min(c.nodes, 3)), map[string]*string{"retention.bytes": &retentionBytes}, topic)
+	created, err := s.c.Admin().CreateTopic(ctx, int32(c.partitions), int16(min(c.nodes, 3)),
+		map[string]*string{"retention.bytes": &retentionBytes}, topic)
 	if err != nil || created.Err != nil {
 		return fmt.Errorf("create the topic: %w %w", err, created.Err)
 	}
@@ -65,21 +66,23 @@ func soak(ctx context.Context, t testing.TB, c config) error {
 
 // write produces round-robin to all partitions until ctx is done.
 func (s *soakRun) write(ctx context.Context) {
-	cl := s.c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(20_000))
+	cl := s.c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(5*time.Millisecond), kgo.MaxBufferedRecords(20_000))
 	value := make([]byte, s.valueBytes)
 	random := rand.NewChaCha8([32]byte{1})
 	_, _ = random.Read(value) // never fails
 	begin := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
 		s.throttle(ctx, begin, i)
-		cl.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(i % s.partitions), Value: value}, func(_ *kgo.Record, err error) {
-			switch {
-			case err == nil:
-				s.acked.Add(1)
-			case ctx.Err() == nil:
-				s.produceErr.CompareAndSwap(nil, &err)
-			}
-		})
+		cl.Produce(ctx, &kgo.Record{Topic: topic, Partition: int32(i % s.partitions), Value: value},
+			func(_ *kgo.Record, err error) {
+				switch {
+				case err == nil:
+					s.acked.Add(1)
+				case ctx.Err() == nil:
+					s.produceErr.CompareAndSwap(nil, &err)
+				}
+			})
 	}
 	_ = cl.Flush(context.Background()) // remaining records do not affect the result
 }
@@ -152,17 +155,22 @@ func (s *soakRun) deviceBytesWritten() (n int64) {
 func (s *soakRun) report(elapsed time.Duration, device int64) error {
 	records := s.acked.Load()
 	sent := float64(records * int64(s.valueBytes))
-	standalone.Logf("%d records of %d bytes in %s: %.1f MiB/s acknowledged", records, s.valueBytes, elapsed.Round(time.Second), sent/(1<<20)/elapsed.Seconds())
-	standalone.Logf("write amplification: %.2f device bytes per replicated byte", float64(device)/(sent*float64(min(s.nodes, 3))))
+	standalone.Logf("%d records of %d bytes in %s: %.1f MiB/s acknowledged",
+		records, s.valueBytes, elapsed.Round(time.Second), sent/(1<<20)/elapsed.Seconds())
+	standalone.Logf("write amplification: %.2f device bytes per replicated byte",
+		float64(device)/(sent*float64(min(s.nodes, 3))))
 	if len(s.ratios) == 0 {
-		return fmt.Errorf("wrote less than twice the retention size (%d MiB): increase --duration or reduce --retention-mib", int64(s.partitions)*s.retainMiB)
+		return fmt.Errorf(
+			"wrote less than twice the retention size (%d MiB): increase --duration or reduce --retention-mib",
+			int64(s.partitions)*s.retainMiB)
 	}
 	if s.missed > len(s.ratios)/10 {
 		return fmt.Errorf("too many failed samples: %d failed, %d succeeded", s.missed, len(s.ratios))
 	}
 	slices.Sort(s.ratios)
 	maxRatio := s.ratios[len(s.ratios)-1]
-	standalone.Logf("space amplification: maximum %.2f, median %.2f, %d samples", maxRatio, s.ratios[len(s.ratios)/2], len(s.ratios))
+	standalone.Logf("space amplification: maximum %.2f, median %.2f, %d samples",
+		maxRatio, s.ratios[len(s.ratios)/2], len(s.ratios))
 	if maxRatio > s.maxSpaceAmp {
 		return fmt.Errorf("space amplification %.2f exceeds the limit of %.2f", maxRatio, s.maxSpaceAmp)
 	}

@@ -51,11 +51,14 @@ minimized and its trace is printed.`,
 	f.Uint64Var(&s.Options.Seed, "seed", 1, "first seed to run")
 	f.Uint64Var(&s.Seeds, "seeds", 0, "number of seeds; 1 unless --hours is set")
 	f.Float64Var(&s.Hours, "hours", 0, "total simulated hours across all seeds")
-	f.StringVar(&s.Options.Scenario, "scenario", "", "scenario to run (default: derived from the seed): "+sim.ScenarioNames())
-	f.BoolVar(&s.Options.AllWorkloads, "all-workloads", false, "add transactions and all group types to each scenario derived from a seed")
+	f.StringVar(&s.Options.Scenario,
+		"scenario", "", "scenario to run (default: derived from the seed): "+sim.ScenarioNames())
+	f.BoolVar(&s.Options.AllWorkloads, "all-workloads", false,
+		"add transactions and all group types to each scenario derived from a seed")
 	f.IntVar(&s.Options.Nodes, "nodes", 0, "number of nodes (default: derived from the seed)")
 	f.IntVar(&s.Options.Operations, "operations", 0, "run this many cluster operations instead of faults")
-	f.DurationVar(&s.Options.Duration, "duration", s.Options.Duration, "simulated fault injection time per seed (default: 2m or 20m, depending on the seed)")
+	f.DurationVar(&s.Options.Duration, "duration", s.Options.Duration,
+		"simulated fault injection time per seed (default: 2m or 20m, depending on the seed)")
 	f.IntSliceVar(&s.Options.Exclude, "exclude", nil, "plan indexes of faults and clients to omit")
 	f.BoolVar(&s.trace, "trace", false, "run one seed and print its event trace")
 	f.IntVar(&s.Jobs, "jobs", runtime.NumCPU(), "number of worker processes")
@@ -79,7 +82,8 @@ func (s *simFlags) validate() error {
 			"instead, as in --scenario basic%s", sim.AllAddonsSuffix())
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
-	case s.Options.Operations < 0 || s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes:
+	case s.Options.Operations < 0 ||
+		s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes:
 		return fmt.Errorf("--operations %d requires at least %d nodes", s.Options.Operations, opsplan.MinNodes)
 	}
 	return nil
@@ -114,8 +118,10 @@ func (s *simFlags) run(c *cobra.Command) error {
 	}
 	s.Out = out
 	s.Worker = func(ctx context.Context, first, step uint64) *exec.Cmd {
-		return exec.CommandContext(ctx, self, "--worker", "--seed", strconv.FormatUint(first, 10), "--step", strconv.FormatUint(step, 10),
-			"--scenario", s.Options.Scenario, "--nodes", strconv.Itoa(s.Options.Nodes), "--duration", s.Options.Duration.String(), "--operations", strconv.Itoa(s.Options.Operations),
+		return exec.CommandContext(ctx, self, "--worker", "--seed", strconv.FormatUint(first, 10),
+			"--step", strconv.FormatUint(step, 10),
+			"--scenario", s.Options.Scenario, "--nodes", strconv.Itoa(s.Options.Nodes),
+			"--duration", s.Options.Duration.String(), "--operations", strconv.Itoa(s.Options.Operations),
 			"--all-workloads="+strconv.FormatBool(s.Options.AllWorkloads))
 	}
 	sum, err := s.Fleet.Run(ctx)

@@ -25,7 +25,8 @@ func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, err
 		return "", err
 	}
 	if err := cmd.Wait(); err != nil {
-		return out.String(), fmt.Errorf("node %d: troupe %s: %w: %s", n.ID, strings.Join(args, " "), err, strings.TrimSpace(out.String()))
+		return out.String(), fmt.Errorf("node %d: troupe %s: %w: %s",
+			n.ID, strings.Join(args, " "), err, strings.TrimSpace(out.String()))
 	}
 	return out.String(), nil
 }

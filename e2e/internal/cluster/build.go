@@ -66,7 +66,9 @@ func BinaryAt(commit string) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	for _, args := range [][]string{{"clone", "-q", "--shared", "--no-checkout", root, source}, {"-C", source, "checkout", "-q", commit}} {
+	for _, args := range [][]string{
+		{"clone", "-q", "--shared", "--no-checkout", root, source}, {"-C", source, "checkout", "-q", commit},
+	} {
 		if out, err := exec.Command("git", args...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("check out %s (requires git and a clone with full history): %w\n%s", commit, err, out)
 		}

@@ -113,7 +113,15 @@ func Start(t testing.TB, n int, options ...Option) *Cluster {
 func (c *Cluster) Add() *Node {
 	c.t.Helper()
 	id := int32(len(c.Nodes) + 1)
-	n := &Node{ID: id, Dir: filepath.Join(c.dir, fmt.Sprintf("node%d", id)), Ports: defaultPorts, t: c.t, c: c, peers: c.peers, binary: c.initialBinary}
+	n := &Node{
+		ID:     id,
+		Dir:    filepath.Join(c.dir, fmt.Sprintf("node%d", id)),
+		Ports:  defaultPorts,
+		t:      c.t,
+		c:      c,
+		peers:  c.peers,
+		binary: c.initialBinary,
+	}
 	if c.machine != nil {
 		n.machine = c.machine(id)
 	} else {
@@ -195,7 +203,11 @@ func (n *Node) WaitReady() {
 func (n *Node) Ready(ctx context.Context) error { return n.c.flavor.Ready(ctx, n.c, n) }
 
 // Restart starts the node again and waits until it is ready.
-func (n *Node) Restart() { n.t.Helper(); n.Start(); n.WaitReady() }
+func (n *Node) Restart() {
+	n.t.Helper()
+	n.Start()
+	n.WaitReady()
+}
 
 // Seeds returns the client addresses of all nodes.
 func (c *Cluster) Seeds() []string {

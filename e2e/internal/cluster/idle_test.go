@@ -33,7 +33,9 @@ func TestIdleCheckDetectsBusyLoop(t *testing.T) {
 		return nil
 	})
 	stop()
-	Eventually(t, time.Minute, "wait for process to become idle", func(context.Context) error { return checkProcessesIdle(scaled, os.Getpid()) })
+	Eventually(t, time.Minute, "wait for process to become idle", func(context.Context) error {
+		return checkProcessesIdle(scaled, os.Getpid())
+	})
 }
 
 func TestProcessUsingOneCPUIsBusy(t *testing.T) {

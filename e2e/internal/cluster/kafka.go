@@ -34,7 +34,8 @@ func (Kafka) Name() string { return "kafka" }
 // JVM options from kafka-run-class.sh and kafka-server-start.sh, and the options for tests.
 var (
 	stockJVM = []string{
-		"-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+		"-XX:InitiatingHeapOccupancyPercent=35",
 		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true",
 	}
 	quickJVM = []string{"-Xms128m", "-Xmx512m", "-XX:TieredStopAtLevel=1"}
@@ -60,7 +61,8 @@ func (k Kafka) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	if err := k.writeConfig(c, n, properties); err != nil {
 		return nil, err
 	}
-	format := k.javaCommand(n, "kafka.tools.StorageTool", "format", "--cluster-id", kafkaClusterID, "--config", properties)
+	format := k.javaCommand(n, "kafka.tools.StorageTool", "format", "--cluster-id", kafkaClusterID,
+		"--config", properties)
 	if out, err := format.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("kafka-storage format: %w\n%s", err, out)
 	}
@@ -82,7 +84,8 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		voters = append(voters, fmt.Sprintf("%d@%s", p.ID, p.addrForPort(p.Ports.Control)))
 	}
 	rf := min(3, len(n.peers))
-	listeners, security := "PLAINTEXT://"+n.Addr()+",CONTROLLER://"+n.addrForPort(n.Ports.Control), "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+	listeners, security := "PLAINTEXT://"+n.Addr()+",CONTROLLER://"+n.addrForPort(n.Ports.Control),
+		"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
 	if len(k.Users) > 0 {
 		listeners, security = listeners+",SASL_PLAINTEXT://"+k.SASLAddr(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
 	}

@@ -48,7 +48,8 @@ func KafkaJars(ctx context.Context, version string) (string, error) {
 	if err := os.WriteFile(file, []byte(pom), 0o600); err != nil {
 		return "", err
 	}
-	mvn := exec.CommandContext(ctx, "mvn", "-q", "-B", "-f", file, "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir)
+	mvn := exec.CommandContext(ctx, "mvn", "-q", "-B", "-f", file,
+		"dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory="+dir)
 	if out, err := mvn.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn (Debian: apt-get install maven openjdk-17-jdk-headless): %w\n%s", err, out)
 	}

@@ -21,7 +21,10 @@ func (n *Node) Tail(lines int) string {
 
 // LogMatches reports whether any log line matches pattern.
 func (n *Node) LogMatches(pattern *regexp.Regexp) (matched bool) {
-	n.forEachLogLine(func(_ int, line []byte) bool { matched = pattern.Match(line); return !matched })
+	n.forEachLogLine(func(_ int, line []byte) bool {
+		matched = pattern.Match(line)
+		return !matched
+	})
 	return matched
 }
 
@@ -37,7 +40,8 @@ func (n *Node) LastLogMatch(pattern *regexp.Regexp) (found []string) {
 }
 
 // crashPattern matches crash output from the Go runtime and the race detector.
-var crashPattern = regexp.MustCompile(`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* msg="?panic)`)
+var crashPattern = regexp.MustCompile(
+	`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* msg="?panic)`)
 
 // findCrashLines returns up to five log lines that indicate a crash. It ignores output after
 // ExpectCrash, because a memory-mapped write to a removed disk raises a signal.

@@ -63,7 +63,8 @@ func (m Metrics) Has(name string, l ...string) bool { return len(m.series(name, 
 // sample sum.
 func (m Metrics) Value(name string, l ...string) (v float64) {
 	for _, s := range m.series(name, l) {
-		v += s.GetGauge().GetValue() + s.GetCounter().GetValue() + s.GetUntyped().GetValue() + s.GetHistogram().GetSampleSum()
+		v += s.GetGauge().GetValue() + s.GetCounter().GetValue() + s.GetUntyped().GetValue() +
+			s.GetHistogram().GetSampleSum()
 	}
 	return v
 }

@@ -222,7 +222,8 @@ func (n *Node) Crash() {
 func (n *Node) Stop() {
 	n.t.Helper()
 	n.signalAndWait(syscall.SIGTERM, 15*time.Second)
-	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 && !(n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)) {
+	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 &&
+		!(n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)) {
 		n.t.Errorf("node %d exited with code %d after SIGTERM, want 0", n.ID, code)
 	}
 }
@@ -272,11 +273,17 @@ func (n *Node) Pause() {
 	n.t.Helper()
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
-	Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID), func(context.Context) error { return checkThreadsStopped(n.Pid()) })
+	Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID), func(context.Context) error {
+		return checkThreadsStopped(n.Pid())
+	})
 }
 
 // Resume sends SIGCONT to a paused node.
-func (n *Node) Resume() { n.t.Helper(); n.process.paused = false; n.signal(syscall.SIGCONT) }
+func (n *Node) Resume() {
+	n.t.Helper()
+	n.process.paused = false
+	n.signal(syscall.SIGCONT)
+}
 
 func (n *Node) signal(s syscall.Signal) {
 	n.t.Helper()

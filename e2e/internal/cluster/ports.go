@@ -57,7 +57,8 @@ func reservePortRange(n int) (base int, release func(), err error) {
 			release()
 		}
 	}
-	return 0, nil, fmt.Errorf("cannot find %d consecutive free ports between %d and %d; check for leftover nodes", n, firstPort, lastPort)
+	return 0, nil, fmt.Errorf("cannot find %d consecutive free ports between %d and %d; check for leftover nodes",
+		n, firstPort, lastPort)
 }
 
 // lockPortBlocks locks either all or none of the blocks that cover n ports starting at base.

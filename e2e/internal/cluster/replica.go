@@ -25,7 +25,8 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 	for next := p.LogStartOffset; next < p.HighWatermark; {
 		complete, nextOffset := completeBatches(p.RecordBatches)
 		if nextOffset <= next {
-			return Replica{}, fmt.Errorf("node %d: %s/%d: no batch at offset %d, below high watermark %d", n.ID, topic, partition, next, p.HighWatermark)
+			return Replica{}, fmt.Errorf("node %d: %s/%d: no batch at offset %d, below high watermark %d",
+				n.ID, topic, partition, next, p.HighWatermark)
 		}
 		sum.Write(complete)
 		next = nextOffset
@@ -40,7 +41,9 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 
 // Fetch sends one non-blocking Fetch request to this node, even if it is a follower. On a partition
 // error it returns both the response and the error.
-func (n *Node) Fetch(ctx context.Context, topic string, partition int32, offset int64) (kmsg.FetchResponseTopicPartition, error) {
+func (n *Node) Fetch(
+	ctx context.Context, topic string, partition int32, offset int64,
+) (kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	t := kmsg.NewFetchRequestTopic()
@@ -56,7 +59,9 @@ func (n *Node) Fetch(ctx context.Context, topic string, partition int32, offset 
 		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: Fetch response for %s/%d has %d topics, want one topic with one partition", n.ID, topic, partition, len(resp.Topics))
+		return kmsg.FetchResponseTopicPartition{},
+			fmt.Errorf("node %d: Fetch response for %s/%d has %d topics, want one topic with one partition",
+				n.ID, topic, partition, len(resp.Topics))
 	}
 	got := resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)

@@ -25,7 +25,8 @@ func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), convergenceTimeout)
 	defer cancel()
-	if r, err := c.Admin().CreateTopic(ctx, min(partitions, maxInitialPartitions), replicas, nil, topic); err != nil || r.Err != nil {
+	if r, err := c.Admin().CreateTopic(ctx, min(partitions, maxInitialPartitions), replicas, nil, topic); err != nil ||
+		r.Err != nil {
 		c.t.Fatalf("create topic %s: %v", topic, errors.Join(err, r.Err))
 	}
 	c.WaitInSync(topic)
@@ -92,13 +93,17 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %s: %w", n.ID, topic, err)
 	}
 	got := resp.Topics[0]
-	slices.SortFunc(got.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return int(a.Partition - b.Partition) })
+	slices.SortFunc(got.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+		return int(a.Partition - b.Partition)
+	})
 	return got, nil
 }
 
 // WaitTopic waits until all running nodes report identical topic metadata (ID, leaders, epochs,
 // replicas and ISR), every leader is running and ok returns nil.
-func (c *Cluster) WaitTopic(topic, description string, ok func(kmsg.MetadataResponseTopic) error) kmsg.MetadataResponseTopic {
+func (c *Cluster) WaitTopic(
+	topic, description string, ok func(kmsg.MetadataResponseTopic) error,
+) kmsg.MetadataResponseTopic {
 	c.t.Helper()
 	var agreed kmsg.MetadataResponseTopic
 	Eventually(c.t, convergenceTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
@@ -110,7 +115,9 @@ func (c *Cluster) WaitTopic(topic, description string, ok func(kmsg.MetadataResp
 	return agreed
 }
 
-func (c *Cluster) consistentTopicMetadata(ctx context.Context, topic string) (first kmsg.MetadataResponseTopic, err error) {
+func (c *Cluster) consistentTopicMetadata(
+	ctx context.Context, topic string,
+) (first kmsg.MetadataResponseTopic, err error) {
 	for i, n := range c.Running() {
 		got, err := n.Topic(ctx, topic)
 		if err != nil {
@@ -118,7 +125,8 @@ func (c *Cluster) consistentTopicMetadata(ctx context.Context, topic string) (fi
 		}
 		for _, p := range got.Partitions {
 			if p.Leader < 1 || !c.Node(p.Leader).Running() {
-				return got, fmt.Errorf("node %d reports partition %d with unavailable leader %d", n.ID, p.Partition, p.Leader)
+				return got, fmt.Errorf("node %d reports partition %d with unavailable leader %d",
+					n.ID, p.Partition, p.Leader)
 			}
 		}
 		if i == 0 {
@@ -133,13 +141,15 @@ func (c *Cluster) consistentTopicMetadata(ctx context.Context, topic string) (fi
 // compareTopicMetadata returns an error describing the first difference, or nil.
 func compareTopicMetadata(a, b kmsg.MetadataResponseTopic) error {
 	if a.TopicID != b.TopicID || len(a.Partitions) != len(b.Partitions) {
-		return fmt.Errorf("ID %x with %d partitions versus ID %x with %d", a.TopicID, len(a.Partitions), b.TopicID, len(b.Partitions))
+		return fmt.Errorf("ID %x with %d partitions versus ID %x with %d",
+			a.TopicID, len(a.Partitions), b.TopicID, len(b.Partitions))
 	}
 	for i := range a.Partitions {
 		p, q := &a.Partitions[i], &b.Partitions[i]
 		slices.Sort(p.ISR)
 		slices.Sort(q.ISR)
-		if p.Partition != q.Partition || p.Leader != q.Leader || p.LeaderEpoch != q.LeaderEpoch || !slices.Equal(p.Replicas, q.Replicas) || !slices.Equal(p.ISR, q.ISR) {
+		if p.Partition != q.Partition || p.Leader != q.Leader || p.LeaderEpoch != q.LeaderEpoch ||
+			!slices.Equal(p.Replicas, q.Replicas) || !slices.Equal(p.ISR, q.ISR) {
 			return fmt.Errorf("%s; %s", formatPartition(p), formatPartition(q))
 		}
 	}
@@ -147,7 +157,8 @@ func compareTopicMetadata(a, b kmsg.MetadataResponseTopic) error {
 }
 
 func formatPartition(p *kmsg.MetadataResponseTopicPartition) string {
-	return fmt.Sprintf("%d: leader %d epoch %d replicas %v isr %v", p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR)
+	return fmt.Sprintf("%d: leader %d epoch %d replicas %v isr %v",
+		p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR)
 }
 
 // WaitLeaders waits until all nodes agree on a running leader of every partition, and returns them
@@ -205,7 +216,8 @@ func (c *Cluster) Controller() *Node {
 				id = resp.ControllerID
 			}
 			if resp.ControllerID != id || id < 1 || !c.Node(id).Running() {
-				return fmt.Errorf("node %d reports controller %d, first node reports %d; want the same running node", n.ID, resp.ControllerID, id)
+				return fmt.Errorf("node %d reports controller %d, first node reports %d; want the same running node",
+					n.ID, resp.ControllerID, id)
 			}
 		}
 		return nil

@@ -106,7 +106,10 @@ func (n *Node) httpClient() *http.Client {
 		return http.DefaultClient
 	}
 	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-		err = n.machine.Do(func() (err error) { conn, err = new(net.Dialer).DialContext(ctx, network, addr); return err })
+		err = n.machine.Do(func() (err error) {
+			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+			return err
+		})
 		return conn, err
 	}
 	return &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}

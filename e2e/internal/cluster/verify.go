@@ -51,7 +51,8 @@ func (c *Cluster) comparePartitionReplicas(ctx context.Context, p kadm.Partition
 		if i == 0 {
 			first = r
 		} else if r != first {
-			return fmt.Errorf("%s/%d differs:\nnode %d: %+v\nnode %d: %+v", p.Topic, p.Partition, p.Replicas[0], first, id, r)
+			return fmt.Errorf("%s/%d differs:\nnode %d: %+v\nnode %d: %+v",
+				p.Topic, p.Partition, p.Replicas[0], first, id, r)
 		}
 	}
 	return nil

@@ -23,7 +23,13 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 	arrived := make(chan int, entries)
 	sender := connectWithDelay(t, delay, receiver{arrived: arrived})
 	m := transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), LogTerm: new(uint64(3)), Index: new(uint64(9)), Commit: new(uint64(9)),
+		Type:    raftpb.MsgApp.Enum(),
+		From:    new(uint64(1)),
+		To:      new(uint64(2)),
+		Term:    new(uint64(3)),
+		LogTerm: new(uint64(3)),
+		Index:   new(uint64(9)),
+		Commit:  new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
 	}}
 	send := func(n int) time.Duration {
@@ -56,7 +62,12 @@ func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiv
 	var addrs []transport.Address
 	for id, r := range []transport.Receiver{receiver{}, second} {
 		local := transport.Address{Control: "127.0.0.1:0", Bulk: "127.0.0.1:0"}
-		node, err := transport.New(transport.Options{Self: metadata.NodeID(id + 1), Incarnation: 1, Listen: local, Logger: slog.New(slog.DiscardHandler)})
+		node, err := transport.New(transport.Options{
+			Self:        metadata.NodeID(id + 1),
+			Incarnation: 1,
+			Listen:      local,
+			Logger:      slog.New(slog.DiscardHandler),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +76,10 @@ func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiv
 		}
 		t.Cleanup(node.Stop)
 		listens, _ := node.Addresses()
-		nodes, addrs = append(nodes, node), append(addrs, transport.Address{Control: startRelay(t, listens.Control, delay), Bulk: startRelay(t, listens.Bulk, delay)})
+		nodes, addrs = append(nodes, node), append(addrs, transport.Address{
+			Control: startRelay(t, listens.Control, delay),
+			Bulk:    startRelay(t, listens.Bulk, delay),
+		})
 	}
 	nodes[0].SetPeer(2, addrs[1])
 	nodes[1].SetPeer(1, addrs[0])

@@ -23,7 +23,12 @@ import (
 // Anomalies cannot detect G2 (including lost updates) or G-single, which require a transaction's
 // full snapshot, or anomalies of read-only transactions.
 func Anomalies(all []Transaction, final []ConsumedRecord, strict bool) []Violation {
-	g := &dependencyGraph{transactions: all, strict: strict, txnByValue: make(map[string]int), visible: make(map[string]bool)}
+	g := &dependencyGraph{
+		transactions: all,
+		strict:       strict,
+		txnByValue:   make(map[string]int),
+		visible:      make(map[string]bool),
+	}
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
@@ -105,7 +110,8 @@ func (g *dependencyGraph) addReadEdges() {
 				g.addViolation("G1a", "%v read %q of %v, which is missing from the final log", t, v, g.transactions[on])
 				continue
 			case g.strict && on != i && !read[g.transactions[on].lastValueInPartition(v)]:
-				g.addViolation("G1b", "%v read %q of %v, but not the later value %q", t, v, g.transactions[on], g.transactions[on].lastValueInPartition(v))
+				g.addViolation("G1b", "%v read %q of %v, but not the later value %q",
+					t, v, g.transactions[on], g.transactions[on].lastValueInPartition(v))
 			}
 			if g.isCommitted(t) {
 				g.edges = append(g.edges, dependency{from: on, to: i, isRead: true, value: v})

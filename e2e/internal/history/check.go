@@ -29,7 +29,9 @@ func Check(h History, final []ConsumedRecord) []Violation {
 	c.checkFinalLog()
 	c.checkProducerOrder()
 	c.checkMinorityAcks()
-	for _, p := range slices.SortedFunc(maps.Keys(h.Watermarks), func(a, b Partition) int { return cmp.Compare(a.String(), b.String()) }) {
+	for _, p := range slices.SortedFunc(maps.Keys(h.Watermarks), func(a, b Partition) int {
+		return cmp.Compare(a.String(), b.String())
+	}) {
 		c.checkMonotonic("HighWatermark", p.String(), h.Watermarks[p], h.Watermarks[p])
 	}
 	for key, reads := range h.Reads {
@@ -62,16 +64,19 @@ func (c *checker) checkUniqueOffsets() {
 	for _, s := range c.final {
 		pos := logPosition{s.Partition, s.Offset}
 		if before, ok := c.valueAt[pos]; ok {
-			c.addViolation("Reused", "%s offset %d was read twice in the final log: %q and %q", s.Partition, s.Offset, before, s.Value)
+			c.addViolation("Reused", "%s offset %d was read twice in the final log: %q and %q",
+				s.Partition, s.Offset, before, s.Value)
 		}
 		c.valueAt[pos] = s.Value
 	}
 	for _, s := range c.history.Consumed {
 		switch actual, ok := c.valueAt[logPosition{s.Partition, s.Offset}]; {
 		case !ok:
-			c.addViolation("Lost", "%s offset %d: consumed record %q is missing from the final log", s.Partition, s.Offset, s.Value)
+			c.addViolation("Lost", "%s offset %d: consumed record %q is missing from the final log",
+				s.Partition, s.Offset, s.Value)
 		case actual != s.Value:
-			c.addViolation("Reused", "%s offset %d: a consumer saw %q, the final log has %q", s.Partition, s.Offset, s.Value, actual)
+			c.addViolation("Reused", "%s offset %d: a consumer saw %q, the final log has %q",
+				s.Partition, s.Offset, s.Value, actual)
 		}
 	}
 }
@@ -85,14 +90,17 @@ func (c *checker) checkAckedSends() {
 		}
 		pos := logPosition{s.Partition, s.Offset}
 		if other, ok := acked[pos]; ok {
-			c.addViolation("Reused", "%s offset %d was acknowledged for %q and for %q", s.Partition, s.Offset, other, s.Value)
+			c.addViolation("Reused", "%s offset %d was acknowledged for %q and for %q",
+				s.Partition, s.Offset, other, s.Value)
 		}
 		acked[pos] = s.Value
 		switch actual, ok := c.valueAt[pos]; {
 		case !ok:
-			c.addViolation("Lost", "%s offset %d: acknowledged record %q is missing from the final log", s.Partition, s.Offset, s.Value)
+			c.addViolation("Lost", "%s offset %d: acknowledged record %q is missing from the final log",
+				s.Partition, s.Offset, s.Value)
 		case actual != s.Value:
-			c.addViolation("Lost", "%s offset %d: %q was acknowledged, the final log has %q", s.Partition, s.Offset, s.Value, actual)
+			c.addViolation("Lost", "%s offset %d: %q was acknowledged, the final log has %q",
+				s.Partition, s.Offset, s.Value, actual)
 		}
 	}
 }
@@ -112,12 +120,14 @@ func (c *checker) checkFinalLog() {
 			c.addViolation("Invented", "%s offset %d contains %q, which was never sent", s.Partition, s.Offset, s.Value)
 			continue
 		case send.Partition != s.Partition:
-			c.addViolation("Invented", "%s offset %d contains %q, which was sent to %s", s.Partition, s.Offset, s.Value, send.Partition)
+			c.addViolation("Invented", "%s offset %d contains %q, which was sent to %s",
+				s.Partition, s.Offset, s.Value, send.Partition)
 		case send.Outcome == Rejected:
 			c.addViolation("Invented", "%s offset %d contains %q, which was rejected", s.Partition, s.Offset, s.Value)
 		}
 		if before, ok := first[s.Value]; ok && send.Idempotent {
-			c.addViolation("Duplicated", "%s offsets %d and %d both hold %q of idempotent producer %s", s.Partition, before.Offset, s.Offset, s.Value, send.Producer)
+			c.addViolation("Duplicated", "%s offsets %d and %d both hold %q of idempotent producer %s",
+				s.Partition, before.Offset, s.Offset, s.Value, send.Producer)
 		} else if !ok {
 			first[s.Value] = s
 		}
@@ -146,7 +156,8 @@ func (c *checker) checkProducerOrder() {
 		}
 		k := stream{send.Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
-			c.addViolation("Reordered", "%s: %q at offset %d precedes %q at offset %d, but producer %s sent them in the opposite order",
+			c.addViolation("Reordered",
+				"%s: %q at offset %d precedes %q at offset %d, but producer %s sent them in the opposite order",
 				s.Partition, before.Value, before.Offset, s.Value, s.Offset, send.Producer)
 		}
 		last[k] = s
@@ -157,8 +168,10 @@ func (c *checker) checkProducerOrder() {
 func (c *checker) checkMinorityAcks() {
 	for _, cut := range c.history.QuorumLosses {
 		for _, s := range c.history.Sends {
-			if s.Outcome == Acked && (cut.Node == 0 || cut.Node == s.Node) && !s.Invoked.Before(cut.From) && !s.Returned.After(cut.To) {
-				c.addViolation("Minority", "%s: %q was sent at %s and acknowledged at %s, while node %d had no quorum (0 means all nodes)",
+			if s.Outcome == Acked && (cut.Node == 0 || cut.Node == s.Node) && !s.Invoked.Before(cut.From) &&
+				!s.Returned.After(cut.To) {
+				c.addViolation("Minority",
+					"%s: %q was sent at %s and acknowledged at %s, while node %d had no quorum (0 means all nodes)",
 					s.Partition, s.Value, s.Invoked.Format(timeFormat), s.Returned.Format(timeFormat), cut.Node)
 			}
 		}
@@ -168,8 +181,12 @@ func (c *checker) checkMinorityAcks() {
 // checkMonotonic verifies that no query returns less than an observation that completed before it
 // started. A former leader may be stale, so observations from later epochs are ignored.
 func (c *checker) checkMonotonic(kind, name string, observations, queries []OffsetObservation) {
-	byReturn := slices.SortedFunc(slices.Values(observations), func(a, b OffsetObservation) int { return a.Returned.Compare(b.Returned) })
-	byInvocation := slices.SortedFunc(slices.Values(queries), func(a, b OffsetObservation) int { return a.Invoked.Compare(b.Invoked) })
+	byReturn := slices.SortedFunc(slices.Values(observations), func(a, b OffsetObservation) int {
+		return a.Returned.Compare(b.Returned)
+	})
+	byInvocation := slices.SortedFunc(slices.Values(queries), func(a, b OffsetObservation) int {
+		return a.Invoked.Compare(b.Invoked)
+	})
 	best, next := map[int32]OffsetObservation{}, 0 // by epoch
 	for _, q := range byInvocation {
 		for ; next < len(byReturn) && byReturn[next].Returned.Before(q.Invoked); next++ {

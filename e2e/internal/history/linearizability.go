@@ -66,7 +66,8 @@ func Linearizable(h History, final []ConsumedRecord, p Partition, timeout time.D
 	case porcupine.Ok:
 		return nil
 	case porcupine.Illegal:
-		return fmt.Errorf("%s: history of %d operations is not linearizable: %s", p, len(ops), describeFirstViolation(ops, timeout))
+		return fmt.Errorf("%s: history of %d operations is not linearizable: %s",
+			p, len(ops), describeFirstViolation(ops, timeout))
 	default:
 		return fmt.Errorf("%s: %d operations could not be checked within %s", p, len(ops), timeout)
 	}
@@ -87,7 +88,12 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 			continue
 		}
 		at, found := byValue[s.Value]
-		op := porcupine.Operation{ClientId: i, Input: appendOp{at.Offset, at.Epoch}, Call: s.Invoked.UnixNano(), Return: math.MaxInt64}
+		op := porcupine.Operation{
+			ClientId: i,
+			Input:    appendOp{at.Offset, at.Epoch},
+			Call:     s.Invoked.UnixNano(),
+			Return:   math.MaxInt64,
+		}
 		switch {
 		case s.Outcome == Acked:
 			op.Input, op.Return = appendOp{s.Offset, at.Epoch}, s.Returned.UnixNano()
@@ -97,7 +103,12 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 		ops = append(ops, op)
 	}
 	for i, a := range h.Watermarks[p] {
-		ops = append(ops, porcupine.Operation{ClientId: len(h.Sends) + i, Input: readOp{a.Offset, a.Epoch}, Call: a.Invoked.UnixNano(), Return: a.Returned.UnixNano()})
+		ops = append(ops, porcupine.Operation{
+			ClientId: len(h.Sends) + i,
+			Input:    readOp{a.Offset, a.Epoch},
+			Call:     a.Invoked.UnixNano(),
+			Return:   a.Returned.UnixNano(),
+		})
 	}
 	return ops
 }
@@ -116,7 +127,8 @@ func describeFirstViolation(ops []porcupine.Operation, timeout time.Duration) st
 		}
 	}
 	last := ops[to-1]
-	return fmt.Sprintf("first invalid operation is %+v, invoked at %s", last.Input, time.Unix(0, last.Call).Format(timeFormat))
+	return fmt.Sprintf("first invalid operation is %+v, invoked at %s",
+		last.Input, time.Unix(0, last.Call).Format(timeFormat))
 }
 
 // historyPrefix returns the first n operations and any appends then in flight, which are marked as

@@ -92,7 +92,11 @@ type Recorder struct {
 // NewRecorder returns an empty Recorder.
 func NewRecorder() *Recorder {
 	r := &Recorder{}
-	r.mu.h = History{Watermarks: map[Partition][]OffsetObservation{}, Commits: map[GroupPartition][]OffsetObservation{}, Reads: map[GroupPartition][]OffsetObservation{}}
+	r.mu.h = History{
+		Watermarks: map[Partition][]OffsetObservation{},
+		Commits:    map[GroupPartition][]OffsetObservation{},
+		Reads:      map[GroupPartition][]OffsetObservation{},
+	}
 	return r
 }
 
@@ -100,7 +104,13 @@ func NewRecorder() *Recorder {
 func (r *Recorder) Invoke(producer string, idempotent bool, p Partition, value string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Sends = append(r.mu.h.Sends, Send{Producer: producer, Idempotent: idempotent, Partition: p, Value: value, Invoked: time.Now()})
+	r.mu.h.Sends = append(r.mu.h.Sends, Send{
+		Producer:   producer,
+		Idempotent: idempotent,
+		Partition:  p,
+		Value:      value,
+		Invoked:    time.Now(),
+	})
 	return len(r.mu.h.Sends) - 1
 }
 
@@ -108,7 +118,9 @@ func (r *Recorder) Invoke(producer string, idempotent bool, p Partition, value s
 func (r *Recorder) InvokeAt(node int32, producer string, p Partition, value string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Sends = append(r.mu.h.Sends, Send{Producer: producer, Partition: p, Value: value, Node: node, Invoked: time.Now()})
+	r.mu.h.Sends = append(r.mu.h.Sends, Send{
+		Producer: producer, Partition: p, Value: value, Node: node, Invoked: time.Now(),
+	})
 	return len(r.mu.h.Sends) - 1
 }
 

@@ -40,7 +40,11 @@ func (e TxnOutcome) String() string { return [...]string{"open", "committed", "a
 // As in Kafka, a transaction may become visible on one partition before another, and transactions
 // of different producers may be ordered differently on each partition (G0).
 func CheckTransactions(all []Transaction, final, seen []ConsumedRecord, offsets map[string]int64) []Violation {
-	c := &txnChecker{transactions: all, finalByValue: make(map[string][]ConsumedRecord), txnByValue: make(map[string]int)}
+	c := &txnChecker{
+		transactions: all,
+		finalByValue: make(map[string][]ConsumedRecord),
+		txnByValue:   make(map[string]int),
+	}
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
@@ -121,8 +125,12 @@ func (c *txnChecker) checkAtomicity() {
 // checkReadsDurable verifies that every consumed record is at the same offset in the final log.
 func (c *txnChecker) checkReadsDurable(seen []ConsumedRecord) {
 	for _, s := range seen {
-		if !slices.ContainsFunc(c.finalByValue[s.Value], func(now ConsumedRecord) bool { return now.Partition == s.Partition && now.Offset == s.Offset }) {
-			c.addViolation("AbortedRead", "%s offset %d: read_committed consumer received %q, which is missing from the final log", s.Partition, s.Offset, s.Value)
+		if !slices.ContainsFunc(c.finalByValue[s.Value], func(now ConsumedRecord) bool {
+			return now.Partition == s.Partition && now.Offset == s.Offset
+		}) {
+			c.addViolation("AbortedRead",
+				"%s offset %d: read_committed consumer received %q, which is missing from the final log",
+				s.Partition, s.Offset, s.Value)
 		}
 	}
 }
@@ -142,7 +150,8 @@ func (c *txnChecker) checkOffsetChain(offsets map[string]int64) {
 	}
 	for producer, at := range offsets {
 		if reached[producer] != at {
-			c.addViolation("Torn", "group offset of %s is %d, but its visible transactions end at %d", producer, at, reached[producer])
+			c.addViolation("Torn", "group offset of %s is %d, but its visible transactions end at %d",
+				producer, at, reached[producer])
 		}
 	}
 }
@@ -166,12 +175,14 @@ func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 	for _, s := range final {
 		i, ok := c.txnByValue[s.Value]
 		if !ok {
-			c.addViolation("Invented", "%s offset %d contains %q, which no transaction sent", s.Partition, s.Offset, s.Value)
+			c.addViolation("Invented", "%s offset %d contains %q, which no transaction sent",
+				s.Partition, s.Offset, s.Value)
 			continue
 		}
 		k := stream{c.transactions[i].Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
-			c.addViolation("Reordered", "%s: %q at offset %d precedes %q at offset %d, but %s sent them in the opposite order",
+			c.addViolation("Reordered",
+				"%s: %q at offset %d precedes %q at offset %d, but %s sent them in the opposite order",
 				s.Partition, before.Value, before.Offset, s.Value, s.Offset, k.producer)
 		}
 		last[k] = s

@@ -49,7 +49,8 @@ func newDisk(base, fs string, size int64) (*Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(f.Truncate(size), f.Close(), os.MkdirAll(d.Dir, 0o755), runCommand(append(mkfs, d.image)...)); err != nil {
+	if err := errors.Join(f.Truncate(size), f.Close(), os.MkdirAll(d.Dir, 0o755),
+		runCommand(append(mkfs, d.image)...)); err != nil {
 		return nil, err
 	}
 	return d, d.mount()

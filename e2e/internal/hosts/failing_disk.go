@@ -65,7 +65,8 @@ func (r *FailingDisk) build(size int64) error {
 		return err
 	}
 	mkfs := map[string][]string{
-		"ext4": {"mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_journal_init=1", "-b", "4096"}, "xfs": {"mkfs.xfs", "-q", "-f", "-K"},
+		"ext4": {"mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_journal_init=1", "-b", "4096"},
+		"xfs":  {"mkfs.xfs", "-q", "-f", "-K"},
 	}[r.fs]
 	if err := runCommand(append(mkfs, r.image)...); err != nil {
 		return err
@@ -98,7 +99,8 @@ const ioctlTrim = 0xc0185879 // FITRIM
 func (r *FailingDisk) Trim() error {
 	fullRange := struct{ start, length, least uint64 }{0, ^uint64(0), 0}
 	return r.ioctl(ioctlTrim, func(fd int) error {
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlTrim, uintptr(unsafe.Pointer(&fullRange))); errno != 0 {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlTrim,
+			uintptr(unsafe.Pointer(&fullRange))); errno != 0 {
 			return errno
 		}
 		return nil

@@ -76,7 +76,8 @@ func (l *Lab) build(o Options) (err error) {
 	if l.subnet, err = freeSubnet(); err != nil {
 		return err
 	}
-	tun, err := openTUN(fmt.Sprintf("troupe%d", os.Getpid()), netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
+	tun, err := openTUN(fmt.Sprintf("troupe%d", os.Getpid()),
+		netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,10 @@ func listen(t *testing.T, l *Lab, host int) peer {
 		conn, err = net.ListenPacket("udp4", net.JoinHostPort(l.addrWithLastByte(clientsByte).String(), "0"))
 	} else {
 		h := l.Host(host)
-		err = h.Do(func() (err error) { conn, err = net.ListenPacket("udp4", net.JoinHostPort(h.IP(), "0")); return err })
+		err = h.Do(func() (err error) {
+			conn, err = net.ListenPacket("udp4", net.JoinHostPort(h.IP(), "0"))
+			return err
+		})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +104,8 @@ func TestPacketLossRate(t *testing.T) {
 		one.send(two, "x")
 	}
 	got := 0
-	for deadline := time.Now().Add(10 * time.Second); got+int(l.Network.Lost(Path{1, 2})) < sent && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(10 * time.Second); got+int(l.Network.Lost(Path{1, 2})) < sent &&
+		time.Now().Before(deadline); {
 		if _, err := two.receive(100 * time.Millisecond); err == nil {
 			got++
 		}

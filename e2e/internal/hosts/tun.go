@@ -39,7 +39,9 @@ func attachTUN(fd int, name string) error {
 func configureInterface(name string, addr netip.Prefix) error {
 	mask := netip.PrefixFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), addr.Bits()).Masked().Addr()
 	return errors.Join(
-		interfaceIoctl(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(addr.Addr().AsSlice()) }),
+		interfaceIoctl(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error {
+			return r.SetInet4Addr(addr.Addr().AsSlice())
+		}),
 		interfaceIoctl(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.AsSlice()) }),
 		interfaceIoctl(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
 		setInterfaceUp(name),
@@ -47,7 +49,10 @@ func configureInterface(name string, addr netip.Prefix) error {
 }
 
 func setInterfaceUp(name string) error {
-	return interfaceIoctl(name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil })
+	return interfaceIoctl(name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error {
+		r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
+		return nil
+	})
 }
 
 // interfaceIoctl performs an ioctl on the named interface.

@@ -46,12 +46,22 @@ type Copiers struct {
 // StartCopiers starts the copiers and a read_committed consumer of the destination.
 func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	t.Helper()
-	p := &Copiers{t: t, c: c, cfg: cfg, seen: history.NewRecorder(), versionDetectors: make(map[string]*txnVersionDetector)}
+	p := &Copiers{
+		t:                t,
+		c:                c,
+		cfg:              cfg,
+		seen:             history.NewRecorder(),
+		versionDetectors: make(map[string]*txnVersionDetector),
+	}
 	p.mu.committed, p.mu.last = make(map[string]int), make(map[string]error)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	t.Cleanup(p.cancel)
-	reader := c.Client(kgo.ConsumeTopics(cfg.To), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	p.done.Go(func() { consume(p.ctx, reader, p.seen); reader.Close() })
+	reader := c.Client(kgo.ConsumeTopics(cfg.To), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	p.done.Go(func() {
+		consume(p.ctx, reader, p.seen)
+		reader.Close()
+	})
 	for i := range cfg.Copiers {
 		worker := &copier{Copiers: p, name: p.name(i)}
 		if cfg.Options != nil {
@@ -96,8 +106,10 @@ func (p *copier) runSession() error {
 	s, err := p.c.Session(append([]kgo.Opt{
 		kgo.TransactionalID(p.name), kgo.TransactionTimeout(10 * time.Second),
 		kgo.ConsumerGroup(p.name), kgo.ConsumeTopics(p.cfg.From), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6 * time.Second), kgo.HeartbeatInterval(time.Second),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(5 * time.Second),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6 * time.Second),
+		kgo.HeartbeatInterval(time.Second),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.ProduceRequestTimeout(5 * time.Second),
 	}, p.options...)...)
 	if err != nil {
 		return err
@@ -196,12 +208,13 @@ func (p *Copiers) Wait(n int, timeout time.Duration) {
 			return p.mu.committed[name], p.mu.last[name]
 		}
 		have, _ := count()
-		cluster.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name), func(context.Context) error {
-			if got, last := count(); got < have+n {
-				return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)
-			}
-			return nil
-		})
+		cluster.Eventually(p.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
+			func(context.Context) error {
+				if got, last := count(); got < have+n {
+					return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)
+				}
+				return nil
+			})
 	}
 }
 

@@ -20,9 +20,12 @@ func (p *Copiers) Check(timeout time.Duration) TxnCounts {
 	all := p.Stop()
 	cluster.Eventually(p.t, timeout, "wait for transactions to complete", p.checkNoOpenTransactions)
 	offsets := make(map[string]int64)
-	cluster.Eventually(p.t, timeout, "fetch group offsets for "+p.cfg.To, func(ctx context.Context) error { return p.fetchGroupOffsets(ctx, offsets) })
+	cluster.Eventually(p.t, timeout, "fetch group offsets for "+p.cfg.To, func(ctx context.Context) error {
+		return p.fetchGroupOffsets(ctx, offsets)
+	})
 	final := ReadAll(p.t, p.c, p.cfg.To, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	violations := append(history.CheckTransactions(all, final, p.seen.History().Consumed, offsets), history.Anomalies(all, final, false)...)
+	violations := append(history.CheckTransactions(all, final, p.seen.History().Consumed, offsets),
+		history.Anomalies(all, final, false)...)
 	for i, v := range violations {
 		if i == 20 {
 			p.t.Errorf("and %d more", len(violations)-i)
@@ -31,7 +34,8 @@ func (p *Copiers) Check(timeout time.Duration) TxnCounts {
 		p.t.Error(v)
 	}
 	tally := p.countTransactions(all)
-	p.t.Logf("transactions: %s; %d records in the final log, %d consumed during the run", tally, len(final), len(p.seen.History().Consumed))
+	p.t.Logf("transactions: %s; %d records in the final log, %d consumed during the run",
+		tally, len(final), len(p.seen.History().Consumed))
 	return tally
 }
 

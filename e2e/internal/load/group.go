@@ -53,7 +53,10 @@ func StartGroup(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Gro
 		g.Join()
 	}
 	admin := kadm.NewClient(c.Client())
-	g.done.Go(func() { g.pollCommittedOffsets(admin); admin.Close() })
+	g.done.Go(func() {
+		g.pollCommittedOffsets(admin)
+		admin.Close()
+	})
 	return g
 }
 
@@ -144,7 +147,10 @@ func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
 }
 
 func (g *Group) key(partition int32) history.GroupPartition {
-	return history.GroupPartition{Group: g.cfg.Group, Partition: history.Partition{Topic: g.cfg.Topic, Index: partition}}
+	return history.GroupPartition{
+		Group:     g.cfg.Group,
+		Partition: history.Partition{Topic: g.cfg.Topic, Index: partition},
+	}
 }
 
 func (g *Group) pollCommittedOffsets(admin *kadm.Client) {
@@ -188,14 +194,15 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 	g.mu.Lock()
 	want := count() + more
 	g.mu.Unlock()
-	cluster.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description), func(context.Context) error {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if got := count(); got < want {
-			return fmt.Errorf("got %d, want %d; last commit error: %v", got, want, g.mu.last)
-		}
-		return nil
-	})
+	cluster.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
+		func(context.Context) error {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			if got := count(); got < want {
+				return fmt.Errorf("got %d, want %d; last commit error: %v", got, want, g.mu.last)
+			}
+			return nil
+		})
 }
 
 // WaitAll waits until the group has read every acknowledged record and committed the end of every
@@ -208,7 +215,8 @@ func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 		defer g.mu.Unlock()
 		for _, s := range h.Sends {
 			if s.Outcome == history.Acked && s.Partition.Topic == g.cfg.Topic && !g.mu.seen[s.Value] {
-				return fmt.Errorf("%q, acknowledged at %s offset %d, was not read; the last commit's error: %v", s.Value, s.Partition, s.Offset, g.mu.last)
+				return fmt.Errorf("%q, acknowledged at %s offset %d, was not read; the last commit's error: %v",
+					s.Value, s.Partition, s.Offset, g.mu.last)
 			}
 		}
 		return nil

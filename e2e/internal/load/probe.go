@@ -33,7 +33,13 @@ func Probe(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string
 	for _, n := range c.Nodes {
 		broker := n.Broker()
 		for i := range partitions {
-			p := prober{rec: rec, broker: broker, node: n.ID, partition: history.Partition{Topic: topic, Index: i}, name: fmt.Sprintf("probe.%d.%d.%d", run, n.ID, i)}
+			p := prober{
+				rec:       rec,
+				broker:    broker,
+				node:      n.ID,
+				partition: history.Partition{Topic: topic, Index: i},
+				name:      fmt.Sprintf("probe.%d.%d.%d", run, n.ID, i),
+			}
 			done.Go(func() { runPeriodically(ctx, probeInterval, p.append) })
 			done.Go(func() { runPeriodically(ctx, probeInterval, p.read) })
 		}
@@ -70,7 +76,8 @@ type prober struct {
 func (p prober) append(ctx context.Context, i int) {
 	value := fmt.Sprintf("%s-%d", p.name, i)
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = p.partition.Index, batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}})
+	part.Partition, part.Records =
+		p.partition.Index, batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}})
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrProduceRequest()
@@ -115,7 +122,8 @@ func (p prober) read(ctx context.Context, _ int) {
 // fetch reads from the leader of the given epoch and records the batches and high watermark.
 func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.partition.Index, from, 1<<16, epoch
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch =
+		p.partition.Index, from, 1<<16, epoch
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchRequest()

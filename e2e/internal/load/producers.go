@@ -105,7 +105,11 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 	p.mu.inFlight++
 	p.mu.Unlock()
 	p.inFlight.Add(1)
-	r := &kgo.Record{Topic: partition.Topic, Partition: partition.Index, Value: []byte(value + strings.Repeat(" ", max(0, p.cfg.Size-len(value))))}
+	r := &kgo.Record{
+		Topic:     partition.Topic,
+		Partition: partition.Index,
+		Value:     []byte(value + strings.Repeat(" ", max(0, p.cfg.Size-len(value)))),
+	}
 	// Do not use ctx: canceling an in-flight record would break the idempotent producer's sequence.
 	cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		defer p.inFlight.Done()
@@ -148,7 +152,11 @@ func (p *Producers) Stop(timeout time.Duration) []error {
 		p.cancel()
 	}
 	all := make(chan struct{})
-	go func() { p.done.Wait(); p.inFlight.Wait(); close(all) }()
+	go func() {
+		p.done.Wait()
+		p.inFlight.Wait()
+		close(all)
+	}()
 	after := time.NewTimer(timeout)
 	defer after.Stop()
 	select {
@@ -156,7 +164,8 @@ func (p *Producers) Stop(timeout time.Duration) []error {
 	case <-after.C:
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.t.Fatalf("producers of %s: only %d of %d sends completed after %s; first error: %v", p.cfg.Topic, p.mu.n, p.mu.inFlight, timeout, p.firstErrLocked())
+		p.t.Fatalf("producers of %s: only %d of %d sends completed after %s; first error: %v",
+			p.cfg.Topic, p.mu.n, p.mu.inFlight, timeout, p.firstErrLocked())
 	}
 	for _, cl := range p.clients {
 		cl.Close()

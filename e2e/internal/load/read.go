@@ -23,8 +23,12 @@ func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt)
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
-	starts := listOffsetsWithRetry(t, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListStartOffsets(ctx, topic) })
-	ends := listOffsetsWithRetry(t, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) { return c.Admin().ListEndOffsets(ctx, topic) })
+	starts := listOffsetsWithRetry(t, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) {
+		return c.Admin().ListStartOffsets(ctx, topic)
+	})
+	ends := listOffsetsWithRetry(t, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) {
+		return c.Admin().ListEndOffsets(ctx, topic)
+	})
 	from, remaining := map[int32]kgo.Offset{}, map[int32]int64{}
 	for p, end := range ends[topic] {
 		start := starts[topic][p]
@@ -36,14 +40,17 @@ func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt)
 		return nil
 	}
 	cl := c.Client(append([]kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
 	}, options...)...)
 	defer cl.Close()
 	return readTo(ctx, t, cl, topic, remaining)
 }
 
 // listOffsetsWithRetry retries until all partitions respond, since elections may be in progress.
-func listOffsetsWithRetry(t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets) {
+func listOffsetsWithRetry(
+	t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error),
+) (offsets kadm.ListedOffsets) {
 	t.Helper()
 	cluster.Eventually(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
 		if offsets, err = list(ctx); err == nil {
@@ -55,12 +62,15 @@ func listOffsetsWithRetry(t testing.TB, topic, description string, list func(con
 }
 
 // readTo polls until each partition reaches its offset in ends.
-func readTo(ctx context.Context, t testing.TB, cl *kgo.Client, topic string, ends map[int32]int64) (seen []history.ConsumedRecord) {
+func readTo(
+	ctx context.Context, t testing.TB, cl *kgo.Client, topic string, ends map[int32]int64,
+) (seen []history.ConsumedRecord) {
 	t.Helper()
 	for len(ends) > 0 {
 		fetches := cl.PollFetches(ctx)
 		for _, e := range fetches.Errors() {
-			t.Fatalf("read %s/%d: %v; %d records read, still to read up to %v", topic, e.Partition, e.Err, len(seen), ends)
+			t.Fatalf("read %s/%d: %v; %d records read, still to read up to %v",
+				topic, e.Partition, e.Err, len(seen), ends)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset < ends[r.Partition] && !r.Attrs.IsControl() {
@@ -98,7 +108,8 @@ func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...st
 		}
 		t.Error(v)
 	}
-	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d consumed during the run", len(h.Sends), h.Acked(), len(final), len(h.Consumed))
+	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d consumed during the run",
+		len(h.Sends), h.Acked(), len(final), len(h.Consumed))
 	if len(h.Sends) > 0 && h.Acked() == 0 {
 		t.Error(fmt.Errorf("test is inconclusive: 0 of %d records were acknowledged", len(h.Sends)))
 	}

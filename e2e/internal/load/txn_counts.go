@@ -32,7 +32,8 @@ func (t TxnCounts) HasCommitsInBothVersions() bool {
 func (t TxnCounts) String() string {
 	format := func(version int) string {
 		n := t[version-1]
-		return fmt.Sprintf("version %d: %d committed, %d aborted, %d in doubt", version, n[history.TxnCommitted], n[history.TxnAborted], n[history.TxnUnknown])
+		return fmt.Sprintf("version %d: %d committed, %d aborted, %d in doubt",
+			version, n[history.TxnCommitted], n[history.TxnAborted], n[history.TxnUnknown])
 	}
 	return format(1) + "; " + format(2)
 }

@@ -23,7 +23,12 @@ func Watch(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string
 	var done sync.WaitGroup
 	done.Go(func() { consume(ctx, consumer, rec) })
 	done.Go(func() { pollWatermarks(ctx, admin, rec, topic) })
-	return func() { cancel(); done.Wait(); consumer.Close(); admin.Close() }
+	return func() {
+		cancel()
+		done.Wait()
+		consumer.Close()
+		admin.Close()
+	}
 }
 
 // consume records all consumed records for the history check. It ignores fetch errors.
@@ -51,7 +56,8 @@ func pollWatermarks(ctx context.Context, admin *kadm.Client, rec *history.Record
 		cancel()
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Err == nil {
-				rec.RecordWatermark(history.Partition{Topic: topic, Index: o.Partition}, o.Offset, o.LeaderEpoch, invoked)
+				rec.RecordWatermark(history.Partition{Topic: topic, Index: o.Partition}, o.Offset,
+					o.LeaderEpoch, invoked)
 			}
 		})
 	}

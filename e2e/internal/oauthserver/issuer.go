@@ -105,7 +105,11 @@ func (i *Issuer) sign(user string) (string, error) {
 	}
 	now := time.Now()
 	return jwt.Signed(signer).Claims(jwt.Claims{
-		Issuer: Name, Audience: jwt.Audience{Audience}, Subject: user, IssuedAt: jwt.NewNumericDate(now), Expiry: jwt.NewNumericDate(now.Add(time.Hour)),
+		Issuer:   Name,
+		Audience: jwt.Audience{Audience},
+		Subject:  user,
+		IssuedAt: jwt.NewNumericDate(now),
+		Expiry:   jwt.NewNumericDate(now.Add(time.Hour)),
 	}).Claims(map[string]any{"scope": "kafka"}).Serialize()
 }
 
@@ -114,7 +118,9 @@ func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {
 	defer i.mu.Unlock()
 	var set jose.JSONWebKeySet
 	for id, k := range i.keys {
-		set.Keys = append(set.Keys, jose.JSONWebKey{Key: k.Public(), KeyID: keyID(id), Algorithm: string(jose.ES256), Use: "sig"})
+		set.Keys = append(set.Keys, jose.JSONWebKey{
+			Key: k.Public(), KeyID: keyID(id), Algorithm: string(jose.ES256), Use: "sig",
+		})
 	}
 	i.writeResponse(w, set, nil)
 }

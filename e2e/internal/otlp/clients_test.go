@@ -22,10 +22,17 @@ import (
 // startBroker starts a broker that exports to receiver, if non-empty, and returns its address.
 func startBroker(t *testing.T, receiver string) string {
 	t.Helper()
-	c := broker.Config{Telemetry: telemetry.Options{Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour}, Node: node.Config{
-		ID: 1, Dir: t.TempDir(), Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
-		Control: node.Endpoint{Listen: "127.0.0.1:0"}, Bulk: node.Endpoint{Listen: "127.0.0.1:0"}, Memory: 256 << 20,
-	}}
+	c := broker.Config{
+		Telemetry: telemetry.Options{Endpoint: receiver, Protocol: "grpc", PushInterval: time.Hour},
+		Node: node.Config{
+			ID:        1,
+			Dir:       t.TempDir(),
+			Listeners: []node.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}},
+			Control:   node.Endpoint{Listen: "127.0.0.1:0"},
+			Bulk:      node.Endpoint{Listen: "127.0.0.1:0"},
+			Memory:    256 << 20,
+		},
+	}
 	c.Environment = broker.WithNetwork(broker.InMemory(memory.New()), broker.NewNetwork(), 1)
 	b, err := broker.Start(t.Context(), c)
 	if err != nil {
@@ -100,17 +107,22 @@ func TestClientMetricsForwarded(t *testing.T) {
 	receiver := otlp.Listen(t)
 	address := startBroker(t, receiver.URL())
 	admin := newClient(t, address, kgo.DisableClientMetrics())
-	if code := subscribe(t, admin, set, "metrics", "org.apache.kafka.producer.", "interval.ms", "100", "match", "client_id=shop-.*"); code != 0 {
+	if code := subscribe(t, admin, set,
+		"metrics", "org.apache.kafka.producer.", "interval.ms", "100", "match", "client_id=shop-.*"); code != 0 {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
 	c := newClient(t, address, kgo.ClientID("shop-1"), kgo.SoftwareNameAndVersion("shop", "1.2"))
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	got := waitForClientMetric(t, receiver, func(p otlp.ClientMetric) bool { return strings.HasPrefix(p.Name, "org.apache.kafka.producer.") })
+	got := waitForClientMetric(t, receiver, func(p otlp.ClientMetric) bool {
+		return strings.HasPrefix(p.Name, "org.apache.kafka.producer.")
+	})
 	for name, want := range map[string]string{
-		"client_id": "shop-1", "client_software_name": "shop", "client_software_version": "1.2", "client_source_address": "127.0.0.1",
-		"principal": "User:ANONYMOUS", "troupe.node.id": "1", "service.instance.id": got.Resource["client_instance_id"],
+		"client_id": "shop-1", "client_software_name": "shop", "client_software_version": "1.2",
+		"client_source_address": "127.0.0.1",
+		"principal":             "User:ANONYMOUS", "troupe.node.id": "1",
+		"service.instance.id": got.Resource["client_instance_id"],
 	} {
 		if got.Resource[name] != want {
 			t.Errorf("%s is %q, want %q: %v", name, got.Resource[name], want, got.Resource)
@@ -135,14 +147,20 @@ func TestTelemetrySubscribeAndPush(t *testing.T) {
 		return r
 	}
 	sub := get()
-	if sub.ErrorCode != 0 || sub.ClientInstanceID == ([16]byte{}) || strings.Join(sub.RequestedMetrics, " ") != "a. b." ||
-		sub.PushIntervalMillis != 3600000 || sub.TelemetryMaxBytes != 1<<20 || !sub.DeltaTemporality || len(sub.AcceptedCompressionTypes) != 4 {
+	if sub.ErrorCode != 0 || sub.ClientInstanceID == ([16]byte{}) ||
+		strings.Join(sub.RequestedMetrics, " ") != "a. b." ||
+		sub.PushIntervalMillis != 3600000 || sub.TelemetryMaxBytes != 1<<20 || !sub.DeltaTemporality ||
+		len(sub.AcceptedCompressionTypes) != 4 {
 		t.Errorf("%+v", sub)
 	}
 	if req.ClientInstanceID = sub.ClientInstanceID; get().ErrorCode != kerr.ThrottlingQuotaExceeded.Code {
 		t.Error("repeated subscription request was not throttled")
 	}
-	data, err := proto.Marshal(&metrics.MetricsData{ResourceMetrics: []*metrics.ResourceMetrics{{ScopeMetrics: []*metrics.ScopeMetrics{{Metrics: []*metrics.Metric{{Name: "a.b"}}}}}}})
+	data, err := proto.Marshal(&metrics.MetricsData{
+		ResourceMetrics: []*metrics.ResourceMetrics{
+			{ScopeMetrics: []*metrics.ScopeMetrics{{Metrics: []*metrics.Metric{{Name: "a.b"}}}}},
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +191,8 @@ func TestTelemetrySubscribeAndPush(t *testing.T) {
 	if code := subscribe(t, c, kmsg.IncrementalAlterConfigOpSubtract, "metrics", "b."); code != 0 {
 		t.Error(kerr.ErrorForCode(code))
 	}
-	if again := get(); again.ErrorCode != 0 || again.SubscriptionID == sub.SubscriptionID || strings.Join(again.RequestedMetrics, " ") != "a." {
+	if again := get(); again.ErrorCode != 0 || again.SubscriptionID == sub.SubscriptionID ||
+		strings.Join(again.RequestedMetrics, " ") != "a." {
 		t.Errorf("after a change: %+v", again)
 	}
 }

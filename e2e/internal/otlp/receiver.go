@@ -68,7 +68,9 @@ func Listen(t testing.TB) *Receiver {
 func (r *Receiver) URL() string { return "http://" + r.address }
 
 // Export implements the trace service.
-func (r *Receiver) Export(_ context.Context, request *tracecol.ExportTraceServiceRequest) (*tracecol.ExportTraceServiceResponse, error) {
+func (r *Receiver) Export(
+	_ context.Context, request *tracecol.ExportTraceServiceRequest,
+) (*tracecol.ExportTraceServiceResponse, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, from := range request.ResourceSpans {
@@ -76,9 +78,15 @@ func (r *Receiver) Export(_ context.Context, request *tracecol.ExportTraceServic
 		for _, scope := range from.ScopeSpans {
 			for _, s := range scope.Spans {
 				r.spans = append(r.spans, Span{
-					Trace: hex.EncodeToString(s.TraceId), ID: hex.EncodeToString(s.SpanId), Parent: hex.EncodeToString(s.ParentSpanId),
-					Name: s.Name, Node: node, Begin: time.Unix(0, int64(s.StartTimeUnixNano)), End: time.Unix(0, int64(s.EndTimeUnixNano)),
-					Attributes: attributes(s.Attributes), StatusMessage: s.GetStatus().GetMessage(),
+					Trace:         hex.EncodeToString(s.TraceId),
+					ID:            hex.EncodeToString(s.SpanId),
+					Parent:        hex.EncodeToString(s.ParentSpanId),
+					Name:          s.Name,
+					Node:          node,
+					Begin:         time.Unix(0, int64(s.StartTimeUnixNano)),
+					End:           time.Unix(0, int64(s.EndTimeUnixNano)),
+					Attributes:    attributes(s.Attributes),
+					StatusMessage: s.GetStatus().GetMessage(),
 				})
 			}
 		}
@@ -93,7 +101,9 @@ type metricsService struct {
 }
 
 // Export implements the metrics service.
-func (m metricsService) Export(_ context.Context, request *metricscol.ExportMetricsServiceRequest) (*metricscol.ExportMetricsServiceResponse, error) {
+func (m metricsService) Export(
+	_ context.Context, request *metricscol.ExportMetricsServiceRequest,
+) (*metricscol.ExportMetricsServiceResponse, error) {
 	m.r.mu.Lock()
 	defer m.r.mu.Unlock()
 	for _, from := range request.ResourceMetrics {
@@ -245,7 +255,9 @@ func (t Trace) Print(w io.Writer) {
 
 func (t Trace) print(w io.Writer, s Span, depth int) {
 	attrs := ""
-	for _, name := range []string{"messaging.destination.name", "troupe.shard", "troupe.term", "troupe.index", "messaging.kafka.offset"} {
+	for _, name := range []string{
+		"messaging.destination.name", "troupe.shard", "troupe.term", "troupe.index", "messaging.kafka.offset",
+	} {
 		if v, ok := s.Attributes[name]; ok {
 			attrs += fmt.Sprintf(" %s=%s", name[strings.LastIndex(name, ".")+1:], v)
 		}
@@ -254,7 +266,8 @@ func (t Trace) print(w io.Writer, s Span, depth int) {
 	if s.Node != "" {
 		node = "node " + s.Node
 	}
-	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node, strings.Repeat("  ", depth), s.Name, attrs)
+	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node,
+		strings.Repeat("  ", depth), s.Name, attrs)
 	for _, child := range t {
 		if child.Parent == s.ID {
 			t.print(w, child, depth+1)

@@ -96,14 +96,18 @@ func (c *Client) randomSideRequest(p Partition) kmsg.Request {
 		r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = 12, 20_000, 1<<20, 1<<20, -1
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.Number, 1<<20, -1
-		r.Topics = append(r.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}})
+		r.Topics = append(r.Topics, kmsg.FetchRequestTopic{
+			Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part},
+		})
 		return r
 	default:
 		r := kmsg.NewPtrListOffsetsRequest()
 		r.Version = 7
 		part := kmsg.NewListOffsetsRequestTopicPartition()
 		part.Partition, part.Timestamp, part.CurrentLeaderEpoch = p.Number, -3, -1
-		r.Topics = append(r.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}})
+		r.Topics = append(r.Topics, kmsg.ListOffsetsRequestTopic{
+			Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part},
+		})
 		return r
 	}
 }

@@ -133,12 +133,16 @@ func (m *member) fetchOffsets() bool {
 	return true
 }
 
-func (m *member) recordOffset(observations map[history.GroupPartition][]history.OffsetObservation, p Partition, offset int64, sentAt time.Time) {
+func (m *member) recordOffset(
+	observations map[history.GroupPartition][]history.OffsetObservation, p Partition, offset int64, sentAt time.Time,
+) {
 	if m.group != GroupName {
 		return // RunManyGroups maintains its own model
 	}
 	key := history.GroupPartition{Group: GroupName, Partition: p.History()}
-	observations[key] = append(observations[key], history.OffsetObservation{Offset: offset, Invoked: sentAt, Returned: m.World.Now.Time()})
+	observations[key] = append(observations[key], history.OffsetObservation{
+		Offset: offset, Invoked: sentAt, Returned: m.World.Now.Time(),
+	})
 }
 
 // consume fetches and commits until a rebalance or for a random number of rounds. The member then

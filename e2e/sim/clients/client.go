@@ -42,8 +42,12 @@ type connection struct {
 
 func (w *Load) NewClient(name string) *Client {
 	return &Client{
-		World: w, name: name, conns: make(map[metadata.NodeID]*connection),
-		Leaders: make(map[Partition]metadata.NodeID), epochs: make(map[Partition]int32), TopicIDs: make(map[string]metadata.TopicID),
+		World:    w,
+		name:     name,
+		conns:    make(map[metadata.NodeID]*connection),
+		Leaders:  make(map[Partition]metadata.NodeID),
+		epochs:   make(map[Partition]int32),
+		TopicIDs: make(map[string]metadata.TopicID),
 	}
 }
 
@@ -74,7 +78,11 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 	}
 	closed := make(chan struct{})
 	c.World.connectionCount++
-	k := &connection{to: p, closed: closed, state: &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}}}
+	k := &connection{
+		to:     p,
+		closed: closed,
+		state:  &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}},
+	}
 	c.conns[n] = k
 	c.World.connections = append(c.World.connections, k)
 	return k
@@ -161,26 +169,37 @@ func (w *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q 
 	}
 	p := k.to
 	pending := server.NewPending()
-	p.Pending = append(p.Pending, world.PendingRequest{Pending: pending, Request: request, Since: w.Now, OnResponse: func(completed *server.Pending) {
-		w.checkResponse(p, request, completed)
-		k.lastResponseAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
-		w.Events.Add(world.Event{At: k.lastResponseAt, Process: w.Clients, Do: func() {
-			if isClosed(k.closed) || isClosed(q.done) {
-				return
-			}
-			if w.Permille(w.ResponseLossPermille) {
-				k.close()
-				return
-			}
-			q.response = completed.Response()
-			if q.response == nil && !q.noResponse || completed.RejectCause() != nil {
-				q.err = errConnectionLost
-				k.close()
-			}
-			close(q.done)
-		}})
-	}})
-	p.Handler.Handle(&server.Request{Body: request, ClientID: "sim", Client: addr("10.0.0.1:1"), Listener: "PLAINTEXT", Connection: k.state}, pending)
+	p.Pending = append(p.Pending, world.PendingRequest{
+		Pending: pending,
+		Request: request,
+		Since:   w.Now,
+		OnResponse: func(completed *server.Pending) {
+			w.checkResponse(p, request, completed)
+			k.lastResponseAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
+			w.Events.Add(world.Event{At: k.lastResponseAt, Process: w.Clients, Do: func() {
+				if isClosed(k.closed) || isClosed(q.done) {
+					return
+				}
+				if w.Permille(w.ResponseLossPermille) {
+					k.close()
+					return
+				}
+				q.response = completed.Response()
+				if q.response == nil && !q.noResponse || completed.RejectCause() != nil {
+					q.err = errConnectionLost
+					k.close()
+				}
+				close(q.done)
+			}})
+		},
+	})
+	p.Handler.Handle(&server.Request{
+		Body:       request,
+		ClientID:   "sim",
+		Client:     addr("10.0.0.1:1"),
+		Listener:   "PLAINTEXT",
+		Connection: k.state,
+	}, pending)
 }
 
 // checkResponse adds a response to the run hash and validates Produce acknowledgements.
@@ -198,7 +217,8 @@ func (w *Load) checkResponse(p *world.Process, request kmsg.Request, pending *se
 		for k, part := range t.Partitions {
 			b, _, complete := batch.Next(request.(*kmsg.ProduceRequest).Topics[i].Partitions[k].Records)
 			if part.ErrorCode == 0 && complete {
-				w.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition}, part.BaseOffset+int64(b.LastOffsetDelta())+1)
+				w.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition},
+					part.BaseOffset+int64(b.LastOffsetDelta())+1)
 			}
 		}
 	}
@@ -229,7 +249,9 @@ func (w *Load) checkAckCommitted(p *world.Process, at Partition, end int64) {
 		high = max(high, m.HighWatermark)
 	}
 	if end > high {
-		w.ReportViolation(world.DurableBeforeAck, "%s acknowledged %s-%d up to offset %d, but the maximum high watermark is %d", p.Name(), at.Topic, at.Number, end, high)
+		w.ReportViolation(world.DurableBeforeAck,
+			"%s acknowledged %s-%d up to offset %d, but the maximum high watermark is %d",
+			p.Name(), at.Topic, at.Number, end, high)
 	}
 }
 
@@ -279,7 +301,8 @@ func (c *Client) RefreshMetadata() bool {
 		c.TopicIDs[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.Leader >= 0 {
-				c.Leaders[Partition{*t.Topic, p.Partition}], c.epochs[Partition{*t.Topic, p.Partition}] = metadata.NodeID(p.Leader), p.LeaderEpoch
+				c.Leaders[Partition{*t.Topic, p.Partition}], c.epochs[Partition{*t.Topic, p.Partition}] =
+					metadata.NodeID(p.Leader), p.LeaderEpoch
 			}
 		}
 	}

@@ -36,7 +36,11 @@ func RunKeyedProducer(c *Client) {
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {
 			w.values++
-			r := batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: fmt.Appendf(nil, "key-%d", w.RandIntN(keyCount)), Value: fmt.Appendf(nil, "%s-%d", c.name, w.values)}
+			r := batch.Record{
+				Timestamp: w.Now.Time().UnixMilli(),
+				Key:       fmt.Appendf(nil, "key-%d", w.RandIntN(keyCount)),
+				Value:     fmt.Appendf(nil, "%s-%d", c.name, w.values),
+			}
 			if w.OneIn(4) {
 				r.Value = nil
 			} else if w.OneIn(12) {
@@ -48,7 +52,8 @@ func RunKeyedProducer(c *Client) {
 		if c.SendBatch(p) {
 			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
 				for i, r := range records {
-					w.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), o.Base + int64(i)}, "was acknowledged")
+					w.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), o.Base + int64(i)},
+						"was acknowledged")
 				}
 			}
 		}
@@ -81,7 +86,9 @@ func (w *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch that cannot be read is committed at offset %d: %v", at.Topic, at.Number, b.BaseOffset(), err)
+			w.ReportViolation(world.IdenticalReplicas,
+				"%s-%d: a batch that cannot be read is committed at offset %d: %v",
+				at.Topic, at.Number, b.BaseOffset(), err)
 		}
 		for _, r := range records {
 			w.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
@@ -113,7 +120,8 @@ func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.No
 	for offset < v.HighWatermark {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
-			w.ReportViolation(world.NoDataLoss, "%s-%d has high watermark %d on n%d, but reads stop at %d: %v", p.Topic, p.Number, v.HighWatermark, n, offset, err)
+			w.ReportViolation(world.NoDataLoss, "%s-%d has high watermark %d on n%d, but reads stop at %d: %v",
+				p.Topic, p.Number, v.HighWatermark, n, offset, err)
 			return
 		}
 		for _, c := range chunks {
@@ -124,7 +132,8 @@ func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.No
 				}
 				records, err := b.Records()
 				if err != nil {
-					w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d on n%d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), n, err)
+					w.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d on n%d cannot be read: %v",
+						p.Topic, p.Number, b.BaseOffset(), n, err)
 					return
 				}
 				for _, r := range records {
@@ -139,7 +148,8 @@ func (w *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.No
 	}
 	w.checkLatestRetained(p, n, retained)
 	if known := w.ends[p]; v.HighWatermark < known {
-		w.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed", p.Topic, p.Number, v.HighWatermark, n, known-1)
+		w.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed",
+			p.Topic, p.Number, v.HighWatermark, n, known-1)
 	}
 	w.rows[p] = rows
 }
@@ -154,7 +164,9 @@ func (w *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map[
 		case found && got.offset >= last.offset:
 		case last.value == tombstone && !found:
 		default:
-			w.ReportViolation(world.NoDataLoss, "%s-%d on n%d: key %s: want %q at offset %d, got %q at offset %d (found: %t)", p.Topic, p.Number, n, key,
+			w.ReportViolation(world.NoDataLoss,
+				"%s-%d on n%d: key %s: want %q at offset %d, got %q at offset %d (found: %t)",
+				p.Topic, p.Number, n, key,
 				last.value, last.offset, got.value, got.offset, found)
 			return
 		}
@@ -184,7 +196,8 @@ func (w *Load) describeUncompacted() string {
 				continue
 			}
 			if rows := w.countLeaderRecords(part); rows > 2*keyCount {
-				return fmt.Sprintf("idle partition %s-%d was not compacted: %d records for %d keys", t.Name, n, rows, keyCount)
+				return fmt.Sprintf("idle partition %s-%d was not compacted: %d records for %d keys",
+					t.Name, n, rows, keyCount)
 			}
 		}
 	}
@@ -233,7 +246,9 @@ func RunReadToEndConsumer(c *Client) {
 			case f.Next > at:
 				at, since = f.Next, w.Now
 			case w.Now > since.Plus(readStallTimeout):
-				w.ReportViolation(world.NoDataLoss, "%s: %s-%d has end offset %d, but fetches at %d are empty (high watermark %d)", c.name, p.Topic, p.Number, end, at, f.HighWatermark)
+				w.ReportViolation(world.NoDataLoss,
+					"%s: %s-%d has end offset %d, but fetches at %d are empty (high watermark %d)",
+					c.name, p.Topic, p.Number, end, at, f.HighWatermark)
 			}
 		}
 		c.SleepUpTo(8 * w.ThinkTime())

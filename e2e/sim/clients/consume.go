@@ -44,7 +44,8 @@ func (c *Client) fetch(p Partition, offset int64, maxWait time.Duration) (FetchR
 func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (FetchResult, bool) {
 	offset := f.offset
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
+	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes =
+		c.World.randomVersion(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
 	r.SessionEpoch, r.IsolationLevel, r.Rack = -1, int8(c.World.RandIntN(2)), f.rack
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
@@ -63,9 +64,18 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 		return FetchResult{}, false
 	}
 	got := a.Topics[0].Partitions[0]
-	out := FetchResult{code: got.ErrorCode, logStart: got.LogStartOffset, HighWatermark: got.HighWatermark, Next: offset, epoch: -1, preferredReplica: metadata.NodeID(got.PreferredReadReplica)}
+	out := FetchResult{
+		code:             got.ErrorCode,
+		logStart:         got.LogStartOffset,
+		HighWatermark:    got.HighWatermark,
+		Next:             offset,
+		epoch:            -1,
+		preferredReplica: metadata.NodeID(got.PreferredReadReplica),
+	}
 	if d := got.DivergingEpoch; d.Epoch >= 0 {
-		c.World.ReportViolation(world.NoDataLoss, "%s-%d: divergence at epoch %d, offset %d reported to a consumer at offset %d, epoch %d", p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.lastFetchedEpoch)
+		c.World.ReportViolation(world.NoDataLoss,
+			"%s-%d: divergence at epoch %d, offset %d reported to a consumer at offset %d, epoch %d",
+			p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.lastFetchedEpoch)
 	}
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
@@ -84,7 +94,8 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 		}
 		records, err := current.Records()
 		if err != nil {
-			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, current.BaseOffset(), err)
+			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v",
+				p.Topic, p.Number, current.BaseOffset(), err)
 			return
 		}
 		for _, r := range records {
@@ -92,10 +103,13 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 				continue
 			}
 			if r.Offset > f.Next && !c.World.isCompacted(p.Topic) {
-				c.World.ReportViolation(world.NoDataLoss, "%s-%d: offset gap: expected %d, got %d", p.Topic, p.Number, f.Next, r.Offset)
+				c.World.ReportViolation(world.NoDataLoss, "%s-%d: offset gap: expected %d, got %d",
+					p.Topic, p.Number, f.Next, r.Offset)
 			}
 			if r.Offset >= f.HighWatermark {
-				c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: fetch returned offset %d, but the high watermark is %d", p.Topic, p.Number, r.Offset, f.HighWatermark)
+				c.World.ReportViolation(world.MonotonicOffsets,
+					"%s-%d: fetch returned offset %d, but the high watermark is %d",
+					p.Topic, p.Number, r.Offset, f.HighWatermark)
 			}
 			if c.World.isCompacted(p.Topic) {
 				c.World.observeKeyedRecord(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
@@ -105,7 +119,8 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 			f.Next, f.hasRecords = r.Offset+1, true
 		}
 		if current.NextOffset() > f.Next && !c.World.isCompacted(p.Topic) {
-			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)", p.Topic, p.Number, f.Next, current.NextOffset())
+			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)",
+				p.Topic, p.Number, f.Next, current.NextOffset())
 		}
 		f.Next, f.epoch = max(f.Next, current.NextOffset()), current.LeaderEpoch()
 		b = rest

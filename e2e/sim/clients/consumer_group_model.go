@@ -27,8 +27,9 @@ var FeedPlan = TopicPlan{Name: feedTopic, Partitions: 2, Dedicated: true}
 
 // FeedSettings shortens consumer failure detection.
 var FeedSettings = map[string]string{
-	"group.consumer.session.timeout.ms": strconv.Itoa(int(sessionTimeout.Milliseconds())), "group.consumer.min.session.timeout.ms": "1000",
-	"group.consumer.heartbeat.interval.ms": "1000", "group.consumer.min.heartbeat.interval.ms": "500",
+	"group.consumer.session.timeout.ms":     strconv.Itoa(int(sessionTimeout.Milliseconds())),
+	"group.consumer.min.session.timeout.ms": "1000",
+	"group.consumer.heartbeat.interval.ms":  "1000", "group.consumer.min.heartbeat.interval.ms": "500",
 }
 
 // feedPartition is the expected state of a feed partition.
@@ -61,7 +62,8 @@ func (w *Load) feedState(partition int32) *feedPartition {
 func (w *Load) recordOwnership(partition int32, memberID string, sentAt world.Instant) {
 	o := &w.feedState(partition).owner
 	if o.memberID != memberID && w.Now < o.until {
-		w.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s", memberID, feedTopic, partition, o.memberID, o.since.Time().Sub(world.Instant(0).Time()))
+		w.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s",
+			memberID, feedTopic, partition, o.memberID, o.since.Time().Sub(world.Instant(0).Time()))
 	}
 	if o.memberID != memberID || w.Now >= o.until {
 		o.memberID, o.since = memberID, w.Now
@@ -90,10 +92,12 @@ func (w *Load) limitOwnership(memberID string, deadline world.Instant) {
 func (w *Load) checkOffsetCommit(partition int32, memberID string, offset int64, sentAt world.Instant) {
 	f := w.feedState(partition)
 	if o := f.owner; o.memberID != memberID && o.since < sentAt && w.Now < o.until {
-		w.ReportViolation(world.ExclusiveOwnership, "commit by %s for %s-%d succeeded while %s owned the partition", memberID, feedTopic, partition, o.memberID)
+		w.ReportViolation(world.ExclusiveOwnership, "commit by %s for %s-%d succeeded while %s owned the partition",
+			memberID, feedTopic, partition, o.memberID)
 	}
 	if offset < f.committed && f.committedAt < sentAt {
-		w.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d", memberID, f.committed, feedTopic, partition, offset)
+		w.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d",
+			memberID, f.committed, feedTopic, partition, offset)
 	}
 	if offset >= f.committed {
 		f.committed, f.committedAt = offset, w.Now
@@ -103,7 +107,8 @@ func (w *Load) checkOffsetCommit(partition int32, memberID string, offset int64,
 // checkFetchedOffset verifies that an OffsetFetch result reflects all earlier commits.
 func (w *Load) checkFetchedOffset(partition int32, memberID string, offset int64, sentAt world.Instant) {
 	if f := w.feedState(partition); offset < f.committed && f.committedAt < sentAt {
-		w.ReportViolation(world.NoDataLoss, "%s: %s-%d: got committed offset %d, want at least %d", memberID, feedTopic, partition, offset, f.committed)
+		w.ReportViolation(world.NoDataLoss, "%s: %s-%d: got committed offset %d, want at least %d",
+			memberID, feedTopic, partition, offset, f.committed)
 	}
 }
 
@@ -112,7 +117,9 @@ func (w *Load) checkFetchedOffset(partition int32, memberID string, offset int64
 func (w *Load) recordConsumedRange(partition int32, memberID string, from, to int64) {
 	f := w.feedState(partition)
 	if from > f.read {
-		w.ReportViolation(world.NoDataLoss, "%s consumed %s-%d from offset %d, but the group had only consumed up to %d", memberID, feedTopic, partition, from, f.read)
+		w.ReportViolation(world.NoDataLoss,
+			"%s consumed %s-%d from offset %d, but the group had only consumed up to %d",
+			memberID, feedTopic, partition, from, f.read)
 	}
 	f.read = max(f.read, to)
 }
@@ -130,7 +137,10 @@ func RunFeedProducer(c *Client) {
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {
 			w.values++
-			records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Value: []byte(c.name + "-" + strconv.Itoa(w.values))})
+			records = append(records, batch.Record{
+				Timestamp: w.Now.Time().UnixMilli(),
+				Value:     []byte(c.name + "-" + strconv.Itoa(w.values)),
+			})
 		}
 		if p.batch = w.maybeCompress(batch.Build(records)); !c.SendBatch(p) {
 			c.createPartitions(feedTopic, partitions) // the previous request may have failed
@@ -160,7 +170,9 @@ func (w *Load) CheckConsumerGroup() {
 	if !w.TopicsCreated || topic == nil {
 		return
 	}
-	members := []*subscriber{newSubscriber(w.NewClient("last-a"), 0, false), newSubscriber(w.NewClient("last-b"), 0, false)}
+	members := []*subscriber{
+		newSubscriber(w.NewClient("last-a"), 0, false), newSubscriber(w.NewClient("last-b"), 0, false),
+	}
 	reason := w.describeGroupLag(members, len(topic.Partitions))
 	for _, s := range members {
 		w.After(time.Millisecond, func() {
@@ -173,7 +185,8 @@ func (w *Load) CheckConsumerGroup() {
 			})
 		})
 	}
-	for deadline := w.Now.Plus(ConvergenceTimeout); reason != "" && !w.Stopped && w.Now < deadline; reason = w.describeGroupLag(members, len(topic.Partitions)) {
+	for deadline := w.Now.Plus(ConvergenceTimeout); reason != "" && !w.Stopped &&
+		w.Now < deadline; reason = w.describeGroupLag(members, len(topic.Partitions)) {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if reason != "" {
@@ -186,7 +199,8 @@ func (w *Load) CheckConsumerGroup() {
 func (w *Load) describeGroupLag(members []*subscriber, partitions int) string {
 	for n := range int32(partitions) {
 		if f := w.feedState(n); f.read < f.acked {
-			return fmt.Sprintf("%s-%d was read up to offset %d, and records up to %d were acknowledged", feedTopic, n, f.read, f.acked)
+			return fmt.Sprintf("%s-%d was read up to offset %d, and records up to %d were acknowledged",
+				feedTopic, n, f.read, f.acked)
 		}
 	}
 	for _, s := range members {

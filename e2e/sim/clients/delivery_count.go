@@ -49,7 +49,8 @@ func (j *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Ins
 		lower = 1
 	}
 	if n := int(t.count); n < lower || n > upper {
-		w.ReportViolation(world.ExclusiveOwnership, "%s: %s-%d offset %d has delivery count %d, want between %d and %d", t.memberID, t.partition.Topic, t.partition.Number,
+		w.ReportViolation(world.ExclusiveOwnership, "%s: %s-%d offset %d has delivery count %d, want between %d and %d",
+			t.memberID, t.partition.Topic, t.partition.Number,
 			t.offset, n, lower, upper)
 	}
 }

@@ -88,7 +88,13 @@ func (f *javaConsumer) poll(p Partition, pos *position) {
 // nextFetchParams builds the next fetch. Half of the fetches set LastFetchedEpoch, as Kafka
 // followers do.
 func (f *javaConsumer) nextFetchParams(pos *position, epoch int32) fetchParams {
-	out := fetchParams{offset: pos.offset, epoch: epoch, lastFetchedEpoch: -1, rack: f.rack, wait: f.World.RandDuration(f.World.ThinkTime())}
+	out := fetchParams{
+		offset:           pos.offset,
+		epoch:            epoch,
+		lastFetchedEpoch: -1,
+		rack:             f.rack,
+		wait:             f.World.RandDuration(f.World.ThinkTime()),
+	}
 	if f.World.OneIn(2) {
 		out.lastFetchedEpoch = pos.epoch
 	}
@@ -118,7 +124,8 @@ func (f *javaConsumer) validatePosition(p Partition, pos *position, leader metad
 		delete(f.Leaders, p)
 		return false
 	case got.LeaderEpoch < 0 || got.EndOffset < 0 || got.EndOffset < pos.offset:
-		f.World.ReportViolation(world.NoDataLoss, "%s: %s-%d reported as truncated: consumed to offset %d in epoch %d, but epoch %d ends at %d", f.name,
+		f.World.ReportViolation(world.NoDataLoss,
+			"%s: %s-%d reported as truncated: consumed to offset %d in epoch %d, but epoch %d ends at %d", f.name,
 			p.Topic, p.Number, pos.offset, pos.epoch, got.LeaderEpoch, got.EndOffset)
 	}
 	return true
@@ -129,7 +136,9 @@ func (f *javaConsumer) validatePosition(p Partition, pos *position, leader metad
 func (f *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32) {
 	w := f.World
 	if pos.offset >= w.maxLogStart(p) {
-		w.ReportViolation(world.NoDataLoss, "%s: OFFSET_OUT_OF_RANGE in epoch %d for offset %d of %s-%d, but the log start never exceeded %d", f.name, epoch, pos.offset, p.Topic, p.Number,
+		w.ReportViolation(world.NoDataLoss,
+			"%s: OFFSET_OUT_OF_RANGE in epoch %d for offset %d of %s-%d, but the log start never exceeded %d",
+			f.name, epoch, pos.offset, p.Topic, p.Number,
 			w.maxLogStart(p))
 	}
 	if start, ok := f.listOffset(p, -2); ok && start > pos.offset {

@@ -21,12 +21,16 @@ func RunLargeProducer(c *Client) {
 			size = storage.MaxEntryBytes // only once per run, because it is expensive to build
 		}
 		size += 64 - w.RandIntN(128)
-		p := &pendingBatch{partition: Partition{LargeTopic, 0}, batch: batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}})}
+		p := &pendingBatch{
+			partition: Partition{LargeTopic, 0},
+			batch:     batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}}),
+		}
 		if c.SendBatch(p) {
 			o := c.awaitLargeProduce(p)
 			w.Tracef(w.Clients, "a batch of %d bytes: %+v", len(p.batch), o)
 			if o.Err == nil && o.Code == 0 && size > storage.MaxEntryBytes {
-				w.ReportViolation(world.NoDataLoss, "batch of %d bytes was acknowledged, but the maximum entry size is %d", size, storage.MaxEntryBytes)
+				w.ReportViolation(world.NoDataLoss,
+					"batch of %d bytes was acknowledged, but the maximum entry size is %d", size, storage.MaxEntryBytes)
 			}
 		}
 		c.SleepUpTo(10 * w.ThinkTime())

@@ -71,12 +71,24 @@ type Load struct {
 // New returns a Load without clients. plans lists the topics other than the main topic.
 func New(w *world.World, plans []TopicPlan, replicas int, transactional bool) *Load {
 	l := &Load{
-		World: w, plans: plans, Replicas: replicas, transactional: transactional,
-		Observed: make(map[Partition]map[int64]string), Trimmed: make(map[Partition]int64), deleted: make(map[string]bool),
-		keyed: make(map[Partition]map[string]keyedRecord), ends: make(map[Partition]int64), rows: make(map[Partition]int),
+		World:           w,
+		plans:           plans,
+		Replicas:        replicas,
+		transactional:   transactional,
+		Observed:        make(map[Partition]map[int64]string),
+		Trimmed:         make(map[Partition]int64),
+		deleted:         make(map[string]bool),
+		keyed:           make(map[Partition]map[string]keyedRecord),
+		ends:            make(map[Partition]int64),
+		rows:            make(map[Partition]int),
 		sent:            make(map[Partition]map[int64]time.Time),
-		commitRequested: make(map[string]bool), identityOwners: make(map[producerIdentity]string), lastCommitBegan: make(map[string]world.Instant),
-		History: history.History{Commits: map[history.GroupPartition][]history.OffsetObservation{}, Reads: map[history.GroupPartition][]history.OffsetObservation{}},
+		commitRequested: make(map[string]bool),
+		identityOwners:  make(map[producerIdentity]string),
+		lastCommitBegan: make(map[string]world.Instant),
+		History: history.History{
+			Commits: map[history.GroupPartition][]history.OffsetObservation{},
+			Reads:   map[history.GroupPartition][]history.OffsetObservation{},
+		},
 	}
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {
 		l.jobs = &shareGroupModel{due: make(map[string]time.Time), all: make(map[recordKey]*shareRecordState)}
@@ -136,7 +148,8 @@ func (w *Load) observeRecord(p Partition, offset int64, value, source string) {
 		w.Observed[p] = at
 	}
 	if before, ok := at[offset]; ok && before != value {
-		w.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, but the previous value was %q", p.Topic, p.Number, offset, value, source, before)
+		w.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, but the previous value was %q",
+			p.Topic, p.Number, offset, value, source, before)
 	}
 	at[offset] = value
 }

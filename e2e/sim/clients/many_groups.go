@@ -102,7 +102,9 @@ func (o *groupOwner) model(name string) *groupModel {
 // pruneUncertain discards writes older than maxRequestDelay. It is called after a later write is
 // acknowledged.
 func (g *groupModel) pruneUncertain(now world.Instant) {
-	g.uncertain = slices.DeleteFunc(g.uncertain, func(m uncertainWrite) bool { return now > m.at.Plus(maxRequestDelay) })
+	g.uncertain = slices.DeleteFunc(g.uncertain, func(m uncertainWrite) bool {
+		return now > m.at.Plus(maxRequestDelay)
+	})
 }
 
 // commitNextOffset commits a new offset without joining the group.
@@ -154,7 +156,9 @@ func (o *groupOwner) checkOffset(name string) {
 	}
 	got := resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
 	if got.ErrorCode == 0 && !o.isOffsetPossible(g, got.Offset) {
-		o.World.ReportViolation(world.NoDataLoss, "group %s: got offset %d, want %d (committed at %s) or an uncertain write in %v", name, got.Offset, g.offset,
+		o.World.ReportViolation(world.NoDataLoss,
+			"group %s: got offset %d, want %d (committed at %s) or an uncertain write in %v",
+			name, got.Offset, g.offset,
 			time.Duration(g.at), g.uncertain)
 	}
 }
@@ -162,7 +166,8 @@ func (o *groupOwner) checkOffset(name string) {
 // isOffsetPossible reports whether offset is consistent with the model.
 func (o *groupOwner) isOffsetPossible(g *groupModel, offset int64) bool {
 	mayHaveExpired := o.World.Now > g.at.Plus(offsetRetention-2*o.World.maxClockSkew-time.Second)
-	return offset == g.offset || offset == -1 && mayHaveExpired || slices.ContainsFunc(g.uncertain, func(m uncertainWrite) bool { return m.offset == offset })
+	return offset == g.offset || offset == -1 && mayHaveExpired ||
+		slices.ContainsFunc(g.uncertain, func(m uncertainWrite) bool { return m.offset == offset })
 }
 
 // newDeleteGroupRequest builds a DeleteGroups request for one group.
@@ -187,7 +192,8 @@ func (o *groupOwner) deleteGroup(name string) {
 		g.offset = -1
 		g.pruneUncertain(w.Now)
 	case code == kerr.GroupIDNotFound.Code && !o.isOffsetPossible(g, -1):
-		w.ReportViolation(world.NoDataLoss, "group %s not found, but it committed offset %d at %s", name, g.offset, time.Duration(g.at))
+		w.ReportViolation(world.NoDataLoss, "group %s not found, but it committed offset %d at %s",
+			name, g.offset, time.Duration(g.at))
 	case code != kerr.GroupIDNotFound.Code && code != kerr.NonEmptyGroup.Code:
 		g.uncertain = append(g.uncertain, uncertainWrite{-1, sentAt})
 		o.coordinator = -1

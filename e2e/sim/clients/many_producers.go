@@ -68,8 +68,10 @@ func (c *Client) resendLastBatch(last *lastSent) {
 	switch {
 	case o.Err != nil || o.Code != 0 && isRetriable(o.Code):
 	case o.Code != 0:
-		c.World.ReportViolation(world.NoDataLoss, "%s resent the batch at %s-%d offset %d and got %v", c.name, p.partition.Topic, p.partition.Number, last.base, kerr.ErrorForCode(o.Code))
+		c.World.ReportViolation(world.NoDataLoss, "%s resent the batch at %s-%d offset %d and got %v",
+			c.name, p.partition.Topic, p.partition.Number, last.base, kerr.ErrorForCode(o.Code))
 	case o.Base != last.base:
-		c.World.ReportViolation(world.NoDataLoss, "%s resent the batch at %s-%d offset %d and got offset %d", c.name, p.partition.Topic, p.partition.Number, last.base, o.Base)
+		c.World.ReportViolation(world.NoDataLoss, "%s resent the batch at %s-%d offset %d and got offset %d",
+			c.name, p.partition.Topic, p.partition.Number, last.base, o.Base)
 	}
 }

@@ -31,7 +31,11 @@ func (c *Client) NewBatch(p Partition, idempotent bool) *pendingBatch {
 		if w.OneIn(12) {
 			v = append(v, make([]byte, 3000)...)
 		}
-		records = append(records, batch.Record{Timestamp: w.Now.Time().UnixMilli(), Key: []byte{byte('a' + w.RandIntN(8))}, Value: v})
+		records = append(records, batch.Record{
+			Timestamp: w.Now.Time().UnixMilli(),
+			Key:       []byte{byte('a' + w.RandIntN(8))},
+			Value:     v,
+		})
 	}
 	out.batch = w.maybeCompress(batch.Build(records))
 	return out
@@ -211,7 +215,8 @@ func (c *Client) awaitAcks(window []*pendingBatch) []*pendingBatch {
 	for ; len(window) > 0 && window[0].call != nil; window = window[1:] {
 		o := c.AwaitProduce(window[0])
 		if o.Err == nil && o.Code != 0 && !isRetriable(o.Code) {
-			c.World.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence", c.name, kerr.ErrorForCode(o.Code))
+			c.World.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence",
+				c.name, kerr.ErrorForCode(o.Code))
 		}
 		if o.Err != nil || o.Code != 0 {
 			break

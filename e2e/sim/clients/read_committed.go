@@ -69,7 +69,9 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 }
 
 // filterAborted removes control batches and the aborted transactions listed in the Fetch response.
-func (c *Client) filterAborted(p Partition, offset int64, got kmsg.FetchResponseTopicPartition) (seen []history.ConsumedRecord, next int64) {
+func (c *Client) filterAborted(
+	p Partition, offset int64, got kmsg.FetchResponseTopicPartition,
+) (seen []history.ConsumedRecord, next int64) {
 	aborted := slices.Clone(got.AbortedTransactions)
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(a.FirstOffset - b.FirstOffset)
@@ -78,7 +80,9 @@ func (c *Client) filterAborted(p Partition, offset int64, got kmsg.FetchResponse
 	next = offset
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		if b.NextOffset() > got.LastStableOffset {
-			c.World.ReportViolation(world.MonotonicOffsets, "%s-%d: read_committed fetch returned offset %d, but the last stable offset is %d", p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
+			c.World.ReportViolation(world.MonotonicOffsets,
+				"%s-%d: read_committed fetch returned offset %d, but the last stable offset is %d",
+				p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
 		}
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
 			abortedProducers[aborted[0].ProducerID], aborted = true, aborted[1:]
@@ -92,13 +96,16 @@ func (c *Client) filterAborted(p Partition, offset int64, got kmsg.FetchResponse
 		}
 		records, err := b.Records()
 		if err != nil {
-			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
+			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v",
+				p.Topic, p.Number, b.BaseOffset(), err)
 			return seen, next
 		}
 		for _, r := range records {
 			if r.Offset >= offset {
 				c.checkCommitRequested(p, r.Offset, string(r.Value))
-				seen = append(seen, history.ConsumedRecord{Partition: p.History(), Offset: r.Offset, Value: string(r.Value)})
+				seen = append(seen, history.ConsumedRecord{
+					Partition: p.History(), Offset: r.Offset, Value: string(r.Value),
+				})
 			}
 		}
 	}
@@ -117,7 +124,9 @@ func (w *Load) recordCommitRequested(t history.Transaction) {
 // checkCommitRequested verifies that a consumed record's transaction could have committed.
 func (c *Client) checkCommitRequested(p Partition, offset int64, value string) {
 	if p.Topic == copiesTopic && !c.World.commitRequested[value] {
-		c.World.ReportViolation(world.AtomicTransactions, "%s-%d: read_committed fetch returned %q at offset %d before its commit was requested", p.Topic, p.Number, value, offset)
+		c.World.ReportViolation(world.AtomicTransactions,
+			"%s-%d: read_committed fetch returned %q at offset %d before its commit was requested",
+			p.Topic, p.Number, value, offset)
 	}
 }
 
@@ -136,7 +145,8 @@ func (w *Load) DescribeHangingTxn() string {
 					continue
 				}
 				if v := ref.View(); v.Role == replica.Leader && v.LastStable < v.HighWatermark {
-					return fmt.Sprintf("a transaction is open in %s-%d at offset %d, the high watermark is %d", name, p.Index, v.LastStable, v.HighWatermark)
+					return fmt.Sprintf("a transaction is open in %s-%d at offset %d, the high watermark is %d",
+						name, p.Index, v.LastStable, v.HighWatermark)
 				}
 			}
 		}
@@ -167,7 +177,8 @@ func (w *Load) CheckTransactions() {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if !done {
-		w.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s", ConvergenceTimeout, open)
+		w.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s",
+			ConvergenceTimeout, open)
 		return
 	}
 	found := history.CheckTransactions(w.transactions, final, w.committed, offsets)
@@ -191,7 +202,8 @@ func (c *Client) DescribeUnfinishedTxn() string {
 		}
 		for _, t := range a.TransactionStates {
 			if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.TransactionState) {
-				return fmt.Sprintf("the transaction of %s is in state %s at %s", t.TransactionalID, t.TransactionState, m.Name())
+				return fmt.Sprintf("the transaction of %s is in state %s at %s",
+					t.TransactionalID, t.TransactionState, m.Name())
 			}
 		}
 	}

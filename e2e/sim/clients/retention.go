@@ -44,8 +44,9 @@ func (w *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 	for offset := from; offset < v.LogStart && retention > 0; offset++ {
 		sent, known := w.sent[at][offset]
 		if age := w.Now.Time().Sub(sent); known && age < retention-w.maxClockSkew {
-			w.ReportViolation(world.NoDataLoss, "%s-%d starts at %d on %s: offset %d was deleted at age %s, but retention.ms is %s "+
-				"and maximum clock skew is %s", at.Topic, at.Number,
+			w.ReportViolation(world.NoDataLoss,
+				"%s-%d starts at %d on %s: offset %d was deleted at age %s, but retention.ms is %s "+
+					"and maximum clock skew is %s", at.Topic, at.Number,
 				v.LogStart, p.Name(), offset, age, retention, w.maxClockSkew)
 			return
 		}

@@ -26,7 +26,11 @@ type shareConsumer struct {
 // restarts, sometimes without leaving the group.
 func RunShareConsumer(c *Client) {
 	for incarnation := 0; !c.World.Stopping; incarnation++ {
-		s := &shareConsumer{Client: c, id: fmt.Sprintf("%s-%d", c.name, incarnation), session: make(map[metadata.NodeID]int32)}
+		s := &shareConsumer{
+			Client:  c,
+			id:      fmt.Sprintf("%s-%d", c.name, incarnation),
+			session: make(map[metadata.NodeID]int32),
+		}
 		for rounds := 5 + c.World.RandIntN(40); rounds > 0 && !c.World.Stopping; rounds-- {
 			if c.World.jobs.configured && s.heartbeat() {
 				s.poll()
@@ -151,17 +155,27 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 }
 
 // recordDeliveries validates and returns the acquired records in a response.
-func (s *shareConsumer) recordDeliveries(p Partition, sentAt world.Instant, part kmsg.ShareFetchResponseTopicPartition) (got []delivery) {
+func (s *shareConsumer) recordDeliveries(
+	p Partition, sentAt world.Instant, part kmsg.ShareFetchResponseTopicPartition,
+) (got []delivery) {
 	for b, rest, ok := batch.Next(part.Records); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
-			s.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v", p.Topic, p.Number, b.BaseOffset(), err)
+			s.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v",
+				p.Topic, p.Number, b.BaseOffset(), err)
 			return nil
 		}
 		for _, r := range records {
 			for _, a := range part.AcquiredRecords {
 				if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
-					t := delivery{memberID: s.id, partition: p, offset: r.Offset, sentAt: sentAt, receivedAt: s.World.Now, count: a.DeliveryCount}
+					t := delivery{
+						memberID:   s.id,
+						partition:  p,
+						offset:     r.Offset,
+						sentAt:     sentAt,
+						receivedAt: s.World.Now,
+						count:      a.DeliveryCount,
+					}
 					s.World.jobs.checkDeliveryCount(s.World, t, world.FromUnixMilli(r.Timestamp))
 					s.World.jobs.checkDelivery(s.World, t, string(r.Value))
 					got = append(got, t)

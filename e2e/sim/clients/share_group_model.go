@@ -27,7 +27,12 @@ const (
 // JobsPlans lists the share group's topics.
 var JobsPlans = []TopicPlan{
 	{Name: jobsTopic, Partitions: jobsPartitions, Dedicated: true},
-	{Name: deadLetterTopic, Partitions: 1, Dedicated: true, Configs: map[string]string{"errors.deadletterqueue.group.enable": "true"}},
+	{
+		Name:       deadLetterTopic,
+		Partitions: 1,
+		Dedicated:  true,
+		Configs:    map[string]string{"errors.deadletterqueue.group.enable": "true"},
+	},
 }
 
 // JobsSettings sets a record lock duration comparable to the client think time.
@@ -89,11 +94,15 @@ func (j *shareGroupModel) recordState(p Partition, offset int64) *shareRecordSta
 func (j *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
 	state := j.recordState(t.partition, t.offset)
 	if due := j.due[value]; due.After(w.Now.Time().Add(w.maxClockSkew)) {
-		w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d %s before its delivery time; maximum clock skew is %s", t.memberID, t.partition.Topic, t.partition.Number, t.offset,
+		w.ReportViolation(world.ExclusiveOwnership,
+			"%s acquired %s-%d offset %d %s before its delivery time; maximum clock skew is %s",
+			t.memberID, t.partition.Topic, t.partition.Number, t.offset,
 			due.Sub(w.Now.Time()), w.maxClockSkew)
 	}
 	if state.completedAt > 0 && t.sentAt > state.completedAt {
-		w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", t.memberID, t.partition.Topic, t.partition.Number, t.offset, state.completedAt.Time(), state.accepted)
+		w.ReportViolation(world.ExclusiveOwnership,
+			"%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", t.memberID, t.partition.Topic,
+			t.partition.Number, t.offset, state.completedAt.Time(), state.accepted)
 	}
 	state.deliveries = append(state.deliveries, t)
 }
@@ -117,7 +126,8 @@ func (j *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedeliver
 	}
 	for _, o := range state.deliveries {
 		if o.memberID != t.memberID && o.sentAt > t.receivedAt && o.receivedAt < sentAt {
-			w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d concurrently with %s", t.memberID, t.partition.Topic, t.partition.Number, t.offset, o.memberID)
+			w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d concurrently with %s",
+				t.memberID, t.partition.Topic, t.partition.Number, t.offset, o.memberID)
 		}
 	}
 	state.completedAt, state.accepted = w.Now, v == sharedelivery.Accept
@@ -138,7 +148,9 @@ func RunJobProducer(c *Client) {
 			if w.OneIn(3) {
 				due := w.Now.Time().Add(w.RandDuration(maxDeliveryDelay)).Truncate(time.Millisecond)
 				w.jobs.due[string(r.Value)] = due
-				r.Headers = []batch.Header{{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)}}
+				r.Headers = []batch.Header{
+					{Key: sharepartition.TimeHeader, Value: strconv.AppendInt(nil, due.UnixMilli(), 10)},
+				}
 			}
 			records = append(records, r)
 		}
@@ -211,9 +223,11 @@ func (s *shareConsumer) describeUnprocessed() (reason string) {
 		for _, r := range s.readAllCommitted(p) {
 			switch state := w.jobs.recordState(p, r.Offset); {
 			case deadLetters[r.Value] && state.accepted:
-				w.ReportViolation(world.ExclusiveOwnership, "%s-%d offset %d was both accepted and dead-lettered", p.Topic, n, r.Offset)
+				w.ReportViolation(world.ExclusiveOwnership, "%s-%d offset %d was both accepted and dead-lettered",
+					p.Topic, n, r.Offset)
 			case !deadLetters[r.Value] && !state.accepted && (state.completedAt > 0 || len(state.terminalAcks) == 0):
-				reason = "unprocessed record " + r.Value + " in " + p.Topic + "-" + strconv.Itoa(int(n)) + " at offset " + strconv.FormatInt(r.Offset, 10)
+				reason = "unprocessed record " + r.Value + " in " + p.Topic + "-" + strconv.Itoa(int(n)) +
+					" at offset " + strconv.FormatInt(r.Offset, 10)
 			}
 		}
 	}

@@ -25,7 +25,8 @@ var StreamsPlan = TopicPlan{Name: workTopic, Partitions: taskCount, Dedicated: t
 
 // StreamsSettings shortens streams member failure detection.
 var StreamsSettings = map[string]string{
-	"group.streams.session.timeout.ms": strconv.Itoa(int(streamsSessionTimeout.Milliseconds())), "group.streams.min.session.timeout.ms": "1000", "group.streams.initial.rebalance.delay.ms": "500",
+	"group.streams.session.timeout.ms":     strconv.Itoa(int(streamsSessionTimeout.Milliseconds())),
+	"group.streams.min.session.timeout.ms": "1000", "group.streams.initial.rebalance.delay.ms": "500",
 	"group.streams.heartbeat.interval.ms": "1000", "group.streams.min.heartbeat.interval.ms": "500",
 }
 
@@ -78,7 +79,11 @@ func (k *streamsMember) heartbeat() {
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, streamsGroup, k.id, k.epoch
 	if k.epoch == 0 {
 		r.RebalanceTimeoutMillis, r.ProcessID = 600_000, &k.id
-		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{workTopic}}}}
+		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{workTopic}},
+			},
+		}
 	}
 	if k.epoch <= 0 || k.sendFullState {
 		for n := range k.World.taskOwners {
@@ -136,8 +141,10 @@ func (k *streamsMember) applyAssignment(sentAt world.Instant, a *kmsg.StreamsGro
 			continue
 		}
 		owner := &k.World.taskOwners[n]
-		if owner.memberID != k.id && owner.memberID != "" && !owner.revoked && k.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout) {
-			k.World.ReportViolation(world.ExclusiveOwnership, "%s was assigned streams task %d, which %s still owns", k.id, n, owner.memberID)
+		if owner.memberID != k.id && owner.memberID != "" && !owner.revoked &&
+			k.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout) {
+			k.World.ReportViolation(world.ExclusiveOwnership, "%s was assigned streams task %d, which %s still owns",
+				k.id, n, owner.memberID)
 		}
 		*owner = taskOwner{memberID: k.id, lastHeartbeat: sentAt}
 	}
@@ -162,6 +169,7 @@ func (w *Load) CheckStreamsGroup() {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if done < taskCount {
-		w.ReportViolation(world.Converges, "final streams member has %d of %d tasks %s after faults were healed", done, taskCount, ConvergenceTimeout)
+		w.ReportViolation(world.Converges, "final streams member has %d of %d tasks %s after faults were healed",
+			done, taskCount, ConvergenceTimeout)
 	}
 }

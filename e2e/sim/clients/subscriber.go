@@ -33,7 +33,12 @@ type subscriber struct {
 
 func newSubscriber(c *Client, incarnation int, static bool) *subscriber {
 	s := &subscriber{
-		Client: c, groupClient: c.World.NewClient(c.name), coordinator: -1, id: fmt.Sprintf("%s-%d", c.name, incarnation), positions: make(map[int32]int64), revoked: make(map[int32]bool),
+		Client:      c,
+		groupClient: c.World.NewClient(c.name),
+		coordinator: -1,
+		id:          fmt.Sprintf("%s-%d", c.name, incarnation),
+		positions:   make(map[int32]int64),
+		revoked:     make(map[int32]bool),
 	}
 	if static {
 		s.instance = &c.name
@@ -147,7 +152,8 @@ func (s *subscriber) poll() {
 	if s.positions[n] < 0 && !s.fetchOffset(n) {
 		return
 	}
-	if f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond); ok && f.code == 0 && f.hasRecords {
+	if f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond); ok && f.code == 0 &&
+		f.hasRecords {
 		s.World.recordConsumedRange(n, s.id, s.positions[n], f.Next)
 		s.positions[n] = f.Next
 	}
@@ -167,7 +173,9 @@ func (s *subscriber) newHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{feedTopic}
 	}
 	if s.sendFullState || s.epoch == groupmember.JoinEpoch || len(s.revoked) > 0 {
-		assigned := kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: s.TopicIDs[feedTopic], Partitions: s.assignedPartitions()}
+		assigned := kmsg.ConsumerGroupHeartbeatRequestTopic{
+			TopicID: s.TopicIDs[feedTopic], Partitions: s.assignedPartitions(),
+		}
 		if r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}; len(assigned.Partitions) > 0 {
 			r.Topics = append(r.Topics, assigned)
 		}
@@ -282,7 +290,8 @@ func (s *subscriber) commit(n int32) {
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	sentAt := s.World.Now
-	if resp, ok := s.requestCoordinator(r); ok && resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
+	if resp, ok := s.requestCoordinator(r); ok &&
+		resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
 		s.World.checkOffsetCommit(n, s.id, offset, sentAt)
 	}
 }

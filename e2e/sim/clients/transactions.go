@@ -101,7 +101,8 @@ func (t *txnClient) setIdentity(identity producerIdentity) {
 	}
 	w, me := t.World, fmt.Sprintf("%s session %d", t.name, t.session)
 	if other, known := w.identityOwners[identity]; known && other != me {
-		w.ReportViolation(world.AtomicTransactions, "producer ID %d and epoch %d were assigned to both %s and %s", identity.id, identity.epoch, me, other)
+		w.ReportViolation(world.AtomicTransactions, "producer ID %d and epoch %d were assigned to both %s and %s",
+			identity.id, identity.epoch, me, other)
 	}
 	w.identityOwners[identity] = me
 }
@@ -159,7 +160,8 @@ func (t *txnClient) checkTxnError(operation string, code int16) {
 	}
 	switch kerr.TypedErrorForCode(code) {
 	// The transaction timed out or another session fenced this producer.
-	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.InvalidProducerIDMapping:
+	case kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.TransactionAbortable,
+		kerr.InvalidProducerIDMapping:
 		return
 	}
 	t.World.ReportViolation(world.Retriable, "%s: unexpected %s error: %v", t.name, operation, kerr.ErrorForCode(code))
@@ -170,7 +172,13 @@ func (t *txnClient) runTransaction() bool {
 	w := t.World
 	t.count++
 	t.added, t.commitMayApply, t.needsNewEpoch = make(map[Partition]bool), false, false
-	work := history.Transaction{Producer: t.group(), Records: map[history.Partition][]string{}, From: t.groupOffset, To: t.groupOffset + 1 + int64(w.RandIntN(3)), Outcome: history.TxnAborted}
+	work := history.Transaction{
+		Producer: t.group(),
+		Records:  map[history.Partition][]string{},
+		From:     t.groupOffset,
+		To:       t.groupOffset + 1 + int64(w.RandIntN(3)),
+		Outcome:  history.TxnAborted,
+	}
 	if w.OneIn(3) {
 		work.Reads = t.consume()
 	}
@@ -223,7 +231,8 @@ func (t *txnClient) consume() (values []string) {
 func (t *txnClient) produceWithoutWaiting(records map[history.Partition][]string) {
 	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
 	n, ok := t.findLeader(p)
-	if !ok || !t.useV2 && !t.added[p] && !t.retry(func() (int16, bool) { return t.addPartition(p) }, "AddPartitionsToTxn") {
+	if !ok || !t.useV2 && !t.added[p] &&
+		!t.retry(func() (int16, bool) { return t.addPartition(p) }, "AddPartitionsToTxn") {
 		return
 	}
 	value := fmt.Sprintf("%s-%d-left", t.name, t.count)
@@ -281,7 +290,9 @@ func (t *txnClient) retry(do func() (code int16, ok bool), operation string) boo
 
 // nextBatch builds a single-record transactional batch with the next sequence number.
 func (t *txnClient) nextBatch(p Partition, value string) batch.Batch {
-	b := batch.Build([]batch.Record{{Timestamp: t.World.Now.Time().UnixMilli(), Key: []byte("k"), Value: []byte(value)}})
+	b := batch.Build([]batch.Record{
+		{Timestamp: t.World.Now.Time().UnixMilli(), Key: []byte("k"), Value: []byte(value)},
+	})
 	b.SetProducer(t.id, t.epoch, t.next[p])
 	b.SetTransaction(true, false)
 	return b
@@ -354,7 +365,8 @@ func (t *txnClient) commitOffset(to int64) bool {
 			return 0, false
 		}
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
-		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch = t.World.randomVersion(0, 4), t.name, t.group(), t.id, t.epoch
+		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch =
+			t.World.randomVersion(0, 4), t.name, t.group(), t.id, t.epoch
 		if t.useV2 {
 			r.Version = t.World.randomVersion(5, 6)
 		}
@@ -375,7 +387,8 @@ func (t *txnClient) commitOffset(to int64) bool {
 
 func (t *txnClient) addGroup() (int16, bool) {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group = t.World.randomVersion(0, 4), t.name, t.id, t.epoch, t.group()
+	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
+		t.World.randomVersion(0, 4), t.name, t.id, t.epoch, t.group()
 	resp, err := t.requestWithFaults(t.coordinator, r)
 	if err != nil {
 		t.findTxnCoordinator()
@@ -389,7 +402,8 @@ func (t *txnClient) addGroup() (int16, bool) {
 func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, alive bool) {
 	succeeded := t.retry(func() (int16, bool) {
 		r := kmsg.NewPtrEndTxnRequest()
-		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit = t.World.randomVersion(0, 4), t.name, t.id, t.epoch, commit
+		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit =
+			t.World.randomVersion(0, 4), t.name, t.id, t.epoch, commit
 		if t.useV2 {
 			r.Version = 5
 		}

@@ -38,7 +38,8 @@ func (t *txnClient) exhaustEpochs() {
 // ID.
 func (t *txnClient) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
+	r.Version, r.TransactionalID, r.TransactionTimeoutMillis =
+		t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
 	return r
 }
 
@@ -84,7 +85,8 @@ func (w *Load) mayOffsetHaveExpired(group string, offset int64) bool {
 		return false
 	}
 	if began, ok := w.lastCommitBegan[group]; ok && w.Now < began.Plus(offsetRetention-2*w.maxClockSkew-time.Second) {
-		w.ReportViolation(world.AtomicTransactions, "group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
+		w.ReportViolation(world.AtomicTransactions,
+			"group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
 	}
 	return true
 }

@@ -105,7 +105,8 @@ func overlaySources(root string, mutants []Mutant) (map[string]string, error) {
 	for _, m := range mutants {
 		for _, p := range m.Patches {
 			if err := patchFile(root, sources, p); err != nil {
-				errs = append(errs, fmt.Errorf("apply mutant %s to %s: %w; update e2e/sim/mutants", m.Name, p.File, err))
+				errs = append(errs,
+					fmt.Errorf("apply mutant %s to %s: %w; update e2e/sim/mutants", m.Name, p.File, err))
 			}
 		}
 	}

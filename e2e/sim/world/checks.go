@@ -74,15 +74,23 @@ type epochWatermarks struct {
 
 func newInvariantState() *invariantState {
 	return &invariantState{
-		RaftGroups: make(map[storage.RaftGroupID]*groupHistory), replicas: make(map[storage.ReplicaID]replicaOwner),
-		lostState: make(map[storage.ReplicaID]string), LatestImage: &metadata.Image{}, corrupted: make(map[entryKey]bool), votes: make(map[voteKey]uint64),
+		RaftGroups:  make(map[storage.RaftGroupID]*groupHistory),
+		replicas:    make(map[storage.ReplicaID]replicaOwner),
+		lostState:   make(map[storage.ReplicaID]string),
+		LatestImage: &metadata.Image{},
+		corrupted:   make(map[entryKey]bool),
+		votes:       make(map[voteKey]uint64),
 	}
 }
 
 func (c *invariantState) RaftGroup(s storage.RaftGroupID) *groupHistory {
 	k := c.RaftGroups[s]
 	if k == nil {
-		k = &groupHistory{members: make(map[storage.ReplicaID]metadata.NodeID), leaders: make(map[uint64]storage.ReplicaID), confsByEpoch: make(map[int32][2]*raftpb.ConfState)}
+		k = &groupHistory{
+			members:      make(map[storage.ReplicaID]metadata.NodeID),
+			leaders:      make(map[uint64]storage.ReplicaID),
+			confsByEpoch: make(map[int32][2]*raftpb.ConfState),
+		}
 		c.RaftGroups[s] = k
 	}
 	return k
@@ -124,8 +132,9 @@ func (w *World) checkLogDurable(p *Process, m transport.RaftMessage, action stri
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, storage.ReplicaID(m.Message.GetFrom()))
 	term := m.Message.GetTerm()
 	if !ok || s.Term < term || s.Term == term && s.Last.Index < m.Message.GetIndex() {
-		w.ReportViolation(DurableBeforeAck, "replica %d of Raft group %d %s in term %d at index %d, but its durable state has "+
-			"term %d and last index %d",
+		w.ReportViolation(DurableBeforeAck,
+			"replica %d of Raft group %d %s in term %d at index %d, but its durable state has "+
+				"term %d and last index %d",
 			m.Message.GetFrom(), m.RaftGroup, action, term, m.Message.GetIndex(), s.Term, s.Last.Index)
 	}
 }
@@ -136,7 +145,9 @@ func (w *World) checkVoteDurable(p *Process, m transport.RaftMessage) {
 	w.checkSingleVote(m.RaftGroup, term, from, to)
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, from)
 	if !ok || s.Term < term || s.Term == term && s.Vote != to {
-		w.ReportViolation(DurableBeforeAck, "replica %d of Raft group %d voted for %d in term %d, but its durable state has term %d and vote %d", from, m.RaftGroup, to, term, s.Term, s.Vote)
+		w.ReportViolation(DurableBeforeAck,
+			"replica %d of Raft group %d voted for %d in term %d, but its durable state has term %d and vote %d",
+			from, m.RaftGroup, to, term, s.Term, s.Vote)
 	}
 }
 
@@ -154,7 +165,8 @@ func (w *World) checkSingleLeader(s storage.RaftGroupID, term uint64, r storage.
 		return // fast path for repeated heartbeats
 	}
 	if other, ok := k.leaders[term]; ok && other != r {
-		w.ReportViolation(OneLeader, "replicas %d and %d are both leaders of Raft group %d in term %d", other, r, s, term)
+		w.ReportViolation(OneLeader, "replicas %d and %d are both leaders of Raft group %d in term %d",
+			other, r, s, term)
 	}
 	k.leaders[term], k.lastLeader = r, termLeader{term, r}
 }
@@ -163,7 +175,8 @@ func (w *World) checkSingleLeader(s storage.RaftGroupID, term uint64, r storage.
 func (w *World) checkSingleVote(s storage.RaftGroupID, term uint64, r storage.ReplicaID, to uint64) {
 	key := voteKey{s, r, term}
 	if before, ok := w.Checks.votes[key]; ok && before != to {
-		w.ReportViolation(OneLeader, "replica %d of Raft group %d voted for %d in term %d after voting for %d", r, s, to, term, before)
+		w.ReportViolation(OneLeader, "replica %d of Raft group %d voted for %d in term %d after voting for %d",
+			r, s, to, term, before)
 	}
 	w.Checks.votes[key] = to
 }
@@ -171,7 +184,8 @@ func (w *World) checkSingleVote(s storage.RaftGroupID, term uint64, r storage.Re
 // checkNoStateLoss reports a violation if a replica acts after losing durable state.
 func (w *World) checkNoStateLoss(s storage.RaftGroupID, r storage.ReplicaID, action string) {
 	if reason := w.Checks.lostState[r]; reason != "" {
-		w.ReportViolation(NoVoteAfterStateLoss, "replica %d of Raft group %d %s after losing state: %s", r, s, action, reason)
+		w.ReportViolation(NoVoteAfterStateLoss, "replica %d of Raft group %d %s after losing state: %s",
+			r, s, action, reason)
 	}
 }
 
@@ -209,8 +223,11 @@ func (w *World) checkAfterBatch(m *mailbox) {
 // checkView verifies a new view against previously published views.
 func (w *World) checkView(p *Process, v, before *replica.View) {
 	k := w.Checks.RaftGroup(v.RaftGroup)
-	if before != nil && (v.HighWatermark < before.HighWatermark || v.LastStable < before.LastStable || v.LogStart < before.LogStart) {
-		w.ReportViolation(MonotonicOffsets, "%s: Raft group %d regressed to offsets %d-%d (last stable %d) from %d-%d (last stable %d)", p.Name(), v.RaftGroup,
+	if before != nil &&
+		(v.HighWatermark < before.HighWatermark || v.LastStable < before.LastStable || v.LogStart < before.LogStart) {
+		w.ReportViolation(MonotonicOffsets,
+			"%s: Raft group %d regressed to offsets %d-%d (last stable %d) from %d-%d (last stable %d)",
+			p.Name(), v.RaftGroup,
 			v.LogStart, v.HighWatermark, v.LastStable, before.LogStart, before.HighWatermark, before.LastStable)
 	}
 	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
@@ -245,15 +262,21 @@ func (k *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.Vie
 	k.Epochs[at].HighWatermark = max(k.Epochs[at].HighWatermark, v.HighWatermark)
 	k.Epochs[at].lastStable = max(k.Epochs[at].lastStable, v.LastStable)
 	if at > 0 && k.Epochs[at-1].lastStable > k.Epochs[at].initialLastStable {
-		w.ReportViolation(MonotonicOffsets, "%s became leader of Raft group %d in epoch %d with last stable offset %d, but epoch %d reached %d", p.Name(), v.RaftGroup, v.Epoch,
+		w.ReportViolation(MonotonicOffsets,
+			"%s became leader of Raft group %d in epoch %d with last stable offset %d, but epoch %d reached %d",
+			p.Name(), v.RaftGroup, v.Epoch,
 			k.Epochs[at].initialLastStable, k.Epochs[at-1].epoch, k.Epochs[at-1].lastStable)
 	}
 	if at > 0 && k.Epochs[at-1].HighWatermark > k.Epochs[at].initialHighWatermark {
-		w.ReportViolation(MonotonicOffsets, "%s became leader of Raft group %d in epoch %d with high watermark %d, but epoch %d reached %d", p.Name(), v.RaftGroup, v.Epoch,
+		w.ReportViolation(MonotonicOffsets,
+			"%s became leader of Raft group %d in epoch %d with high watermark %d, but epoch %d reached %d",
+			p.Name(), v.RaftGroup, v.Epoch,
 			k.Epochs[at].initialHighWatermark, k.Epochs[at-1].epoch, k.Epochs[at-1].HighWatermark)
 	}
 	if at+1 < len(k.Epochs) && v.HighWatermark > k.Epochs[at+1].initialHighWatermark {
-		w.ReportViolation(MonotonicOffsets, "%s published high watermark %d for Raft group %d in epoch %d, but epoch %d started at %d", p.Name(), v.HighWatermark, v.RaftGroup, v.Epoch,
+		w.ReportViolation(MonotonicOffsets,
+			"%s published high watermark %d for Raft group %d in epoch %d, but epoch %d started at %d",
+			p.Name(), v.HighWatermark, v.RaftGroup, v.Epoch,
 			k.Epochs[at+1].epoch, k.Epochs[at+1].initialHighWatermark)
 	}
 }
@@ -290,8 +313,9 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 				w.Observer.OnCommit(m.process, v.RaftGroup, entry.Data)
 			}
 		case *known != digestOf(entry):
-			w.ReportViolation(IdenticalReplicas, "committed entry %d of Raft group %d differs in term or content: term %d on replica "+
-				"%d, term %d on another replica", i, v.RaftGroup, entry.Term, v.Replica, known.term)
+			w.ReportViolation(IdenticalReplicas,
+				"committed entry %d of Raft group %d differs in term or content: term %d on replica "+
+					"%d, term %d on another replica", i, v.RaftGroup, entry.Term, v.Replica, known.term)
 		}
 	}
 	m.observed.applied = max(m.observed.applied, last)
@@ -335,8 +359,11 @@ func (w *World) checkImage(p *Process) {
 // checkMembersNotDeleted verifies that no replica listed in the latest image was deleted from disk.
 func (w *World) checkMembersNotDeleted(i *metadata.Image, part *metadata.Partition) {
 	for _, r := range part.Members() {
-		if m := w.Machines[r.Node]; !i.IsReplicaLost(r) && w.Checks.lostState[r.ID] == "" && m.Disk.Store.IsRemoved(r.ID) {
-			w.ReportViolation(DurableBeforeAck, "%s deleted replica %d of %s-%d, which may still be a Raft group member", m.Name(), r.ID, part.Topic, part.Index)
+		if m := w.Machines[r.Node]; !i.IsReplicaLost(r) && w.Checks.lostState[r.ID] == "" &&
+			m.Disk.Store.IsRemoved(r.ID) {
+			w.ReportViolation(DurableBeforeAck,
+				"%s deleted replica %d of %s-%d, which may still be a Raft group member",
+				m.Name(), r.ID, part.Topic, part.Index)
 		}
 	}
 }
@@ -348,7 +375,8 @@ func (w *World) checkUniqueIDs(topic metadata.TopicID, part *metadata.Partition)
 		k.topic = topic
 	}
 	if k.topic != topic {
-		w.ReportViolation(UniqueIDs, "Raft group ID %d was assigned to topics %x and %x", part.RaftGroup, k.topic, topic)
+		w.ReportViolation(UniqueIDs, "Raft group ID %d was assigned to topics %x and %x",
+			part.RaftGroup, k.topic, topic)
 	}
 	for _, r := range part.Replicas {
 		o, known := w.Checks.replicas[r.ID]
@@ -356,7 +384,8 @@ func (w *World) checkUniqueIDs(topic metadata.TopicID, part *metadata.Partition)
 			w.Checks.replicas[r.ID] = replicaOwner{part.RaftGroup, r.Node}
 			k.addMember(r.ID, r.Node)
 		} else if o != (replicaOwner{part.RaftGroup, r.Node}) {
-			w.ReportViolation(UniqueIDs, "replica ID %d was assigned to Raft group %d on n%d and Raft group %d on n%d", r.ID, o.raftGroup, o.node, part.RaftGroup, r.Node)
+			w.ReportViolation(UniqueIDs, "replica ID %d was assigned to Raft group %d on n%d and Raft group %d on n%d",
+				r.ID, o.raftGroup, o.node, part.RaftGroup, r.Node)
 		}
 	}
 }

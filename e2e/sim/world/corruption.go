@@ -21,7 +21,8 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 			return
 		}
 		s := replicas[w.RandIntN(len(replicas))]
-		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index || w.Checks.lostState[s.Replica] != "" {
+		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index ||
+			w.Checks.lostState[s.Replica] != "" {
 			continue
 		}
 		entryCount := s.Last.Index - s.Start.Index
@@ -37,7 +38,8 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 			store.CorruptEntry(s.Replica, index)
 		}
 		w.RecordEvent(w.Clients, "damage")
-		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t", index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
+		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t",
+			index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
 		if remove || s.Last.Index-index < storage.TailEntries {
 			w.Checks.lostState[s.Replica] = fmt.Sprintf("entry %d was lost", index)
 		}

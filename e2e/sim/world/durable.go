@@ -47,11 +47,14 @@ func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entr
 		return // the Raft group is not yet in any observed image
 	}
 	for _, c := range confs {
-		if hasQuorum(c.GetVoters(), holders) && (len(c.GetVotersOutgoing()) == 0 || hasQuorum(c.GetVotersOutgoing(), holders)) {
+		if hasQuorum(c.GetVoters(), holders) &&
+			(len(c.GetVotersOutgoing()) == 0 || hasQuorum(c.GetVotersOutgoing(), holders)) {
 			return
 		}
 	}
-	w.ReportViolation(DurableBeforeAck, "entry %d of Raft group %d is committed on replica %d but durable only on %v, not a quorum of %v", index, v.RaftGroup, v.Replica, holders, v.Conf)
+	w.ReportViolation(DurableBeforeAck,
+		"entry %d of Raft group %d is committed on replica %d but durable only on %v, not a quorum of %v",
+		index, v.RaftGroup, v.Replica, holders, v.Conf)
 }
 
 func hasQuorum(voters []uint64, holders []storage.ReplicaID) bool {
@@ -65,7 +68,9 @@ func hasQuorum(voters []uint64, holders []storage.ReplicaID) bool {
 }
 
 // durableReplicas returns the replicas that have persisted an entry or no longer need it.
-func (w *World) durableReplicas(s storage.RaftGroupID, index uint64, entry memory.EntryInfo) (holders []storage.ReplicaID) {
+func (w *World) durableReplicas(
+	s storage.RaftGroupID, index uint64, entry memory.EntryInfo,
+) (holders []storage.ReplicaID) {
 	k := w.Checks.RaftGroup(s)
 	for _, r := range k.memberIDs {
 		store := w.Machines[k.members[r]].Disk.Store
@@ -76,7 +81,8 @@ func (w *World) durableReplicas(s storage.RaftGroupID, index uint64, entry memor
 		}
 		stored, ok := store.EntryInfo(memory.Durable, r, index)
 		state, known := store.State(memory.Durable, r)
-		if known && (ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term || state.Start.Index >= index) {
+		if known && (ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term ||
+			state.Start.Index >= index) {
 			holders = append(holders, r)
 		}
 	}

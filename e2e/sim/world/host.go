@@ -60,11 +60,15 @@ func (m *mailbox) schedule() {
 	w := m.process.world
 	if w.BatchCost > 0 && m.process.Machine != nil {
 		m.process.busyUntil = max(m.process.busyUntil, w.Now).Plus(w.BatchCost)
-		m.process.After(time.Duration(m.process.busyUntil-w.Now), func() { m.process.readyMailboxes = append(m.process.readyMailboxes, m) })
+		m.process.After(time.Duration(m.process.busyUntil-w.Now), func() {
+			m.process.readyMailboxes = append(m.process.readyMailboxes, m)
+		})
 		return
 	}
 	if w.OneIn(8) {
-		m.process.After(w.RandDuration(300*time.Microsecond), func() { m.process.readyMailboxes = append(m.process.readyMailboxes, m) })
+		m.process.After(w.RandDuration(300*time.Microsecond), func() {
+			m.process.readyMailboxes = append(m.process.readyMailboxes, m)
+		})
 		return
 	}
 	m.process.readyMailboxes = append(m.process.readyMailboxes, m)

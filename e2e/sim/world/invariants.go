@@ -14,31 +14,50 @@ type Invariant struct {
 
 // The invariants checked by the simulator.
 var (
-	NoDataLoss           = Invariant{1, "NoDataLoss", "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer"}
-	DurableBeforeAck     = Invariant{2, "DurableBeforeAck", "entries and hard state are durable on a quorum before commit or acknowledgement"}
-	MonotonicOffsets     = Invariant{3, "MonotonicOffsets", "the high watermark and the last stable offset never decrease"}
-	IdenticalReplicas    = Invariant{4, "IdenticalReplicas", "replicas of a Raft group store identical bytes at every committed index"}
+	NoDataLoss = Invariant{
+		1, "NoDataLoss", "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer",
+	}
+	DurableBeforeAck = Invariant{
+		2, "DurableBeforeAck", "entries and hard state are durable on a quorum before commit or acknowledgement",
+	}
+	MonotonicOffsets = Invariant{
+		3, "MonotonicOffsets", "the high watermark and the last stable offset never decrease",
+	}
+	IdenticalReplicas = Invariant{
+		4, "IdenticalReplicas", "replicas of a Raft group store identical bytes at every committed index",
+	}
 	OneLeader            = Invariant{5, "OneLeader", "a Raft group has at most one leader per term"}
-	NoVoteAfterStateLoss = Invariant{6, "NoVoteAfterStateLoss", "a replica that lost any part of its durable state neither votes nor acknowledges"}
-	UniqueIDs            = Invariant{7, "UniqueIDs", "Raft group IDs and replica IDs are never reused"}
-	OneCluster           = Invariant{8, "OneCluster", "all nodes belong to the same cluster"}
-	Retriable            = Invariant{9, "Retriable", "errors caused by an unavailable disk or leader are retriable"}
-	RequestsComplete     = Invariant{0, "RequestsComplete", "every request eventually receives a response or its connection is closed"}
-	NoResourceLeak       = Invariant{11, "NoResourceLeak", "all resources acquired for a request are released"}
-	AtomicTransactions   = Invariant{12, "AtomicTransactions", "a transaction is atomic and completes in bounded time"}
-	ExclusiveOwnership   = Invariant{0, "ExclusiveOwnership", "a partition, share-group record or streams task has one owner at a time, and a " +
-		"record is not delivered early or after completion"}
+	NoVoteAfterStateLoss = Invariant{
+		6, "NoVoteAfterStateLoss", "a replica that lost any part of its durable state neither votes nor acknowledges",
+	}
+	UniqueIDs        = Invariant{7, "UniqueIDs", "Raft group IDs and replica IDs are never reused"}
+	OneCluster       = Invariant{8, "OneCluster", "all nodes belong to the same cluster"}
+	Retriable        = Invariant{9, "Retriable", "errors caused by an unavailable disk or leader are retriable"}
+	RequestsComplete = Invariant{
+		0, "RequestsComplete", "every request eventually receives a response or its connection is closed",
+	}
+	NoResourceLeak     = Invariant{11, "NoResourceLeak", "all resources acquired for a request are released"}
+	AtomicTransactions = Invariant{12, "AtomicTransactions", "a transaction is atomic and completes in bounded time"}
+	ExclusiveOwnership = Invariant{0, "ExclusiveOwnership",
+		"a partition, share-group record or streams task has one owner at a time, and a " +
+			"record is not delivered early or after completion"}
 	NoUnexpectedExit = Invariant{0, "NoUnexpectedExit", "no process panics or exits unless a disk fault was injected"}
 	Converges        = Invariant{0, "Converges", "the cluster recovers after all faults are healed"}
 )
 
 // Invariants lists all invariants.
-var Invariants = []Invariant{NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs, OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership, NoUnexpectedExit, Converges}
+var Invariants = []Invariant{
+	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
+	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
+	NoUnexpectedExit, Converges,
+}
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from
 // backup, because the newest backup may contain data missing from the rest. The remaining
 // invariants restart from empty state (see ResetHistory).
-var historyInvariants = []Invariant{NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, AtomicTransactions, ExclusiveOwnership}
+var historyInvariants = []Invariant{
+	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, AtomicTransactions, ExclusiveOwnership,
+}
 
 // Violation is an invariant that did not hold.
 type Violation struct {

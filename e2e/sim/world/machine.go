@@ -144,7 +144,8 @@ func (w *World) nodeConfig(m *Machine) node.Config {
 // allSettings returns the default broker settings with the scenario's overrides.
 func (w *World) allSettings() map[string]string {
 	all := map[string]string{
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2", "group.initial.rebalance.delay.ms": "100", "auto.create.topics.enable": "false",
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2",
+		"group.initial.rebalance.delay.ms": "100", "auto.create.topics.enable": "false",
 		"group.min.session.timeout.ms": "1000",
 	}
 	maps.Copy(all, w.Settings)
@@ -153,7 +154,14 @@ func (w *World) allSettings() map[string]string {
 
 // raftLimits returns small limits, so that checkpoints, full windows and cache misses are frequent.
 func (w *World) raftLimits() raft.Limits {
-	return raft.Limits{CacheBytes: 2 << 10, CheckpointCount: 24, KeepEntries: 16, MessageBytes: 4 << 10, InflightMessages: 16, InflightBytes: 64 << 10}
+	return raft.Limits{
+		CacheBytes:       2 << 10,
+		CheckpointCount:  24,
+		KeepEntries:      16,
+		MessageBytes:     4 << 10,
+		InflightMessages: 16,
+		InflightBytes:    64 << 10,
+	}
 }
 
 // CrashMode determines which unsynced writes survive a crash. Writes are ordered and, except with

@@ -17,7 +17,8 @@ func (w *World) WaitForResponses() {
 		w.Run(w.Now.Plus(time.Second))
 	}
 	if o := w.oldestPendingRequest(); o != nil && !w.Stopped {
-		w.ReportViolation(RequestsComplete, "%s received %s (version %d) at %s and never responded", o.process.Name(), kmsg.NameForKey(o.Request.Key()), o.Request.GetVersion(), time.Duration(o.Since))
+		w.ReportViolation(RequestsComplete, "%s received %s (version %d) at %s and never responded", o.process.Name(),
+			kmsg.NameForKey(o.Request.Key()), o.Request.GetVersion(), time.Duration(o.Since))
 	}
 }
 

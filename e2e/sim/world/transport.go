@@ -156,7 +156,9 @@ func (l *simTransport) transmit(to metadata.NodeID, bulk bool, messages []transp
 		copies, own := make([]transport.RaftMessage, len(messages)), make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.hashReceivedMessage(other, m)
-			copies[i] = transport.RaftMessage{RaftGroup: m.RaftGroup, Message: copyMessage(&own[i], m.Message, w.deepCopyMessages)}
+			copies[i] = transport.RaftMessage{
+				RaftGroup: m.RaftGroup, Message: copyMessage(&own[i], m.Message, w.deepCopyMessages),
+			}
 		}
 		other.transport.receiver.HandleRaft(from, copies)
 	})
@@ -168,7 +170,8 @@ func copyMessage(c, m *raftpb.Message, deep bool) *raftpb.Message {
 	if deep {
 		return proto.CloneOf(m)
 	}
-	c.Type, c.To, c.From, c.Term, c.LogTerm, c.Index, c.Commit, c.Vote = m.Type, m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.Vote
+	c.Type, c.To, c.From, c.Term, c.LogTerm, c.Index, c.Commit, c.Vote =
+		m.Type, m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.Vote
 	c.Snapshot, c.Reject, c.RejectHint, c.Context = m.Snapshot, m.Reject, m.RejectHint, m.Context
 	c.Entries = append(c.Entries, m.Entries...)
 	return c

@@ -194,7 +194,8 @@ func (w *World) HashUint64(v uint64) {
 // HashBytes adds b to the run hash.
 func (w *World) HashBytes(b []byte) {
 	for len(b) >= 8 {
-		w.HashUint64(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
+		w.HashUint64(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 |
+			uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
 		b = b[8:]
 	}
 	for _, c := range b {
@@ -217,7 +218,8 @@ func (w *World) Tracef(p *Process, format string, a ...any) {
 	if !w.Options.Trace {
 		return
 	}
-	w.Trace = append(w.Trace, fmt.Sprintf("%12s  %-7s  %s", time.Duration(w.Now).Round(time.Microsecond), p.Name(), fmt.Sprintf(format, a...)))
+	w.Trace = append(w.Trace, fmt.Sprintf("%12s  %-7s  %s",
+		time.Duration(w.Now).Round(time.Microsecond), p.Name(), fmt.Sprintf(format, a...)))
 }
 
 // RunningMachines returns the machines that have a process, in NodeIDs order.

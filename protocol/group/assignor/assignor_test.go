@@ -28,11 +28,16 @@ func TestAssignorResults(t *testing.T) {
 	}{
 		"range assigns contiguous partitions per topic": {
 			Range, Group{[]int32{3, 3}, []Member{{Topics: both}, {Topics: both}}},
-			[][]Partition{append(partitions(0, 0, 1), partitions(1, 0, 1)...), append(partitions(0, 2), partitions(1, 2)...)},
+			[][]Partition{
+				append(partitions(0, 0, 1), partitions(1, 0, 1)...), append(partitions(0, 2), partitions(1, 2)...),
+			},
 		},
 		"range divides a topic among its subscribers": {
 			Range, Group{[]int32{3, 3, 2}, []Member{{Topics: both}, {Topics: []int{2}}, {Topics: []int{1, 2}}}},
-			[][]Partition{append(partitions(0, 0, 1, 2), partitions(1, 0, 1)...), partitions(2, 0), append(partitions(1, 2), partitions(2, 1)...)},
+			[][]Partition{
+				append(partitions(0, 0, 1, 2), partitions(1, 0, 1)...), partitions(2, 0),
+				append(partitions(1, 2), partitions(2, 1)...),
+			},
 		},
 		"range leaves surplus members unassigned": {
 			Range, Group{[]int32{1}, []Member{{Topics: []int{0}}, {Topics: []int{0}}}},
@@ -43,15 +48,26 @@ func TestAssignorResults(t *testing.T) {
 			[][]Partition{partitions(0, 0, 1, 2), partitions(1, 0, 1, 2)},
 		},
 		"uniform moves only excess partitions": {
-			Uniform, Group{[]int32{5}, []Member{{Topics: []int{0}}, {Topics: []int{0}, Previous: partitions(0, 0, 1, 2, 3, 4)}}},
+			Uniform, Group{
+				[]int32{5}, []Member{{Topics: []int{0}}, {Topics: []int{0}, Previous: partitions(0, 0, 1, 2, 3, 4)}},
+			},
 			[][]Partition{partitions(0, 3, 4), partitions(0, 0, 1, 2)},
 		},
 		"uniform gives unassigned partitions to the first member": {
-			Uniform, Group{[]int32{3}, []Member{{Topics: []int{0}, Previous: partitions(0, 2)}, {Topics: []int{0}, Previous: partitions(0, 0)}}},
+			Uniform, Group{
+				[]int32{3}, []Member{
+					{Topics: []int{0}, Previous: partitions(0, 2)}, {Topics: []int{0}, Previous: partitions(0, 0)},
+				},
+			},
 			[][]Partition{partitions(0, 1, 2), partitions(0, 0)},
 		},
 		"uniform revokes from the first member": {
-			Uniform, Group{[]int32{4}, []Member{{Topics: []int{0}, Previous: partitions(0, 0, 1)}, {Topics: []int{0}, Previous: partitions(0, 2, 3)}, {Topics: []int{0}}}},
+			Uniform, Group{
+				[]int32{4}, []Member{
+					{Topics: []int{0}, Previous: partitions(0, 0, 1)},
+					{Topics: []int{0}, Previous: partitions(0, 2, 3)}, {Topics: []int{0}},
+				},
+			},
 			[][]Partition{partitions(0, 0), partitions(0, 2, 3), partitions(0, 1)},
 		},
 		"uniform balances different subscriptions": {
@@ -122,7 +138,8 @@ func TestAssignorInvariants(t *testing.T) {
 							t.Fatalf("%v is assigned to both %d and %d", p, other, m)
 						}
 						if owner[p] = m; !g.Members[m].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] {
-							t.Fatalf("invalid partition %v assigned to member %d with subscription %v; topic sizes %v", p, m, g.Members[m].Topics, g.Topics)
+							t.Fatalf("invalid partition %v assigned to member %d with subscription %v; topic sizes %v",
+								p, m, g.Members[m].Topics, g.Topics)
 						}
 					}
 				}
@@ -132,11 +149,13 @@ func TestAssignorInvariants(t *testing.T) {
 					for i := range g.Topics[topic] {
 						m, has := owner[Partition{topic, i}]
 						if has != (len(subscribers) > 0) {
-							t.Fatalf("partition %d of topic %d: assigned=%v with subscribers %v", i, topic, has, subscribers)
+							t.Fatalf("partition %d of topic %d: assigned=%v with subscribers %v",
+								i, topic, has, subscribers)
 						}
 						for _, r := range subscribers {
 							if name == "uniform" && len(got[m])-len(got[r]) > 1 {
-								t.Fatalf("unbalanced: member %d has %d partitions and member %d has %d in %+v", m, len(got[m]), r, len(got[r]), g)
+								t.Fatalf("unbalanced: member %d has %d partitions and member %d has %d in %+v",
+									m, len(got[m]), r, len(got[r]), g)
 							}
 						}
 					}
@@ -200,7 +219,9 @@ func TestSharedSubscriptionsProcessedOnce(t *testing.T) {
 		topics[i] = i
 	}
 	for name, assign := range ByName {
-		for scenario, other := range map[string]Member{"homogeneous": {Topics: topics}, "heterogeneous": {Topics: topics[:n/2]}} {
+		for scenario, other := range map[string]Member{
+			"homogeneous": {Topics: topics}, "heterogeneous": {Topics: topics[:n/2]},
+		} {
 			g := Group{Topics: slices.Repeat([]int32{3}, n), Members: slices.Repeat([]Member{{Topics: topics}}, n)}
 			g.Members[n/2] = other
 			var before, after runtime.MemStats
@@ -208,7 +229,8 @@ func TestSharedSubscriptionsProcessedOnce(t *testing.T) {
 			var got [][]Partition
 			elapsed := cputime.Time(t, func() { got = assign(g) })
 			runtime.ReadMemStats(&after)
-			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > maxBytes || elapsed > 2*time.Second || len(got) != n {
+			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > maxBytes || elapsed > 2*time.Second ||
+				len(got) != n {
 				t.Errorf("%s, %s: %d MB in %v", name, scenario, bytes>>20, elapsed)
 			}
 		}

@@ -45,7 +45,13 @@ type balancer struct {
 }
 
 func newBalancer(g Group, assigned [][]Partition) *balancer {
-	b := &balancer{owned: make([]map[int][]int32, len(g.Topics)), loads: make([]int, len(assigned)), classes: g.subscriptionClasses(), classOf: make([]int, len(assigned)), ownerPositions: make([]int, len(assigned))}
+	b := &balancer{
+		owned:          make([]map[int][]int32, len(g.Topics)),
+		loads:          make([]int, len(assigned)),
+		classes:        g.subscriptionClasses(),
+		classOf:        make([]int, len(assigned)),
+		ownerPositions: make([]int, len(assigned)),
+	}
 	b.classesByTopic, b.classPositions = g.classesByTopic(b.classes), make([]int, len(b.classes))
 	for m, partitions := range assigned {
 		b.loads[m] = len(partitions)
@@ -156,7 +162,9 @@ func (b *balancer) isUnbalanced(topic int) bool {
 	for m := range b.owned[topic] {
 		maxLoad = max(maxLoad, b.loads[m])
 	}
-	return slices.ContainsFunc(b.classesByTopic[topic], func(c int) bool { return maxLoad-b.loads[b.queues[c].items[0]] > 1 })
+	return slices.ContainsFunc(b.classesByTopic[topic], func(c int) bool {
+		return maxLoad-b.loads[b.queues[c].items[0]] > 1
+	})
 }
 
 // rebalanceTopic moves partitions of topic from the most loaded owners to the least loaded

@@ -12,7 +12,9 @@ func Simple(g Group) [][]Partition {
 			memberCounts[p]++
 		}
 	}
-	for _, find := range []func(Member, map[Partition]int) (Partition, bool){g.retainablePartition, g.leastSharedPartition} {
+	for _, find := range []func(Member, map[Partition]int) (Partition, bool){
+		g.retainablePartition, g.leastSharedPartition,
+	} {
 		for i, m := range g.Members {
 			if len(assignments[i]) > 0 {
 				continue

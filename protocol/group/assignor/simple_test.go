@@ -22,7 +22,8 @@ func TestSimpleCoversAllMembersAndPartitions(t *testing.T) {
 				t.Fatalf("member %d of %+v: got %v, want partitions exactly if any are eligible", i, g, assigned)
 			}
 			for k, p := range assigned {
-				if covered[p] = true; !g.Members[i].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] || slices.Contains(assigned[:k], p) {
+				if covered[p] = true; !g.Members[i].subscribesTo(p.Topic) || p.Index >= g.Topics[p.Topic] ||
+					slices.Contains(assigned[:k], p) {
 					t.Fatalf("member %d of %+v: invalid or duplicate partition in %v", i, g, assigned)
 				}
 			}

@@ -71,13 +71,20 @@ type taskAssigner struct {
 
 func newTaskAssigner(a *Application) *taskAssigner {
 	n := len(a.Workers)
-	s := &taskAssigner{Application: a, assignments: make([]Tasks, n), loads: make([]int, n), ranks: make([]int, n), processes: make([]int, n)}
+	s := &taskAssigner{
+		Application: a,
+		assignments: make([]Tasks, n),
+		loads:       make([]int, n),
+		ranks:       make([]int, n),
+		processes:   make([]int, n),
+	}
 	tasks := 0
 	for _, sub := range a.Subtopologies {
 		s.firstTaskIndex = append(s.firstTaskIndex, tasks)
 		tasks += int(sub.Tasks)
 	}
-	s.holderProcesses, s.previousOwner, s.stateHolders = make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
+	s.holderProcesses, s.previousOwner, s.stateHolders =
+		make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
 	numbers, threads := make(map[string]int), make(map[string]int)
 	for i, w := range a.Workers {
 		if threads[w.Process] == 0 {

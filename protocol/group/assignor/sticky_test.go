@@ -13,7 +13,9 @@ func TestStickyInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := Application{Standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		for range rapid.IntRange(1, 3).Draw(t, "subtopologies") {
-			a.Subtopologies = append(a.Subtopologies, Subtopology{rapid.Int32Range(1, 7).Draw(t, "tasks"), rapid.Bool().Draw(t, "stateful")})
+			a.Subtopologies = append(a.Subtopologies, Subtopology{
+				rapid.Int32Range(1, 7).Draw(t, "tasks"), rapid.Bool().Draw(t, "stateful"),
+			})
 		}
 		zones := rapid.IntRange(0, 3).Draw(t, "zones")
 		for range 4 {
@@ -82,7 +84,8 @@ func checkTaskAssignment(t *rapid.T, a Application, got []Tasks) {
 				copies = min(a.Standbys, len(processes)-1)
 			}
 			if active[task] != 1 || standby[task] != copies {
-				t.Fatalf("task %v: got %d active and %d standby replicas, want 1 and %d: %v", task, active[task], standby[task], copies, got)
+				t.Fatalf("task %v: got %d active and %d standby replicas, want 1 and %d: %v",
+					task, active[task], standby[task], copies, got)
 			}
 		}
 	}

@@ -31,7 +31,8 @@ func (g *Group) checkInvariants() error {
 			return fmt.Errorf("member %s: charged %d bytes, want %d", m.ID, m.bytes, m.size())
 		}
 		if m.Instance != nil && g.static[*m.Instance] != m.ID {
-			return fmt.Errorf("member %s has instance ID %s, which is mapped to %q", m.ID, *m.Instance, g.static[*m.Instance])
+			return fmt.Errorf("member %s has instance ID %s, which is mapped to %q",
+				m.ID, *m.Instance, g.static[*m.Instance])
 		}
 		for _, p := range m.Protocols {
 			supported[p.Name]++
@@ -42,7 +43,8 @@ func (g *Group) checkInvariants() error {
 	}
 	for instance, id := range g.static {
 		if m := g.members[id]; m == nil || m.Instance == nil || *m.Instance != instance {
-			return fmt.Errorf("instance ID %s is mapped to %s, which is not a member with that instance ID", instance, id)
+			return fmt.Errorf("instance ID %s is mapped to %s, which is not a member with that instance ID",
+				instance, id)
 		}
 	}
 	return nil
@@ -50,7 +52,8 @@ func (g *Group) checkInvariants() error {
 
 // dumpState writes the persisted group state to w.
 func (g *Group) dumpState(w io.Writer) {
-	fmt.Fprintf(w, "%s generation=%d protocol=%q of %q leader=%q\n", g.state, g.generation, g.protocol, g.protocolType, g.leader)
+	fmt.Fprintf(w, "%s generation=%d protocol=%q of %q leader=%q\n",
+		g.state, g.generation, g.protocol, g.protocolType, g.leader)
 	if g.protocolType != "" && g.state == empty {
 		fmt.Fprintf(w, "since %d\n", g.stateTime)
 	}

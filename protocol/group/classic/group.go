@@ -75,8 +75,13 @@ func New(manager *offsets.Manager, config Config, newID func() string) *Service 
 // ResetMembership makes g an empty classic group.
 func (c *Service) ResetMembership(g *offsets.Group, now int64) {
 	g.SetMembership(&Group{
-		Group: g, service: c, stateTime: now,
-		members: make(map[string]*groupMember), static: make(map[string]string), protocolCounts: make(map[string]int), pending: make(map[string]int64),
+		Group:          g,
+		service:        c,
+		stateTime:      now,
+		members:        make(map[string]*groupMember),
+		static:         make(map[string]string),
+		protocolCounts: make(map[string]int),
+		pending:        make(map[string]int64),
 	})
 }
 
@@ -99,7 +104,12 @@ func (g *Group) Type() string { return offsets.Classic }
 
 // Summary implements offsets.Membership.
 func (g *Group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state.String(), ProtocolType: g.protocolType, Members: len(g.members), Epoch: g.generation}
+	return offsets.Summary{
+		State:        g.state.String(),
+		ProtocolType: g.protocolType,
+		Members:      len(g.members),
+		Epoch:        g.generation,
+	}
 }
 
 // IsEmpty implements offsets.Membership.

@@ -15,8 +15,12 @@ import (
 // Join handles a JoinGroup request (KIP-134, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814). It
 // reports whether the response must wait for other members. A pending request retains almost none
 // of its request memory.
-func (c *Service) Join(now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply) (pending bool) {
-	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return JoinErrorResponse(r, r.MemberID, err) })}
+func (c *Service) Join(
+	now int64, client member.Client, r *kmsg.JoinGroupRequest, reply coordination.Reply,
+) (pending bool) {
+	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+		return JoinErrorResponse(r, r.MemberID, err)
+	})}
 	c.handleJoin(now, client, w, r)
 	return !w.responded
 }
@@ -193,18 +197,25 @@ func (g *Group) updateMember(now int64, m *groupMember, r *kmsg.JoinGroupRequest
 // replaceStaticMember assigns a new member ID to a returning static member and fences the old ID
 // (KIP-345). A stable group rebalances only if the selected protocol or the subscribed topics
 // change.
-func (g *Group) replaceStaticMember(now int64, id string, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
+func (g *Group) replaceStaticMember(
+	now int64, id string, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest,
+) {
 	old := g.members[g.static[*r.InstanceID]]
 	old.rejectPendingRequests(kerr.FencedInstanceID)
 	wasLeader := g.leader == old.ID
-	m := &groupMember{Member: Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment}, joinOrder: old.joinOrder, bytes: old.bytes}
+	m := &groupMember{
+		Member:    Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment},
+		joinOrder: old.joinOrder,
+		bytes:     old.bytes,
+	}
 	g.unindexMember(old)
 	g.indexMember(m)
 	if wasLeader {
 		g.leader = id
 	}
 	g.updateMember(now, m, r)
-	if g.state != stable || g.selectProtocol() != g.protocol || !sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
+	if g.state != stable || g.selectProtocol() != g.protocol ||
+		!sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
 		g.updateMemberAndRebalance(now, m, w, r)
 		return
 	}

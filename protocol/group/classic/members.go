@@ -107,7 +107,9 @@ func (g *Group) supportsProtocols(protocolType string, protocols []kmsg.JoinGrou
 	if g.protocolType != protocolType {
 		return false
 	}
-	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool { return g.isSupportedByAll(p.Name) })
+	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
+		return g.isSupportedByAll(p.Name)
+	})
 }
 
 func (g *Group) isSupportedByAll(protocol string) bool {
@@ -255,7 +257,11 @@ func (g *Group) removePendingMember(id string) bool {
 // renewSessionThroughCommit renews the session now and again when a deferred response is sent.
 func (g *Group) renewSessionThroughCommit(m *groupMember, now int64) {
 	m.renewSession(now)
-	if g.OnCommit(func(now int64) int64 { m.pendingResponses--; m.renewSession(now); return m.sessionDeadline }) {
+	if g.OnCommit(func(now int64) int64 {
+		m.pendingResponses--
+		m.renewSession(now)
+		return m.sessionDeadline
+	}) {
 		m.pendingResponses++
 	}
 }

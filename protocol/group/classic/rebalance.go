@@ -19,7 +19,8 @@ func (g *Group) prepareRebalance(now int64) {
 	g.syncDeadline = 0
 	g.inInitialDelay, g.newMemberAdded = false, false
 	g.joinDeadline = now + g.rebalanceTimeout()
-	if delay := g.service.config.InitialRebalanceDelayMS; first && delay > 0 && now >= g.service.manager.LoadedAt()+delay {
+	if delay := g.service.config.InitialRebalanceDelayMS; first && delay > 0 &&
+		now >= g.service.manager.LoadedAt()+delay {
 		g.inInitialDelay = true
 		g.maxInitialDeadline = g.joinDeadline
 		g.joinDeadline = min(now+delay, g.maxInitialDeadline)

@@ -27,7 +27,8 @@ func groupRecordKey(group string) []byte {
 // nil.
 func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordination.Record {
 	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp = groupValueVersion, g.protocolType, g.generation, now
+	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp =
+		groupValueVersion, g.protocolType, g.generation, now
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}

@@ -22,8 +22,9 @@ func TestGroupRecordEncodingGolden(t *testing.T) {
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("topics")}},
 	}})
 	r := g.metadataRecord(9, map[string][]byte{"m": []byte("all")})
-	key, value := "0002000167", "00030008636f6e73756d6572"+"00000003"+"000572616e6765"+"00016d"+"0000000000000009"+"00000001"+
-		"00016d"+"000169"+"000163"+"00022f68"+"00000014"+"0000000a"+"00000006746f70696373"+"00000003616c6c"
+	key, value :=
+		"0002000167", "00030008636f6e73756d6572"+"00000003"+"000572616e6765"+"00016d"+"0000000000000009"+"00000001"+
+			"00016d"+"000169"+"000163"+"00022f68"+"00000014"+"0000000a"+"00000006746f70696373"+"00000003616c6c"
 	if got := hex.EncodeToString(r.Key); got != key {
 		t.Errorf("got key %s, want %s", got, key)
 	}

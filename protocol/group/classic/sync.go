@@ -11,7 +11,9 @@ import (
 // Sync handles a SyncGroup request (KIP-559). It reports whether the response must wait for the
 // leader's assignment. A pending request retains almost none of its request memory.
 func (c *Service) Sync(now int64, r *kmsg.SyncGroupRequest, reply coordination.Reply) (pending bool) {
-	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return SyncErrorResponse(r, err) })}
+	w := &pendingRequest{request: r, reply: c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+		return SyncErrorResponse(r, err)
+	})}
 	c.handleSync(now, w, r)
 	return !w.responded
 }

@@ -15,7 +15,9 @@ import (
 // updateSubscription persists changed member metadata and bumps the group epoch if the change
 // affects the assignment. joinRecords comes from getOrCreateMember. Topics are rechecked when the
 // metadata version changes.
-func (g *group) updateSubscription(now int64, m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, ctx member.RequestContext) *protocol.Error {
+func (g *group) updateSubscription(
+	now int64, m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, ctx member.RequestContext,
+) *protocol.Error {
 	records, previous := g.memberMetadataRecords(m, updated, joinRecords), &m.Metadata
 	changed, isNew := len(records) > 0, joinRecords != nil && len(joinRecords) == 0
 	if isNew {
@@ -55,7 +57,9 @@ func (g *group) updateSubscription(now int64, m *groupMember, updated *member.Me
 
 // withResolvedRegex returns the group's resolved regular expressions updated with found, and the
 // record for that update. It does not modify g.
-func (g *group) withResolvedRegex(regex *string, found *member.ResolvedRegex) (map[string]*member.ResolvedRegex, []coordination.Record) {
+func (g *group) withResolvedRegex(
+	regex *string, found *member.ResolvedRegex,
+) (map[string]*member.ResolvedRegex, []coordination.Record) {
 	if found == nil {
 		return g.regexes, nil
 	}
@@ -66,7 +70,9 @@ func (g *group) withResolvedRegex(regex *string, found *member.ResolvedRegex) (m
 
 // memberMetadataRecords returns the records for a joining or changed member, or nil if it is
 // unchanged.
-func (g *group) memberMetadataRecords(m *groupMember, updated *member.Metadata, joinRecords []coordination.Record) []coordination.Record {
+func (g *group) memberMetadataRecords(
+	m *groupMember, updated *member.Metadata, joinRecords []coordination.Record,
+) []coordination.Record {
 	if joinRecords == nil && m.Metadata.Equal(updated) {
 		return nil
 	}
@@ -75,7 +81,10 @@ func (g *group) memberMetadataRecords(m *groupMember, updated *member.Metadata, 
 
 // needsEpochBump reports whether an update changes the members, subscriptions or topics. Replacing
 // a static member with the same subscription does not, unless the replacement was already a member.
-func (g *group) needsEpochBump(m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, regexes map[string]*member.ResolvedRegex, hash int64) bool {
+func (g *group) needsEpochBump(
+	m *groupMember, updated *member.Metadata, joinRecords []coordination.Record,
+	regexes map[string]*member.ResolvedRegex, hash int64,
+) bool {
 	if joinRecords != nil && (len(joinRecords) == 0 || g.members[m.id] != nil) {
 		return true
 	}
@@ -128,7 +137,8 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 		}
 	}
 	g.hasUnownedPartitions = false
-	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
+	return g.WriteTargetAssignments(records,
+		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
 // topicIndex maps subscribed topics to the integer indexes used by assignors.

@@ -44,7 +44,8 @@ func (g *group) Audit(w io.Writer) error {
 	}
 	switch {
 	case nonClassic != g.nonClassicCount:
-		return fmt.Errorf("found %d consumer protocol members, but the cached count is %d", nonClassic, g.nonClassicCount)
+		return fmt.Errorf("found %d consumer protocol members, but the cached count is %d",
+			nonClassic, g.nonClassicCount)
 	case sum != g.MemoryBytes():
 		return fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", g.MemoryBytes(), sum)
 	case !maps.Equal(owners, g.owners):

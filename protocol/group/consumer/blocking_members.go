@@ -23,8 +23,13 @@ func (g *group) BlockingMembers(topicName func(id [16]byte) string) (all []offse
 		}
 		if len(names) > 0 { // deleted topics do not block other members
 			all = append(all, offsets.BlockingMember{
-				Group: g.ID, Member: m.id, ClientID: m.ClientID, ClientHost: m.ClientHost, Action: offsets.DescribeRevocation(names),
-				Since: deadline - int64(m.RebalanceMS), Deadline: deadline,
+				Group:      g.ID,
+				Member:     m.id,
+				ClientID:   m.ClientID,
+				ClientHost: m.ClientHost,
+				Action:     offsets.DescribeRevocation(names),
+				Since:      deadline - int64(m.RebalanceMS),
+				Deadline:   deadline,
 			})
 		}
 	}

@@ -24,11 +24,13 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
+	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName =
+		g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
-		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex = m.ClientID, m.ClientHost, m.Topics, m.Regex
+		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
+			m.ClientID, m.ClientHost, m.Topics, m.Regex
 		d.Assignment = member.DescribeAssignment(m.Assigned, topicName)
 		if t := g.targets[m.id]; t != nil {
 			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)

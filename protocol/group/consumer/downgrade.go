@@ -13,14 +13,16 @@ import (
 // request calls this, so cheap checks precede the member scan.
 func (c *Service) lookupOrDowngrade(now int64, id string) *group {
 	g := c.lookupGroup(id)
-	if g == nil || !c.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 || g.failedDowngradeEpoch == g.Epoch || !c.manager.Writable() || g.state() != member.StableState {
+	if g == nil || !c.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 ||
+		g.failedDowngradeEpoch == g.Epoch || !c.manager.Writable() || g.state() != member.StableState {
 		return g
 	}
 	converted := classic.Generation{Number: g.Epoch, ProtocolType: classic.ConsumerType}
 	for _, m := range g.sortedMembers() {
 		converted.Members = append(converted.Members, g.toClassicMember(m))
 	}
-	if !c.classic.AllowsGroupSize(len(converted.Members)) || g.Write(append(g.Tombstones(), c.classic.DowngradeRecord(g.Group, now, converted))) != nil {
+	if !c.classic.AllowsGroupSize(len(converted.Members)) ||
+		g.Write(append(g.Tombstones(), c.classic.DowngradeRecord(g.Group, now, converted))) != nil {
 		g.failedDowngradeEpoch = g.Epoch
 		return g
 	}
@@ -31,8 +33,13 @@ func (c *Service) lookupOrDowngrade(now int64, id string) *group {
 // toClassicMember converts m to a classic group member.
 func (g *group) toClassicMember(m *groupMember) classic.Member {
 	converted := classic.Member{
-		ID: m.id, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMS: m.RebalanceMS, SessionMS: m.Classic.SessionMS,
-		Assignment: g.encodeClassicAssignment(m),
+		ID:          m.id,
+		Instance:    m.Instance,
+		ClientID:    m.ClientID,
+		ClientHost:  m.ClientHost,
+		RebalanceMS: m.RebalanceMS,
+		SessionMS:   m.Classic.SessionMS,
+		Assignment:  g.encodeClassicAssignment(m),
 	}
 	for _, p := range m.Classic.Protocols {
 		out := kmsg.NewJoinGroupRequestProtocol()

@@ -79,8 +79,14 @@ func New(manager *offsets.Manager, classic *classic.Service, config Config, newI
 // convertGroup makes base an empty consumer group.
 func (c *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
-		BaseGroup: member.BaseGroup{Group: base}, service: c, members: make(map[string]*groupMember), targets: make(map[string]*member.TargetAssignment), regexes: make(map[string]*member.ResolvedRegex),
-		static: make(map[string]string), owners: make(map[member.Partition]string), regexCache: make(map[string]*regexCacheEntry),
+		BaseGroup:  member.BaseGroup{Group: base},
+		service:    c,
+		members:    make(map[string]*groupMember),
+		targets:    make(map[string]*member.TargetAssignment),
+		regexes:    make(map[string]*member.ResolvedRegex),
+		static:     make(map[string]string),
+		owners:     make(map[member.Partition]string),
+		regexCache: make(map[string]*regexCacheEntry),
 	}
 	base.SetMembership(g)
 	return g
@@ -117,7 +123,13 @@ func (g *group) Type() string { return offsets.Consumer }
 
 // Summary implements offsets.Membership.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: classic.ConsumerType, Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targetEpoch.Timestamp}
+	return offsets.Summary{
+		State:          g.state(),
+		ProtocolType:   classic.ConsumerType,
+		Members:        len(g.members),
+		Epoch:          g.Epoch,
+		AssignmentTime: g.targetEpoch.Timestamp,
+	}
 }
 
 // IsEmpty implements offsets.Membership.

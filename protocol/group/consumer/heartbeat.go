@@ -11,16 +11,23 @@ import (
 
 // Heartbeat handles a ConsumerGroupHeartbeat request (KIP-848). Members use it to join, update
 // subscriptions, report owned partitions, receive assignments and leave.
-func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext, reply coordination.Reply) {
+func (c *Service) Heartbeat(
+	now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext,
+	reply coordination.Reply,
+) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) { return c.handleHeartbeat(now, client, r, ctx) })
+	c.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
+		return c.handleHeartbeat(now, client, r, ctx)
+	})
 }
 
-func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
+func (c *Service) handleHeartbeat(
+	now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext,
+) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
 	if err := c.validateHeartbeat(r); err != nil {
 		return nil, err
 	}
@@ -49,7 +56,8 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Consu
 	}
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 	// A full request indicates a join or a lost response, so it needs the full assignment.
-	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
+	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil &&
+		(r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
 	out := g.heartbeatResponse(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(previous.Assigned))
 	out.HeartbeatIntervalMillis = g.scheduleNextHeartbeat(now, m, joined != nil, ctx.HeartbeatIntervalMS)
 	g.OnSessionRenewed(m.nextDeadline())
@@ -58,7 +66,9 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Consu
 
 // reconcileMember recomputes the target assignment if necessary, then moves m one step toward its
 // target.
-func (g *group) reconcileMember(now int64, m *groupMember, reported ownedPartitions, ctx member.RequestContext) *kerr.Error {
+func (g *group) reconcileMember(
+	now int64, m *groupMember, reported ownedPartitions, ctx member.RequestContext,
+) *kerr.Error {
 	m.nextHeartbeatAt = now
 	if g.Epoch > g.targetEpoch.Epoch && g.shouldAssignNow(now, m) {
 		if err := g.updateTargetAssignment(now, ctx); err != nil {
@@ -109,7 +119,9 @@ func (g *group) scheduleNextHeartbeat(now int64, m *groupMember, joined bool, in
 }
 
 // heartbeatResponse builds a response with the member's epoch and, if full is set, its assignment.
-func (g *group) heartbeatResponse(r *kmsg.ConsumerGroupHeartbeatRequest, m *groupMember, full bool) *kmsg.ConsumerGroupHeartbeatResponse {
+func (g *group) heartbeatResponse(
+	r *kmsg.ConsumerGroupHeartbeatRequest, m *groupMember, full bool,
+) *kmsg.ConsumerGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	id := m.id
 	out.MemberID, out.MemberEpoch = &id, m.Epoch
@@ -128,10 +140,15 @@ func (g *group) heartbeatResponse(r *kmsg.ConsumerGroupHeartbeatRequest, m *grou
 }
 
 // mergeHeartbeatMetadata returns a copy of v updated with the fields present in r.
-func mergeHeartbeatMetadata(v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest) *member.Metadata {
+func mergeHeartbeatMetadata(
+	v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest,
+) *member.Metadata {
 	updated := *v
 	updated.ClientID, updated.ClientHost, updated.Classic = client.ID, client.Host, nil
-	for _, s := range []struct{ current, new **string }{{&updated.Instance, &r.InstanceID}, {&updated.Rack, &r.RackID}, {&updated.Regex, &r.SubscribedTopicRegex}, {&updated.Assignor, &r.ServerAssignor}} {
+	for _, s := range []struct{ current, new **string }{
+		{&updated.Instance, &r.InstanceID}, {&updated.Rack, &r.RackID}, {&updated.Regex, &r.SubscribedTopicRegex},
+		{&updated.Assignor, &r.ServerAssignor},
+	} {
 		if *s.new != nil {
 			*s.current = *s.new
 		}

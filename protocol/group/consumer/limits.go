@@ -44,7 +44,13 @@ const (
 
 // validateHeartbeat checks the fields of r independently of group state.
 func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
+	sender := member.Identity{
+		Group:    r.Group,
+		ID:       r.MemberID,
+		Instance: r.InstanceID,
+		Rack:     r.RackID,
+		Epoch:    r.MemberEpoch,
+	}
 	sender.AllowEmptyID = r.Version < 1 && r.MemberEpoch == member.JoinEpoch
 	if err := sender.Validate(); err != nil {
 		return err
@@ -55,7 +61,8 @@ func (c *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 	case ownedPartitions(r.Topics).count() > maxOwnedPartitions:
 		return protocol.Errorf(kerr.InvalidRequest, "TopicPartitions can't be more than 1000000.")
 	case r.ServerAssignor != nil && !slices.Contains(c.config.Assignors, *r.ServerAssignor):
-		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", *r.ServerAssignor,
+		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.",
+			*r.ServerAssignor,
 			strings.Join(c.config.Assignors, ", "))
 	}
 	if r.MemberEpoch == member.JoinEpoch {
@@ -74,14 +81,17 @@ func validateJoinHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Erro
 	case r.Topics == nil || len(r.Topics) > 0:
 		return protocol.Errorf(kerr.InvalidRequest, "TopicPartitions must be empty when (re-)joining.")
 	case r.SubscribedTopicNames == nil && r.SubscribedTopicRegex == nil:
-		return protocol.Errorf(kerr.InvalidRequest, "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+		return protocol.Errorf(kerr.InvalidRequest,
+			"Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	}
 	return nil
 }
 
 func validateSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	if len(r.SubscribedTopicNames) > member.MaxSubscribedTopics {
-		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics by name; use a regular expression for more.", member.MaxSubscribedTopics)
+		return protocol.Errorf(kerr.InvalidRequest,
+			"A member can subscribe to at most %d topics by name; use a regular expression for more.",
+			member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
@@ -92,7 +102,8 @@ func validateSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error
 		return nil
 	}
 	if _, err := CompileAnchoredRegex(*r.SubscribedTopicRegex); err != nil {
-		return protocol.Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not valid: %v", *r.SubscribedTopicRegex, err)
+		return protocol.Errorf(kerr.InvalidRegularExpression, "SubscribedTopicRegex %q is not valid: %v",
+			*r.SubscribedTopicRegex, err)
 	}
 	return nil
 }

@@ -13,7 +13,9 @@ import (
 
 // getOrCreateGroup returns the consumer group for r. A join creates the group or upgrades an
 // existing classic group with its members.
-func (c *Service) getOrCreateGroup(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup) (*group, *protocol.Error) {
+func (c *Service) getOrCreateGroup(
+	now int64, r *kmsg.ConsumerGroupHeartbeatRequest, topics offsets.TopicLookup,
+) (*group, *protocol.Error) {
 	if g := c.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
@@ -30,8 +32,9 @@ func (c *Service) getOrCreateGroup(now int64, r *kmsg.ConsumerGroupHeartbeatRequ
 			return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", r.Group)
 		}
 		if err := c.upgradeClassicGroup(now, old, topics); err != nil {
-			return nil, protocol.Errorf(err, "Cannot upgrade classic group %s while it has its current members. Stop them before "+
-				"joining with group.protocol=consumer.", r.Group)
+			return nil, protocol.Errorf(err,
+				"Cannot upgrade classic group %s while it has its current members. Stop them before "+
+					"joining with group.protocol=consumer.", r.Group)
 		}
 		return c.lookupGroup(r.Group), nil
 	}
@@ -45,7 +48,9 @@ func (c *Service) getOrCreateGroup(now int64, r *kmsg.ConsumerGroupHeartbeatRequ
 // getOrCreateMember returns the sender of r, creating an unregistered member for a join.
 // joinRecords is nil for an existing member, empty for a new member, and holds the transfer records
 // for a static replacement.
-func (g *group) getOrCreateMember(r *kmsg.ConsumerGroupHeartbeatRequest) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
+func (g *group) getOrCreateMember(
+	r *kmsg.ConsumerGroupHeartbeatRequest,
+) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
 	if static, err := g.validateStaticMember(r); err != nil || static != nil && static.id != r.MemberID {
 		if err == nil {
 			m, joinRecords = g.replaceStaticMember(static, g.memberIDForJoin(r))
@@ -55,9 +60,11 @@ func (g *group) getOrCreateMember(r *kmsg.ConsumerGroupHeartbeatRequest) (m *gro
 	m = g.members[r.MemberID]
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
-		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
+		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.",
+			r.MemberID, g.ID)
 	case m == nil && len(g.members) >= g.service.config.MaxSize:
-		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
+		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached,
+			"The consumer group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
 	case m == nil:
 		m = &groupMember{id: g.memberIDForJoin(r)}
 		return m, []coordination.Record{}, nil
@@ -77,10 +84,12 @@ func (g *group) validateStaticMember(r *kmsg.ConsumerGroupHeartbeatRequest) (*gr
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
 	case static == nil || static.id == r.MemberID:
 	case !isJoin:
-		return nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, static.id)
+		return nil, protocol.Errorf(kerr.FencedInstanceID,
+			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, static.id)
 	case static.Epoch != member.StaticLeaveEpoch && static.Classic == nil:
-		return nil, protocol.Errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is "+
-			"owned by member %s.", r.MemberID, *r.InstanceID, static.id)
+		return nil, protocol.Errorf(kerr.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is "+
+				"owned by member %s.", r.MemberID, *r.InstanceID, static.id)
 	}
 	return static, nil
 }
@@ -100,11 +109,13 @@ func (m *groupMember) validateEpoch(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 	switch {
 	case r.MemberEpoch == m.Epoch, r.MemberEpoch == member.JoinEpoch:
 		return nil
-	case r.MemberEpoch == m.PreviousEpoch && m.Epoch != member.StaticLeaveEpoch && ownedPartitions(r.Topics).isSubsetOf(m.Assigned):
+	case r.MemberEpoch == m.PreviousEpoch && m.Epoch != member.StaticLeaveEpoch &&
+		ownedPartitions(r.Topics).isSubsetOf(m.Assigned):
 		return nil
 	}
-	return protocol.Errorf(kerr.FencedMemberEpoch, "Member epoch %d does not match the current epoch %d. The member must abandon all its "+
-		"partitions and rejoin.",
+	return protocol.Errorf(kerr.FencedMemberEpoch,
+		"Member epoch %d does not match the current epoch %d. The member must abandon all its "+
+			"partitions and rejoin.",
 		r.MemberEpoch, m.Epoch)
 }
 
@@ -117,12 +128,15 @@ func (g *group) replaceStaticMember(old *groupMember, id string) (*groupMember, 
 	if t := g.targets[old.id]; t != nil {
 		target = t
 	}
-	return m, append(g.memberTombstones(old), g.Key(targetType, id).Record(target), g.Key(currentType, id).Record(&m.CurrentAssignment))
+	return m, append(g.memberTombstones(old), g.Key(targetType, id).Record(target),
+		g.Key(currentType, id).Record(&m.CurrentAssignment))
 }
 
 // memberTombstones returns the records that delete m.
 func (g *group) memberTombstones(m *groupMember) []coordination.Record {
-	return []coordination.Record{g.Key(currentType, m.id).Record(nil), g.Key(targetType, m.id).Record(nil), g.Key(memberType, m.id).Record(nil)}
+	return []coordination.Record{
+		g.Key(currentType, m.id).Record(nil), g.Key(targetType, m.id).Record(nil), g.Key(memberType, m.id).Record(nil),
+	}
 }
 
 // removeMembers deletes members, releases their partitions and bumps the group epoch.
@@ -148,14 +162,17 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 
 // handleLeave handles a leave heartbeat. A static member that leaves temporarily retains its
 // partitions until its session expires.
-func (g *group) handleLeave(now int64, r *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
+func (g *group) handleLeave(
+	now int64, r *kmsg.ConsumerGroupHeartbeatRequest,
+) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {
 	m := g.members[r.MemberID]
 	if r.InstanceID != nil {
 		switch ownerID := g.static[*r.InstanceID]; {
 		case ownerID == "":
 			return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
 		case ownerID != r.MemberID:
-			return nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
+			return nil, protocol.Errorf(kerr.FencedInstanceID,
+				"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
 		}
 	}
 	if m == nil {

@@ -16,7 +16,10 @@ import (
 
 // ClassicJoin handles JoinGroup for any group type. An empty consumer or streams group becomes a
 // classic group and retains its offsets. See classic.Service.Join for the result.
-func (c *Service) ClassicJoin(now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext, reply coordination.Reply) (pending bool) {
+func (c *Service) ClassicJoin(
+	now int64, client member.Client, r *kmsg.JoinGroupRequest, ctx func() member.RequestContext,
+	reply coordination.Reply,
+) (pending bool) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	kind := c.manager.Membership(r.Group)
 	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
@@ -32,7 +35,9 @@ func (c *Service) ClassicJoin(now int64, client member.Client, r *kmsg.JoinGroup
 		return c.classic.Join(now, client, r, reply)
 	}
 	reject := func(id string, err *kerr.Error) { reply(classic.JoinErrorResponse(r, id, err)) }
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.JoinErrorResponse(r, r.MemberID, err) })
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+		return classic.JoinErrorResponse(r, r.MemberID, err)
+	})
 	id := r.MemberID
 	if id == "" {
 		id = client.WithTruncatedID().ID + "-" + c.newID()
@@ -52,25 +57,36 @@ func (c *Service) ClassicJoin(now int64, client member.Client, r *kmsg.JoinGroup
 }
 
 // parseClassicJoin validates r and extracts the member metadata and owned partitions.
-func (g *group) parseClassicJoin(client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup) (*member.Metadata, ownedPartitions, *kerr.Error) {
+func (g *group) parseClassicJoin(
+	client member.Client, r *kmsg.JoinGroupRequest, topics offsets.TopicLookup,
+) (*member.Metadata, ownedPartitions, *kerr.Error) {
 	if err := g.service.classic.ValidateJoin(r); err != nil {
 		return nil, nil, err
 	}
 	protocols := classic.CloneUniqueProtocols(r.Protocols)
-	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 || !g.supportsClassicProtocols(r.MemberID, protocols) {
+	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 ||
+		!g.supportsClassicProtocols(r.MemberID, protocols) {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
 	var subscription kmsg.ConsumerMemberMetadata
-	if err := subscription.ReadFrom(protocols[0].Metadata); err != nil || len(subscription.Topics) > member.MaxSubscribedTopics {
+	if err := subscription.ReadFrom(protocols[0].Metadata); err != nil ||
+		len(subscription.Topics) > member.MaxSubscribedTopics {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
-	updated := &member.Metadata{Instance: r.InstanceID, Rack: subscription.Rack, ClientID: client.WithTruncatedID().ID, ClientHost: client.Host, Topics: member.SortedUnique(subscription.Topics)}
+	updated := &member.Metadata{
+		Instance:   r.InstanceID,
+		Rack:       subscription.Rack,
+		ClientID:   client.WithTruncatedID().ID,
+		ClientHost: client.Host,
+		Topics:     member.SortedUnique(subscription.Topics),
+	}
 	if updated.RebalanceMS = r.RebalanceTimeoutMillis; r.Version == 0 || updated.RebalanceMS < 0 {
 		updated.RebalanceMS = r.SessionTimeoutMillis
 	}
 	updated.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
 	for _, p := range protocols {
-		updated.Classic.Protocols = append(updated.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+		updated.Classic.Protocols = append(updated.Classic.Protocols,
+			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	reported := ownedPartitions{}
 	for _, t := range subscription.OwnedPartitions {
@@ -103,7 +119,10 @@ func (g *group) supportsClassicProtocols(id string, protocols []kmsg.JoinGroupRe
 }
 
 // joinClassic adds or updates a classic member, which must then send SyncGroup.
-func (g *group) joinClassic(now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, reported ownedPartitions, ctx member.RequestContext, reply coordination.Reply) *kerr.Error {
+func (g *group) joinClassic(
+	now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, reported ownedPartitions,
+	ctx member.RequestContext, reply coordination.Reply,
+) *kerr.Error {
 	m, joinRecords := g.members[id], []coordination.Record(nil)
 	if r.InstanceID != nil {
 		static := g.members[g.static[*r.InstanceID]]
@@ -176,7 +195,9 @@ func (m *groupMember) requestRejoin(now int64) *kerr.Error {
 }
 
 // ClassicHeartbeat handles Heartbeat for any group type.
-func (c *Service) ClassicHeartbeat(now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply) {
+func (c *Service) ClassicHeartbeat(
+	now int64, r *kmsg.HeartbeatRequest, ctx func() member.RequestContext, reply coordination.Reply,
+) {
 	g := c.lookupOrDowngrade(now, r.Group)
 	if g == nil {
 		c.classic.Heartbeat(now, r, reply)
@@ -210,12 +231,15 @@ func (c *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordin
 		return c.classic.Sync(now, r, reply)
 	}
 	reject := func(err *kerr.Error) { reply(classic.SyncErrorResponse(r, err)) }
-	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response { return classic.SyncErrorResponse(r, err) })
+	reply = c.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
+		return classic.SyncErrorResponse(r, err)
+	})
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
 		reject(err)
-	case r.ProtocolType != nil && *r.ProtocolType != classic.ConsumerType, r.Protocol != nil && *r.Protocol != m.Classic.Protocols[0].Name:
+	case r.ProtocolType != nil && *r.ProtocolType != classic.ConsumerType,
+		r.Protocol != nil && *r.Protocol != m.Classic.Protocols[0].Name:
 		reject(kerr.InconsistentGroupProtocol)
 	case m.Epoch < g.Epoch && m.State != member.Unrevoked, g.metadataVersion == 0:
 		// Rejoin if the target changed or topic names are not resolved yet. A revoking member first

@@ -40,7 +40,8 @@ func (c *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 		}
 	}
 	switch {
-	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex, g != nil && !g.isRegexStale(now, *regex, ctx), c.validateHeartbeat(r) != nil:
+	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex,
+		g != nil && !g.isRegexStale(now, *regex, ctx), c.validateHeartbeat(r) != nil:
 		return ""
 	}
 	return *regex

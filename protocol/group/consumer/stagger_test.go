@@ -40,7 +40,11 @@ func TestHeartbeatsStaggered(t *testing.T) {
 
 // Unowned partitions bypass the assignment rate limit once per interval.
 func TestUnownedPartitionsBypassAssignmentInterval(t *testing.T) {
-	g := &group{BaseGroup: member.BaseGroup{Group: &offsets.Group{}}, service: &Service{config: Config{AssignmentInterval: member.FixedInterval(1000)}}, targetEpoch: member.TargetEpoch{Epoch: 1, Timestamp: 5000}}
+	g := &group{
+		BaseGroup:   member.BaseGroup{Group: &offsets.Group{}},
+		service:     &Service{config: Config{AssignmentInterval: member.FixedInterval(1000)}},
+		targetEpoch: member.TargetEpoch{Epoch: 1, Timestamp: 5000},
+	}
 	for _, step := range []struct {
 		now       int64
 		free, due bool

@@ -14,7 +14,8 @@ import (
 // REBALANCE_IN_PROGRESS.
 func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
 	generation := old.Generation()
-	if c.config.DisableMixedGroups || c.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType || len(generation.Members) > c.config.MaxSize {
+	if c.config.DisableMixedGroups || c.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType ||
+		len(generation.Members) > c.config.MaxSize {
 		return kerr.GroupIDNotFound
 	}
 	epoch := max(generation.Number, 1)
@@ -39,13 +40,19 @@ func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 			}
 		}
 		assignedEpoch := func(member.Partition) int32 { return epoch }
-		records = append(records, key(memberType, m.ID).Record(metadata), key(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(retained, nil)}),
-			key(currentType, m.ID).Record(&member.CurrentAssignment{Epoch: epoch, PreviousEpoch: epoch, Assigned: member.NewPartitions(retained, assignedEpoch)}))
+		records = append(records, key(memberType, m.ID).Record(metadata),
+			key(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(retained, nil)}),
+			key(currentType, m.ID).Record(&member.CurrentAssignment{
+				Epoch:         epoch,
+				PreviousEpoch: epoch,
+				Assigned:      member.NewPartitions(retained, assignedEpoch),
+			}))
 	}
 	if member.CountSubscriptions(all, nil) > member.MaxGroupSubscriptions {
 		return kerr.GroupMaxSizeReached
 	}
-	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}), key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
+	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}),
+		key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
 	if !c.manager.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -59,7 +66,9 @@ func (c *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 
 // fromClassicMember returns the metadata and owned partitions of m. The partitions come from its
 // last assignment or, if that was cleared, from its JoinGroup subscription.
-func fromClassicMember(m *classic.Member, topics offsets.TopicLookup) (metadata *member.Metadata, owned []member.Partition, ok bool) {
+func fromClassicMember(
+	m *classic.Member, topics offsets.TopicLookup,
+) (metadata *member.Metadata, owned []member.Partition, ok bool) {
 	if len(m.Protocols) == 0 {
 		return nil, nil, false
 	}
@@ -68,11 +77,17 @@ func fromClassicMember(m *classic.Member, topics offsets.TopicLookup) (metadata 
 		return nil, nil, false
 	}
 	metadata = &member.Metadata{
-		Instance: m.Instance, Rack: subscription.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost, Topics: member.SortedUnique(subscription.Topics), RebalanceMS: m.RebalanceMS,
-		Classic: &member.ClassicMetadata{SessionMS: m.SessionMS},
+		Instance:    m.Instance,
+		Rack:        subscription.Rack,
+		ClientID:    m.ClientID,
+		ClientHost:  m.ClientHost,
+		Topics:      member.SortedUnique(subscription.Topics),
+		RebalanceMS: m.RebalanceMS,
+		Classic:     &member.ClassicMetadata{SessionMS: m.SessionMS},
 	}
 	for _, p := range m.Protocols {
-		metadata.Classic.Protocols = append(metadata.Classic.Protocols, member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
+		metadata.Classic.Protocols = append(metadata.Classic.Protocols,
+			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
 	add := func(topic string, indexes []int32) {
 		id, n := topics(topic)

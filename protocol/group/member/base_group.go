@@ -24,7 +24,9 @@ func (g *BaseGroup) AdjustMemory(bytes int64) {
 
 // WriteUpdate writes records, if any, that result from topic metadata at metadataVersion
 // (RequestContext.Version) and, if memberChanged, from new member metadata.
-func (g *BaseGroup) WriteUpdate(metadataVersion uint64, memberChanged bool, records []coordination.Record) *protocol.Error {
+func (g *BaseGroup) WriteUpdate(
+	metadataVersion uint64, memberChanged bool, records []coordination.Record,
+) *protocol.Error {
 	if len(records) > 0 {
 		if err := g.Write(records); err != nil {
 			if !memberChanged && !g.Writable() {

@@ -26,7 +26,9 @@ type change[K RecordApplier] struct {
 
 // Decode decodes r, or returns nil if its type is not in types. convert must turn a group into an
 // empty group of type K.
-func Decode[K RecordApplier](manager *offsets.Manager, types []*RecordType, convert func(*offsets.Group) K, r coordination.Record) (coordination.Change, error) {
+func Decode[K RecordApplier](
+	manager *offsets.Manager, types []*RecordType, convert func(*offsets.Group) K, r coordination.Record,
+) (coordination.Change, error) {
 	k, err := readKey(types, r.Key)
 	if err != nil || k.RecordType == nil {
 		return nil, err

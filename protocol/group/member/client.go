@@ -124,7 +124,8 @@ func DescribeAssignment(s Partitions, topicName TopicNameLookup) (a kmsg.Assignm
 	a.TopicPartitions = []kmsg.AssignmentTopicPartition{}
 	for _, t := range s {
 		if name := topicName(t.Topic); name != "" {
-			a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: t.Topic, Topic: name, Partitions: t.Indexes})
+			a.TopicPartitions = append(a.TopicPartitions,
+				kmsg.AssignmentTopicPartition{TopicID: t.Topic, Topic: name, Partitions: t.Indexes})
 		}
 	}
 	return a

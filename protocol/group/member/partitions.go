@@ -59,7 +59,9 @@ func (s Partitions) All() (all []Partition) {
 
 // Epoch returns the assignment epoch of p, or 0 if unknown. ok is false if p is not in the set.
 func (s Partitions) Epoch(p Partition) (epoch int32, ok bool) {
-	at, ok := slices.BinarySearchFunc(s, p.Topic, func(t TopicPartitions, id [16]byte) int { return bytes.Compare(t.Topic[:], id[:]) })
+	at, ok := slices.BinarySearchFunc(s, p.Topic, func(t TopicPartitions, id [16]byte) int {
+		return bytes.Compare(t.Topic[:], id[:])
+	})
 	if !ok {
 		return 0, false
 	}

@@ -21,15 +21,19 @@ const MaxGroupSubscriptions = 200_000
 // are allowed, because new regex matches can exceed the limit without any request.
 func CheckSubscriptionLimit(all []*Metadata, previous *Metadata, regexes map[string]*ResolvedRegex) *protocol.Error {
 	after := CountSubscriptions(all, regexes)
-	if after <= MaxGroupSubscriptions || after <= CountSubscriptions(append([]*Metadata{previous}, all[1:]...), regexes) {
+	if after <= MaxGroupSubscriptions ||
+		after <= CountSubscriptions(append([]*Metadata{previous}, all[1:]...), regexes) {
 		return nil
 	}
-	return protocol.Errorf(kerr.GroupMaxSizeReached, "A group can have at most %d topic subscriptions across all members; a shared regular "+
-		"expression counts once.", MaxGroupSubscriptions)
+	return protocol.Errorf(kerr.GroupMaxSizeReached,
+		"A group can have at most %d topic subscriptions across all members; a shared regular "+
+			"expression counts once.", MaxGroupSubscriptions)
 }
 
 // CollectMetadata returns updated, followed by the metadata of all members other than memberID.
-func CollectMetadata[M interface{ MemberMetadata() *Metadata }](memberID string, updated *Metadata, members map[string]M) []*Metadata {
+func CollectMetadata[M interface{ MemberMetadata() *Metadata }](
+	memberID string, updated *Metadata, members map[string]M,
+) []*Metadata {
 	all := []*Metadata{updated}
 	for id, other := range members {
 		if id != memberID {
@@ -75,7 +79,10 @@ func (v *Metadata) SubscribedTopics(regexes map[string]*ResolvedRegex) []string 
 // resulting assignment. previous is nil for a new member. assignmentBytes comes from
 // ComputeMetadataHash. Partitions added to a topic later are assigned without this check, so that
 // existing consumers continue.
-func FitsMemoryBudget(g *offsets.Group, all []*Metadata, previous *Metadata, regexes map[string]*ResolvedRegex, topics offsets.TopicLookup, assignmentBytes int64) bool {
+func FitsMemoryBudget(
+	g *offsets.Group, all []*Metadata, previous *Metadata, regexes map[string]*ResolvedRegex,
+	topics offsets.TopicLookup, assignmentBytes int64,
+) bool {
 	delta, before := all[0].Size(), all[1:]
 	if previous != nil {
 		delta -= max(previous.Size(), GuaranteedMemberBytes)
@@ -114,7 +121,9 @@ func ForEachSubscribedTopic(all []*Metadata, regexes map[string]*ResolvedRegex, 
 // ComputeMetadataHash hashes the IDs and partition counts of the existing subscribed topics, or
 // returns 0 if no topic exists. It also returns the topic IDs by name and the estimated memory
 // needed to assign them.
-func ComputeMetadataHash(all []*Metadata, regexes map[string]*ResolvedRegex, topics offsets.TopicLookup) (hash int64, ids map[string][16]byte, assignmentBytes int64) {
+func ComputeMetadataHash(
+	all []*Metadata, regexes map[string]*ResolvedRegex, topics offsets.TopicLookup,
+) (hash int64, ids map[string][16]byte, assignmentBytes int64) {
 	ids = make(map[string][16]byte)
 	ForEachSubscribedTopic(all, regexes, func(name string) {
 		if _, seen := ids[name]; seen {

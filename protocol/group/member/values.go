@@ -190,7 +190,8 @@ func (h CurrentAssignment) WithEpoch(epoch int32) CurrentAssignment {
 
 // Equal reports whether h and o have the same member epochs, state and partitions.
 func (h *CurrentAssignment) Equal(o *CurrentAssignment) bool {
-	return h.Epoch == o.Epoch && h.PreviousEpoch == o.PreviousEpoch && h.State == o.State && h.Assigned.Equal(o.Assigned) && h.Revoking.Equal(o.Revoking)
+	return h.Epoch == o.Epoch && h.PreviousEpoch == o.PreviousEpoch && h.State == o.State &&
+		h.Assigned.Equal(o.Assigned) && h.Revoking.Equal(o.Revoking)
 }
 
 // ResolvedRegex lists the topics that match a regular expression

@@ -107,7 +107,9 @@ func (c *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, reply coordination.
 
 // planOffsetDeletion returns the deduplicated keys to delete and the response to send if the
 // deletion succeeds.
-func (g *Group) planOffsetDeletion(r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
+func (g *Group) planOffsetDeletion(
+	r *kmsg.OffsetDeleteRequest, consumed func(topic string) bool,
+) (out *kmsg.OffsetDeleteResponse, keys []offsetKey) {
 	out = r.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	seen := make(map[offsetKey]bool)
 	for _, t := range r.Topics {

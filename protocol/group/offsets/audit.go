@@ -21,7 +21,8 @@ type StateDump struct {
 func (c *Manager) Audit() (map[string]StateDump, error) {
 	all, sum := make(map[string]StateDump), int64(len(c.producers))*producerOverhead
 	for id, g := range c.groups {
-		if at := g.membership.Deadline(); !g.deadlineStale && coordination.EarlierDeadline(g.deadline, at) != g.deadline {
+		if at := g.membership.Deadline(); !g.deadlineStale &&
+			coordination.EarlierDeadline(g.deadline, at) != g.deadline {
 			return nil, fmt.Errorf("group %s: actual deadline %d precedes cached deadline %d", id, at, g.deadline)
 		}
 		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && c.active[id] != g {

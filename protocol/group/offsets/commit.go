@@ -44,7 +44,10 @@ func (c *Manager) Commit(now int64, r *kmsg.OffsetCommitRequest, topics TopicLoo
 }
 
 // commitOffsets writes the offsets in r. They remain pending if producer is transactional.
-func (c *Manager) commitOffsets(now int64, producer coordination.Producer, r *kmsg.OffsetCommitRequest, topics TopicLookup, reply coordination.Reply) {
+func (c *Manager) commitOffsets(
+	now int64, producer coordination.Producer, r *kmsg.OffsetCommitRequest, topics TopicLookup,
+	reply coordination.Reply,
+) {
 	reject := func(err *kerr.Error) kmsg.Response { return commitErrorResponse(r, err) }
 	reply = c.BeginRequest(r.Group, reply, reject)
 	g := c.groups[r.Group]
@@ -62,20 +65,21 @@ func (c *Manager) commitOffsets(now int64, producer coordination.Producer, r *km
 	if producer.Transactional && c.producers[producer.ID] == nil {
 		memoryDelta += producerOverhead
 	}
-	out := buildCommitResponse(r, func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
-		o, err := c.offsetFromRequest(now, t, p, topics)
-		if err != nil {
-			return err
-		}
-		o.expireTime = expires
-		k := offsetKey{t.Topic, p.Partition}
-		memoryDelta += g.offsetMemoryDelta(producer, k, o)
-		if c.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
-			record := offsetRecord(r.Group, k, o)
-			records, bytes = append(records, record), bytes+record.Bytes()
-		}
-		return nil
-	})
+	out := buildCommitResponse(r,
+		func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
+			o, err := c.offsetFromRequest(now, t, p, topics)
+			if err != nil {
+				return err
+			}
+			o.expireTime = expires
+			k := offsetKey{t.Topic, p.Partition}
+			memoryDelta += g.offsetMemoryDelta(producer, k, o)
+			if c.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
+				record := offsetRecord(r.Group, k, o)
+				records, bytes = append(records, record), bytes+record.Bytes()
+			}
+			return nil
+		})
 	if !c.memory.HasCapacity(memoryDelta) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
@@ -90,7 +94,9 @@ func (c *Manager) commitOffsets(now int64, producer coordination.Producer, r *km
 }
 
 // offsetFromRequest validates and returns the offset to commit for one partition.
-func (c *Manager) offsetFromRequest(now int64, t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition, topics TopicLookup) (committedOffset, *kerr.Error) {
+func (c *Manager) offsetFromRequest(
+	now int64, t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition, topics TopicLookup,
+) (committedOffset, *kerr.Error) {
 	id, partitions := topics(t.Topic)
 	if p.Partition < 0 || int(p.Partition) >= partitions {
 		return committedOffset{}, kerr.UnknownTopicOrPartition
@@ -141,11 +147,15 @@ func commitError(err *kerr.Error) *kerr.Error {
 
 // commitErrorResponse returns a response that fails every partition with err.
 func commitErrorResponse(r *kmsg.OffsetCommitRequest, err *kerr.Error) *kmsg.OffsetCommitResponse {
-	return buildCommitResponse(r, func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error { return err })
+	return buildCommitResponse(r,
+		func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error { return err })
 }
 
 // buildCommitResponse builds a response by calling outcome for each partition.
-func buildCommitResponse(r *kmsg.OffsetCommitRequest, outcome func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error) *kmsg.OffsetCommitResponse {
+func buildCommitResponse(
+	r *kmsg.OffsetCommitRequest,
+	outcome func(kmsg.OffsetCommitRequestTopic, kmsg.OffsetCommitRequestTopicPartition) *kerr.Error,
+) *kmsg.OffsetCommitResponse {
 	out := r.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetCommitResponseTopic()
@@ -228,7 +238,13 @@ func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 	}
 	var all []FetchedOffset
 	for _, k := range g.allOffsetKeys() {
-		f := FetchedOffset{Topic: k.topic, Partition: k.partition, Offset: -1, Epoch: -1, Unstable: g.hasPendingOffset(k)}
+		f := FetchedOffset{
+			Topic:     k.topic,
+			Partition: k.partition,
+			Offset:    -1,
+			Epoch:     -1,
+			Unstable:  g.hasPendingOffset(k),
+		}
 		id, n := topics(k.topic)
 		o, ok := g.offsets[k]
 		if ok = ok && o.matchesTopicID(id); ok {

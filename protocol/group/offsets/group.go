@@ -79,7 +79,8 @@ func (g *Group) OnCommit(callback func(now int64) int64) bool {
 // deadline. The cached deadline may then be early, causing a harmless Expire call.
 func (g *Group) OnSessionRenewed(deadline int64) {
 	if g.deadlineWasValid {
-		g.deadline, g.deadlineStale, g.deadlineWasValid = coordination.EarlierDeadline(g.deadline, deadline), false, false
+		g.deadline, g.deadlineStale, g.deadlineWasValid =
+			coordination.EarlierDeadline(g.deadline, deadline), false, false
 	}
 }
 

@@ -40,7 +40,12 @@ type Manager struct {
 // New returns a Manager without groups.
 func New(config Config, groupTypes GroupTypes) *Manager {
 	c := &Manager{
-		config: config, memory: coordination.NewAccount(config.Budget), groupTypes: groupTypes, groups: make(map[string]*Group), active: make(map[string]*Group), loadTime: math.MinInt64 / 2,
+		config:     config,
+		memory:     coordination.NewAccount(config.Budget),
+		groupTypes: groupTypes,
+		groups:     make(map[string]*Group),
+		active:     make(map[string]*Group),
+		loadTime:   math.MinInt64 / 2,
 	}
 	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, config.MaxWriteBytes)
 	return c
@@ -94,7 +99,9 @@ func (c *Manager) HasOffsets(id string) bool {
 // BeginRequest starts a request for group id and returns a reply that waits for the group's pending
 // writes. If they fail, it sends the result of errorResponse. Requests that may create or empty a
 // group must end with FinishRequest.
-func (c *Manager) BeginRequest(id string, reply coordination.Reply, errorResponse func(*kerr.Error) kmsg.Response) coordination.Reply {
+func (c *Manager) BeginRequest(
+	id string, reply coordination.Reply, errorResponse func(*kerr.Error) kmsg.Response,
+) coordination.Reply {
 	if g := c.groups[id]; g != nil {
 		g.deadlineWasValid = !g.deadlineStale
 		g.InvalidateDeadline()
@@ -104,8 +111,13 @@ func (c *Manager) BeginRequest(id string, reply coordination.Reply, errorRespons
 
 // HandleRequest runs the synchronous handler between BeginRequest and FinishRequest and replies
 // with its result. reject converts errors to responses.
-func (c *Manager) HandleRequest(id string, reply coordination.Reply, reject func(*protocol.Error) kmsg.Response, handle func() (kmsg.Response, *protocol.Error)) {
-	reply = c.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response { return reject(&protocol.Error{Kafka: err}) })
+func (c *Manager) HandleRequest(
+	id string, reply coordination.Reply, reject func(*protocol.Error) kmsg.Response,
+	handle func() (kmsg.Response, *protocol.Error),
+) {
+	reply = c.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response {
+		return reject(&protocol.Error{Kafka: err})
+	})
 	out, err := handle()
 	c.FinishRequest(id)
 	if err != nil {

@@ -70,7 +70,9 @@ func TestManagerDelegatesToMembership(t *testing.T) {
 		t.Errorf("CheckFetch = %v, want STALE_MEMBER_EPOCH", err)
 	}
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Group, r.Topics = "g", []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}
+	r.Group, r.Topics = "g", []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+	}
 	c.Commit(now, r, topics, func(r kmsg.Response) {
 		if code := r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode; code != kerr.FencedMemberEpoch.Code {
 			t.Errorf("Commit = %v, want FENCED_MEMBER_EPOCH", kerr.ErrorForCode(code))

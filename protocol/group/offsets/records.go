@@ -26,7 +26,8 @@ func offsetRecordKey(group string, k offsetKey) []byte {
 
 func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Record {
 	v := kmsg.NewOffsetCommitValue()
-	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID = offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
+	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID =
+		offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
 	if o.expireTime != 0 {
 		v.UnknownTags.Set(expireTimeTag, binary.BigEndian.AppendUint64(nil, uint64(o.expireTime)))
 	}
@@ -90,7 +91,9 @@ func (c *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 		change.offset = committedOffset{offset: -1, leaderEpoch: -1, commitTime: math.MaxInt64, corrupt: true}
 		return change, fmt.Errorf("group: decoding offset record value: %w", err)
 	}
-	change.offset = committedOffset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0}
+	change.offset = committedOffset{
+		v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0,
+	}
 	return change, nil
 }
 

@@ -16,14 +16,25 @@ func TestOffsetRecordEncodingGolden(t *testing.T) {
 		key, value string
 	}{
 		"default retention": {
-			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, topicID: [16]byte{1}}),
+			offsetRecord("g", offsetKey{"t", 2}, committedOffset{
+				offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, topicID: [16]byte{1},
+			}),
 			"00010001670001740000" + "0002",
-			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0100" + "1001000000000000000000000000000000",
+			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0100" +
+				"1001000000000000000000000000000000",
 		},
 		"explicit expiration time": {
-			offsetRecord("g", offsetKey{"t", 2}, committedOffset{offset: 5, leaderEpoch: 4, metadata: "x", commitTime: 6, expireTime: 9, topicID: [16]byte{1}}),
+			offsetRecord("g", offsetKey{"t", 2}, committedOffset{
+				offset:      5,
+				leaderEpoch: 4,
+				metadata:    "x",
+				commitTime:  6,
+				expireTime:  9,
+				topicID:     [16]byte{1},
+			}),
 			"00010001670001740000" + "0002",
-			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0200" + "1001000000000000000000000000000000" + "f2e401" + "08" + "0000000000000009",
+			"0004000000000000000500000004" + "0278" + "0000000000000006" + "0200" +
+				"1001000000000000000000000000000000" + "f2e401" + "08" + "0000000000000009",
 		},
 	} {
 		if got := hex.EncodeToString(test.record.Key); got != test.key {
@@ -41,7 +52,9 @@ func TestOffsetRecordV1ExpireTimestamp(t *testing.T) {
 		v := kmsg.NewOffsetCommitValue()
 		v.Version, v.Offset, v.CommitTimestamp, v.ExpireTimestamp = 1, 5, 6, stored
 		c := New(Config{}, fakeGroupTypes{})
-		err := c.Replay(coordination.NoProducer, coordination.Record{Key: offsetRecordKey("g", offsetKey{"t", 2}), Value: v.AppendTo(nil)})
+		err := c.Replay(coordination.NoProducer, coordination.Record{
+			Key: offsetRecordKey("g", offsetKey{"t", 2}), Value: v.AppendTo(nil),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,11 @@ func (c *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*VerificationG
 		return nil, kerr.InvalidProducerEpoch
 	}
 	// The previous transaction may still be open here. Verification waits for its completion.
-	guard := &VerificationGuard{producer: r.ProducerID, epoch: r.ProducerEpoch, joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch}
+	guard := &VerificationGuard{
+		producer: r.ProducerID,
+		epoch:    r.ProducerEpoch,
+		joined:   p != nil && p.groups != nil && p.epoch == r.ProducerEpoch,
+	}
 	if c.guards == nil {
 		c.guards = make(map[int64][]*VerificationGuard)
 	}
@@ -69,7 +73,9 @@ func (c *Manager) invalidateGuards(m batch.Marker, version int8) {
 
 // CommitInTransaction handles a verified TxnOffsetCommit request whose topic names are resolved.
 // The offsets take effect when the transaction commits.
-func (c *Manager) CommitInTransaction(now int64, r *kmsg.TxnOffsetCommitRequest, guard *VerificationGuard, topics TopicLookup, reply coordination.Reply) {
+func (c *Manager) CommitInTransaction(
+	now int64, r *kmsg.TxnOffsetCommitRequest, guard *VerificationGuard, topics TopicLookup, reply coordination.Reply,
+) {
 	reject := func(err *kerr.Error) { reply(TxnCommitErrorResponse(r, err)) }
 	if !slices.Contains(c.guards[guard.producer], guard) {
 		reject(kerr.NotCoordinator) // another Manager issued the guard
@@ -102,7 +108,8 @@ func invalidatedGuardError(r *kmsg.TxnOffsetCommitRequest) *kerr.Error {
 // toOffsetCommitRequest converts r to the equivalent OffsetCommit request.
 func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
-	out.Group, out.Generation, out.MemberID, out.InstanceID, out.Version = r.Group, r.Generation, r.MemberID, r.InstanceID, 8
+	out.Group, out.Generation, out.MemberID, out.InstanceID, out.Version =
+		r.Group, r.Generation, r.MemberID, r.InstanceID, 8
 	if r.Version >= 6 {
 		out.Version = 10
 	}
@@ -111,7 +118,8 @@ func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitReq
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetCommitRequestTopicPartition()
-			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata = p.Partition, p.Offset, p.LeaderEpoch, p.Metadata
+			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata =
+				p.Partition, p.Offset, p.LeaderEpoch, p.Metadata
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		out.Topics = append(out.Topics, topic)
@@ -120,7 +128,9 @@ func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitReq
 }
 
 // toTxnCommitResponse converts an OffsetCommit response to the response for r.
-func toTxnCommitResponse(r *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
+func toTxnCommitResponse(
+	r *kmsg.TxnOffsetCommitRequest, from *kmsg.OffsetCommitResponse,
+) *kmsg.TxnOffsetCommitResponse {
 	out := r.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range from.Topics {
 		topic := kmsg.NewTxnOffsetCommitResponseTopic()

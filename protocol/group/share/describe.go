@@ -26,7 +26,8 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Sha
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = g.state(), g.Epoch, g.targetEpoch.Epoch
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
-		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames = m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
+		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames =
+			m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
 		for _, t := range member.DescribeAssignment(m.Assigned, topicName).TopicPartitions {
 			assigned := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
 			assigned.TopicID, assigned.Topic, assigned.Partitions = t.TopicID, t.Topic, t.Partitions

@@ -58,7 +58,12 @@ func New(manager *offsets.Manager, config Config) *Service { return &Service{man
 
 // convertGroup makes base an empty share group.
 func (c *Service) convertGroup(base *offsets.Group) *group {
-	g := &group{BaseGroup: member.BaseGroup{Group: base}, service: c, members: make(map[string]*groupMember), targets: make(map[string]*member.TargetAssignment)}
+	g := &group{
+		BaseGroup: member.BaseGroup{Group: base},
+		service:   c,
+		members:   make(map[string]*groupMember),
+		targets:   make(map[string]*member.TargetAssignment),
+	}
 	base.SetMembership(g)
 	return g
 }
@@ -86,7 +91,13 @@ func (g *group) Type() string { return offsets.Share }
 
 // Summary implements offsets.Membership.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "share", Members: len(g.members), Epoch: g.Epoch, AssignmentTime: g.targetEpoch.Timestamp}
+	return offsets.Summary{
+		State:          g.state(),
+		ProtocolType:   "share",
+		Members:        len(g.members),
+		Epoch:          g.Epoch,
+		AssignmentTime: g.targetEpoch.Timestamp,
+	}
 }
 
 // IsEmpty implements offsets.Membership.
@@ -155,7 +166,8 @@ func (g *group) removeMembers(removed ...*groupMember) *kerr.Error {
 	for _, m := range removed {
 		records = append(records, g.memberTombstones(m.id)...)
 	}
-	err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
+	err := g.WriteMemberRemovals(records,
+		g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
 	if err == nil {
 		g.metadataVersion = 0
 	}

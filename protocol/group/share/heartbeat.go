@@ -16,16 +16,23 @@ import (
 
 // Heartbeat handles a ShareGroupHeartbeat request (KIP-932). Members use it to join, update
 // subscriptions, receive assignments and leave.
-func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext, reply coordination.Reply) {
+func (c *Service) Heartbeat(
+	now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext,
+	reply coordination.Reply,
+) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
-	c.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) { return c.handleHeartbeat(now, client, r, ctx) })
+	c.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) {
+		return c.handleHeartbeat(now, client, r, ctx)
+	})
 }
 
-func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
+func (c *Service) handleHeartbeat(
+	now int64, client member.Client, r *kmsg.ShareGroupHeartbeatRequest, ctx member.RequestContext,
+) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
 	if err := validateHeartbeat(r); err != nil {
 		return nil, err
 	}
@@ -41,7 +48,8 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Share
 		return g.handleLeave(m, r)
 	}
 	m.Touch(now, ctx.SessionTimeoutMS)
-	if err := g.updateSubscription(m, mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), ctx); err != nil {
+	if err := g.updateSubscription(m, mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r),
+		ctx); err != nil {
 		return nil, err
 	}
 	m = g.members[r.MemberID]
@@ -64,18 +72,23 @@ func (g *group) getOrCreateMember(r *kmsg.ShareGroupHeartbeatRequest) (*groupMem
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	case m == nil && len(g.members) >= maxSize:
-		return nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The share group has reached its maximum capacity of %d members.", maxSize)
+		return nil, protocol.Errorf(kerr.GroupMaxSizeReached,
+			"The share group has reached its maximum capacity of %d members.", maxSize)
 	case m == nil:
 		return &groupMember{id: r.MemberID}, nil
 	case r.MemberEpoch > member.JoinEpoch && r.MemberEpoch != m.Epoch && r.MemberEpoch != m.PreviousEpoch:
-		return nil, protocol.Errorf(kerr.FencedMemberEpoch, "Share group member epoch %d does not match the current epoch %d. The member must rejoin.", r.MemberEpoch, m.Epoch)
+		return nil, protocol.Errorf(kerr.FencedMemberEpoch,
+			"Share group member epoch %d does not match the current epoch %d. The member must rejoin.",
+			r.MemberEpoch, m.Epoch)
 	}
 	return m, nil
 }
 
 // validateHeartbeat checks the fields of r independently of group state.
 func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
-	if err := (member.Identity{Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch}).Validate(); err != nil {
+	if err := (member.Identity{
+		Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch,
+	}).Validate(); err != nil {
 		return err
 	}
 	switch {
@@ -84,7 +97,8 @@ func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 	case r.MemberEpoch == member.JoinEpoch && len(r.SubscribedTopicNames) == 0:
 		return protocol.Errorf(kerr.InvalidRequest, "SubscribedTopicNames must be set in first request.")
 	case len(r.SubscribedTopicNames) > member.MaxSubscribedTopics:
-		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics.", member.MaxSubscribedTopics)
+		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics.",
+			member.MaxSubscribedTopics)
 	}
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
@@ -111,7 +125,9 @@ func (c *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *
 }
 
 // mergeHeartbeatMetadata returns a copy of v updated with the fields present in r.
-func mergeHeartbeatMetadata(v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest) *member.Metadata {
+func mergeHeartbeatMetadata(
+	v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest,
+) *member.Metadata {
 	updated := *v
 	updated.ClientID, updated.ClientHost = client.ID, client.Host
 	if r.RackID != nil {
@@ -125,7 +141,9 @@ func mergeHeartbeatMetadata(v *member.Metadata, client member.Client, r *kmsg.Sh
 
 // updateSubscription persists changed member metadata and bumps the group epoch if the change
 // affects the assignment.
-func (g *group) updateSubscription(m *groupMember, updated *member.Metadata, ctx member.RequestContext) *protocol.Error {
+func (g *group) updateSubscription(
+	m *groupMember, updated *member.Metadata, ctx member.RequestContext,
+) *protocol.Error {
 	var records []coordination.Record
 	isNew, previous := g.members[m.id] == nil, &m.Metadata
 	if isNew {
@@ -150,7 +168,8 @@ func (g *group) updateSubscription(m *groupMember, updated *member.Metadata, ctx
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
-		records = append(records, g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
+		records = append(records,
+			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
 	}
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
@@ -163,7 +182,8 @@ func (g *group) updateSubscription(m *groupMember, updated *member.Metadata, ctx
 // elapsed, then gives m its target.
 func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestContext) *kerr.Error {
 	last := g.targetEpoch
-	if g.Epoch > last.Epoch && (last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now)) {
+	if g.Epoch > last.Epoch &&
+		(last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now)) {
 		if err := g.updateTargetAssignment(now, ctx.Topics); err != nil {
 			return err
 		}
@@ -197,15 +217,19 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 			records = append(records, g.Key(targetType, members[i]).Record(next))
 		}
 	}
-	if initialized := g.initialized.mergeTopics(all, topics); !slices.EqualFunc(initialized, g.initialized, InitializedTopic.equal) {
+	if initialized := g.initialized.mergeTopics(all, topics); !slices.EqualFunc(initialized, g.initialized,
+		InitializedTopic.equal) {
 		records = append(records, g.Key(initializedType, "").Record(&initialized))
 	}
-	return g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
+	return g.WriteTargetAssignments(records,
+		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
 }
 
 // buildAssignorInput returns the subscribed topics in assignor index order, and the members'
 // subscriptions and previous targets.
-func (g *group) buildAssignorInput(members []string, topics offsets.TopicLookup) (all []InitializedTopic, spec assignor.Group) {
+func (g *group) buildAssignorInput(
+	members []string, topics offsets.TopicLookup,
+) (all []InitializedTopic, spec assignor.Group) {
 	byName, ids := make(map[string]int), make(map[[16]byte]int)
 	for _, id := range members {
 		var memberSpec assignor.Member
@@ -217,7 +241,8 @@ func (g *group) buildAssignorInput(members []string, topics offsets.TopicLookup)
 					continue
 				}
 				t, byName[name], ids[topic] = len(all), len(all), len(all)
-				all, spec.Topics = append(all, InitializedTopic{ID: topic, Name: name, Partitions: partitionRange(n)}), append(spec.Topics, int32(n))
+				all, spec.Topics = append(all, InitializedTopic{ID: topic, Name: name, Partitions: partitionRange(n)}),
+					append(spec.Topics, int32(n))
 			}
 			memberSpec.Topics = append(memberSpec.Topics, t)
 		}
@@ -228,7 +253,8 @@ func (g *group) buildAssignorInput(members []string, topics offsets.TopicLookup)
 		if before := g.targets[id]; before != nil {
 			for _, p := range before.Partitions.All() {
 				if t, exists := ids[p.Topic]; exists {
-					spec.Members[i].Previous = append(spec.Members[i].Previous, assignor.Partition{Topic: t, Index: p.Index})
+					spec.Members[i].Previous = append(spec.Members[i].Previous,
+						assignor.Partition{Topic: t, Index: p.Index})
 				}
 			}
 		}
@@ -264,12 +290,15 @@ func (v initializedTopics) mergeTopics(added []InitializedTopic, topics offsets.
 
 // heartbeatResponse builds a response with the member's epoch and, if full is set, its assignment.
 // The heartbeat interval is shortened while an assignment is pending.
-func (g *group) heartbeatResponse(r *kmsg.ShareGroupHeartbeatRequest, m *groupMember, ctx member.RequestContext, full bool) *kmsg.ShareGroupHeartbeatResponse {
+func (g *group) heartbeatResponse(
+	r *kmsg.ShareGroupHeartbeatRequest, m *groupMember, ctx member.RequestContext, full bool,
+) *kmsg.ShareGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := m.id
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(ctx.HeartbeatIntervalMS)
 	if m.Epoch < g.Epoch {
-		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
+			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
 	if !full {
 		return out
@@ -286,7 +315,9 @@ func (g *group) heartbeatResponse(r *kmsg.ShareGroupHeartbeatRequest, m *groupMe
 }
 
 // handleLeave removes m and returns the response to its leave heartbeat.
-func (g *group) handleLeave(m *groupMember, r *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
+func (g *group) handleLeave(
+	m *groupMember, r *kmsg.ShareGroupHeartbeatRequest,
+) (*kmsg.ShareGroupHeartbeatResponse, *protocol.Error) {
 	if err := g.removeMembers(m); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}

@@ -22,7 +22,9 @@ func (c *Service) InitializedTopics(id string) (topics []InitializedTopic, isEmp
 
 // UpdateInitializedTopics adds and deletes initialized topics of an empty share group, then calls
 // done after the commit. It creates the group only if added is non-empty.
-func (c *Service) UpdateInitializedTopics(now int64, id string, added []InitializedTopic, deleted [][16]byte, done func(*kerr.Error)) {
+func (c *Service) UpdateInitializedTopics(
+	now int64, id string, added []InitializedTopic, deleted [][16]byte, done func(*kerr.Error),
+) {
 	outcome := c.updateInitializedTopics(now, id, added, deleted)
 	c.manager.FinishRequest(id)
 	c.manager.AfterCommit(id, func(err *kerr.Error) {
@@ -33,7 +35,9 @@ func (c *Service) UpdateInitializedTopics(now int64, id string, added []Initiali
 	})
 }
 
-func (c *Service) updateInitializedTopics(now int64, id string, added []InitializedTopic, deleted [][16]byte) *kerr.Error {
+func (c *Service) updateInitializedTopics(
+	now int64, id string, added []InitializedTopic, deleted [][16]byte,
+) *kerr.Error {
 	if id == "" || len(id) > offsets.MaxGroupIDBytes {
 		return kerr.InvalidGroupID
 	}
@@ -45,14 +49,17 @@ func (c *Service) updateInitializedTopics(now int64, id string, added []Initiali
 		return kerr.NonEmptyGroup
 	}
 	next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {
-		return slices.Contains(deleted, t.ID) || slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })
+		return slices.Contains(deleted, t.ID) ||
+			slices.ContainsFunc(added, func(o InitializedTopic) bool { return o.ID == t.ID })
 	})
 	next = append(next, g.initialized.trackAdded(added)...)
 	slices.SortFunc(next, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	if !g.HasCapacity(next.size() - g.initialized.size()) {
 		return kerr.CoordinatorNotAvailable
 	}
-	return g.Write([]coordination.Record{g.Key(epochType, "").Record(&groupEpoch{g.GroupEpoch}), g.Key(initializedType, "").Record(&next)})
+	return g.Write([]coordination.Record{
+		g.Key(epochType, "").Record(&groupEpoch{g.GroupEpoch}), g.Key(initializedType, "").Record(&next),
+	})
 }
 
 // FindTopic returns the entry for a topic ID, or the zero value if it is not found. topics must be

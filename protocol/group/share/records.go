@@ -49,7 +49,8 @@ func (v *memberMetadata) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
-	v.Rack, v.ClientID, v.ClientHost, v.Topics = b.CompactNullableString(), b.CompactString(), b.CompactString(), member.ReadStrings(b)
+	v.Rack, v.ClientID, v.ClientHost, v.Topics =
+		b.CompactNullableString(), b.CompactString(), b.CompactString(), member.ReadStrings(b)
 	member.ReadTags(b)
 }
 
@@ -64,7 +65,8 @@ func (v *currentAssignment) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (v *currentAssignment) ReadFrom(b *kbin.Reader) {
-	v.Epoch, v.PreviousEpoch, v.State, v.Assigned = b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
+	v.Epoch, v.PreviousEpoch, v.State, v.Assigned =
+		b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
 	member.ReadTags(b)
 }
 

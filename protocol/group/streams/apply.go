@@ -17,7 +17,8 @@ func (g *group) ApplyRecord(subject string, v member.Value) {
 		g.targetEpoch = *v
 	case *topologyValue:
 		g.ApplyTombstone(g.Key(topologyType, ""))
-		g.topology, g.description, g.subtopologyByTopic = v.Topology, v.description, topology.SubtopologyBySource(v.Topology)
+		g.topology, g.description, g.subtopologyByTopic =
+			v.Topology, v.description, topology.SubtopologyBySource(v.Topology)
 		g.topologyDigest = hashTopology(g.topology)
 		g.AdjustMemory(topology.Size(g.topology) + topology.DescriptionSize(g.description))
 	case *targetAssignment:

@@ -20,7 +20,10 @@ import (
 
 // updateMemberAndTopology persists changes to the member metadata and topology, and bumps the group
 // epoch if they affect the assignment. joinRecords comes from getOrCreateMember.
-func (g *group) updateMemberAndTopology(m *groupMember, updated *memberMetadata, joinRecords []coordination.Record, proposed *topology.Topology, ctx HeartbeatContext) *protocol.Error {
+func (g *group) updateMemberAndTopology(
+	m *groupMember, updated *memberMetadata, joinRecords []coordination.Record, proposed *topology.Topology,
+	ctx HeartbeatContext,
+) *protocol.Error {
 	records, changed := joinRecords, false
 	if joinRecords != nil || !bytes.Equal(m.memberMetadata.AppendTo(nil), updated.AppendTo(nil)) {
 		records, changed = append(records, g.Key(memberType, m.id).Record(updated)), true
@@ -39,7 +42,8 @@ func (g *group) updateMemberAndTopology(m *groupMember, updated *memberMetadata,
 	if changed && !g.fitsMemoryBudget(m, updated, topo, plan, ctx.Standbys) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
-	if changed || next != g.groupEpoch || plan.Ready() && g.initialDelayEnd == 0 && g.epoch == g.targetEpoch.Epoch && g.hasNoActiveTargets() {
+	if changed || next != g.groupEpoch || plan.Ready() && g.initialDelayEnd == 0 && g.epoch == g.targetEpoch.Epoch &&
+		g.hasNoActiveTargets() {
 		next.epoch++
 		records = append(records, g.Key(epochType, "").Record(&next))
 	}
@@ -52,7 +56,9 @@ func (g *group) updateMemberAndTopology(m *groupMember, updated *memberMetadata,
 
 // planTopology resolves topo against the current topics. It returns the plan and the matching group
 // metadata, without bumping the epoch.
-func (g *group) planTopology(topo *topology.Topology, changed bool, ctx HeartbeatContext) (plan topology.PlanResult, next groupEpoch, err *protocol.Error) {
+func (g *group) planTopology(
+	topo *topology.Topology, changed bool, ctx HeartbeatContext,
+) (plan topology.PlanResult, next groupEpoch, err *protocol.Error) {
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return plan, next, err
 	}
@@ -72,7 +78,9 @@ func (g *group) planTopology(topo *topology.Topology, changed bool, ctx Heartbea
 
 // fitsMemoryBudget reports whether the budget can hold a new or updated member and, if the topology
 // changed, its tasks.
-func (g *group) fitsMemoryBudget(m *groupMember, updated *memberMetadata, topo *topology.Topology, plan topology.PlanResult, standbys int) bool {
+func (g *group) fitsMemoryBudget(
+	m *groupMember, updated *memberMetadata, topo *topology.Topology, plan topology.PlanResult, standbys int,
+) bool {
 	delta := updated.size()
 	if g.members[m.id] != nil || updated.instance != nil && g.static[*updated.instance] != "" {
 		delta -= max(m.memberMetadata.size(), member.GuaranteedMemberBytes)
@@ -121,8 +129,9 @@ func (g *group) resolveTopology(m *groupMember, updated *topology.Topology) (*to
 	case g.topology != nil && bytes.Equal(topology.Append(nil, updated), topology.Append(nil, g.topology)):
 		return g.topology, nil
 	case g.topology != nil && updated.Epoch == g.topology.Epoch && !soleMember:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "The topology differs from that of the group's members. Stop all of them before the application "+
-			"is started with another topology.")
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"The topology differs from that of the group's members. Stop all of them before the application "+
+				"is started with another topology.")
 	}
 	return updated, nil
 }
@@ -158,12 +167,20 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 		subtopologyIndex := make(map[string]int)
 		for i, s := range g.topology.Subtopologies {
 			subtopologyIndex[s.SubtopologyID] = i
-			a.Subtopologies = append(a.Subtopologies, assignor.Subtopology{Tasks: g.plan.Tasks[i], Stateful: len(s.StateChangelogTopics) > 0})
+			a.Subtopologies = append(a.Subtopologies, assignor.Subtopology{
+				Tasks: g.plan.Tasks[i], Stateful: len(s.StateChangelogTopics) > 0,
+			})
 		}
 		for _, m := range members {
 			previous := g.targets[m.id]
-			copies := slices.Concat(previous[standby], previous[warmup], m.assigned[active], m.assigned[standby], m.assigned[warmup], m.tasksWithLocalState())
-			a.Workers = append(a.Workers, assignor.Worker{Process: m.process, Active: g.toAssignorTasks(previous[active], subtopologyIndex), Standby: g.toAssignorTasks(copies, subtopologyIndex), Tags: m.tagValues(ctx.Tags)})
+			copies := slices.Concat(previous[standby], previous[warmup], m.assigned[active], m.assigned[standby],
+				m.assigned[warmup], m.tasksWithLocalState())
+			a.Workers = append(a.Workers, assignor.Worker{
+				Process: m.process,
+				Active:  g.toAssignorTasks(previous[active], subtopologyIndex),
+				Standby: g.toAssignorTasks(copies, subtopologyIndex),
+				Tags:    m.tagValues(ctx.Tags),
+			})
 		}
 		for i, t := range assignor.Sticky(a) {
 			targets[i][active], targets[i][standby] = g.fromAssignorTasks(t.Active), g.fromAssignorTasks(t.Standby)
@@ -175,7 +192,8 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 			records = append(records, g.Key(targetType, m.id).Record(&targetAssignment{targets[i]}))
 		}
 	}
-	if err := g.WriteTargetAssignments(records, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})); err != nil {
+	if err := g.WriteTargetAssignments(records,
+		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})); err != nil {
 		return err
 	}
 	g.warmupConfig = ctx.Warmups

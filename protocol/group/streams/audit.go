@@ -19,7 +19,8 @@ func (g *group) Audit(w io.Writer) error {
 	}
 	for _, m := range g.sortedMembers() {
 		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.memberMetadata.AppendTo(nil), m.currentAssignment)
-		sum += int64(2*len(m.id)) + m.memberMetadata.size() + 4*m.assigned.size() + 4*m.revoking.size() + int64(len(m.taskOffsets))*taskOffsetBytes
+		sum += int64(2*len(m.id)) + m.memberMetadata.size() + 4*m.assigned.size() + 4*m.revoking.size() +
+			int64(len(m.taskOffsets))*taskOffsetBytes
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
 		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id])

@@ -22,7 +22,9 @@ func (g *group) notReadyDetail(unauthorized func(topic string) bool) string {
 // FilterEndpoints removes unauthorized topics from the endpoints in out. It recomputes the endpoint
 // epoch, which is a checksum that covers topic names. It scans all assignments, so it must not run
 // in the coordinator actor.
-func FilterEndpoints(r *kmsg.StreamsGroupHeartbeatRequest, out *kmsg.StreamsGroupHeartbeatResponse, unauthorized func(topic string) bool) {
+func FilterEndpoints(
+	r *kmsg.StreamsGroupHeartbeatRequest, out *kmsg.StreamsGroupHeartbeatResponse, unauthorized func(topic string) bool,
+) {
 	filtered, changed := slices.Clone(out.PartitionsByUserEndpoint), false // shared with other responses
 	omit := func(topic string) bool {
 		denied := unauthorized(topic)

@@ -19,8 +19,13 @@ func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.Blockin
 			}
 		}
 		all = append(all, offsets.BlockingMember{
-			Group: g.ID, Member: m.id, ClientID: m.clientID, ClientHost: m.clientHost, Action: offsets.DescribeRevocation(names),
-			Since: m.revokeDeadline - int64(m.rebalanceMS), Deadline: m.revokeDeadline,
+			Group:      g.ID,
+			Member:     m.id,
+			ClientID:   m.clientID,
+			ClientHost: m.clientHost,
+			Action:     offsets.DescribeRevocation(names),
+			Since:      m.revokeDeadline - int64(m.rebalanceMS),
+			Deadline:   m.revokeDeadline,
 		})
 	}
 	return all

@@ -31,17 +31,24 @@ func (c *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.instance, m.rack, m.epoch
 		d.ClientID, d.ClientHost, d.TopologyEpoch, d.ProcessID = m.clientID, m.clientHost, m.topologyEpoch, m.process
 		if m.endpoint != nil {
-			d.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: m.endpoint.Host, Port: m.endpoint.Port}
+			d.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{
+				Host: m.endpoint.Host, Port: m.endpoint.Port,
+			}
 		}
 		for _, t := range m.tags {
-			d.ClientTags = append(d.ClientTags, kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: t.Key, Value: t.Value})
+			d.ClientTags = append(d.ClientTags,
+				kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: t.Key, Value: t.Value})
 		}
 		for _, s := range m.taskOffsets {
 			if s.offset != unknownOffset {
-				d.TaskOffsets = append(d.TaskOffsets, kmsg.TaskOffset{SubtopologyID: s.subtopology, Partition: s.index, Offset: s.offset})
+				d.TaskOffsets = append(d.TaskOffsets, kmsg.TaskOffset{
+					SubtopologyID: s.subtopology, Partition: s.index, Offset: s.offset,
+				})
 			}
 			if s.end != unknownOffset {
-				d.TaskEndOffsets = append(d.TaskEndOffsets, kmsg.TaskOffset{SubtopologyID: s.subtopology, Partition: s.index, Offset: s.end})
+				d.TaskEndOffsets = append(d.TaskEndOffsets, kmsg.TaskOffset{
+					SubtopologyID: s.subtopology, Partition: s.index, Offset: s.end,
+				})
 			}
 		}
 		d.Assignment, d.TargetAssignment = m.assigned.toStreamsAssignment(), g.targets[m.id].toStreamsAssignment()
@@ -51,7 +58,11 @@ func (c *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 }
 
 func (w tasksByRole) toStreamsAssignment() kmsg.StreamsAssignment {
-	return kmsg.StreamsAssignment{ActiveTasks: w[active].toTaskIDs(), StandbyTasks: w[standby].toTaskIDs(), WarmupTasks: w[warmup].toTaskIDs()}
+	return kmsg.StreamsAssignment{
+		ActiveTasks:  w[active].toTaskIDs(),
+		StandbyTasks: w[standby].toTaskIDs(),
+		WarmupTasks:  w[warmup].toTaskIDs(),
+	}
 }
 
 func (g *group) describeTopology() *kmsg.StreamsGroupDescribeResponseGroupTopology {
@@ -62,8 +73,11 @@ func (g *group) describeTopology() *kmsg.StreamsGroupDescribeResponseGroupTopolo
 	out.Epoch = g.topology.Epoch
 	for _, s := range g.topology.Subtopologies {
 		out.Subtopologies = append(out.Subtopologies, kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
-			SubtopologyID: s.SubtopologyID, SourceTopics: s.SourceTopics, RepartitionSinkTopics: s.RepartitionSinkTopics,
-			StateChangelogTopics: s.StateChangelogTopics, RepartitionSourceTopics: s.RepartitionSourceTopics,
+			SubtopologyID:           s.SubtopologyID,
+			SourceTopics:            s.SourceTopics,
+			RepartitionSinkTopics:   s.RepartitionSinkTopics,
+			StateChangelogTopics:    s.StateChangelogTopics,
+			RepartitionSourceTopics: s.RepartitionSourceTopics,
 		})
 	}
 	return &out

@@ -57,8 +57,10 @@ func (c *Service) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdat
 			return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 		case g.members[r.MemberID] == nil:
 			return nil, protocol.Errorf(kerr.UnknownMemberID, "The member does not belong to group %s.", g.ID)
-		case g.topology == nil || r.TopologyEpoch != g.topology.Epoch || r.TopologyEpoch != g.members[r.MemberID].topologyEpoch:
-			return nil, protocol.Errorf(kerr.InvalidRequest, "Topology epoch %d must match the topology epoch of both the group and the member.", r.TopologyEpoch)
+		case g.topology == nil || r.TopologyEpoch != g.topology.Epoch ||
+			r.TopologyEpoch != g.members[r.MemberID].topologyEpoch:
+			return nil, protocol.Errorf(kerr.InvalidRequest,
+				"Topology epoch %d must match the topology epoch of both the group and the member.", r.TopologyEpoch)
 		}
 		return r.ResponseKind(), g.storeDescription(&r.TopologyDescription)
 	})
@@ -69,18 +71,23 @@ func (g *group) storeDescription(d *topology.Description) *protocol.Error {
 	if err := topology.CheckDescription(d); err != nil {
 		return err
 	}
-	if g.description != nil && bytes.Equal(topology.AppendDescription(nil, d), topology.AppendDescription(nil, g.description)) {
+	if g.description != nil &&
+		bytes.Equal(topology.AppendDescription(nil, d), topology.AppendDescription(nil, g.description)) {
 		g.descriptionRequest = descriptionRequest{received: true}
 		return nil
 	}
 	if g.descriptionRequest.received {
-		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "The group already has a topology description and did not request an update.")
+		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
+			"The group already has a topology description and did not request an update.")
 	}
 	if !g.HasCapacity(topology.DescriptionSize(d) - topology.DescriptionSize(g.description)) {
 		// Use an error that the client does not retry immediately.
-		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed, "The group coordinator has insufficient memory to store the topology description.")
+		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
+			"The group coordinator has insufficient memory to store the topology description.")
 	}
-	if err := g.Write([]coordination.Record{g.Key(topologyType, "").Record(&topologyValue{g.topology, d})}); err != nil {
+	if err := g.Write([]coordination.Record{
+		g.Key(topologyType, "").Record(&topologyValue{g.topology, d}),
+	}); err != nil {
 		return &protocol.Error{Kafka: err}
 	}
 	g.descriptionRequest = descriptionRequest{received: true}

@@ -72,11 +72,15 @@ func newEndpointCache(byEndpoint map[endpoint]*[2]partitionsByTopic) endpointCac
 		entry.UserEndpoint = kmsg.Endpoint{Host: e.host, Port: e.port}
 		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][active])) {
 			entry.ActivePartitions = append(entry.ActivePartitions,
-				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][active][name])})
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{
+					Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][active][name]),
+				})
 		}
 		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][standby])) {
 			entry.StandbyPartitions = append(entry.StandbyPartitions,
-				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][standby][name])})
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{
+					Topic: name, Partitions: sortedUniquePartitions(byEndpoint[e][standby][name]),
+				})
 		}
 		all = append(all, entry)
 	}

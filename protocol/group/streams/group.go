@@ -82,8 +82,13 @@ func New(manager *offsets.Manager, config Config) *Service { return &Service{man
 // convertGroup makes base an empty streams group.
 func (c *Service) convertGroup(base *offsets.Group) *group {
 	g := &group{
-		BaseGroup: member.BaseGroup{Group: base}, service: c, members: make(map[string]*groupMember), targets: make(map[string]tasksByRole), static: make(map[string]string),
-		activeOwners: make(map[task]string), taskHolders: make(map[task][]string),
+		BaseGroup:    member.BaseGroup{Group: base},
+		service:      c,
+		members:      make(map[string]*groupMember),
+		targets:      make(map[string]tasksByRole),
+		static:       make(map[string]string),
+		activeOwners: make(map[task]string),
+		taskHolders:  make(map[task][]string),
 	}
 	base.SetMembership(g)
 	return g
@@ -122,7 +127,13 @@ func (g *group) Type() string { return offsets.Streams }
 
 // Summary implements offsets.Membership.
 func (g *group) Summary() offsets.Summary {
-	return offsets.Summary{State: g.state(), ProtocolType: "streams", Members: len(g.members), Epoch: g.epoch, AssignmentTime: g.targetEpoch.Timestamp}
+	return offsets.Summary{
+		State:          g.state(),
+		ProtocolType:   "streams",
+		Members:        len(g.members),
+		Epoch:          g.epoch,
+		AssignmentTime: g.targetEpoch.Timestamp,
+	}
 }
 
 // IsEmpty implements offsets.Membership.

@@ -41,7 +41,9 @@ type Reply func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo)
 
 // Heartbeat handles a StreamsGroupHeartbeat request (KIP-1071). Members use it to join, send their
 // topology, report owned tasks, receive assignments and leave.
-func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext, reply Reply) {
+func (c *Service) Heartbeat(
+	now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext, reply Reply,
+) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -60,7 +62,9 @@ func (c *Service) Heartbeat(now int64, client member.Client, r *kmsg.StreamsGrou
 
 // handleHeartbeat processes r and reports whether missing topics should be created on behalf of its
 // client.
-func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext) (out *kmsg.StreamsGroupHeartbeatResponse, createTopics bool, err *protocol.Error) {
+func (c *Service) handleHeartbeat(
+	now int64, client member.Client, r *kmsg.StreamsGroupHeartbeatRequest, ctx HeartbeatContext,
+) (out *kmsg.StreamsGroupHeartbeatResponse, createTopics bool, err *protocol.Error) {
 	if err := validateHeartbeat(r); err != nil {
 		return nil, false, err
 	}
@@ -99,7 +103,8 @@ func (c *Service) handleHeartbeat(now int64, client member.Client, r *kmsg.Strea
 		g.shutdownRequester = m.id
 	}
 	// A mismatch with the reported tasks indicates a lost response.
-	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) || reported != nil && !reported.equal(m.assigned)
+	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) ||
+		reported != nil && !reported.equal(m.assigned)
 	out = g.heartbeatResponse(r, m, ctx, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.maybeRequestDescription(now, m)
 	return out, createTopics, nil
@@ -126,7 +131,8 @@ func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole
 	}
 	g.advanceWarmups(now, ctx)
 	next := g.nextAssignment(m, reported)
-	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.memberState == m.memberState && next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
+	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.memberState == m.memberState &&
+		next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
 		return nil
 	}
 	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
@@ -140,23 +146,30 @@ func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole
 // limited to batch concurrent joins, unless tasks are available and no task is assigned.
 func (g *group) shouldAssignNow(now int64) bool {
 	last := g.targetEpoch
-	return last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) || g.canAssignTasks() && g.hasNoActiveTargets()
+	return last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) ||
+		g.canAssignTasks() && g.hasNoActiveTargets()
 }
 
 // heartbeatResponse builds a response with the member's epoch, the group status and, if full is
 // set, the member's tasks. The heartbeat interval is shortened while the member awaits an
 // assignment.
-func (g *group) heartbeatResponse(r *kmsg.StreamsGroupHeartbeatRequest, m *groupMember, ctx HeartbeatContext, full bool) *kmsg.StreamsGroupHeartbeatResponse {
+func (g *group) heartbeatResponse(
+	r *kmsg.StreamsGroupHeartbeatRequest, m *groupMember, ctx HeartbeatContext, full bool,
+) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
-	if g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased || m.epoch < g.epoch && m.memberState == member.Stable {
-		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+	if g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased ||
+		m.epoch < g.epoch && m.memberState == member.Stable {
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
+			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
-	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy = ctx.Warmups.AcceptableLag, int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
+	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy =
+		ctx.Warmups.AcceptableLag, int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
 	out.TaskOffsetIntervalMillis = ctx.TaskOffsetIntervalMS
 	out.Status = g.buildStatuses(m, ctx)
 	if full {
-		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks = m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
+		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks =
+			m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
 	}
 	g.refreshEndpoints(ctx.Topics)
 	if out.EndpointInformationEpoch = g.endpoints.epoch; r.EndpointInformationEpoch != g.endpoints.epoch {
@@ -168,16 +181,21 @@ func (g *group) heartbeatResponse(r *kmsg.StreamsGroupHeartbeatRequest, m *group
 // buildStatuses returns the non-error conditions to report to m.
 func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) (all []kmsg.StreamsGroupHeartbeatResponseStatus) {
 	addStatus := func(s topology.Status, detail string, args ...any) {
-		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...)})
+		all = append(all, kmsg.StreamsGroupHeartbeatResponseStatus{
+			StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...),
+		})
 	}
 	if m.topologyEpoch < g.topology.Epoch {
-		addStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", m.topologyEpoch, g.topology.Epoch)
+		addStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
+			m.topologyEpoch, g.topology.Epoch)
 	}
 	if !g.plan.Ready() {
 		addStatus(g.plan.Status, "%s", g.notReadyDetail(ctx.IsUnauthorized))
 	}
 	if g.shutdownRequester != "" {
-		addStatus(topology.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownRequester)
+		addStatus(topology.ShutdownApplication,
+			"Streams group member %s encountered a fatal error and requested a shutdown for the entire application.",
+			g.shutdownRequester)
 	}
 	if missing := m.missingTags(ctx.Tags); len(missing) > 0 {
 		addStatus(topology.MissingClientTags, "Missing required client tags for rack-aware standby assignment: %s. "+

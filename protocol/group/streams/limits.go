@@ -19,7 +19,13 @@ const (
 
 // validateHeartbeat checks the fields of r independently of group state.
 func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
-	sender := member.Identity{Group: r.Group, ID: r.MemberID, Instance: r.InstanceID, Rack: r.RackID, Epoch: r.MemberEpoch}
+	sender := member.Identity{
+		Group:    r.Group,
+		ID:       r.MemberID,
+		Instance: r.InstanceID,
+		Rack:     r.RackID,
+		Epoch:    r.MemberEpoch,
+	}
 	if err := sender.Validate(); err != nil {
 		return err
 	}
@@ -27,11 +33,13 @@ func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
 		return invalid("RebalanceTimeoutMs can't be negative.")
-	case r.ProcessID != nil && len(*r.ProcessID) > maxFieldBytes, r.UserEndpoint != nil && len(r.UserEndpoint.Host) > maxFieldBytes:
+	case r.ProcessID != nil && len(*r.ProcessID) > maxFieldBytes,
+		r.UserEndpoint != nil && len(r.UserEndpoint.Host) > maxFieldBytes:
 		return invalid("ProcessId and the host of UserEndpoint can't be longer than 255 bytes.")
 	case len(r.ClientTags) > maxClientTags:
 		return invalid("ClientTags can't be more than 100.")
-	case countReportedTasks(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks) > topology.MaxTasks, len(r.TaskOffsets) > topology.MaxTasks:
+	case countReportedTasks(r.ActiveTasks, r.StandbyTasks, r.WarmupTasks) > topology.MaxTasks,
+		len(r.TaskOffsets) > topology.MaxTasks:
 		return invalid("A heartbeat can report at most 100000 tasks.")
 	}
 	for _, t := range r.ClientTags {
@@ -65,7 +73,8 @@ func validateJoinHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error
 	case r.RebalanceTimeoutMillis == -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs must be provided in first request.")
 	case owned == nil || owned.len() > 0:
-		return protocol.Errorf(kerr.InvalidRequest, "ActiveTasks, StandbyTasks and WarmupTasks must be empty when (re-)joining.")
+		return protocol.Errorf(kerr.InvalidRequest,
+			"ActiveTasks, StandbyTasks and WarmupTasks must be empty when (re-)joining.")
 	case r.ProcessID == nil:
 		return protocol.Errorf(kerr.InvalidRequest, "ProcessId must be non-null when (re-)joining.")
 	case r.Topology == nil:

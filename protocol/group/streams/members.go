@@ -19,7 +19,8 @@ func (c *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatReque
 	if g := c.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
-	if existing := c.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch || existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share) {
+	if existing := c.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch ||
+		existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
 	base, err := c.manager.ResetOrCreateGroup(now, r.Group)
@@ -32,29 +33,38 @@ func (c *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatReque
 // getOrCreateMember returns the sender of r, creating an unregistered member for a join.
 // joinRecords is nil for an existing member, empty for a new member, and holds the transfer records
 // for a static replacement.
-func (g *group) getOrCreateMember(r *kmsg.StreamsGroupHeartbeatRequest) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
+func (g *group) getOrCreateMember(
+	r *kmsg.StreamsGroupHeartbeatRequest,
+) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
 	if m, joinRecords, err = g.maybeReplaceStaticMember(r); m != nil || err != nil {
 		return m, joinRecords, err
 	}
 	m = g.members[r.MemberID]
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
-		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
+		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.",
+			r.MemberID, g.ID)
 	case m == nil && len(g.members) >= g.service.config.MaxSize:
-		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
+		return nil, nil, protocol.Errorf(kerr.GroupMaxSizeReached,
+			"The streams group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
 	case m == nil:
 		return &groupMember{id: r.MemberID}, []coordination.Record{}, nil
-	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.JoinEpoch, r.MemberEpoch == m.previousEpoch && m.epoch != member.StaticLeaveEpoch && reportedTasks(r).isSubsetOf(m.assigned):
+	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.JoinEpoch,
+		r.MemberEpoch == m.previousEpoch && m.epoch != member.StaticLeaveEpoch &&
+			reportedTasks(r).isSubsetOf(m.assigned):
 		return m, nil, nil
 	}
-	return nil, nil, protocol.Errorf(kerr.FencedMemberEpoch, "Streams group member epoch %d does not match the current epoch %d. The member must "+
-		"abandon all its tasks and rejoin.", r.MemberEpoch, m.epoch)
+	return nil, nil, protocol.Errorf(kerr.FencedMemberEpoch,
+		"Streams group member epoch %d does not match the current epoch %d. The member must "+
+			"abandon all its tasks and rejoin.", r.MemberEpoch, m.epoch)
 }
 
 // maybeReplaceStaticMember validates the instance ID in r. If the sender replaces a departed static
 // member, it returns the new member and the records that transfer the assignments. Otherwise m is
 // nil.
-func (g *group) maybeReplaceStaticMember(r *kmsg.StreamsGroupHeartbeatRequest) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
+func (g *group) maybeReplaceStaticMember(
+	r *kmsg.StreamsGroupHeartbeatRequest,
+) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
 	if r.InstanceID == nil {
 		return nil, nil, nil
 	}
@@ -64,10 +74,12 @@ func (g *group) maybeReplaceStaticMember(r *kmsg.StreamsGroupHeartbeatRequest) (
 	case previous == nil, previous.id == r.MemberID:
 		return nil, nil, nil
 	case r.MemberEpoch != member.JoinEpoch:
-		return nil, nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, previous.id)
+		return nil, nil, protocol.Errorf(kerr.FencedInstanceID,
+			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, previous.id)
 	case previous.epoch != member.StaticLeaveEpoch:
-		return nil, nil, protocol.Errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is "+
-			"owned by member %s.", r.MemberID, *r.InstanceID, previous.id)
+		return nil, nil, protocol.Errorf(kerr.UnreleasedInstanceID,
+			"Static member %s with instance id %s cannot join the group because the instance id is "+
+				"owned by member %s.", r.MemberID, *r.InstanceID, previous.id)
 	default:
 		m = &groupMember{id: r.MemberID, memberMetadata: previous.memberMetadata}
 		m.assigned = previous.assigned
@@ -75,7 +87,9 @@ func (g *group) maybeReplaceStaticMember(r *kmsg.StreamsGroupHeartbeatRequest) (
 			g.AdjustMemory(next.size() - g.interim[m.id].size())
 			g.interim[m.id] = next
 		}
-		return m, append(g.memberTombstones(previous.id), g.Key(targetType, m.id).Record(&targetAssignment{g.targets[previous.id]}), g.Key(currentType, m.id).Record(&m.currentAssignment)), nil
+		return m, append(g.memberTombstones(previous.id),
+			g.Key(targetType, m.id).Record(&targetAssignment{g.targets[previous.id]}),
+			g.Key(currentType, m.id).Record(&m.currentAssignment)), nil
 	}
 }
 
@@ -98,11 +112,14 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 
 // handleLeave handles a leave heartbeat. A static member that leaves temporarily retains its tasks
 // until its session expires.
-func (g *group) handleLeave(now int64, r *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, *protocol.Error) {
+func (g *group) handleLeave(
+	now int64, r *kmsg.StreamsGroupHeartbeatRequest,
+) (*kmsg.StreamsGroupHeartbeatResponse, *protocol.Error) {
 	m := g.members[r.MemberID]
 	if r.InstanceID != nil {
 		if ownerID := g.static[*r.InstanceID]; ownerID != "" && ownerID != r.MemberID {
-			return nil, protocol.Errorf(kerr.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
+			return nil, protocol.Errorf(kerr.FencedInstanceID,
+				"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, ownerID)
 		}
 	}
 	if m == nil {

@@ -139,7 +139,8 @@ func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
 		var next *taskMigration
 		for i := range all {
 			v := &all[i]
-			if v.interimRole == numRoles && v.to.reporting == reportingEnabled && v.to.epoch != member.StaticLeaveEpoch && (next == nil || warmupCount[v.to] < warmupCount[next.to]) {
+			if v.interimRole == numRoles && v.to.reporting == reportingEnabled &&
+				v.to.epoch != member.StaticLeaveEpoch && (next == nil || warmupCount[v.to] < warmupCount[next.to]) {
 				next = v
 			}
 		}

@@ -37,7 +37,9 @@ func (g *group) nextAssignment(m *groupMember, reported *tasksByRole) currentAss
 
 // acquireTasks returns retained plus the available target tasks, and the resulting member state.
 // Unavailable tasks in roleChanges remain in their old role.
-func (g *group) acquireTasks(m *groupMember, retained, roleChanges, target tasksByRole) (assigned tasksByRole, memberState member.State) {
+func (g *group) acquireTasks(
+	m *groupMember, retained, roleChanges, target tasksByRole,
+) (assigned tasksByRole, memberState member.State) {
 	for role := range retained {
 		assigned[role] = slices.Clone(retained[role])
 	}
@@ -68,7 +70,9 @@ func (g *group) isTaskUnreleased(t task, m *groupMember, role int) bool {
 	if owner := g.activeOwners[t]; role == active && owner != "" && owner != m.id {
 		return true
 	}
-	return slices.ContainsFunc(g.taskHolders[t], func(id string) bool { return id != m.id && g.members[id].process == m.process })
+	return slices.ContainsFunc(g.taskHolders[t], func(id string) bool {
+		return id != m.id && g.members[id].process == m.process
+	})
 }
 
 // withEpoch returns a copy of w at epoch. See member.CurrentAssignment.WithEpoch.

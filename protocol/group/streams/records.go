@@ -97,7 +97,8 @@ func (v *memberMetadata) AppendTo(b []byte) []byte {
 	if v.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host), v.endpoint.Port))
+		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host),
+			v.endpoint.Port))
 	}
 	b = kbin.AppendCompactArrayLen(b, len(v.tags))
 	for _, t := range v.tags {
@@ -116,7 +117,9 @@ func (v *memberMetadata) ReadFrom(b *kbin.Reader) {
 		member.ReadTags(b)
 	}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		v.tags = append(v.tags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: b.CompactString(), Value: b.CompactString()})
+		v.tags = append(v.tags, kmsg.StreamsGroupHeartbeatRequestClientTag{
+			Key: b.CompactString(), Value: b.CompactString(),
+		})
 		member.ReadTags(b)
 	}
 	member.ReadTags(b)

@@ -21,12 +21,24 @@ func TestStreamsRecordEncodingMatchesKafka(t *testing.T) {
 		return assignedTask{task{subtopology, index}, epoch}
 	}
 	topo := &topology.Topology{Epoch: 3, Subtopologies: []topology.Subtopology{{
-		SubtopologyID: "0", SourceTopics: []string{"a", "b"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "c"}}, RepartitionSinkTopics: []string{"s"},
-		RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: 4, ReplicationFactor: 3, Configs: []kmsg.TopicInfoConfig{{Key: "k", Value: "v"}}}},
-		CopartitionGroups:       []topology.CopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+		SubtopologyID: "0", SourceTopics: []string{"a", "b"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "c"}},
+		RepartitionSinkTopics: []string{"s"},
+		RepartitionSourceTopics: []kmsg.TopicInfo{
+			{
+				Topic:             "r",
+				NumPartitions:     4,
+				ReplicationFactor: 3,
+				Configs:           []kmsg.TopicInfoConfig{{Key: "k", Value: "v"}},
+			},
+		},
+		CopartitionGroups: []topology.CopartitionGroup{
+			{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}},
+		},
 	}}}
 	described := &topology.Description{Subtopologies: []kmsg.TopologyDescriptionSubtopology{{
-		SubtopologyID: "0", Nodes: []topology.Node{{Name: "s", NodeType: 1, SourceTopics: []string{"a"}, Successors: []string{"p"}}},
+		SubtopologyID: "0", Nodes: []topology.Node{
+			{Name: "s", NodeType: 1, SourceTopics: []string{"a"}, Successors: []string{"p"}},
+		},
 	}}}
 	for name, test := range map[string]struct {
 		kind    *member.RecordType
@@ -35,20 +47,31 @@ func TestStreamsRecordEncodingMatchesKafka(t *testing.T) {
 		want    [2]string
 	}{
 		"epoch": {epochType, "", &groupEpoch{7, 258, 3, "1", ""}, [2]string{
-			"0011000167", "000000000007000000000000010202000400000003011902156e756d2e7374616e6462792e7265706c69636173023100",
+			"0011000167",
+			"000000000007000000000000010202000400000003011902156e756d2e7374616e6462792e7265706c69636173023100",
 		}},
 		"epoch with tags": {epochType, "", &groupEpoch{7, 258, 3, "1", "zone"}, [2]string{
-			"0011000167", "000000000007000000000000010202000400000003013a" + "03156e756d2e7374616e6462792e7265706c69636173023100" + "1b7261636b2e61776172652e61737369676e6d656e742e74616773057a6f6e6500",
+			"0011000167", "000000000007000000000000010202000400000003013a" +
+				"03156e756d2e7374616e6462792e7265706c69636173023100" +
+				"1b7261636b2e61776172652e61737369676e6d656e742e74616773057a6f6e6500",
 		}},
-		"member": {memberType, "m", &reported, [2]string{"001300016700016d", "000000000263032f6800000009000000030270ff0100"}},
+		"member": {memberType, "m", &reported, [2]string{
+			"001300016700016d", "000000000263032f6800000009000000030270ff0100",
+		}},
 		"static member": {memberType, "m", &static, [2]string{
 			"001300016700016d", "00000269000263032f680000000900000003027001026500500002026b02760000",
 		}},
-		"target epoch": {targetEpochType, "", &member.TargetEpoch{Epoch: 7, Timestamp: 258}, [2]string{"0014000167", "0000000000070100080000000000000102"}},
-		"target": {targetType, "m", &targetAssignment{tasksByRole{{newTask("0", 0, 0), newTask("0", 2, 0), newTask("1", 1, 0)}, {newTask("0", 1, 0)}}}, [2]string{
+		"target epoch": {targetEpochType, "", &member.TargetEpoch{Epoch: 7, Timestamp: 258},
+			[2]string{"0014000167", "0000000000070100080000000000000102"}},
+		"target": {targetType, "m", &targetAssignment{
+			tasksByRole{{newTask("0", 0, 0), newTask("0", 2, 0), newTask("1", 1, 0)}, {newTask("0", 1, 0)}},
+		}, [2]string{
 			"001500016700016d", "00000302300300000000000000020002310200000001000202300200000001000100",
 		}},
-		"current assignment": {currentType, "m", &currentAssignment{4, 3, member.Unrevoked, tasksByRole{{newTask("0", 0, 3), newTask("0", 2, 4)}, {newTask("1", 1, 0)}}, tasksByRole{{newTask("1", 0, 2)}}}, [2]string{
+		"current assignment": {currentType, "m", &currentAssignment{
+			4, 3, member.Unrevoked, tasksByRole{{newTask("0", 0, 3), newTask("0", 2, 4)}, {newTask("1", 1, 0)}},
+			tasksByRole{{newTask("1", 0, 2)}},
+		}, [2]string{
 			"001600016700016d",
 			"000000000004000000030102023003000000000000000201000903000000030000000402023102000000010001" +
 				"02023102000000000100050200000002010100",

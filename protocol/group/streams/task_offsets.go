@@ -53,7 +53,8 @@ func (g *group) updateTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatR
 		return
 	}
 	reported := g.mergeTaskOffsets(m, r)
-	if kept := g.storeTaskOffsets(m, reported[:g.taskOffsetCapacity(m, len(reported))]); r.Version >= minOffsetReportingVersion && r.TaskOffsets != nil {
+	if kept := g.storeTaskOffsets(m, reported[:g.taskOffsetCapacity(m,
+		len(reported))]); r.Version >= minOffsetReportingVersion && r.TaskOffsets != nil {
 		m.reporting = reportingEnabled
 		if kept < len(reported) { // incomplete offsets cannot show that it has caught up
 			m.reporting = reportingDisabled

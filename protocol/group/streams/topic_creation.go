@@ -32,7 +32,9 @@ func (g *group) digestWithSender(principal, host string) digest {
 // Clients send a topology only when joining. A member that is not known to have sent the current
 // topology is fenced so that it resends it. This is harmless because no tasks are assigned while
 // topics are missing.
-func (g *group) shouldCreateTopics(m *groupMember, reported *topology.Topology, principal, host string) (bool, *protocol.Error) {
+func (g *group) shouldCreateTopics(
+	m *groupMember, reported *topology.Topology, principal, host string,
+) (bool, *protocol.Error) {
 	if reported != nil && reported.Epoch == g.topology.Epoch { // a different topology would have been rejected
 		m.senderDigest = g.digestWithSender(principal, host)
 	}
@@ -42,6 +44,7 @@ func (g *group) shouldCreateTopics(m *groupMember, reported *topology.Topology, 
 	case m.senderDigest == g.digestWithSender(principal, host):
 		return true, nil
 	}
-	return false, protocol.Errorf(kerr.FencedMemberEpoch, "Internal topics are missing and can be created only after the member sends its "+
-		"topology to this coordinator. The member must abandon all its tasks and rejoin.")
+	return false, protocol.Errorf(kerr.FencedMemberEpoch,
+		"Internal topics are missing and can be created only after the member sends its "+
+			"topology to this coordinator. The member must abandon all its tasks and rejoin.")
 }

@@ -70,7 +70,8 @@ func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 	}
 	diverged := w.checkAfterFailover && g.hasDivergentMember()
 	w.interimStale, w.checkAfterFailover = false, false
-	if interim := g.computeInterimTargets(ctx.Warmups); diverged || !maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
+	if interim := g.computeInterimTargets(ctx.Warmups); diverged ||
+		!maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
 		g.bumpEpochWithInterim(now, interim)
 	}
 }
@@ -80,7 +81,8 @@ func (g *group) bumpEpochWithInterim(now int64, interim map[string]tasksByRole) 
 	after := g.groupEpoch
 	after.epoch++
 	epoch := []coordination.Record{g.Key(epochType, "").Record(&after)}
-	if g.WriteTargetAssignments(epoch, g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})) == nil {
+	if g.WriteTargetAssignments(epoch,
+		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})) == nil {
 		g.setInterimTargets(interim)
 	}
 }
@@ -100,7 +102,8 @@ func (g *group) allMembersAtTargetEpoch() bool {
 // target.
 func (g *group) hasDivergentMember() bool {
 	for _, m := range g.members {
-		if m.epoch == g.targetEpoch.Epoch && m.memberState == member.Stable && !m.assigned.equal(g.effectiveTarget(m.id)) {
+		if m.epoch == g.targetEpoch.Epoch && m.memberState == member.Stable &&
+			!m.assigned.equal(g.effectiveTarget(m.id)) {
 			return true
 		}
 	}

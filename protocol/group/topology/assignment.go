@@ -7,7 +7,9 @@ type DescribedGroup = kmsg.StreamsGroupDescribeResponseGroup
 
 // ForEachAssignedSource calls visit with the source partitions of the member's active tasks. Some
 // partitions may not exist, because the task count follows the subtopology's largest topic.
-func ForEachAssignedSource(d *DescribedGroup, m *kmsg.StreamsGroupDescribeResponseGroupMember, visit func(topic string, partitions ...int32)) {
+func ForEachAssignedSource(
+	d *DescribedGroup, m *kmsg.StreamsGroupDescribeResponseGroupMember, visit func(topic string, partitions ...int32),
+) {
 	for _, s := range d.Topology.Subtopologies {
 		for _, t := range m.Assignment.ActiveTasks {
 			if t.SubtopologyID != s.SubtopologyID {

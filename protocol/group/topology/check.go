@@ -30,11 +30,15 @@ const (
 
 // Check validates the structure and size of t.
 func Check(t *Topology) *protocol.Error {
-	if t.Epoch < 0 || len(t.Subtopologies) == 0 || len(t.Subtopologies) > maxSubtopologies || len(Topics(t)) > maxTopics {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topology must have a non-negative epoch, 1 to %d subtopologies and at most %d topics.", maxSubtopologies, maxTopics)
+	if t.Epoch < 0 || len(t.Subtopologies) == 0 || len(t.Subtopologies) > maxSubtopologies ||
+		len(Topics(t)) > maxTopics {
+		return protocol.Errorf(kerr.StreamsInvalidTopology,
+			"A topology must have a non-negative epoch, 1 to %d subtopologies and at most %d topics.",
+			maxSubtopologies, maxTopics)
 	}
 	if len(Append(nil, t)) > MaxBytes {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "The topology exceeds the maximum size of %d bytes.", MaxBytes)
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "The topology exceeds the maximum size of %d bytes.",
+			MaxBytes)
 	}
 	if err := checkStringLengths(t); err != nil {
 		return err
@@ -49,11 +53,13 @@ func Check(t *Topology) *protocol.Error {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Duplicate subtopology ID %s.", s.SubtopologyID)
 		}
 		if ids[s.SubtopologyID] = true; len(s.SubtopologyID) > maxIDBytes {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.", maxIDBytes)
+			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.",
+				maxIDBytes)
 		}
 		for _, name := range Sources(s) {
 			if read[name] {
-				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is used as a source more than once.", name)
+				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is used as a source more than once.",
+					name)
 			}
 			read[name] = true
 		}
@@ -67,13 +73,15 @@ func Check(t *Topology) *protocol.Error {
 // checkStringLengths validates the lengths of topic names and configs.
 func checkStringLengths(t *Topology) *protocol.Error {
 	if slices.ContainsFunc(Topics(t), func(name string) bool { return len(name) > maxNameBytes }) {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topic name in a topology must not exceed %d bytes.", maxNameBytes)
+		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topic name in a topology must not exceed %d bytes.",
+			maxNameBytes)
 	}
 	for _, s := range t.Subtopologies {
 		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			for _, c := range topic.Configs {
 				if max(len(c.Key), len(c.Value)) > maxSettingBytes {
-					return protocol.Errorf(kerr.StreamsInvalidTopology, "A config name or value of topic %s exceeds %d bytes.", topic.Topic, maxSettingBytes)
+					return protocol.Errorf(kerr.StreamsInvalidTopology,
+						"A config name or value of topic %s exceeds %d bytes.", topic.Topic, maxSettingBytes)
 				}
 			}
 		}
@@ -85,17 +93,23 @@ func checkStringLengths(t *Topology) *protocol.Error {
 func checkTopics(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) *protocol.Error {
 	for _, c := range s.StateChangelogTopics {
 		if c.NumPartitions != 0 {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "Changelog topic %s must have an undefined partition count, but it is set to %d.", c.Topic, c.NumPartitions)
+			return protocol.Errorf(kerr.StreamsInvalidTopology,
+				"Changelog topic %s must have an undefined partition count, but it is set to %d.",
+				c.Topic, c.NumPartitions)
 		}
 	}
 	for _, r := range s.RepartitionSourceTopics {
 		if r.NumPartitions < 0 {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "Repartition topic %s cannot have %d partitions.", r.Topic, r.NumPartitions)
+			return protocol.Errorf(kerr.StreamsInvalidTopology, "Repartition topic %s cannot have %d partitions.",
+				r.Topic, r.NumPartitions)
 		}
 	}
 	for _, g := range s.CopartitionGroups {
-		if !indexesInRange(g.SourceTopics, s.SourceTopics) || !indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {
-			return protocol.Errorf(kerr.StreamsInvalidTopology, "A copartition group of subtopology %s names topics that the subtopology does not read.", s.SubtopologyID)
+		if !indexesInRange(g.SourceTopics, s.SourceTopics) ||
+			!indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {
+			return protocol.Errorf(kerr.StreamsInvalidTopology,
+				"A copartition group of subtopology %s names topics that the subtopology does not read.",
+				s.SubtopologyID)
 		}
 	}
 	return nil

@@ -37,13 +37,15 @@ func CheckDescription(d *Description) *protocol.Error {
 	if !known { // Kafka's clients could not read it
 		return protocol.Errorf(kerr.InvalidRequest, "A topology node must be a source, a processor or a sink.")
 	}
-	if nodes > maxNodes || topics > maxTopics || len(d.Subtopologies) > maxSubtopologies || len(AppendDescription(nil, d)) > maxDescriptionBytes {
+	if nodes > maxNodes || topics > maxTopics || len(d.Subtopologies) > maxSubtopologies ||
+		len(AppendDescription(nil, d)) > maxDescriptionBytes {
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
 			"A topology description must not exceed %d subtopologies, %d nodes, %d source topics or %d bytes.",
 			maxSubtopologies, maxNodes, maxTopics, maxDescriptionBytes)
 	}
 	if maxStringLength(d) > math.MaxInt16 { // Kafka's clients cannot parse longer strings
-		return protocol.Errorf(kerr.InvalidRequest, "A name in a topology description must not exceed %d bytes.", math.MaxInt16)
+		return protocol.Errorf(kerr.InvalidRequest, "A name in a topology description must not exceed %d bytes.",
+			math.MaxInt16)
 	}
 	return nil
 }
@@ -107,9 +109,10 @@ func AppendDescription(b []byte, d *Description) []byte {
 	b = appendStructs(b, d.Subtopologies, func(b []byte, s kmsg.TopologyDescriptionSubtopology) []byte {
 		return appendStructs(kbin.AppendCompactString(b, s.SubtopologyID), s.Nodes, appendNode)
 	})
-	return appendEmptyTags(appendStructs(b, d.GlobalStores, func(b []byte, s kmsg.TopologyDescriptionGlobalStore) []byte {
-		return appendEmptyTags(appendNode(appendEmptyTags(appendNode(b, s.Source)), s.Processor))
-	}))
+	return appendEmptyTags(appendStructs(b, d.GlobalStores,
+		func(b []byte, s kmsg.TopologyDescriptionGlobalStore) []byte {
+			return appendEmptyTags(appendNode(appendEmptyTags(appendNode(b, s.Source)), s.Processor))
+		}))
 }
 
 // readDescription decodes the output of AppendDescription.

@@ -48,7 +48,11 @@ func (p *PlanResult) Ready() bool { return p.Tasks != nil }
 func Plan(t *Topology, partitionCounts func(topic string) int) (PlanResult, *protocol.Error) {
 	p := planner{topology: t, existingCount: partitionCounts, plannedCounts: make(map[string]int)}
 	if missing := p.missingSources(); len(missing) > 0 {
-		return PlanResult{Status: MissingSourceTopics, Detail: "Source topics " + summarizeTopics(missing) + " are missing.", DetailTopics: firstTopicNames(missing)}, nil
+		return PlanResult{
+			Status:       MissingSourceTopics,
+			Detail:       "Source topics " + summarizeTopics(missing) + " are missing.",
+			DetailTopics: firstTopicNames(missing),
+		}, nil
 	}
 	if err := p.planRepartitionTopics(); err != nil {
 		return PlanResult{}, err
@@ -98,14 +102,16 @@ func (p *planner) planRepartitionTopics() *protocol.Error {
 		}
 	}
 	if !p.propagatePartitionCounts() {
-		return protocol.Errorf(kerr.StreamsInvalidTopology, "Failed to compute number of partitions for all repartition topics. "+
-			"There may be loops in the topology that cannot be resolved.")
+		return protocol.Errorf(kerr.StreamsInvalidTopology,
+			"Failed to compute number of partitions for all repartition topics. "+
+				"There may be loops in the topology that cannot be resolved.")
 	}
 	for i := range all {
 		for _, t := range all[i].RepartitionSourceTopics {
 			if p.plannedCounts[t.Topic] == 0 {
-				return protocol.Errorf(kerr.StreamsInvalidTopology, "Failed to compute number of partitions for all repartition topics, "+
-					"because a repartition source topic is never used as a sink topic.")
+				return protocol.Errorf(kerr.StreamsInvalidTopology,
+					"Failed to compute number of partitions for all repartition topics, "+
+						"because a repartition source topic is never used as a sink topic.")
 			}
 		}
 	}
@@ -189,13 +195,15 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 	names := slices.Sorted(maps.Keys(fixed))
 	for _, name := range names {
 		if n = fixed[name]; n != fixed[names[0]] {
-			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]", formatPartitionCounts(fixed)), names
+			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]",
+				formatPartitionCounts(fixed)), names
 		}
 	}
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
 		if t.NumPartitions > 0 && internal[t.Topic] != n {
-			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
+			return fmt.Sprintf(
+				"Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
 				internal[t.Topic], t.Topic, n), append(names, t.Topic)
 		}
 		p.plannedCounts[t.Topic] = n
@@ -224,10 +232,12 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 			n = max(n, p.partitionCount(name))
 		}
 		if n == 0 {
-			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology, "No source topics found for subtopology %s", s.SubtopologyID)
+			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
+				"No source topics found for subtopology %s", s.SubtopologyID)
 		}
 		if total += n; total > MaxTasks {
-			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology, "The topology requires more than the maximum of %d tasks.", MaxTasks)
+			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
+				"The topology requires more than the maximum of %d tasks.", MaxTasks)
 		}
 		tasks = append(tasks, int32(n))
 		for _, t := range s.RepartitionSourceTopics {
@@ -245,7 +255,8 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 			missing = append(missing, t)
 		default:
 			return PlanResult{Status: IncorrectlyPartitioned, DetailTopics: []string{name},
-				Detail: fmt.Sprintf("Existing topic %s has different number of partitions: expected %d, found %d", name, t.NumPartitions, n)}, nil
+				Detail: fmt.Sprintf("Existing topic %s has different number of partitions: expected %d, found %d",
+					name, t.NumPartitions, n)}, nil
 		}
 	}
 	if len(missing) == 0 {
@@ -255,7 +266,12 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 	for i := range missing {
 		names[i] = missing[i].Topic
 	}
-	return PlanResult{Missing: missing, Status: MissingInternalTopics, Detail: "Internal topics are missing: " + summarizeTopics(names), DetailTopics: firstTopicNames(names)}, nil
+	return PlanResult{
+		Missing:      missing,
+		Status:       MissingInternalTopics,
+		Detail:       "Internal topics are missing: " + summarizeTopics(names),
+		DetailTopics: firstTopicNames(names),
+	}, nil
 }
 
 // topicToCreate returns t with its partition count and default replication factor filled in.

@@ -18,11 +18,14 @@ func Append(b []byte, t *Topology) []byte { return AppendWithDescription(b, t, n
 // AppendWithDescription is like Append but includes d if it is non-nil.
 func AppendWithDescription(b []byte, t *Topology, d *Description) []byte {
 	b = appendStructs(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
-		b = appendStrings(appendStrings(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics), s.SourceTopicRegex)
+		b = appendStrings(appendStrings(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics),
+			s.SourceTopicRegex)
 		b = appendStrings(appendStructs(b, s.StateChangelogTopics, appendTopic), s.RepartitionSinkTopics)
-		return appendStructs(appendStructs(b, s.RepartitionSourceTopics, appendTopic), s.CopartitionGroups, func(b []byte, g CopartitionGroup) []byte {
-			return appendIndexes(appendIndexes(appendIndexes(b, g.SourceTopics), g.SourceTopicRegex), g.RepartitionSourceTopics)
-		})
+		return appendStructs(appendStructs(b, s.RepartitionSourceTopics, appendTopic), s.CopartitionGroups,
+			func(b []byte, g CopartitionGroup) []byte {
+				return appendIndexes(appendIndexes(appendIndexes(b, g.SourceTopics), g.SourceTopicRegex),
+					g.RepartitionSourceTopics)
+			})
 	})
 	if d == nil {
 		return appendEmptyTags(b)
@@ -41,7 +44,8 @@ func Read(b *kbin.Reader) (t *Topology, d *Description) {
 		s.StateChangelogTopics, s.RepartitionSinkTopics = readStructs(b, readTopic), readStrings(b)
 		s.RepartitionSourceTopics = readStructs(b, readTopic)
 		s.CopartitionGroups = readStructs(b, func(b *kbin.Reader) (g CopartitionGroup) {
-			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics = readIndexes(b), readIndexes(b), readIndexes(b)
+			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics =
+				readIndexes(b), readIndexes(b), readIndexes(b)
 			return g
 		})
 		return s

@@ -59,7 +59,9 @@ func SubtopologyBySource(t *Topology) map[string]string {
 // Sorted returns a copy of t with its subtopologies sorted by ID, as in Kafka's records.
 func Sorted(t *Topology) *Topology {
 	sorted := *t
-	sorted.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return cmp.Compare(a.SubtopologyID, b.SubtopologyID) })
+	sorted.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int {
+		return cmp.Compare(a.SubtopologyID, b.SubtopologyID)
+	})
 	return &sorted
 }
 

@@ -26,8 +26,13 @@ func parseTopics(names string) (all []kmsg.TopicInfo) {
 // newSubtopology builds a subtopology from space-separated source, repartition source, sink and
 // changelog topics. If copartitioned is set, all sources form one copartition group.
 func newSubtopology(id, reads, repartitions, writes, logs string, copartitioned bool) Subtopology {
-	s := Subtopology{SubtopologyID: id, SourceTopics: strings.Fields(reads), RepartitionSourceTopics: parseTopics(repartitions),
-		RepartitionSinkTopics: strings.Fields(writes), StateChangelogTopics: parseTopics(logs)}
+	s := Subtopology{
+		SubtopologyID:           id,
+		SourceTopics:            strings.Fields(reads),
+		RepartitionSourceTopics: parseTopics(repartitions),
+		RepartitionSinkTopics:   strings.Fields(writes),
+		StateChangelogTopics:    parseTopics(logs),
+	}
 	if !copartitioned {
 		return s
 	}
@@ -43,8 +48,12 @@ func newSubtopology(id, reads, repartitions, writes, logs string, copartitioned 
 }
 
 func TestPlan(t *testing.T) {
-	count := []Subtopology{newSubtopology("0", "in", "", "r", "", false), newSubtopology("1", "", "r", "", "log", false)}
-	joined := []Subtopology{newSubtopology("0", "small", "", "r", "", false), newSubtopology("1", "large", "r", "", "log", true)}
+	count := []Subtopology{
+		newSubtopology("0", "in", "", "r", "", false), newSubtopology("1", "", "r", "", "log", false),
+	}
+	joined := []Subtopology{
+		newSubtopology("0", "small", "", "r", "", false), newSubtopology("1", "large", "r", "", "log", true),
+	}
 	for _, test := range []struct {
 		name, existing string
 		subs           []Subtopology
@@ -55,12 +64,20 @@ func TestPlan(t *testing.T) {
 		{"missing source", "r/4", count, "MissingSourceTopics"},
 		{"wrong changelog partition count", "in/4 r/4 log/3", count, "IncorrectlyPartitioned"},
 		{"copartitioned repartition topic", "small/2 large/6", joined, "MissingInternalTopics log/6 r/6"},
-		{"mismatched copartitioned sources", "a/2 b/3", []Subtopology{newSubtopology("0", "a b", "", "", "", true)}, "IncorrectlyPartitioned"},
+		{"mismatched copartitioned sources", "a/2 b/3", []Subtopology{newSubtopology("0", "a b", "", "", "", true)},
+			"IncorrectlyPartitioned"},
 		{"independent sources", "a/2 b/3", []Subtopology{newSubtopology("0", "a b", "", "", "", false)}, "[3]"},
-		{"explicit partition count", "in/4", []Subtopology{newSubtopology("0", "in", "", "r", "", false), newSubtopology("1", "", "r/7", "", "", false)}, "MissingInternalTopics r/7"},
-		{"a loop", "", []Subtopology{newSubtopology("0", "", "a", "b", "", false), newSubtopology("1", "", "b", "a", "", false)}, "STREAMS_INVALID_TOPOLOGY"},
-		{"too many tasks", "in/50001", []Subtopology{newSubtopology("0", "in", "", "", "", false), newSubtopology("1", "in", "", "", "", false)}, "STREAMS_INVALID_TOPOLOGY"},
-		{"repartition topic without a producer", "in/1", []Subtopology{newSubtopology("0", "in", "r", "", "", false)}, "STREAMS_INVALID_TOPOLOGY"},
+		{"explicit partition count", "in/4", []Subtopology{
+			newSubtopology("0", "in", "", "r", "", false), newSubtopology("1", "", "r/7", "", "", false),
+		}, "MissingInternalTopics r/7"},
+		{"a loop", "", []Subtopology{
+			newSubtopology("0", "", "a", "b", "", false), newSubtopology("1", "", "b", "a", "", false),
+		}, "STREAMS_INVALID_TOPOLOGY"},
+		{"too many tasks", "in/50001", []Subtopology{
+			newSubtopology("0", "in", "", "", "", false), newSubtopology("1", "in", "", "", "", false),
+		}, "STREAMS_INVALID_TOPOLOGY"},
+		{"repartition topic without a producer", "in/1", []Subtopology{newSubtopology("0", "in", "r", "", "", false)},
+			"STREAMS_INVALID_TOPOLOGY"},
 	} {
 		sizes := make(map[string]int)
 		for _, topic := range parseTopics(test.existing) {
@@ -69,7 +86,11 @@ func TestPlan(t *testing.T) {
 		p, err := Plan(&Topology{Subtopologies: test.subs}, func(name string) int { return sizes[name] })
 		got := fmt.Sprint(p.Tasks)
 		if !p.Ready() {
-			got = map[Status]string{MissingSourceTopics: "MissingSourceTopics", IncorrectlyPartitioned: "IncorrectlyPartitioned", MissingInternalTopics: "MissingInternalTopics"}[p.Status]
+			got = map[Status]string{
+				MissingSourceTopics:    "MissingSourceTopics",
+				IncorrectlyPartitioned: "IncorrectlyPartitioned",
+				MissingInternalTopics:  "MissingInternalTopics",
+			}[p.Status]
 		}
 		if err != nil {
 			got = err.Kafka.Message
@@ -91,8 +112,13 @@ func TestPlanLookupsAreLinear(t *testing.T) {
 		in[i], out[i] = fmt.Sprint("in", i), fmt.Sprint("out", i)
 	}
 	lookups := 0
-	sizes := func(name string) int { lookups++; return strings.Count(name, "in") }
-	subs := []Subtopology{{SourceTopics: in, RepartitionSinkTopics: out}, {RepartitionSourceTopics: parseTopics(strings.Join(out, " "))}}
+	sizes := func(name string) int {
+		lookups++
+		return strings.Count(name, "in")
+	}
+	subs := []Subtopology{
+		{SourceTopics: in, RepartitionSinkTopics: out}, {RepartitionSourceTopics: parseTopics(strings.Join(out, " "))},
+	}
 	if _, err := Plan(&Topology{Subtopologies: subs}, sizes); err != nil || lookups > 10*2*many {
 		t.Errorf("%d topics: got %d lookups and error %v, want at most 10 per topic and nil", 2*many, lookups, err)
 	}
@@ -100,24 +126,44 @@ func TestPlanLookupsAreLinear(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	good := func() *Topology {
-		return &Topology{Subtopologies: []Subtopology{newSubtopology("0", "in", "", "r", "", true), newSubtopology("1", "", "r", "", "log", true)}}
+		return &Topology{
+			Subtopologies: []Subtopology{
+				newSubtopology("0", "in", "", "r", "", true), newSubtopology("1", "", "r", "", "log", true),
+			},
+		}
 	}
 	if err := Check(good()); err != nil {
 		t.Fatal(err)
 	}
 	for name, mutate := range map[string]func(*Topology){
-		"none":                               func(t *Topology) { t.Subtopologies = nil },
-		"an epoch below 0":                   func(t *Topology) { t.Epoch = -1 },
-		"the same id twice":                  func(t *Topology) { t.Subtopologies[1].SubtopologyID = "0" },
-		"a long id":                          func(t *Topology) { t.Subtopologies[0].SubtopologyID = strings.Repeat("0", 33) },
-		"a topic read twice":                 func(t *Topology) { t.Subtopologies[0].SourceTopics = []string{"in", "in"} },
-		"source of two subtopologies":        func(t *Topology) { t.Subtopologies[1].SourceTopics = []string{"in"} },
-		"source regex":                       func(t *Topology) { t.Subtopologies[0].SourceTopicRegex = []string{"x.*"} },
-		"explicit changelog partition count": func(t *Topology) { t.Subtopologies[1].StateChangelogTopics[0].NumPartitions = 3 },
-		"negative partition count":           func(t *Topology) { t.Subtopologies[1].RepartitionSourceTopics[0].NumPartitions = -3 },
-		"copartition index too large":        func(t *Topology) { t.Subtopologies[0].CopartitionGroups[0].SourceTopics[0] = 1 },
-		"negative copartition index":         func(t *Topology) { t.Subtopologies[0].CopartitionGroups[0].SourceTopics[0] = -1 },
-		"oversized topology":                 func(t *Topology) { t.Subtopologies[0].SourceTopics[0] = strings.Repeat("x", MaxBytes) },
+		"none":              func(t *Topology) { t.Subtopologies = nil },
+		"an epoch below 0":  func(t *Topology) { t.Epoch = -1 },
+		"the same id twice": func(t *Topology) { t.Subtopologies[1].SubtopologyID = "0" },
+		"a long id": func(t *Topology) {
+			t.Subtopologies[0].SubtopologyID = strings.Repeat("0", 33)
+		},
+		"a topic read twice": func(t *Topology) {
+			t.Subtopologies[0].SourceTopics = []string{"in", "in"}
+		},
+		"source of two subtopologies": func(t *Topology) { t.Subtopologies[1].SourceTopics = []string{"in"} },
+		"source regex": func(t *Topology) {
+			t.Subtopologies[0].SourceTopicRegex = []string{"x.*"}
+		},
+		"explicit changelog partition count": func(t *Topology) {
+			t.Subtopologies[1].StateChangelogTopics[0].NumPartitions = 3
+		},
+		"negative partition count": func(t *Topology) {
+			t.Subtopologies[1].RepartitionSourceTopics[0].NumPartitions = -3
+		},
+		"copartition index too large": func(t *Topology) {
+			t.Subtopologies[0].CopartitionGroups[0].SourceTopics[0] = 1
+		},
+		"negative copartition index": func(t *Topology) {
+			t.Subtopologies[0].CopartitionGroups[0].SourceTopics[0] = -1
+		},
+		"oversized topology": func(t *Topology) {
+			t.Subtopologies[0].SourceTopics[0] = strings.Repeat("x", MaxBytes)
+		},
 	} {
 		bad := good()
 		if mutate(bad); Check(bad) == nil {
@@ -129,7 +175,11 @@ func TestCheck(t *testing.T) {
 // Every string field must be limited, because one oversized string makes an entire describe
 // response unreadable for Java clients.
 func TestCheckRejectsOversizedStrings(t *testing.T) {
-	good := &Topology{Subtopologies: []Subtopology{newSubtopology("0", "in", "", "r", "", true), newSubtopology("1", "", "r", "", "log", true)}}
+	good := &Topology{
+		Subtopologies: []Subtopology{
+			newSubtopology("0", "in", "", "r", "", true), newSubtopology("1", "", "r", "", "log", true),
+		},
+	}
 	good.Subtopologies[1].StateChangelogTopics[0].Configs = make([]kmsg.TopicInfoConfig, 1)
 	good.Subtopologies[1].RepartitionSourceTopics[0].Configs = make([]kmsg.TopicInfoConfig, 1)
 	all := stringsOf(reflect.ValueOf(good).Elem())
@@ -170,9 +220,11 @@ func TestSizeCoversMemoryUsage(t *testing.T) {
 		itemSize uintptr
 	}{
 		"copartition groups": {Subtopology{CopartitionGroups: groups}, unsafe.Sizeof(groups[0])},
-		"settings":           {Subtopology{StateChangelogTopics: []kmsg.TopicInfo{{Configs: configs}}}, unsafe.Sizeof(configs[0])},
+		"settings": {Subtopology{StateChangelogTopics: []kmsg.TopicInfo{{Configs: configs}}},
+			unsafe.Sizeof(configs[0])},
 	} {
-		if size, actual := Size(&Topology{Subtopologies: []Subtopology{test.sub}}), int64(many*test.itemSize); size < actual || size > 2*actual {
+		if size, actual := Size(&Topology{Subtopologies: []Subtopology{test.sub}}),
+			int64(many*test.itemSize); size < actual || size > 2*actual {
 			t.Errorf("%d %s use %d bytes, but Size returned %d", many, name, actual, size)
 		}
 	}

@@ -37,7 +37,8 @@ func releasePages(mapped []byte) {
 // mincore sets the low bit of pages[i] if page i of mapped is resident. It returns false on
 // failure.
 func mincore(mapped, pages []byte) bool {
-	_, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&pages[0])))
+	_, _, err := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)),
+		uintptr(unsafe.Pointer(&pages[0])))
 	return err == 0
 }
 

@@ -39,7 +39,8 @@ func punchDelallocExtents(f *os.File) error {
 		}
 		for _, e := range m.found[:m.mapped] {
 			if e.flags&extentDelalloc != 0 {
-				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE, int64(e.start), int64(e.length)); err != nil {
+				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE,
+					int64(e.start), int64(e.length)); err != nil {
 					return fmt.Errorf("discard unallocated extents of %s: %w", f.Name(), err)
 				}
 			}

@@ -32,7 +32,9 @@ func TestFilesAreListedByAge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{filepath.Join(dir, "99999.mem"), filepath.Join(dir, "100000.mem"), filepath.Join(dir, "100001.mem")}
+	want := []string{
+		filepath.Join(dir, "99999.mem"), filepath.Join(dir, "100000.mem"), filepath.Join(dir, "100001.mem"),
+	}
 	if all, err := List(dir, "*.mem"); err != nil || !slices.Equal(all, want) {
 		t.Errorf("%v, %v, want %v", all, err, want)
 	}

@@ -54,7 +54,8 @@ func NewMmapReader(db *badger.DB, d *ResidencySampler) *MmapReader {
 func (m *MmapReader) Add(v ValueLocation) int {
 	if len(m.pending) > 0 {
 		first, last := m.pending[0], m.pending[len(m.pending)-1]
-		if v.File != first.File || v.Offset < last.Offset || v.Offset+int64(v.Bytes) > pageOf(first.Offset)+maxSpanBytes {
+		if v.File != first.File || v.Offset < last.Offset ||
+			v.Offset+int64(v.Bytes) > pageOf(first.Offset)+maxSpanBytes {
 			m.Read()
 		}
 	}

@@ -39,7 +39,8 @@ func newSparsePrefiller(t *testing.T, prefix []byte, size int64) (*Prefiller, st
 func checkFileUnchanged(t *testing.T, path string, prefix []byte, size int64) {
 	t.Helper()
 	got, err := os.ReadFile(path)
-	if err != nil || int64(len(got)) != size || !bytes.HasPrefix(got, prefix) || len(bytes.Trim(got[len(prefix):], "\x00")) > 0 {
+	if err != nil || int64(len(got)) != size || !bytes.HasPrefix(got, prefix) ||
+		len(bytes.Trim(got[len(prefix):], "\x00")) > 0 {
 		t.Fatalf("the file changed: %d bytes, %v", len(got), err)
 	}
 }

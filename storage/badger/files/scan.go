@@ -70,7 +70,8 @@ func readEntry(r *bufio.Reader, remaining int64) (int64, error) {
 		lengths[i], at = v, at+n
 	}
 	key, value := lengths[0], lengths[1]
-	if key == 0 || key > maxKeyBytes || value > uint64(remaining) || int64(at)+int64(key+value)+checksumBytes > remaining {
+	if key == 0 || key > maxKeyBytes || value > uint64(remaining) ||
+		int64(at)+int64(key+value)+checksumBytes > remaining {
 		return 0, nil
 	}
 	n := int64(at) + int64(key+value)

@@ -33,6 +33,7 @@ func evictFile(f *os.File) bool {
 	defer func() { _ = unix.Munmap(m) }()
 	// This also suffices on systems with larger pages.
 	resident := make([]byte, (len(m)+pageBytes-1)/pageBytes)
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&resident[0])))
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)),
+		uintptr(unsafe.Pointer(&resident[0])))
 	return errno == 0 && !slices.ContainsFunc(resident, func(page byte) bool { return page&1 != 0 })
 }

@@ -56,7 +56,8 @@ func installFilter(socket int) unix.Errno {
 	message.SetControllen(len(rights))
 	// A signal must not restart a call whose notification was already received.
 	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&p)))
+	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags,
+		uintptr(unsafe.Pointer(&p)))
 	if errno != 0 {
 		return errno
 	}
@@ -72,7 +73,9 @@ func buildFilter() []unix.SockFilter {
 	p := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: syscallNumberOffset}}
 	left := len(interceptedCalls)
 	for number := range interceptedCalls {
-		p = append(p, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(number), Jt: uint8(left)})
+		p = append(p, unix.SockFilter{
+			Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(number), Jt: uint8(left),
+		})
 		left--
 	}
 	return append(p,

@@ -109,7 +109,8 @@ func handleNotification(listener int, handler Handler) bool {
 		return false
 	}
 	var q notification
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&q))); errno != 0 {
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_RECV,
+		uintptr(unsafe.Pointer(&q))); errno != 0 {
 		return errno == unix.ENOENT || errno == unix.EINTR // interrupted by a signal
 	}
 	r := notificationResponse{id: q.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
@@ -119,7 +120,8 @@ func handleNotification(listener int, handler Handler) bool {
 		}
 	}
 	// The calling thread may have exited.
-	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&r)))
+	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_SEND,
+		uintptr(unsafe.Pointer(&r)))
 	return true
 }
 

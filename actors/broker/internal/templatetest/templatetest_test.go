@@ -60,7 +60,10 @@ func TestCheckFindsErrorsInEveryBranch(t *testing.T) {
 		`{{if eq .Body.Name 0}}{{end}}`: "eq does not accept [string int]",
 		`{{len .Share}}`:                "len does not accept",
 	} {
-		page := Page{template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](), reflect.TypeFor[*row]()}
+		page := Page{
+			template.Must(template.New("page").Funcs(functions).Parse(text)), functions, reflect.TypeFor[frame](),
+			reflect.TypeFor[*row](),
+		}
 		if err := page.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}

@@ -28,7 +28,8 @@ import (
 // otlpEnv returns the metrics-specific OTLP environment variable, falling back to the general
 // variable.
 func otlpEnv(name string) string {
-	return cmp.Or(strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_METRICS_"+name)), strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_"+name)))
+	return cmp.Or(strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_METRICS_"+name)),
+		strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_"+name)))
 }
 
 // headersFromEnv parses the comma-separated name=value headers for the collector.
@@ -92,7 +93,8 @@ func newCollectorClient(o Options) (*collectorClient, error) {
 func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = tlsConfig
-	client, exportURL, extraHeaders := &http.Client{Transport: transport}, endpoint.JoinPath("v1", "metrics").String(), headersFromEnv()
+	client, exportURL, extraHeaders :=
+		&http.Client{Transport: transport}, endpoint.JoinPath("v1", "metrics").String(), headersFromEnv()
 	send := func(ctx context.Context, body []byte) (bool, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, exportURL, bytes.NewReader(body))
 		if err != nil {
@@ -111,15 +113,21 @@ func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 		if resp.StatusCode/100 == 2 {
 			return false, nil
 		}
-		return slices.Contains(retriableHTTPStatuses, resp.StatusCode), fmt.Errorf("OTLP collector returned %s", resp.Status)
+		return slices.Contains(retriableHTTPStatuses, resp.StatusCode), fmt.Errorf("OTLP collector returned %s",
+			resp.Status)
 	}
-	return &collectorClient{send, func() error { transport.CloseIdleConnections(); return nil }}
+	return &collectorClient{send, func() error {
+		transport.CloseIdleConnections()
+		return nil
+	}}
 }
 
 // Response codes that indicate a transient failure.
 var (
-	retriableHTTPStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
-	retriableGRPCCodes    = []codes.Code{codes.Unavailable, codes.Aborted, codes.ResourceExhausted}
+	retriableHTTPStatuses = []int{
+		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+	}
+	retriableGRPCCodes = []codes.Code{codes.Unavailable, codes.Aborted, codes.ResourceExhausted}
 )
 
 // exportMethod is the gRPC method for OTLP metrics.
@@ -130,7 +138,8 @@ func newGRPCClient(endpoint *url.URL, tlsConfig *tls.Config) (*collectorClient, 
 	if endpoint.Scheme == "http" {
 		creds = insecure.NewCredentials()
 	}
-	conn, err := grpc.NewClient(endpoint.Host, grpc.WithTransportCredentials(creds), grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})))
+	conn, err := grpc.NewClient(endpoint.Host, grpc.WithTransportCredentials(creds),
+		grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})))
 	if err != nil {
 		return nil, err
 	}

@@ -64,7 +64,13 @@ func New(o Options) (*Forwarder, error) {
 }
 
 func startForwarder(client *collectorClient, o Options) *Forwarder {
-	f := &Forwarder{client: client, log: o.Logger, stopping: make(chan struct{}), done: make(chan struct{}), wakeup: make(chan struct{}, 1)}
+	f := &Forwarder{
+		client:   client,
+		log:      o.Logger,
+		stopping: make(chan struct{}),
+		done:     make(chan struct{}),
+		wakeup:   make(chan struct{}, 1),
+	}
 	f.nodeAttributes = []clientmetrics.Attribute{{Name: "troupe.node.id", Value: strconv.Itoa(int(o.Node))}}
 	f.ctx, f.abort = context.WithCancel(context.Background())
 	go f.run()
@@ -78,7 +84,9 @@ func (f *Forwarder) LostPushes() (dropped, failed uint64) { return f.dropped.Loa
 // Receive implements clientmetrics.Receiver. It drops and counts the push if the queue is full.
 func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 	// Collectors use these two attributes to distinguish client instances.
-	attrs := []clientmetrics.Attribute{{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()}}
+	attrs := []clientmetrics.Attribute{
+		{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()},
+	}
 	annotated, err := addClientAttributes(metrics, append(append(attrs, from.Attributes()...), f.nodeAttributes...))
 	if err != nil || len(annotated) == 0 {
 		return err

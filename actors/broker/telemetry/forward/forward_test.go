@@ -32,7 +32,9 @@ type fakeCollector struct {
 	received chan receivedExport
 }
 
-func (s fakeCollector) Export(ctx context.Context, r *collector.ExportMetricsServiceRequest) (*collector.ExportMetricsServiceResponse, error) {
+func (s fakeCollector) Export(
+	ctx context.Context, r *collector.ExportMetricsServiceRequest,
+) (*collector.ExportMetricsServiceResponse, error) {
 	in, _ := metadata.FromIncomingContext(ctx)
 	s.received <- receivedExport{in.Get("key")[0], &metrics.MetricsData{ResourceMetrics: r.ResourceMetrics}}
 	return &collector.ExportMetricsServiceResponse{}, nil
@@ -53,7 +55,8 @@ func startCollectors(t *testing.T) (received chan receivedExport, endpoints map[
 	h := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		got := receivedExport{r.Header.Get("key"), &metrics.MetricsData{}}
-		if err := proto.Unmarshal(body, got.metrics); err != nil || r.URL.Path != "/v1/metrics" || r.Header.Get("Content-Type") != "application/x-protobuf" {
+		if err := proto.Unmarshal(body, got.metrics); err != nil || r.URL.Path != "/v1/metrics" ||
+			r.Header.Get("Content-Type") != "application/x-protobuf" {
 			t.Errorf("%s: %v", r.URL, err)
 		}
 		received <- got
@@ -84,7 +87,8 @@ func TestForwarderExportsMetrics(t *testing.T) {
 		}
 		select {
 		case got := <-received:
-			if attrs := resourceAttributes(got.metrics.ResourceMetrics[0]); got.header != "of all" || attrs["client_id"] != "shop" || attrs["troupe.node.id"] != "7" {
+			if attrs := resourceAttributes(got.metrics.ResourceMetrics[0]); got.header != "of all" ||
+				attrs["client_id"] != "shop" || attrs["troupe.node.id"] != "7" {
 				t.Errorf("%s: %+v", protocol, got)
 			}
 		case <-time.After(time.Minute):
@@ -120,7 +124,8 @@ func TestForwarderDropsWhenQueueFull(t *testing.T) {
 		t.Error(err)
 	}
 	if dropped, failed := f.LostPushes(); dropped+failed != 30 || called.Load() == 0 {
-		t.Errorf("got %d dropped, %d failed and %d calls, want 30 lost pushes and at least 1 call", dropped, failed, called.Load())
+		t.Errorf("got %d dropped, %d failed and %d calls, want 30 lost pushes and at least 1 call",
+			dropped, failed, called.Load())
 	}
 }
 

@@ -23,14 +23,26 @@ func javaClientMetrics(t testing.TB, names ...string) []byte {
 	t.Helper()
 	data := &metrics.MetricsData{}
 	for _, name := range names {
-		point := &metrics.NumberDataPoint{Attributes: []*common.KeyValue{stringAttribute("topic", "t")}, Value: &metrics.NumberDataPoint_AsInt{AsInt: 5}}
+		point := &metrics.NumberDataPoint{
+			Attributes: []*common.KeyValue{stringAttribute("topic", "t")},
+			Value:      &metrics.NumberDataPoint_AsInt{AsInt: 5},
+		}
 		data.ResourceMetrics = append(data.ResourceMetrics, &metrics.ResourceMetrics{
-			Resource: &resource.Resource{Attributes: []*common.KeyValue{stringAttribute("group_id", "g"), stringAttribute("client_id", "somebody else")}},
+			Resource: &resource.Resource{
+				Attributes: []*common.KeyValue{
+					stringAttribute("group_id", "g"), stringAttribute("client_id", "somebody else"),
+				},
+			},
 			ScopeMetrics: []*metrics.ScopeMetrics{{Metrics: []*metrics.Metric{
-				{Name: name, Data: &metrics.Metric_Sum{Sum: &metrics.Sum{DataPoints: []*metrics.NumberDataPoint{point}}}},
-				{Name: name, Data: &metrics.Metric_Histogram{Histogram: &metrics.Histogram{DataPoints: []*metrics.HistogramDataPoint{
-					{BucketCounts: []uint64{1, 2}, ExplicitBounds: []float64{3}},
-				}}}},
+				{
+					Name: name,
+					Data: &metrics.Metric_Sum{Sum: &metrics.Sum{DataPoints: []*metrics.NumberDataPoint{point}}},
+				},
+				{Name: name, Data: &metrics.Metric_Histogram{
+					Histogram: &metrics.Histogram{DataPoints: []*metrics.HistogramDataPoint{
+						{BucketCounts: []uint64{1, 2}, ExplicitBounds: []float64{3}},
+					}},
+				}},
 			}}},
 		})
 	}
@@ -51,7 +63,8 @@ func resourceAttributes(r *metrics.ResourceMetrics) map[string]string {
 }
 
 func TestAddClientAttributes(t *testing.T) {
-	b, err := addClientAttributes(javaClientMetrics(t, "a", "b"), []clientmetrics.Attribute{{Name: "client_id", Value: "shop"}, {Name: "principal"}})
+	b, err := addClientAttributes(javaClientMetrics(t, "a", "b"),
+		[]clientmetrics.Attribute{{Name: "client_id", Value: "shop"}, {Name: "principal"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +76,8 @@ func TestAddClientAttributes(t *testing.T) {
 		t.Fatalf("%v", got)
 	}
 	attrs := resourceAttributes(got.ResourceMetrics[0])
-	if len(attrs) != 2 || attrs["client_id"] != "shop" || attrs["group_id"] != "g" || got.ResourceMetrics[0].ScopeMetrics[1].Metrics[0].Name != "b" {
+	if len(attrs) != 2 || attrs["client_id"] != "shop" || attrs["group_id"] != "g" ||
+		got.ResourceMetrics[0].ScopeMetrics[1].Metrics[0].Name != "b" {
 		t.Errorf("%v", got)
 	}
 }
@@ -71,9 +85,13 @@ func TestAddClientAttributes(t *testing.T) {
 // Decoders skip a field with the wrong wire type, so such a field must not hide an attribute's key.
 func TestAddClientAttributesPreventsSpoofing(t *testing.T) {
 	spoofed := stringAttribute("principal", "User:admin")
-	spoofed.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, fieldKey, protowire.VarintType), 0))
+	spoofed.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, fieldKey, protowire.VarintType),
+		0))
 	b, _ := proto.Marshal(&metrics.MetricsData{ResourceMetrics: []*metrics.ResourceMetrics{
-		{Resource: &resource.Resource{Attributes: []*common.KeyValue{spoofed}}, ScopeMetrics: []*metrics.ScopeMetrics{{}}},
+		{
+			Resource:     &resource.Resource{Attributes: []*common.KeyValue{spoofed}},
+			ScopeMetrics: []*metrics.ScopeMetrics{{}},
+		},
 	}})
 	b, err := addClientAttributes(b, []clientmetrics.Attribute{{Name: "principal", Value: "User:guest"}})
 	got := &metrics.MetricsData{}
@@ -90,7 +108,8 @@ func TestAddClientAttributesLimitsGrowth(t *testing.T) {
 	data := &metrics.MetricsData{}
 	for i := range 10_000 {
 		data.ResourceMetrics = append(data.ResourceMetrics, &metrics.ResourceMetrics{
-			Resource: &resource.Resource{DroppedAttributesCount: uint32(i % 2)}, ScopeMetrics: []*metrics.ScopeMetrics{{}},
+			Resource:     &resource.Resource{DroppedAttributesCount: uint32(i % 2)},
+			ScopeMetrics: []*metrics.ScopeMetrics{{}},
 		})
 	}
 	b, _ := proto.Marshal(data)

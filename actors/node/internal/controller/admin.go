@@ -24,7 +24,11 @@ type ClusterStatus struct {
 
 // Cluster returns the cluster status from the supervisor on the metadata leader.
 func (o *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
-	s := ClusterStatus{ClusterID: o.nodeCtx.Image().ClusterID, MetaLeader: o.nodeCtx.MetaLeader(), Lost: o.ReplicaMgr.Lost()}
+	s := ClusterStatus{
+		ClusterID:  o.nodeCtx.Image().ClusterID,
+		MetaLeader: o.nodeCtx.MetaLeader(),
+		Lost:       o.ReplicaMgr.Lost(),
+	}
 	err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
 		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
@@ -61,8 +65,9 @@ func (o *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsRetired(id, node.Incarnation) {
 		if len(image.RetiredIncarnations[id]) > 0 && o.nodeCtx.Alive(id) { // probably a repeated request
-			r.Consequences = append(r.Consequences, fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
-				"be declared lost too", id))
+			r.Consequences = append(r.Consequences,
+				fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
+					"be declared lost too", id))
 		}
 		r.Consequences = append(r.Consequences, health.DiskLossImpact(image, id)...)
 	}

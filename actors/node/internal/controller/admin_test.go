@@ -20,13 +20,15 @@ func TestPlanReplacementWarnsIfNodeRejoined(t *testing.T) {
 		want    string
 	}{
 		{metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 2}}, ""},
-		{metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 2, Incarnation: 22}}}, "node 2 has rejoined with a new disk"},
+		{metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 2, Incarnation: 22}}},
+			"node 2 has rejoined with a new disk"},
 	} {
 		if r, err := submit(t.Context(), step.command); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
 		r, err := o.PlanReplacement(2)
-		if got := strings.Join(r.Consequences, ", "); err != nil || (got == "") != (step.want == "") || !strings.Contains(got, step.want) {
+		if got := strings.Join(r.Consequences, ", "); err != nil || (got == "") != (step.want == "") ||
+			!strings.Contains(got, step.want) {
 			t.Errorf("got %q, %v, want %q", got, err, step.want)
 		}
 	}

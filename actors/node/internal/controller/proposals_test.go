@@ -42,7 +42,12 @@ func TestProposalBudgetLimitsPendingCommands(t *testing.T) {
 
 // With an exhausted budget, peers get a retriable response and local clients get the reason.
 func TestSubmitRejectedWhenBudgetExhausted(t *testing.T) {
-	op := &Controller{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)}), proposals: proposalBudget{maxBytes: 1, bytes: 1}}
+	op := &Controller{
+		nodeCtx: nodectx.New(nodectx.Options{
+			ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler),
+		}),
+		proposals: proposalBudget{maxBytes: 1, bytes: 1},
+	}
 	c := metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "x"}}
 	body, err := c.Encode()
 	if err != nil {

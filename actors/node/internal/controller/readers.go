@@ -49,7 +49,8 @@ func (o *Controller) Promote(ctx context.Context, topic string, partition int32,
 		if r.Node == node && role == metadata.Reader {
 			role, found = metadata.Voter, true
 		}
-		c.Targets, c.ExpectedReplicas = append(c.Targets, metadata.Target{Node: r.Node, Role: role}), append(c.ExpectedReplicas, r.ID)
+		c.Targets, c.ExpectedReplicas =
+			append(c.Targets, metadata.Target{Node: r.Node, Role: role}), append(c.ExpectedReplicas, r.ID)
 	}
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)
@@ -93,14 +94,23 @@ func (o *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus, 
 		l := o.Leaders.LeaderOf(p.RaftGroup)
 		s, _ := o.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		for _, r := range p.Replicas {
-			status := ReplicaStatus{Partition: p.Index, Node: r.Node, Replica: r.ID, Role: "voter", Up: o.nodeCtx.Alive(r.Node), Pending: r.Pending, Lag: -1}
+			status := ReplicaStatus{
+				Partition: p.Index,
+				Node:      r.Node,
+				Replica:   r.ID,
+				Role:      "voter",
+				Up:        o.nodeCtx.Alive(r.Node),
+				Pending:   r.Pending,
+				Lag:       -1,
+			}
 			switch {
 			case r.Role == metadata.Reader:
 				status.Role = "reader"
 			case l.Known && l.Node == r.Node:
 				status.Role = "leader"
 			}
-			if i := slices.IndexFunc(s.Members, func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
+			if i := slices.IndexFunc(s.Members,
+				func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
 				m := s.Members[i]
 				status.Lag, status.BehindMS = int64(m.Lag), m.LagTime.Milliseconds()
 				status.InSync = m.RecentActive && m.Lag <= maxInSyncLagEntries || slices.Contains(l.InSync, r.Node)

@@ -31,7 +31,8 @@ func (o *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID) (
 	}
 	image := o.nodeCtx.Image() // read after Survivors: just after startup the image lacks nodes
 	if slices.Contains(lost, o.nodeCtx.ID) {
-		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost", o.nodeCtx.ID)
+		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost",
+			o.nodeCtx.ID)
 	}
 	if lost, err = validateLostNodes(image, lost, o.nodeCtx.Alive); err != nil {
 		return recovery.Plan{}, err
@@ -46,7 +47,9 @@ func (o *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID) (
 	}
 	p := recovery.NewMetaPlan(image, lost, withoutMeta, survivors)
 	if len(p.Steps) == 0 {
-		return recovery.Plan{}, invalidRequestf("nodes %v lost their metadata replicas and are about to rebuild them: retry later", withoutMeta)
+		return recovery.Plan{},
+			invalidRequestf("nodes %v lost their metadata replicas and are about to rebuild them: retry later",
+				withoutMeta)
 	}
 	return p, nil
 }
@@ -58,7 +61,9 @@ func invalidRequestf(format string, args ...any) error {
 
 // collectSurvivors queries all peers that are not lost for their replicas. withoutMeta lists the
 // live nodes that have lost their metadata replica.
-func (o *Controller) collectSurvivors(ctx context.Context, image *metadata.Image, lost []metadata.NodeID) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, _ error) {
+func (o *Controller) collectSurvivors(
+	ctx context.Context, image *metadata.Image, lost []metadata.NodeID,
+) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, _ error) {
 	for id := range image.Nodes {
 		if id == o.nodeCtx.ID || slices.Contains(lost, id) {
 			continue
@@ -66,18 +71,21 @@ func (o *Controller) collectSurvivors(ctx context.Context, image *metadata.Image
 		remote, err := replicamgr.SurvivorsRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
 		switch {
 		case err == nil && !slices.ContainsFunc(remote, isInitializedMetaReplica):
-			return nil, nil, invalidRequestf("node %d has no metadata yet and cannot list its replicas: restart it with this "+
-				"node's version or, if its disk is permanently lost, stop it and list it as lost", id)
+			return nil, nil,
+				invalidRequestf("node %d has no metadata yet and cannot list its replicas: restart it with this "+
+					"node's version or, if its disk is permanently lost, stop it and list it as lost", id)
 		case err == nil:
 			survivors = append(survivors, remote...)
 		case !errors.As(err, new(*transport.RemoteError)):
-			return nil, nil, invalidRequestf("node %d is unreachable but not listed as lost: start it, because it may have the "+
-				"latest data, or list it as lost (%v)", id, err)
+			return nil, nil,
+				invalidRequestf("node %d is unreachable but not listed as lost: start it, because it may have the "+
+					"latest data, or list it as lost (%v)", id, err)
 		case o.hasLostMetadata(ctx, id):
 			withoutMeta = append(withoutMeta, id)
 		default:
-			return nil, nil, invalidRequestf("node %d cannot list its replicas yet (%v): if its disk is permanently lost, stop it "+
-				"and list it as lost", id, err)
+			return nil, nil,
+				invalidRequestf("node %d cannot list its replicas yet (%v): if its disk is permanently lost, stop it "+
+					"and list it as lost", id, err)
 		}
 	}
 	return survivors, withoutMeta, nil
@@ -98,16 +106,21 @@ func (o *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) bo
 // validateLostNodes returns the named nodes that are down, and rejects unknown or live nodes. A
 // node that an earlier recovery declared lost and that has rejoined with a new disk is treated as a
 // survivor; rejecting it would prevent resuming an interrupted recovery.
-func validateLostNodes(i *metadata.Image, named []metadata.NodeID, alive func(metadata.NodeID) bool) (lost []metadata.NodeID, _ error) {
+func validateLostNodes(
+	i *metadata.Image, named []metadata.NodeID, alive func(metadata.NodeID) bool,
+) (lost []metadata.NodeID, _ error) {
 	for _, id := range named {
-		previouslyLost := slices.ContainsFunc(i.Recoveries, func(r metadata.Recovery) bool { return slices.Contains(r.Lost, id) })
+		previouslyLost := slices.ContainsFunc(i.Recoveries, func(r metadata.Recovery) bool {
+			return slices.Contains(r.Lost, id)
+		})
 		switch {
 		case i.Nodes[id] == nil:
 			return nil, protocol.Errorf(kerr.InvalidRequest, "node %d does not exist in the cluster", id)
 		case !alive(id):
 			lost = append(lost, id)
 		case !previouslyLost:
-			return nil, protocol.Errorf(kerr.InvalidRequest, "node %d is up: a node declared lost must never rejoin, so stop it permanently first", id)
+			return nil, protocol.Errorf(kerr.InvalidRequest,
+				"node %d is up: a node declared lost must never rejoin, so stop it permanently first", id)
 		}
 	}
 	return lost, nil
@@ -124,7 +137,8 @@ func (o *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id str
 	case len(p.Steps) == 0:
 		return p, protocol.Errorf(kerr.InvalidRequest, "nothing to recover: every remaining partition has a quorum")
 	case p.ID != id:
-		return p, protocol.Errorf(kerr.InvalidRequest, "cluster state changed since the plan was created: review the plan again")
+		return p, protocol.Errorf(kerr.InvalidRequest,
+			"cluster state changed since the plan was created: review the plan again")
 	}
 	return p, o.runRecovery(ctx, p, o.Submit)
 }
@@ -149,7 +163,8 @@ func (o *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit su
 	if !o.nodeCtx.StartTask(func() {
 		defer close(done)
 		defer o.recovering.Store(false)
-		timeoutCtx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, baseRecoveryTimeout+time.Duration(len(p.Steps))*recoveryTimeoutPerGroup)
+		timeoutCtx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context,
+			baseRecoveryTimeout+time.Duration(len(p.Steps))*recoveryTimeoutPerGroup)
 		defer cancel()
 		if failed = o.executePlan(timeoutCtx, p, submit); failed != nil {
 			o.nodeCtx.Log.Error("recovery incomplete", "error", failed)
@@ -158,7 +173,8 @@ func (o *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit su
 		return nodectx.ErrStopping
 	}
 	if o.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
-		return protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for the recovery, which continues in the background: review the plan again later")
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"timed out waiting for the recovery, which continues in the background: review the plan again later")
 	}
 	return failed
 }
@@ -204,26 +220,33 @@ func (o *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metadat
 	if err := o.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 		return err
 	}
-	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(), func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {
+	if err := o.nodeCtx.WaitUntil(ctx, o.Leaders.Updates(),
+		func() bool { return o.nodeCtx.MetaLeader() >= 0 }); err != nil {
 		return err
 	}
 	timeoutCtx, cancel := o.nodeCtx.Timeout(ctx, recoveryRecordTimeout)
 	defer cancel()
 	// On timeout, commitRecoveryRecord submits the record.
-	_ = o.nodeCtx.WaitUntil(timeoutCtx, &o.nodeCtx.ImageChanged, func() bool { return hasRecoveryRecord(o.nodeCtx.Image(), r) })
+	_ = o.nodeCtx.WaitUntil(timeoutCtx, &o.nodeCtx.ImageChanged, func() bool {
+		return hasRecoveryRecord(o.nodeCtx.Image(), r)
+	})
 	return nil
 }
 
 // hasRecoveryRecord reports whether the image contains r.
 func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
-	return slices.ContainsFunc(i.Recoveries, func(other metadata.Recovery) bool { return other.At == r.At && slices.Equal(other.Lost, r.Lost) })
+	return slices.ContainsFunc(i.Recoveries, func(other metadata.Recovery) bool {
+		return other.At == r.At && slices.Equal(other.Lost, r.Lost)
+	})
 }
 
 // newRecoveryRecord returns the metadata record for a plan.
 func (o *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
 	r := metadata.Recovery{At: o.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Gone: p.Unrecoverable}
 	for _, s := range p.Steps {
-		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark})
+		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{
+			RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark,
+		})
 	}
 	return r
 }

@@ -51,7 +51,9 @@ func registerNodes(t *testing.T, nodeCtx *nodectx.Node) submitFunc {
 		return r.(metadata.Result), nil
 	}
 	for id := range metadata.NodeID(3) {
-		r, err := commit(t.Context(), metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id + 1)}}})
+		r, err := commit(t.Context(), metadata.Command{
+			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: uint64(id + 1)}},
+		})
 		if err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
@@ -68,14 +70,21 @@ func TestRecoveryContinuesAfterRequestCanceled(t *testing.T) {
 	callerReturned := make(chan struct{})
 	h := &slowReplicaManager{cancel: cancel, callerReturned: callerReturned}
 	o := New(nodeCtx, Options{ReplicaMgr: h})
-	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: 256, Name: "t-0"}, {RaftGroup: 257, Name: "t-1"}, {RaftGroup: 258, Name: "t-2"}}}
+	p := recovery.Plan{
+		Lost: []metadata.NodeID{2, 3},
+		Steps: []recovery.Step{
+			{RaftGroup: 256, Name: "t-0"}, {RaftGroup: 257, Name: "t-1"}, {RaftGroup: 258, Name: "t-2"},
+		},
+	}
 	if err := o.runRecovery(ctx, p, submit); err == nil {
 		t.Error("runRecovery succeeded with a step still pending")
 	}
 	close(callerReturned)
 	nodeCtx.WaitForTasks()
-	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) || !slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.RetiredIncarnations, len(i.Recoveries))
+	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) ||
+		!slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record",
+			i.RetiredIncarnations, len(i.Recoveries))
 	}
 	if h.forced != len(p.Steps) {
 		t.Errorf("recovered %d Raft groups, want %d", h.forced, len(p.Steps))
@@ -99,7 +108,10 @@ func TestRecoveryRecordIsAtomicWithMetadataRecovery(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	submit := registerNodes(t, nodeCtx)
 	h := &crashingReplicaManager{}
-	p := recovery.Plan{Lost: []metadata.NodeID{2, 3}, Steps: []recovery.Step{{RaftGroup: metadata.MetaRaftGroup, Name: "__meta"}, {RaftGroup: 256, Name: "t-0"}}}
+	p := recovery.Plan{
+		Lost:  []metadata.NodeID{2, 3},
+		Steps: []recovery.Step{{RaftGroup: metadata.MetaRaftGroup, Name: "__meta"}, {RaftGroup: 256, Name: "t-0"}},
+	}
 	if err := New(nodeCtx, Options{ReplicaMgr: h}).runRecovery(t.Context(), p, submit); err == nil {
 		t.Error("runRecovery succeeded, want an error")
 	}
@@ -113,8 +125,10 @@ func TestRecoveryRecordIsAtomicWithMetadataRecovery(t *testing.T) {
 			t.Fatal(err, r.Err)
 		}
 	}
-	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) || !slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
-		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record", i.RetiredIncarnations, len(i.Recoveries))
+	if i := nodeCtx.Image(); !slices.Equal(i.RetiredIncarnations[2], []uint64{2}) ||
+		!slices.Equal(i.RetiredIncarnations[3], []uint64{3}) || len(i.Recoveries) != 1 {
+		t.Errorf("got lost disks %v and %d records, want nodes 2 and 3 and 1 record",
+			i.RetiredIncarnations, len(i.Recoveries))
 	}
 }
 
@@ -127,7 +141,8 @@ func TestValidateLostNodesSkipsRejoinedNode(t *testing.T) {
 		t.Error("live node was accepted as lost")
 	}
 	image.Recoveries = []metadata.Recovery{{Lost: []metadata.NodeID{2, 3}}}
-	if lost, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err != nil || !slices.Equal(lost, []metadata.NodeID{3}) {
+	if lost, err := validateLostNodes(image, []metadata.NodeID{2, 3}, up); err != nil ||
+		!slices.Equal(lost, []metadata.NodeID{3}) {
 		t.Errorf("got lost nodes %v, %v; want [3]", lost, err)
 	}
 }
@@ -150,7 +165,18 @@ func (l *fakeSurvivors) Call(context.Context, metadata.NodeID, string, []byte) (
 
 // onlyMeta returns the survivor list of a node that has only a metadata replica.
 func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
-	return []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: r, Node: n, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: []storage.ReplicaID{r}}}
+	return []recovery.Survivor{
+		{
+			RaftGroup: metadata.MetaRaftGroup,
+			Replica:   r,
+			Node:      n,
+			Term:      4,
+			LastTerm:  4,
+			Last:      9,
+			Commit:    9,
+			Voters:    []storage.ReplicaID{r},
+		},
+	}
 }
 
 // An older node with a blank metadata replica has not opened or reported its other replicas, which
@@ -158,11 +184,28 @@ func onlyMeta(r storage.ReplicaID, n metadata.NodeID) []recovery.Survivor {
 func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 	all := []storage.ReplicaID{2, 3, 4}
 	l := &fakeSurvivors{
-		local:  []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: all, CommittedVoters: all}},
+		local: []recovery.Survivor{
+			{
+				RaftGroup:       metadata.MetaRaftGroup,
+				Replica:         2,
+				Node:            1,
+				Term:            4,
+				LastTerm:        4,
+				Last:            9,
+				Commit:          9,
+				Voters:          all,
+				CommittedVoters: all,
+			},
+		},
 		remote: []recovery.Survivor{{RaftGroup: metadata.MetaRaftGroup, Replica: 9, Node: 2}},
 		down:   3,
 	}
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Log:       slog.New(slog.DiscardHandler),
+		Transport: l,
+	})
 	registerNodes(t, nodeCtx)
 	o := New(nodeCtx, Options{ReplicaMgr: l})
 	if p, err := o.PlanRecovery(t.Context(), []metadata.NodeID{3}); err == nil {
@@ -178,8 +221,28 @@ func TestPlanRecoveryRejectsPeerWithBlankMetadata(t *testing.T) {
 // cannot win an election, so recovery must work without any lost node.
 func TestPlanRecoveryForLostReplicaOnLiveNode(t *testing.T) {
 	pair := []storage.ReplicaID{10, 20}
-	l := &fakeSurvivors{remote: onlyMeta(3, 2), local: []recovery.Survivor{{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, CommittedVoters: pair}}}
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: l})
+	l := &fakeSurvivors{
+		remote: onlyMeta(3, 2),
+		local: []recovery.Survivor{
+			{
+				RaftGroup:       300,
+				Replica:         10,
+				Node:            1,
+				Term:            4,
+				LastTerm:        4,
+				Last:            9,
+				Commit:          9,
+				Voters:          pair,
+				CommittedVoters: pair,
+			},
+		},
+	}
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Log:       slog.New(slog.DiscardHandler),
+		Transport: l,
+	})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{
@@ -210,21 +273,51 @@ func (b *metaLostPeer) Call(_ context.Context, _ metadata.NodeID, method string,
 func TestPlanRecoveryForLostMetadataReplica(t *testing.T) {
 	metas, pair := []storage.ReplicaID{2, 3}, []storage.ReplicaID{10, 20}
 	b := &metaLostPeer{fakeSurvivors{local: []recovery.Survivor{
-		{RaftGroup: metadata.MetaRaftGroup, Replica: 2, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: metas, CommittedVoters: metas},
-		{RaftGroup: 300, Replica: 10, Node: 1, Term: 4, LastTerm: 4, Last: 9, Commit: 9, Voters: pair, CommittedVoters: pair},
+		{
+			RaftGroup:       metadata.MetaRaftGroup,
+			Replica:         2,
+			Node:            1,
+			Term:            4,
+			LastTerm:        4,
+			Last:            9,
+			Commit:          9,
+			Voters:          metas,
+			CommittedVoters: metas,
+		},
+		{
+			RaftGroup:       300,
+			Replica:         10,
+			Node:            1,
+			Term:            4,
+			LastTerm:        4,
+			Last:            9,
+			Commit:          9,
+			Voters:          pair,
+			CommittedVoters: pair,
+		},
 	}}}
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Transport: b})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Log:       slog.New(slog.DiscardHandler),
+		Transport: b,
+	})
 	i := metadata.NewMachine().Image()
 	i.Nodes[1], i.Nodes[2] = &metadata.Node{ID: 1}, &metadata.Node{ID: 2}
-	i.Meta = &metadata.Partition{RaftGroup: metadata.MetaRaftGroup, Replicas: []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}}}
+	i.Meta = &metadata.Partition{
+		RaftGroup: metadata.MetaRaftGroup,
+		Replicas:  []metadata.Replica{{ID: 2, Node: 1}, {ID: 3, Node: 2}},
+	}
 	i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{
 		{Topic: "t", RaftGroup: 300, Replicas: []metadata.Replica{{ID: 10, Node: 1}, {ID: 20, Node: 2}}},
 		{Topic: "t", RaftGroup: 301, Index: 1, Replicas: []metadata.Replica{{ID: 21, Node: 2}}},
 	}}
-	i.RaftGroups[300], i.RaftGroups[301] = metadata.RaftGroupRef{Topic: "t"}, metadata.RaftGroupRef{Topic: "t", Partition: 1}
+	i.RaftGroups[300], i.RaftGroups[301] =
+		metadata.RaftGroupRef{Topic: "t"}, metadata.RaftGroupRef{Topic: "t", Partition: 1}
 	nodeCtx.SetImage(i)
 	p, err := New(nodeCtx, Options{ReplicaMgr: b}).PlanRecovery(t.Context(), nil)
-	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup || !slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Unrecoverable) > 0 {
+	if err != nil || len(p.Steps) != 1 || p.Steps[0].RaftGroup != metadata.MetaRaftGroup ||
+		!slices.Equal(p.Steps[0].Lost, metas[1:]) || len(p.Lost)+len(p.Unrecoverable) > 0 {
 		t.Errorf("%+v, %v", p, err)
 	}
 	if i.Meta.Replicas[1].Lost {

@@ -22,13 +22,19 @@ const (
 // structures that the images share.
 func imageSizeDelta(before, after *metadata.Image) int {
 	return mapSizeDelta(before.Topics, after.Topics, func(a, b *metadata.Topic) bool { return a == b }, topicSize) +
-		mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap, func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
+		mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap,
+			func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
 		mapSizeDelta(before.GroupConfigs, after.GroupConfigs, isSameMap, settingsSize) +
 		mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize) +
-		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int { return sum(list, aclSize) }) +
-		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize, func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
-		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength, func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) }) +
-		mapSizeDelta(before.Tokens, after.Tokens, hasConstantSize, func(_ string, t metadata.Token) int { return tokenSize(t) })
+		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int {
+			return sum(list, aclSize)
+		}) +
+		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize,
+			func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
+		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength,
+			func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) }) +
+		mapSizeDelta(before.Tokens, after.Tokens, hasConstantSize,
+			func(_ string, t metadata.Token) int { return tokenSize(t) })
 }
 
 // mapSizeDelta returns the estimated size of after minus that of before. same reports whether two
@@ -116,11 +122,13 @@ func quotaSize(e metadata.QuotaEntity) int {
 }
 
 func credentialSize(c metadata.Credential) int {
-	return entityBytes + jsonStringSize(c.User) + base64.StdEncoding.EncodedLen(len(c.Salt)+len(c.StoredKey)+len(c.ServerKey))
+	return entityBytes + jsonStringSize(c.User) +
+		base64.StdEncoding.EncodedLen(len(c.Salt)+len(c.StoredKey)+len(c.ServerKey))
 }
 
 func tokenSize(t metadata.Token) int {
-	return entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) + sum(t.Renewers, jsonStringSize)
+	return entityBytes + jsonStringSize(t.ID) + jsonStringSize(t.Owner) + jsonStringSize(t.Requester) +
+		sum(t.Renewers, jsonStringSize)
 }
 
 // jsonStringSize returns the encoded size of s, including quotes and a separator.

@@ -40,7 +40,10 @@ func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (
 		s.trackConfigChange(resource, -1)
 		return nil, err
 	}
-	return func() { s.release(growth); s.trackConfigChange(resource, -1) }, nil
+	return func() {
+		s.release(growth)
+		s.trackConfigChange(resource, -1)
+	}, nil
 }
 
 // configResource returns a map key for the resource whose settings c changes, or nil if c changes
@@ -90,8 +93,9 @@ func (s *sizeLimiter) reserve(growth int, image func() *metadata.Image) *protoco
 	s.imageBytes += imageSizeDelta(cmp.Or(s.measured, &metadata.Image{}), current)
 	s.measured = current
 	if n := s.imageBytes + s.pendingBytes + growth; n > maxMetadataBytes {
-		return protocol.Errorf(kerr.PolicyViolation, "The cluster metadata would grow to %d bytes, exceeding the limit of %d bytes: delete "+
-			"topics, settings, ACLs, quotas, users or tokens first", n, maxMetadataBytes)
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster metadata would grow to %d bytes, exceeding the limit of %d bytes: delete "+
+				"topics, settings, ACLs, quotas, users or tokens first", n, maxMetadataBytes)
 	}
 	s.pendingBytes += growth
 	return nil
@@ -124,7 +128,8 @@ func commandGrowth(i *metadata.Image, c *metadata.Command) int {
 	case c.AlterConfigs != nil && c.AlterConfigs.Node != nil:
 		return settingsGrowth("", i.NodeConfigs[*c.AlterConfigs.Node], c.AlterConfigs.Set, c.AlterConfigs.Replace)
 	case c.AlterGroup != nil:
-		return settingsGrowth(c.AlterGroup.Group, i.GroupConfigs[c.AlterGroup.Group], c.AlterGroup.Set, c.AlterGroup.Replace)
+		return settingsGrowth(c.AlterGroup.Group, i.GroupConfigs[c.AlterGroup.Group], c.AlterGroup.Set,
+			c.AlterGroup.Replace)
 	case c.AlterClientMetrics != nil:
 		m := c.AlterClientMetrics
 		return settingsGrowth(m.Name, i.ClientMetrics[m.Name], m.Set, m.Replace)

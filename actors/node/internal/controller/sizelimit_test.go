@@ -32,33 +32,80 @@ func samples(name string) []sample {
 	quota := func(rate *float64) command {
 		return command{AlterClientQuotas: &metadata.AlterClientQuotas{Entries: []metadata.QuotaChange{{
 			Entity: metadata.QuotaEntity{User: name, ClientID: name},
-			Set:    map[string]*float64{"producer_byte_rate": rate, "consumer_byte_rate": rate, "request_percentage": rate, "controller_mutation_rate": rate},
+			Set: map[string]*float64{
+				"producer_byte_rate":       rate,
+				"consumer_byte_rate":       rate,
+				"request_percentage":       rate,
+				"controller_mutation_rate": rate,
+			},
 		}}}}
 	}
-	user := metadata.Credential{User: name, Mechanism: sasl.ScramSHA512, Salt: make([]byte, 1024), StoredKey: key, ServerKey: key, Iterations: 4096}
-	token := metadata.Token{ID: "id", Owner: name, Requester: name, Renewers: strings.Split(name, ""), Issued: 1 << 62, Expires: 1 << 62, MaxExpiry: 1 << 62}
+	user := metadata.Credential{
+		User:       name,
+		Mechanism:  sasl.ScramSHA512,
+		Salt:       make([]byte, 1024),
+		StoredKey:  key,
+		ServerKey:  key,
+		Iterations: 4096,
+	}
+	token := metadata.Token{
+		ID:        "id",
+		Owner:     name,
+		Requester: name,
+		Renewers:  strings.Split(name, ""),
+		Issued:    1 << 62,
+		Expires:   1 << 62,
+		MaxExpiry: 1 << 62,
+	}
 	gone := command{DeleteTopic: &metadata.DeleteTopic{ID: id}}
 	return []sample{
-		{"a topic", command{CreateTopic: &metadata.CreateTopic{Name: strings.Repeat("t", 249), ID: id, Placement: places, Configs: map[string]string{"b": name}}}, gone},
+		{"a topic", command{
+			CreateTopic: &metadata.CreateTopic{
+				Name:      strings.Repeat("t", 249),
+				ID:        id,
+				Placement: places,
+				Configs:   map[string]string{"b": name},
+			},
+		}, gone},
 		{"partitions", command{CreatePartitions: &metadata.CreatePartitions{ID: id, From: 3, Placement: places}}, gone},
 		{
-			"a replica", command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: raftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}, {Node: 3, Role: metadata.Reader}}}},
-			command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: raftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
+			"a replica", command{
+				AlterReplicas: &metadata.AlterReplicas{
+					RaftGroup: raftGroup,
+					Targets:   []metadata.Target{{Node: 1}, {Node: 2}, {Node: 3, Role: metadata.Reader}},
+				},
+			},
+			command{
+				AlterReplicas: &metadata.AlterReplicas{
+					RaftGroup: raftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2}},
+				},
+			},
 		},
-		{"a topic's setting", command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Set: set}}, command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Replace: true}}},
-		{"a node's setting", command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: set}}, command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: unset}}},
-		{"a group's setting", command{AlterGroup: &metadata.AlterGroup{Group: name, Set: set}}, command{AlterGroup: &metadata.AlterGroup{Group: name, Set: unset}}},
+		{"a topic's setting", command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Set: set}},
+			command{AlterConfigs: &metadata.AlterConfigs{Topic: &id, Replace: true}}},
+		{"a node's setting", command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: set}},
+			command{AlterConfigs: &metadata.AlterConfigs{Node: &node, Set: unset}}},
+		{"a group's setting", command{AlterGroup: &metadata.AlterGroup{Group: name, Set: set}},
+			command{AlterGroup: &metadata.AlterGroup{Group: name, Set: unset}}},
 		{
 			"a subscription", command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: set}},
 			command{AlterClientMetrics: &metadata.AlterClientMetrics{Name: name, Set: unset}},
 		},
-		{"an ACL", command{CreateACLs: &metadata.CreateACLs{ACLs: acls}}, command{DeleteACLs: &metadata.DeleteACLs{ACLs: acls}}},
+		{"an ACL", command{CreateACLs: &metadata.CreateACLs{ACLs: acls}},
+			command{DeleteACLs: &metadata.DeleteACLs{ACLs: acls}}},
 		{"a quota", quota(&rate), quota(nil)},
 		{
-			"a user", command{AlterCredentials: &metadata.AlterCredentials{Set: []metadata.Credential{user}, Secret: key[:16]}},
-			command{AlterCredentials: &metadata.AlterCredentials{Delete: []metadata.CredentialKey{{User: name, Mechanism: user.Mechanism}}}},
+			"a user", command{
+				AlterCredentials: &metadata.AlterCredentials{Set: []metadata.Credential{user}, Secret: key[:16]},
+			},
+			command{
+				AlterCredentials: &metadata.AlterCredentials{
+					Delete: []metadata.CredentialKey{{User: name, Mechanism: user.Mechanism}},
+				},
+			},
 		},
-		{"a token", command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{token}}}, command{AlterTokens: &metadata.AlterTokens{Delete: []string{"id"}}}},
+		{"a token", command{AlterTokens: &metadata.AlterTokens{Create: []metadata.Token{token}}},
+			command{AlterTokens: &metadata.AlterTokens{Delete: []string{"id"}}}},
 	}
 }
 
@@ -78,7 +125,11 @@ func newBootstrappedMachine(t *testing.T) (*metadata.Machine, func(metadata.Comm
 	}
 	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", Levels: metadata.LatestLevels()}})
 	for id := range metadata.NodeID(3) {
-		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: id + 1, Incarnation: 1 << 63, Features: metadata.Features}}})
+		apply(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{
+				Node: metadata.Node{ID: id + 1, Incarnation: 1 << 63, Features: metadata.Features},
+			},
+		})
 	}
 	return m, apply
 }
@@ -87,7 +138,9 @@ func newBootstrappedMachine(t *testing.T) (*metadata.Machine, func(metadata.Comm
 // escaping expands the padding sixfold.
 func isRejectedWhenFull(image *metadata.Image, c metadata.Command) (rejected bool) {
 	full, value := *image, strings.Repeat("<", 32_000)
-	full.NodeConfigs = map[metadata.NodeID]map[string]string{metadata.DefaultNode: image.NodeConfigs[metadata.DefaultNode], 1: {}}
+	full.NodeConfigs = map[metadata.NodeID]map[string]string{
+		metadata.DefaultNode: image.NodeConfigs[metadata.DefaultNode], 1: {},
+	}
 	for n := range 700 {
 		full.NodeConfigs[1][fmt.Sprint(n)] = value
 	}
@@ -121,10 +174,19 @@ func TestFullMetadataAllowsEssentialCommands(t *testing.T) {
 	for name, c := range map[string]metadata.Command{
 		"another password": password,
 		"a shorter value":  {AlterGroup: &metadata.AlterGroup{Group: "name", Set: map[string]*string{"a": new("n")}}},
-		"a move":           {AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup + 1, Targets: []metadata.Target{{Node: 1}, {Node: 2}}}},
-		"a node":           {RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 4}}},
-		"internal topic":   {CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}}}},
-		"producer ids":     metadata.BarrierCommand(),
+		"a move": {
+			AlterReplicas: &metadata.AlterReplicas{
+				RaftGroup: metadata.FirstRaftGroup + 1,
+				Targets:   []metadata.Target{{Node: 1}, {Node: 2}},
+			},
+		},
+		"a node": {RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 4}}},
+		"internal topic": {
+			CreateTopic: &metadata.CreateTopic{
+				Name: metadata.ConsumerOffsets, Internal: true, Placement: [][]metadata.NodeID{{1}},
+			},
+		},
+		"producer ids": metadata.BarrierCommand(),
 	} {
 		if isRejectedWhenFull(m.Image(), c) {
 			t.Errorf("%s was rejected, want accepted", name)
@@ -136,11 +198,30 @@ func TestFullMetadataAllowsEssentialCommands(t *testing.T) {
 func TestFullMetadataAllowsRestoringReplicas(t *testing.T) {
 	m, apply := newBootstrappedMachine(t)
 	one := [][]metadata.NodeID{{1}}
-	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, TargetVoters: 2}})
-	apply(metadata.Command{AlterReplicas: &metadata.AlterReplicas{RaftGroup: metadata.FirstRaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}}}})
-	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: metadata.ConsumerOffsets, ID: metadata.TopicID{2}, Placement: one, Internal: true}})
-	for topic, last := range map[string]metadata.Role{"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter} {
-		fill := metadata.AlterReplicas{RaftGroup: m.Image().Partition(topic, 0).RaftGroup, Targets: []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}}}
+	apply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "read", ID: metadata.TopicID{1}, Placement: one, TargetVoters: 2},
+	})
+	apply(metadata.Command{
+		AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup: metadata.FirstRaftGroup,
+			Targets:   []metadata.Target{{Node: 1}, {Node: 2, Role: metadata.Reader}},
+		},
+	})
+	apply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{
+			Name:      metadata.ConsumerOffsets,
+			ID:        metadata.TopicID{2},
+			Placement: one,
+			Internal:  true,
+		},
+	})
+	for topic, last := range map[string]metadata.Role{
+		"read": metadata.Reader, metadata.ConsumerOffsets: metadata.Voter,
+	} {
+		fill := metadata.AlterReplicas{
+			RaftGroup: m.Image().Partition(topic, 0).RaftGroup,
+			Targets:   []metadata.Target{{Node: 1}, {Node: 3}, {Node: 2, Role: last}},
+		}
 		if isRejectedWhenFull(m.Image(), metadata.Command{AlterReplicas: &fill}) {
 			t.Errorf("restoring replicas of %s was rejected", topic)
 		}
@@ -155,9 +236,11 @@ func TestSizeEstimateBoundsSnapshotGrowth(t *testing.T) {
 		for _, s := range samples(strings.Repeat(char, 80)) {
 			before, size := m.Image(), len(m.Snapshot())
 			apply(s.add)
-			predicted, measured, grown := commandGrowth(before, &s.add), imageSizeDelta(before, m.Image()), len(m.Snapshot())-size
+			predicted, measured, grown :=
+				commandGrowth(before, &s.add), imageSizeDelta(before, m.Image()), len(m.Snapshot())-size
 			if predicted != measured || measured < grown || measured > 2*grown+entityBytes {
-				t.Errorf("%s with %q: predicted %d bytes, measured %d, snapshot grew by %d", s.name, char, predicted, measured, grown)
+				t.Errorf("%s with %q: predicted %d bytes, measured %d, snapshot grew by %d",
+					s.name, char, predicted, measured, grown)
 			}
 		}
 	}

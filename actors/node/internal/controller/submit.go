@@ -51,7 +51,8 @@ func outcomeOf(r replica.CommandResult) outcome {
 }
 
 // errUnknownOutcome means that the client must check whether its change was applied.
-var errUnknownOutcome = protocol.Errorf(kerr.RequestTimedOut, "the metadata leader changed while the change was in flight; check whether it was applied")
+var errUnknownOutcome = protocol.Errorf(kerr.RequestTimedOut,
+	"the metadata leader changed while the change was in flight; check whether it was applied")
 
 // errExpiredBeforeSubmit means that the deadline passed before submission, so the change was not
 // applied.
@@ -95,9 +96,11 @@ func (o *Controller) retryOnLeader(ctx context.Context, attempt func() (outcome,
 // notAcceptedError returns the error for a command that no leader accepted before the deadline.
 func notAcceptedError(full bool) error {
 	if full {
-		return protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for capacity: too many metadata changes are pending")
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"timed out waiting for capacity: too many metadata changes are pending")
 	}
-	return protocol.Errorf(kerr.RequestTimedOut, "timed out waiting for a metadata leader: a majority of the metadata voters must be up")
+	return protocol.Errorf(kerr.RequestTimedOut,
+		"timed out waiting for a metadata leader: a majority of the metadata voters must be up")
 }
 
 func leaderTimeoutError(err error) error {
@@ -204,11 +207,14 @@ func (o *Controller) handleSubmit(_ metadata.NodeID, p proposal, reply func(outc
 
 // waitForApplied blocks until the local image includes the outcome's log index.
 func (o *Controller) waitForApplied(ctx context.Context, got outcome) error {
-	switch err := o.nodeCtx.WaitUntil(ctx, &o.nodeCtx.ImageChanged, func() bool { return o.nodeCtx.Image().Index >= got.Index }); {
+	switch err := o.nodeCtx.WaitUntil(ctx, &o.nodeCtx.ImageChanged, func() bool {
+		return o.nodeCtx.Image().Index >= got.Index
+	}); {
 	case err == nil:
 		return nil
 	case got.Code != 0:
-		return protocol.Errorf(kerr.RequestTimedOut, "nothing was changed (%s), and this node has not applied the result yet", got.Detail)
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"nothing was changed (%s), and this node has not applied the result yet", got.Detail)
 	}
 	return protocol.Errorf(kerr.RequestTimedOut, "the change was committed, but this node has not applied it yet")
 }

@@ -42,7 +42,9 @@ func TestSubmitRejectsExpiredContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	o := New(nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}}), Options{ProposalBytes: 1 << 20})
-	if _, err := o.Submit(ctx, metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errExpiredBeforeSubmit || protocol.Code(err) != kerr.RequestTimedOut.Code {
+	if _, err := o.Submit(ctx,
+		metadata.Command{AlterConfigs: &metadata.AlterConfigs{}}); err != errExpiredBeforeSubmit ||
+		protocol.Code(err) != kerr.RequestTimedOut.Code {
 		t.Errorf("%v", err)
 	}
 }
@@ -54,8 +56,11 @@ func TestWaitForAppliedTimeoutReportsOutcome(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	nodeCtx.SetImage(&metadata.Image{Index: 1})
 	o := New(nodeCtx, Options{ProposalBytes: 1 << 20})
-	for code, want := range map[int16]string{0: "the change was committed", kerr.InvalidRequest.Code: "nothing was changed"} {
-		if err := o.waitForApplied(ctx, outcome{Index: 2, Code: code}); err == nil || !strings.Contains(err.Error(), want) {
+	for code, want := range map[int16]string{
+		0: "the change was committed", kerr.InvalidRequest.Code: "nothing was changed",
+	} {
+		if err := o.waitForApplied(ctx, outcome{Index: 2, Code: code}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("code %d: %v", code, err)
 		}
 	}

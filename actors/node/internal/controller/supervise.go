@@ -101,7 +101,10 @@ func (o *Controller) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Repor
 		raftGroup := ref.RaftGroup
 		if ref.View().Role != replica.Leader {
 			if g := ref.Membership(); g != nil && g.ReceivedIndex > 0 {
-				reports = append(reports, supervisor.Report{RaftGroup: raftGroup, SnapshotProgress: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex}})
+				reports = append(reports, supervisor.Report{
+					RaftGroup:        raftGroup,
+					SnapshotProgress: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex},
+				})
 			}
 			continue
 		}
@@ -126,7 +129,8 @@ func (o *Controller) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, 
 		s = actor.Status()
 	}
 	if s == nil {
-		return supervisor.Status{}, errors.New("this node is not the metadata leader or was only just elected: retry the request")
+		return supervisor.Status{},
+			errors.New("this node is not the metadata leader or was only just elected: retry the request")
 	}
 	return *s, nil
 }

@@ -57,7 +57,8 @@ func (l *Manager) preferredTarget(ref *replica.Ref, now time.Time) storage.Repli
 		return 0
 	}
 	first := ref.Members()[0]
-	if first.Replica == ref.Replica || l.IsIneligible(first.Node) || l.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
+	if first.Replica == ref.Replica || l.IsIneligible(first.Node) ||
+		l.uptimes.uptime(first.Node, now) < minPreferredLeaderUptime {
 		return 0
 	}
 	for _, r := range v.InSync {

@@ -36,7 +36,9 @@ func TestLeaderCachePrunesDeletedGroups(t *testing.T) {
 	l := newLeaderCache(1)
 	image := &metadata.Image{NextRaftGroup: 300}
 	l.updateLocal(leaderView(257, 6))
-	l.updateRemote(2, []announcement{{raftGroup: metadata.MetaRaftGroup, epoch: 6}, {raftGroup: 256, epoch: 6}, {raftGroup: 300, epoch: 6}})
+	l.updateRemote(2, []announcement{
+		{raftGroup: metadata.MetaRaftGroup, epoch: 6}, {raftGroup: 256, epoch: 6}, {raftGroup: 300, epoch: 6},
+	})
 	l.pruneDeleted(image)
 	for s, kept := range map[storage.RaftGroupID]bool{metadata.MetaRaftGroup: true, 256: false, 257: false, 300: true} {
 		if _, ok := l.get(s); ok != kept {

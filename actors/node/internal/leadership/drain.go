@@ -32,7 +32,8 @@ func (l *Manager) Drain(ctx context.Context) error {
 	err := l.transferAll(ctx, &h)
 	now := l.nodeCtx.Now()
 	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !l.isLocalLeader(s) })
-	l.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration, "elapsed", now.Sub(start), "remaining", len(h.pending))
+	l.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration,
+		"elapsed", now.Sub(start), "remaining", len(h.pending))
 	return err
 }
 
@@ -55,7 +56,9 @@ func (l *Manager) announceStopping() {
 
 // drainableLeaders returns the local leaders that have a transfer candidate.
 func (l *Manager) drainableLeaders() []*replica.Ref {
-	return slices.DeleteFunc(l.transferableLeaders(), func(r *replica.Ref) bool { return len(l.transferCandidates(r)) == 0 })
+	return slices.DeleteFunc(l.transferableLeaders(), func(r *replica.Ref) bool {
+		return len(l.transferCandidates(r)) == 0
+	})
 }
 
 // transferCandidates returns the in-sync replicas on other nodes that are not stopping. Replicas on

@@ -44,7 +44,8 @@ func (l *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
 // replica qualifies.
 func (l *Manager) successor(s storage.RaftGroupID, v *replica.View) storage.ReplicaID {
 	for _, m := range l.nodeCtx.Members(s) {
-		if m.Node != l.nodeCtx.ID && slices.Contains(v.InSync, m.Replica) && l.nodeCtx.Alive(m.Node) && !l.IsIneligible(m.Node) {
+		if m.Node != l.nodeCtx.ID && slices.Contains(v.InSync, m.Replica) && l.nodeCtx.Alive(m.Node) &&
+			!l.IsIneligible(m.Node) {
 			return m.Replica
 		}
 	}

@@ -29,7 +29,10 @@ type transferRequest struct {
 func (l *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	ctx, cancel := l.nodeCtx.Timeout(ctx, transferTimeout)
 	defer cancel()
-	transferred := func() bool { leader := l.LeaderOf(s); return leader.Known && leader.Node == to }
+	transferred := func() bool {
+		leader := l.LeaderOf(s)
+		return leader.Known && leader.Node == to
+	}
 	for ctx.Err() == nil {
 		l.requestTransfer(ctx, transferRequest{s, to})
 		waitCtx, cancelWait := l.nodeCtx.Timeout(ctx, transferRetryInterval)
@@ -39,7 +42,8 @@ func (l *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metada
 			return nil
 		}
 	}
-	return protocol.Errorf(kerr.RequestTimedOut, "timed out transferring leadership to node %d: check that it is up and in sync", to)
+	return protocol.Errorf(kerr.RequestTimedOut,
+		"timed out transferring leadership to node %d: check that it is up and in sync", to)
 }
 
 // requestTransfer sends the request to the current leader, which may be local.
@@ -51,7 +55,8 @@ func (l *Manager) requestTransfer(ctx context.Context, t transferRequest) {
 		_, _ = l.handleTransfer(l.nodeCtx.ID, t)
 	default:
 		if _, err := transferRPC.Call(ctx, l.nodeCtx.Transport, leader.Node, t); err != nil {
-			l.nodeCtx.Log.Debug("leadership transfer request failed", "leader", leader.Node, "raft_group", t.RaftGroup, "error", err)
+			l.nodeCtx.Log.Debug("leadership transfer request failed",
+				"leader", leader.Node, "raft_group", t.RaftGroup, "error", err)
 		}
 	}
 }

@@ -72,7 +72,8 @@ func (u *Manager) refreshClusterTime() clusterTime {
 		ahead := local - a.ms
 		u.clockOffsetMS.Store(&ahead)
 	}
-	skewed := a.ok && (local-a.ms > clockSkewWarnThreshold.Milliseconds() || a.ms-local > clockSkewWarnThreshold.Milliseconds())
+	skewed := a.ok &&
+		(local-a.ms > clockSkewWarnThreshold.Milliseconds() || a.ms-local > clockSkewWarnThreshold.Milliseconds())
 	if u.clockSkewed.Swap(skewed) != skewed && skewed {
 		u.nodeCtx.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+
 			"use the time of the majority of nodes",

@@ -20,7 +20,8 @@ func (u *Manager) RunCompaction() {
 	if rate > 0 && rate < unlimitedRate {
 		limiter = &replica.RateLimiter{BytesPerSecond: rate}
 	}
-	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run, u.newCompactionWorker(false, limiter).run)
+	actors.RunConcurrently(u.nodeCtx, u.newCompactionWorker(true, limiter).run,
+		u.newCompactionWorker(false, limiter).run)
 }
 
 // unlimitedRate is the rate in bytes per second at or above which throttling is disabled.
@@ -74,7 +75,8 @@ const (
 // log.cleaner.backoff.ms. It returns false if the node stops.
 func (u *Manager) waitForNextPass() bool {
 	for {
-		remaining := actors.UntilDue(u.nodeCtx.Now(), u.nodeCtx.StartTime, max(u.Settings.Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
+		remaining := actors.UntilDue(u.nodeCtx.Now(), u.nodeCtx.StartTime,
+			max(u.Settings.Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
 		if u.nodeCtx.Wait(min(remaining, backoffRecheckInterval), u.nodeCtx.Stopping) >= 0 {
 			return false
 		}
@@ -84,11 +86,18 @@ func (u *Manager) waitForNextPass() bool {
 	}
 }
 
-func (c *compactionWorker) compactPartition(p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64) {
+func (c *compactionWorker) compactPartition(
+	p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64,
+) {
 	var t replica.MaintenanceResult
 	done := make(chan struct{})
-	ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})
-	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue || c.stillLacksSpace(ref, t.Compaction) {
+	ref.Send(&replica.Maintain{
+		Policy: policy,
+		Now:    now,
+		Done:   func(got replica.MaintenanceResult) { t = got; close(done) },
+	})
+	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue ||
+		c.stillLacksSpace(ref, t.Compaction) {
 		return
 	}
 	if c.MaxCompactionKeys > 0 {
@@ -108,11 +117,14 @@ func (c *compactionWorker) compactPartition(p *metadata.Partition, ref *replica.
 	case c.nodeCtx.Stopped():
 	case errors.As(err, &spaceErr):
 		c.deferred[ref.RaftGroup] = deferredCompaction{t.Compaction, spaceErr.Bytes}
-		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space", "topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
+		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
+			"topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
 	case err != nil:
-		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried", "topic", p.Topic, "partition", p.Index, "error", err)
+		c.nodeCtx.Log.Info("log compaction interrupted; it will be retried",
+			"topic", p.Topic, "partition", p.Index, "error", err)
 	default:
-		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto, "bytes_read", read, "bytes_kept", kept, "elapsed", elapsed)
+		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto,
+			"bytes_read", read, "bytes_kept", kept, "elapsed", elapsed)
 	}
 }
 
@@ -120,7 +132,8 @@ func (c *compactionWorker) compactPartition(p *metadata.Partition, ref *replica.
 // avoids rereading the whole log to compute the output size.
 func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.CompactionPlan) bool {
 	t, ok := c.deferred[ref.RaftGroup]
-	return ok && next.Bytes < t.Bytes+t.Bytes/4 && next.Tombstones == t.Tombstones && !c.hasSpaceFor(ref, t.outputBytes, false)
+	return ok && next.Bytes < t.Bytes+t.Bytes/4 && next.Tombstones == t.Tombstones &&
+		!c.hasSpaceFor(ref, t.outputBytes, false)
 }
 
 // mayCompact reports whether a compaction that started under the given policy deletes only records

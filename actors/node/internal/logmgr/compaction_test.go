@@ -73,7 +73,14 @@ func newTestLeader(t *testing.T, raftGroup storage.RaftGroupID) *testLeader {
 		t.Fatal(err)
 	}
 	ref, err := replica.OpenPartition(replica.Options{
-		RaftGroup: raftGroup, Replica: id, Self: 1, Members: replica.Members{{Replica: id, Node: 1}, {Replica: id + 1, Node: 2}}, State: bootstrap.State, Store: l.store, Node: l, Metrics: new(replica.Metrics),
+		RaftGroup: raftGroup,
+		Replica:   id,
+		Self:      1,
+		Members:   replica.Members{{Replica: id, Node: 1}, {Replica: id + 1, Node: 2}},
+		State:     bootstrap.State,
+		Store:     l.store,
+		Node:      l,
+		Metrics:   new(replica.Metrics),
 	}, func(a *replica.Actor) (replica.Mailbox, error) { l.actor = a; return l.send, nil })
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +126,10 @@ func (s testReplicas) Each(f func(*replica.Ref)) {
 
 // image returns metadata with one topic per replica, using the given cleanup policies.
 func (s testReplicas) image(policies ...string) *metadata.Image {
-	i := &metadata.Image{Topics: map[string]*metadata.Topic{}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{}}
+	i := &metadata.Image{
+		Topics:     map[string]*metadata.Topic{},
+		RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{},
+	}
 	for n, l := range s {
 		name := fmt.Sprint("topic ", n)
 		i.RaftGroups[l.ref.RaftGroup] = metadata.RaftGroupRef{Topic: name}
@@ -134,10 +144,19 @@ func (s testReplicas) image(policies ...string) *metadata.Image {
 // newWorker returns a compaction worker for the replicas, with free bytes above the disk watermark.
 func (s testReplicas) newWorker(free int64) *compactionWorker {
 	const size = 1 << 40
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: staticTransport{up: true}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Transport: staticTransport{up: true},
+		Log:       slog.New(slog.DiscardHandler),
+	})
 	disk := memory.New()
 	disk.SetCapacity(size)
-	o := SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: size - free}}, Unwritten: func() int64 { return 0 }}
+	o := SpaceOptions{
+		Store:     disk,
+		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: size - free}},
+		Unwritten: func() int64 { return 0 },
+	}
 	return New(nodeCtx, Options{Replicas: s, Space: NewSpaceMonitor(nodeCtx, o)}).newCompactionWorker(false, nil)
 }
 
@@ -231,7 +250,8 @@ func TestCompactionRequiresSpaceForOutput(t *testing.T) {
 		}
 		worker.compactAll(1)
 		if written > 0 != c.cleaned || len(worker.deferred) > 0 == c.cleaned {
-			t.Errorf("%s: unexpected result: %d entries written, %d compactions deferred", c.name, written, len(worker.deferred))
+			t.Errorf("%s: unexpected result: %d entries written, %d compactions deferred",
+				c.name, written, len(worker.deferred))
 		}
 	}
 }
@@ -252,7 +272,8 @@ func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {
 		up    bool
 		fits  bool
 	}{
-		{diskspace.Ample, true, true}, {diskspace.Low, true, false}, {diskspace.Low, false, true}, {diskspace.Full, true, true},
+		{diskspace.Ample, true, true}, {diskspace.Low, true, false}, {diskspace.Low, false, true},
+		{diskspace.Full, true, true},
 	} {
 		s := testReplicas{newTestLeader(t, 256)}
 		worker := s.newWorker(free)
@@ -263,7 +284,8 @@ func TestCompactionRespectsFollowerDiskLevel(t *testing.T) {
 		}
 		for _, started := range []bool{false, true} {
 			if fits := worker.hasSpaceFor(s[0].ref, free/2, started); fits != c.fits {
-				t.Errorf("follower level %v, up %v, started %v: unexpected hasSpaceFor = %v", c.level, c.up, started, fits)
+				t.Errorf("follower level %v, up %v, started %v: unexpected hasSpaceFor = %v",
+					c.level, c.up, started, fits)
 			}
 		}
 	}
@@ -280,7 +302,8 @@ func TestDeferredCompactionRetryConditions(t *testing.T) {
 	if c.stillLacksSpace(s[0].ref, partition.CompactionPlan{Bytes: 2000}) {
 		t.Error("compaction not retried although the log doubled")
 	}
-	if c.deferred[256] = (deferredCompaction{partition.CompactionPlan{Bytes: 1000}, 10}); c.stillLacksSpace(s[0].ref, partition.CompactionPlan{Bytes: 1001}) {
+	if c.deferred[256] = (deferredCompaction{partition.CompactionPlan{Bytes: 1000}, 10}); c.stillLacksSpace(s[0].ref,
+		partition.CompactionPlan{Bytes: 1001}) {
 		t.Error("compaction not retried although space is available")
 	}
 }
@@ -300,7 +323,11 @@ func TestCompactionHeadroom(t *testing.T) {
 	} {
 		disk := memory.New()
 		disk.SetCapacity(c.free)
-		s := NewSpaceMonitor(nil, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
+		s := NewSpaceMonitor(nil, SpaceOptions{
+			Store:     disk,
+			Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+			Unwritten: func() int64 { return 0 },
+		})
 		if got := s.compactionHeadroom(c.low); got != c.want {
 			t.Errorf("free %d, low %v: got headroom %d, want %d", c.free, c.low, got, c.want)
 		}

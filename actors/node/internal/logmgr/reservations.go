@@ -106,8 +106,10 @@ func (u *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool) 
 		return true
 	}
 	actors.RunConcurrently(u.nodeCtx, u.Space.peerNotifications()...)
-	for deadline := u.nodeCtx.Now().Add(reservationTimeout); !u.hasSpaceFor(ref, remaining, false); u.nodeCtx.Sleep(spaceCheckInterval) {
-		if _, mustYield := u.competingReservations(ref.RaftGroup); mustYield || u.nodeCtx.Stopped() || !u.nodeCtx.Now().Before(deadline) {
+	for deadline := u.nodeCtx.Now().Add(reservationTimeout); !u.hasSpaceFor(ref, remaining,
+		false); u.nodeCtx.Sleep(spaceCheckInterval) {
+		if _, mustYield := u.competingReservations(ref.RaftGroup); mustYield || u.nodeCtx.Stopped() ||
+			!u.nodeCtx.Now().Before(deadline) {
 			u.releaseSpace(ref.RaftGroup)
 			return false
 		}

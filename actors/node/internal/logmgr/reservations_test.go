@@ -24,10 +24,14 @@ func TestCompactionRespectsReservations(t *testing.T) {
 		fits  bool
 	}{
 		{"no reservations", map[metadata.NodeID]spaceReport{2: {headroom: 15 * mib}}, 0, true},
-		{"reservation by a follower's node", map[metadata.NodeID]spaceReport{2: {headroom: 15 * mib, reserved: 10 * mib}}, 0, false},
-		{"reservation by another node", map[metadata.NodeID]spaceReport{2: {headroom: 15 * mib}, 3: {headroom: 100 * mib, reserved: 10 * mib}}, 0, false},
+		{"reservation by a follower's node",
+			map[metadata.NodeID]spaceReport{2: {headroom: 15 * mib, reserved: 10 * mib}}, 0, false},
+		{"reservation by another node", map[metadata.NodeID]spaceReport{
+			2: {headroom: 15 * mib}, 3: {headroom: 100 * mib, reserved: 10 * mib},
+		}, 0, false},
 		{"local reservation", map[metadata.NodeID]spaceReport{2: {headroom: 15 * mib}}, 10 * mib, false},
-		{"enough space for both", map[metadata.NodeID]spaceReport{2: {headroom: 20 * mib, reserved: 10 * mib}}, 0, true},
+		{"enough space for both", map[metadata.NodeID]spaceReport{2: {headroom: 20 * mib, reserved: 10 * mib}},
+			0, true},
 		{"follower lacks space", map[metadata.NodeID]spaceReport{2: {headroom: 9 * mib}}, 0, false},
 		{"a follower of an older build", map[metadata.NodeID]spaceReport{2: {headroom: math.MaxInt64}}, 0, true},
 	} {
@@ -71,7 +75,8 @@ func TestConcurrentCompactionsDoNotOvercommit(t *testing.T) {
 		var tables [2]*rpc.Registry
 		for i := range workers {
 			c := testReplicas{newTestLeader(t, storage.RaftGroupID(256+i))}.newWorker(15 * mib)
-			c.nodeCtx.ID, c.nodeCtx.InitialMembers = metadata.NodeID(i+1), map[metadata.NodeID]transport.Address{1: {}, 2: {}}
+			c.nodeCtx.ID, c.nodeCtx.InitialMembers =
+				metadata.NodeID(i+1), map[metadata.NodeID]transport.Address{1: {}, 2: {}}
 			workers[i], tables[i] = c, rpc.NewRegistry(c.nodeCtx)
 			c.Space.RegisterRPCs(tables[i])
 		}
@@ -102,7 +107,10 @@ func TestSpaceReportDecodesOldFormat(t *testing.T) {
 	for _, c := range []struct {
 		encoded []byte
 		want    spaceReport
-	}{{b, w}, {b[:1], spaceReport{diskspace.Low, math.MaxInt64, 0}}, {nil, spaceReport{diskspace.Ample, math.MaxInt64, 0}}} {
+	}{
+		{b, w}, {b[:1], spaceReport{diskspace.Low, math.MaxInt64, 0}},
+		{nil, spaceReport{diskspace.Ample, math.MaxInt64, 0}},
+	} {
 		if got, err := spaceRPC.Request.Decode(c.encoded); got != c.want || err != nil {
 			t.Errorf("% x: %+v, %v", c.encoded, got, err)
 		}

@@ -25,11 +25,18 @@ func (u *Manager) RunRetention() {
 			expiration = 0 // prevents writing a timestamp to the log
 		}
 		u.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-			ref.Send(&replica.Maintain{Policy: t.Settings().Policy, Now: now.ms, EnforceRetention: true, Expiration: expiration, Done: func(t replica.MaintenanceResult) {
-				if t.NewLogStart >= 0 {
-					u.nodeCtx.Log.Info("retention deleted records", "topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
-				}
-			}})
+			ref.Send(&replica.Maintain{
+				Policy:           t.Settings().Policy,
+				Now:              now.ms,
+				EnforceRetention: true,
+				Expiration:       expiration,
+				Done: func(t replica.MaintenanceResult) {
+					if t.NewLogStart >= 0 {
+						u.nodeCtx.Log.Info("retention deleted records",
+							"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
+					}
+				},
+			})
 		})
 	})
 }

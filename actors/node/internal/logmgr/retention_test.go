@@ -42,10 +42,14 @@ func TestCompactionBackoff(t *testing.T) {
 	} {
 		p := &fakeClockRuntime{now: time.Unix(1_700_000_000, 0)}
 		u := New(nodectx.New(nodectx.Options{Runtime: p}), Options{})
-		u.Settings = func(name string) configdef.Value { return metadata.LocalConfig{}.Setting(u.nodeCtx.Image(), name) }
+		u.Settings = func(name string) configdef.Value {
+			return metadata.LocalConfig{}.Setting(u.nodeCtx.Image(), name)
+		}
 		set := func(ms int64) {
 			i := metadata.NewMachine().Image()
-			i.NodeConfigs = map[metadata.NodeID]map[string]string{metadata.DefaultNode: {"log.cleaner.backoff.ms": strconv.FormatInt(ms, 10)}}
+			i.NodeConfigs = map[metadata.NodeID]map[string]string{
+				metadata.DefaultNode: {"log.cleaner.backoff.ms": strconv.FormatInt(ms, 10)},
+			}
 			u.nodeCtx.SetImage(i)
 		}
 		set(c.backoff)

@@ -59,7 +59,8 @@ func (u *Manager) scrubLogs() {
 		// Raft group 0 marks previously known corruption
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
 			u.scrubbed.corruptions.Add(1)
-			u.nodeCtx.Log.Error("scrub detected corruption", "raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
+			u.nodeCtx.Log.Error("scrub detected corruption",
+				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
 		for u.Scrub.BytesPerSecond > 0 {
 			wait := r.Delay(u.nodeCtx.Now())
@@ -85,9 +86,11 @@ func (u *Manager) scrubTables() {
 	}
 	u.scrubbed.corruptions.Add(1)
 	if reason := u.DiskLossBlocker(u.nodeCtx.ID); reason != "" {
-		u.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it", "error", err, "reason", reason)
+		u.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it",
+			"error", err, "reason", reason)
 		return
 	}
-	u.nodeCtx.FatalUnlessStopping(fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to quarantine "+
-		"the store and rebuild it", err))
+	u.nodeCtx.FatalUnlessStopping(
+		fmt.Errorf("store is corrupt: %w; other nodes have its data, so restart this node to quarantine "+
+			"the store and rebuild it", err))
 }

@@ -138,15 +138,19 @@ func (s *SpaceMonitor) broadcast() {
 // logLevelChange logs a transition to the given space level.
 func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
 	space, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
-	attributes := []any{"free", space.Free, "watermark", marks.LowThreshold(space.Total), "size", space.Total, "dir", s.options.Dir}
+	attributes := []any{
+		"free", space.Free, "watermark", marks.LowThreshold(space.Total), "size", space.Total, "dir", s.options.Dir,
+	}
 	if level != diskspace.Ample {
-		attributes = append(attributes, "needed", marks.ResumeThreshold(space.Total), "settings", "disk.free.min.bytes, disk.free.min.percent")
+		attributes = append(attributes, "needed", marks.ResumeThreshold(space.Total),
+			"settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
 	switch level {
 	case diskspace.Ample:
 		s.nodeCtx.Log.Info("disk space recovered; accepting writes", attributes...)
 	case diskspace.Low:
-		s.nodeCtx.Log.Warn("disk is nearly full; rejecting writes and transferring leaderships until space is freed", attributes...)
+		s.nodeCtx.Log.Warn("disk is nearly full; rejecting writes and transferring leaderships until space is freed",
+			attributes...)
 	case diskspace.Full:
 		s.nodeCtx.Log.Error("disk is full; replication to this node is paused until space is freed", attributes...)
 	}
@@ -164,7 +168,9 @@ func (s *SpaceMonitor) peerNotifications() (all []func()) {
 
 // NotifyPeer sends the local space report to a peer, for example after it reconnects.
 func (s *SpaceMonitor) NotifyPeer(peer metadata.NodeID) {
-	rpc.Notify(s.nodeCtx, peer, spaceRPC, spaceReport{s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes()})
+	rpc.Notify(s.nodeCtx, peer, spaceRPC, spaceReport{
+		s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes(),
+	})
 }
 
 // handleSpaceReport records a peer's disk space report.

@@ -34,10 +34,20 @@ func (d *failingTransport) Call(_ context.Context, _ metadata.NodeID, _ string, 
 func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 	const mark = 1 << 20
 	tr := &failingTransport{sent: make(chan diskspace.Level, 1)}
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr, Log: slog.New(slog.DiscardHandler), Peers: map[metadata.NodeID]transport.Address{2: {}}})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Transport: tr,
+		Log:       slog.New(slog.DiscardHandler),
+		Peers:     map[metadata.NodeID]transport.Address{2: {}},
+	})
 	disk := memory.New()
 	disk.SetCapacity(mark / 4)
-	s := NewSpaceMonitor(nodeCtx, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
+	s := NewSpaceMonitor(nodeCtx, SpaceOptions{
+		Store:     disk,
+		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+		Unwritten: func() int64 { return 0 },
+	})
 	now := time.Unix(1000, 0)
 	for _, want := range []diskspace.Level{diskspace.Full, diskspace.Ample, diskspace.Ample} {
 		s.checkAndBroadcast(now)
@@ -61,19 +71,31 @@ func TestSpaceMonitorResendsAmpleLevel(t *testing.T) {
 func TestSpaceMonitorLogsLevelChanges(t *testing.T) {
 	const mark = 1 << 20
 	var log strings.Builder
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: &failingTransport{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Transport: &failingTransport{},
+		Log:       slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	defer nodeCtx.WaitForTasks()
 	defer nodeCtx.Stop()
 	disk := memory.New()
 	disk.SetCapacity(mark * 3 / 4)
-	s := NewSpaceMonitor(nodeCtx, SpaceOptions{Store: disk, Disk: DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}}, Unwritten: func() int64 { return 0 }})
+	s := NewSpaceMonitor(nodeCtx, SpaceOptions{
+		Store:     disk,
+		Disk:      DiskConfig{Watermarks: diskspace.Watermarks{FreeBytes: mark}},
+		Unwritten: func() int64 { return 0 },
+	})
 	const needed = mark + mark/4
 	now := time.Unix(1000, 0)
 	for _, step := range []struct {
 		free  int64
 		lines int
 		want  string
-	}{{mark * 3 / 4, 1, "nearly full"}, {needed - 1, 1, fmt.Sprint("needed=", needed)}, {needed, 2, "disk space recovered"}, {needed, 2, ""}} {
+	}{
+		{mark * 3 / 4, 1, "nearly full"}, {needed - 1, 1, fmt.Sprint("needed=", needed)},
+		{needed, 2, "disk space recovered"}, {needed, 2, ""},
+	} {
 		disk.SetCapacity(step.free)
 		now = now.Add(spaceResendInterval)
 		s.checkAndBroadcast(now)

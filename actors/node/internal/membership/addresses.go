@@ -40,7 +40,8 @@ func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
 // ignored.
 func (m *Manager) isAddressReused(i *metadata.Image, a transport.Address) bool {
 	for id, node := range i.Nodes {
-		if _, isInitial := m.nodeCtx.InitialMembers[id]; !isInitial && node.Control == a.Control && m.nodeCtx.Transport.Up(id) {
+		if _, isInitial := m.nodeCtx.InitialMembers[id]; !isInitial && node.Control == a.Control &&
+			m.nodeCtx.Transport.Up(id) {
 			return true
 		}
 	}

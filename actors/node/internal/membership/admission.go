@@ -61,10 +61,12 @@ func (m *Manager) handleJoin(from metadata.NodeID, req joinRequest, reply func(j
 func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, error) {
 	self := m.nodeCtx.Identity()
 	switch {
-	case req.BootstrapMembers != nil && self.BootstrapMembers != nil && !maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
-		return joinResponse{}, fmt.Errorf("the data directory of node %d belongs to another cluster, not %s: join that cluster, "+
-			"or use an empty directory",
-			req.Node.ID, m.nodeCtx.Image().ClusterID)
+	case req.BootstrapMembers != nil && self.BootstrapMembers != nil &&
+		!maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
+		return joinResponse{},
+			fmt.Errorf("the data directory of node %d belongs to another cluster, not %s: join that cluster, "+
+				"or use an empty directory",
+				req.Node.ID, m.nodeCtx.Image().ClusterID)
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
 	}
@@ -95,16 +97,21 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 // retry.
 func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
 	i := m.nodeCtx.Image()
-	if existing := i.Nodes[req.Node.ID]; existing != nil && existing.Incarnation == req.RetiredIncarnation && req.RetiredIncarnation != 0 && existing.State != metadata.Replacing {
+	if existing := i.Nodes[req.Node.ID]; existing != nil && existing.Incarnation == req.RetiredIncarnation &&
+		req.RetiredIncarnation != 0 && existing.State != metadata.Replacing {
 		if reason := m.DiskLossBlocker(req.Node.ID); reason != "" {
 			return nil, reason
 		}
-		commands = append(commands, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: req.RetiredIncarnation}})
+		commands = append(commands, metadata.Command{
+			ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: req.RetiredIncarnation},
+		})
 	}
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
 	p, ok := m.nodeCtx.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
 	if ok && req.LostMeta && (req.Lost == 0 || req.Lost == p.Replica.ID) {
-		commands = append(commands, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID}})
+		commands = append(commands, metadata.Command{
+			ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: metadata.MetaRaftGroup, Replica: p.Replica.ID},
+		})
 	}
 	return commands, ""
 }
@@ -139,7 +146,11 @@ func (m *Manager) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica
 func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.nodeCtx.Identity()
 	return joinRequest{
-		Node: m.Describe(), BootstrapMembers: id.BootstrapMembers, RetiredIncarnation: id.RetiredIncarnation, LostMeta: lost != 0, Lost: lost,
+		Node:               m.Describe(),
+		BootstrapMembers:   id.BootstrapMembers,
+		RetiredIncarnation: id.RetiredIncarnation,
+		LostMeta:           lost != 0,
+		Lost:               lost,
 	}
 }
 
@@ -147,12 +158,14 @@ func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 // stops.
 func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, error) {
 	if len(m.Join) == 0 && len(m.nodeCtx.ConfiguredPeers()) == 0 {
-		return joinResponse{}, errors.New("the data directory has no usable metadata replica and no other node is configured " +
-			"(join, peers): restore the directory")
+		return joinResponse{},
+			errors.New("the data directory has no usable metadata replica and no other node is configured " +
+				"(join, peers): restore the directory")
 	}
 	req := m.newJoinRequest(lost)
 	reported := m.nodeCtx.Now()
-	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil && m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
+	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil &&
+		m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
 		return joinResponse{}, context.Canceled
 	}
 	for {
@@ -235,7 +248,10 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 		m.ReplicaMgr.Write([]storage.Append{replicamgr.InitialAppend(placed)})
 	}
 	if id.BootstrapMembers == nil {
-		if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers, id.RetiredBootstrapMembers = resp.BootstrapMembers, nil }); err != nil {
+		if err := m.updateRecord(func(id *storage.Node) {
+			id.BootstrapMembers, id.RetiredBootstrapMembers =
+				resp.BootstrapMembers, nil
+		}); err != nil {
 			return placed, err
 		}
 		m.nodeCtx.Log.Info("joined the cluster", "nodes", len(resp.Nodes))
@@ -280,7 +296,8 @@ func (m *Manager) TakeCommitBound() uint64 { return m.commitBound.Swap(0) }
 func (m *Manager) connectToNewPeers(nodes []*metadata.Node) {
 	i := m.nodeCtx.Image()
 	for _, other := range nodes {
-		if _, configured := m.nodeCtx.InitialMembers[other.ID]; other.ID != m.nodeCtx.ID && !configured && i.Nodes[other.ID] == nil {
+		if _, configured := m.nodeCtx.InitialMembers[other.ID]; other.ID != m.nodeCtx.ID && !configured &&
+			i.Nodes[other.ID] == nil {
 			m.nodeCtx.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
 		}
 	}

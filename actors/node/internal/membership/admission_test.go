@@ -49,7 +49,8 @@ func (d *seedTransport) CallAddress(_ context.Context, address, _ string, body [
 
 // Seeds that are down or not members are skipped. The first acceptance or rejection is final.
 func TestRequestJoinTriesSeedsInOrder(t *testing.T) {
-	down, retry, in, rejected := errors.New("connection failed"), joinResponse{RetryReason: "not formed"}, joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}}, &transport.RemoteError{Text: "no"}
+	down, retry, in, rejected := errors.New("connection failed"), joinResponse{RetryReason: "not formed"},
+		joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}}, &transport.RemoteError{Text: "no"}
 	for name, c := range map[string]struct {
 		answers []any
 		asked   int
@@ -116,7 +117,9 @@ func TestRemovalDetectedWithoutMetadata(t *testing.T) {
 // A node connects to the peers that joined while it was down, and leaves known peers unchanged.
 func TestDiscoverPeersConnectsToNewNodes(t *testing.T) {
 	known := func(id metadata.NodeID) *metadata.Node { return &metadata.Node{ID: id, Control: "c"} }
-	tr := &seedTransport{responses: map[string]any{"a": joinResponse{Nodes: []*metadata.Node{known(1), known(2), known(4), known(5)}}}}
+	tr := &seedTransport{
+		responses: map[string]any{"a": joinResponse{Nodes: []*metadata.Node{known(1), known(2), known(4), known(5)}}},
+	}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: tr})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
 	image := metadata.NewMachine().Image()
@@ -214,15 +217,27 @@ func TestJoinResumesAfterCrash(t *testing.T) {
 	old, in := storage.Append{State: storage.State{RaftGroup: 300, Replica: 5}}, metaOn4(12)
 	store := memory.New()
 	d := syncWriter{t, store}
-	d.WriteAll([]groupcommit.Write{{Append: old}, {Append: replicamgr.InitialAppend(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]})}})
-	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: &seedTransport{}, Log: slog.New(slog.DiscardHandler)})
+	d.WriteAll([]groupcommit.Write{
+		{Append: old}, {
+			Append: replicamgr.InitialAppend(metadata.PlacedReplica{Partition: in, Replica: in.Replicas[0]}),
+		},
+	})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        4,
+		Runtime:   actors.Goroutines{},
+		Transport: &seedTransport{},
+		Log:       slog.New(slog.DiscardHandler),
+	})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7, RetiredIncarnation: 6})
 	hosted, err := replicamgr.New(nodeCtx, nil, replicamgr.Options{Disk: store, Writer: d, Host: d})
 	if err != nil {
 		t.Fatal(err)
 	}
-	placed, err := New(nodeCtx, Options{Disk: store, ReplicaMgr: hosted}).applyJoinResponse(joinResponse{BootstrapMembers: map[metadata.NodeID]uint64{1: 1}, Meta: in})
+	placed, err := New(nodeCtx, Options{Disk: store, ReplicaMgr: hosted}).applyJoinResponse(joinResponse{
+		BootstrapMembers: map[metadata.NodeID]uint64{1: 1}, Meta: in,
+	})
 	if bad := store.SuspectReplicas(); err != nil || placed.Replica.ID != 12 || len(bad) != 1 || bad[5] == nil {
-		t.Errorf("got replica %+v, error %v, quarantined %v; want replica 12 and only replica 5 quarantined", placed.Replica, err, bad)
+		t.Errorf("got replica %+v, error %v, quarantined %v; want replica 12 and only replica 5 quarantined",
+			placed.Replica, err, bad)
 	}
 }

@@ -43,7 +43,9 @@ type bootstrapDecision struct {
 // expected nodes responded and none has bootstrapped, in which case they become the initial
 // members, or if a bootstrapped node lists its current incarnation as an initial member. This
 // prevents a node that lost its disk from voting again under its old replica ID.
-func decideBootstrap(self handshake, expected []metadata.NodeID, responses map[metadata.NodeID]handshake) (bootstrapDecision, error) {
+func decideBootstrap(
+	self handshake, expected []metadata.NodeID, responses map[metadata.NodeID]handshake,
+) (bootstrapDecision, error) {
 	for _, n := range slices.Sorted(maps.Keys(responses)) {
 		if err := checkCompatible(self, responses[n]); err != nil {
 			return bootstrapDecision{}, err
@@ -79,8 +81,11 @@ func decideBootstrap(self handshake, expected []metadata.NodeID, responses map[m
 // checkCompatible returns an error if the two nodes cannot belong to the same cluster.
 func checkCompatible(self, other handshake) error {
 	switch {
-	case self.BootstrapMembers != nil && other.BootstrapMembers != nil && !maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
-		return fmt.Errorf("node %d belongs to another cluster than the data directory of this node %d: check the peers of both", other.Node, self.Node)
+	case self.BootstrapMembers != nil && other.BootstrapMembers != nil &&
+		!maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
+		return fmt.Errorf(
+			"node %d belongs to another cluster than the data directory of this node %d: check the peers of both",
+			other.Node, self.Node)
 	case self.BootstrapMembers == nil && self.Peers != other.Peers && !other.isJoinedPeerOf(self.Node):
 		return errPeerListMismatch(self, other)
 	}
@@ -96,8 +101,9 @@ func (h *handshake) isJoinedPeerOf(initialMember metadata.NodeID) bool {
 }
 
 func errPeerListMismatch(self, other handshake) error {
-	return fmt.Errorf("the peer lists of node %d and node %d differ, so they will not form a cluster: node %d was started with [%s], node %d with [%s]; "+
-		"start both with the same list", self.Node, other.Node, self.Node, self.Peers, other.Node, other.Peers)
+	return fmt.Errorf(
+		"the peer lists of node %d and node %d differ, so they will not form a cluster: node %d was started with [%s], node %d with [%s]; "+
+			"start both with the same list", self.Node, other.Node, self.Node, self.Peers, other.Node, other.Peers)
 }
 
 // errForeignDisk means that the cluster was bootstrapped without this data directory, so the node

@@ -36,22 +36,89 @@ func TestDecideBootstrap(t *testing.T) {
 		wantErr     string // substring of the expected error
 	}{
 		{name: "no responses", self: testHandshake(1), wait: []metadata.NodeID{2, 3}},
-		{name: "two of three nodes are not enough", self: testHandshake(1), responses: []handshake{testHandshake(2)}, wait: []metadata.NodeID{3}},
-		{name: "all responded", self: testHandshake(1), responses: []handshake{testHandshake(2), testHandshake(3)}, wantMembers: all},
-		{name: "bootstrapped peer lists this disk", self: testHandshake(1), responses: []handshake{bootstrapped(testHandshake(2), all)}, wantMembers: all},
+		{
+			name:      "two of three nodes are not enough",
+			self:      testHandshake(1),
+			responses: []handshake{testHandshake(2)},
+			wait:      []metadata.NodeID{3},
+		},
+		{
+			name:        "all responded",
+			self:        testHandshake(1),
+			responses:   []handshake{testHandshake(2), testHandshake(3)},
+			wantMembers: all,
+		},
+		{
+			name:        "bootstrapped peer lists this disk",
+			self:        testHandshake(1),
+			responses:   []handshake{bootstrapped(testHandshake(2), all)},
+			wantMembers: all,
+		},
 		{name: "already bootstrapped", self: bootstrapped(testHandshake(1), all), wantMembers: all},
-		{name: "already bootstrapped with the same members", self: bootstrapped(testHandshake(1), all), responses: []handshake{bootstrapped(testHandshake(2), all), testHandshake(3)}, wantMembers: all},
-		{name: "replaced disk must not vote", self: newDisk, responses: []handshake{bootstrapped(testHandshake(2), all), bootstrapped(testHandshake(3), all)},
+		{
+			name:        "already bootstrapped with the same members",
+			self:        bootstrapped(testHandshake(1), all),
+			responses:   []handshake{bootstrapped(testHandshake(2), all), testHandshake(3)},
+			wantMembers: all,
+		},
+		{name: "replaced disk must not vote", self: newDisk, responses: []handshake{
+			bootstrapped(testHandshake(2), all), bootstrapped(testHandshake(3), all),
+		},
 			wantErr: "different data directory, and this directory is empty"},
-		{name: "not an initial member", self: handshake{Node: 4, Incarnation: 104, Peers: "1,2,3"}, responses: []handshake{bootstrapped(testHandshake(2), all)}, wantErr: "different data directory"},
-		{name: "another list of peers", self: testHandshake(1), responses: []handshake{otherList, testHandshake(3)}, wantErr: "node 1 was started with [1,2,3], node 2 with [1,2]"},
-		{name: "bootstrapped peer with a different list", self: testHandshake(1), responses: []handshake{bootstrapped(otherList, incarnations{1: 101, 2: 102})}, wantErr: "[1,2]"},
-		{name: "peers use join, disk replaced", self: newDisk, responses: []handshake{bootstrapped(noList, all)}, wantErr: "different data directory"},
-		{name: "peers use join, original disk", self: testHandshake(1), responses: []handshake{bootstrapped(noList, all)}, wantMembers: all},
-		{name: "peers use join, unknown node", self: handshake{Node: 4, Incarnation: 104, Peers: "2,4"}, responses: []handshake{bootstrapped(noList, all)}, wantErr: "differ"},
-		{name: "peer bootstrapped alone", self: testHandshake(1), responses: []handshake{bootstrapped(noList, incarnations{2: 102})}, wantErr: "the peer lists of node 1 and node 2 differ"},
-		{name: "another cluster on this disk", self: bootstrapped(testHandshake(1), all), responses: []handshake{bootstrapped(testHandshake(2), incarnations{1: 101, 2: 999, 3: 103})}, wantErr: "belongs to another cluster"},
-		{name: "peer list changed after bootstrap", self: bootstrapped(otherList, all), responses: []handshake{bootstrapped(testHandshake(1), all)}, wantMembers: all},
+		{
+			name:      "not an initial member",
+			self:      handshake{Node: 4, Incarnation: 104, Peers: "1,2,3"},
+			responses: []handshake{bootstrapped(testHandshake(2), all)},
+			wantErr:   "different data directory",
+		},
+		{
+			name:      "another list of peers",
+			self:      testHandshake(1),
+			responses: []handshake{otherList, testHandshake(3)},
+			wantErr:   "node 1 was started with [1,2,3], node 2 with [1,2]",
+		},
+		{
+			name:      "bootstrapped peer with a different list",
+			self:      testHandshake(1),
+			responses: []handshake{bootstrapped(otherList, incarnations{1: 101, 2: 102})},
+			wantErr:   "[1,2]",
+		},
+		{
+			name:      "peers use join, disk replaced",
+			self:      newDisk,
+			responses: []handshake{bootstrapped(noList, all)},
+			wantErr:   "different data directory",
+		},
+		{
+			name:        "peers use join, original disk",
+			self:        testHandshake(1),
+			responses:   []handshake{bootstrapped(noList, all)},
+			wantMembers: all,
+		},
+		{
+			name:      "peers use join, unknown node",
+			self:      handshake{Node: 4, Incarnation: 104, Peers: "2,4"},
+			responses: []handshake{bootstrapped(noList, all)},
+			wantErr:   "differ",
+		},
+		{
+			name:      "peer bootstrapped alone",
+			self:      testHandshake(1),
+			responses: []handshake{bootstrapped(noList, incarnations{2: 102})},
+			wantErr:   "the peer lists of node 1 and node 2 differ",
+		},
+		{
+			name:      "another cluster on this disk",
+			self:      bootstrapped(testHandshake(1), all),
+			responses: []handshake{bootstrapped(testHandshake(2), incarnations{1: 101, 2: 999, 3: 103})},
+			wantErr:   "belongs to another cluster",
+		},
+		{
+			name:        "peer list changed after bootstrap",
+			self:        bootstrapped(otherList, all),
+			responses:   []handshake{bootstrapped(testHandshake(1), all)},
+			wantMembers: all,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			responses := map[metadata.NodeID]handshake{}
@@ -68,7 +135,8 @@ func TestDecideBootstrap(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d.bootstrap != (test.wantMembers != nil) || d.bootstrap && !maps.Equal(d.initialMembers, test.wantMembers) || !slices.Equal(d.missing, test.wait) {
+			if d.bootstrap != (test.wantMembers != nil) ||
+				d.bootstrap && !maps.Equal(d.initialMembers, test.wantMembers) || !slices.Equal(d.missing, test.wait) {
 				t.Fatalf("got %+v, want initial members %v, missing %v", d, test.wantMembers, test.wait)
 			}
 		})

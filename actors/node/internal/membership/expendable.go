@@ -21,9 +21,13 @@ import (
 
 // partitionsNeedingNode returns the names of the partitions that have a voter on the node and are
 // not in expendableRaftGroups, in metadata order.
-func partitionsNeedingNode(i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID) (needed []string) {
+func partitionsNeedingNode(
+	i *metadata.Image, id metadata.NodeID, expendableRaftGroups []storage.RaftGroupID,
+) (needed []string) {
 	health.ForEachPartition(i, func(p *metadata.Partition) {
-		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.Node == id && r.Role == metadata.Voter && !r.Lost })
+		votes := slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool {
+			return r.Node == id && r.Role == metadata.Voter && !r.Lost
+		})
 		if votes && !slices.Contains(expendableRaftGroups, p.RaftGroup) {
 			needed = append(needed, health.PartitionName(p))
 		}
@@ -39,7 +43,8 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && health.HasQuorumWithout(m.ReplicaMgr.VoterSets(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
+		if v.Role == replica.Leader && p != nil &&
+			health.HasQuorumWithout(m.ReplicaMgr.VoterSets(ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})

@@ -27,7 +27,10 @@ func (m *Manager) initialFeatureLevels() map[string]int16 {
 	}
 	var unresponsive []metadata.NodeID
 	for round := range maxFeatureQueryRounds {
-		unresponsive = slices.DeleteFunc(m.nodeCtx.ConfiguredPeers(), func(id metadata.NodeID) bool { _, known := handshakes[id]; return known })
+		unresponsive = slices.DeleteFunc(m.nodeCtx.ConfiguredPeers(), func(id metadata.NodeID) bool {
+			_, known := handshakes[id]
+			return known
+		})
 		if len(unresponsive) == 0 || round > 0 && m.nodeCtx.Wait(handshakeRetryInterval, m.nodeCtx.Stopping) == 0 {
 			break
 		}
@@ -75,7 +78,9 @@ func (m *Manager) AwaitFormed(ctx context.Context) error {
 		return m.nodeCtx.Image().ClusterID != "" && len(m.nodeCtx.Image().UnregisteredInitialNodes()) == 0
 	})
 	if err != nil && ctx.Err() != nil {
-		return protocol.Errorf(kerr.RequestTimedOut, "the cluster is still forming: initial members %v have not registered yet", m.nodeCtx.Image().UnregisteredInitialNodes())
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"the cluster is still forming: initial members %v have not registered yet",
+			m.nodeCtx.Image().UnregisteredInitialNodes())
 	}
 	return nil
 }

@@ -64,7 +64,9 @@ func TestCommonFeatureLevels(t *testing.T) {
 // The wait for an initial member that never registers is bounded, and the log names the member.
 func TestFormationWaitTimesOut(t *testing.T) {
 	var log strings.Builder
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	m := New(nodeCtx, Options{})
 	image := *nodeCtx.Image()
 	image.ClusterID, image.Nodes = "c", map[metadata.NodeID]*metadata.Node{1: {ID: 1}, 2: {ID: 2}}
@@ -81,7 +83,8 @@ func TestFormationWaitTimesOut(t *testing.T) {
 			t.Errorf("before the timeout: got %v, want an error that names node 3", err)
 		}
 	}
-	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "topic creation is waiting") || !strings.Contains(text, "nodes=[3]") {
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "topic creation is waiting") ||
+		!strings.Contains(text, "nodes=[3]") {
 		t.Errorf("log = %q, want one warning about node 3", text)
 	}
 	log.Reset()
@@ -91,7 +94,8 @@ func TestFormationWaitTimesOut(t *testing.T) {
 			t.Errorf("after the timeout: got %v, want nil", err)
 		}
 	}
-	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "creating topics without") || !strings.Contains(text, "nodes=[3]") {
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "creating topics without") ||
+		!strings.Contains(text, "nodes=[3]") {
 		t.Errorf("log = %q, want one warning about node 3", text)
 	}
 }
@@ -103,7 +107,10 @@ func TestLogThrottle(t *testing.T) {
 		after    time.Duration
 		timedOut bool
 		due      bool
-	}{{0, false, true}, {waitLogInterval - 1, false, false}, {waitLogInterval, false, true}, {waitLogInterval, true, true}, {2 * waitLogInterval, true, false}, {9 * waitLogInterval, false, false}} {
+	}{
+		{0, false, true}, {waitLogInterval - 1, false, false}, {waitLogInterval, false, true},
+		{waitLogInterval, true, true}, {2 * waitLogInterval, true, false}, {9 * waitLogInterval, false, false},
+	} {
 		if due := r.shouldLog(now.Add(c.after), c.timedOut); due != c.due {
 			t.Errorf("after %v, timed out %v: unexpected shouldLog = %v", c.after, c.timedOut, due)
 		}

@@ -52,7 +52,8 @@ func (m *Manager) bootstrapOrJoin() error {
 	}
 	initialMembers, err := m.agreeOnInitialMembers()
 	if foreign := (errForeignDisk{}); errors.As(err, &foreign) {
-		m.nodeCtx.Log.Info("cluster was bootstrapped without this data directory; requesting to join", "peer", foreign.peer)
+		m.nodeCtx.Log.Info("cluster was bootstrapped without this data directory; requesting to join",
+			"peer", foreign.peer)
 		_, err = m.joinCluster(false)
 		return err
 	}
@@ -66,9 +67,12 @@ func (m *Manager) bootstrapOrJoin() error {
 func (m *Manager) newHandshake() handshake {
 	id := m.nodeCtx.Identity()
 	return handshake{
-		Node: m.nodeCtx.ID, Incarnation: id.Incarnation,
-		Peers: formatPeerList(m.nodeCtx.InitialMembers), BootstrapMembers: id.BootstrapMembers, Clock: m.nodeCtx.Now().UnixMilli(),
-		Features: metadata.Features,
+		Node:             m.nodeCtx.ID,
+		Incarnation:      id.Incarnation,
+		Peers:            formatPeerList(m.nodeCtx.InitialMembers),
+		BootstrapMembers: id.BootstrapMembers,
+		Clock:            m.nodeCtx.Now().UnixMilli(),
+		Features:         metadata.Features,
 	}
 }
 
@@ -89,7 +93,8 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 			return d.initialMembers, nil
 		}
 		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
-			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with", "nodes", d.missing, "peers", formatPeerList(m.nodeCtx.InitialMembers))
+			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with",
+				"nodes", d.missing, "peers", formatPeerList(m.nodeCtx.InitialMembers))
 			reported = m.nodeCtx.Now()
 		}
 		if m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {

@@ -73,9 +73,16 @@ type Manager struct {
 
 // New returns a Manager. It does not contact any peer.
 func New(nodeCtx *nodectx.Node, o Options) *Manager {
-	m := &Manager{Options: o, nodeCtx: nodeCtx, peerAddrs: peerAddresses{}, expendableCache: make(map[metadata.NodeID]expendableResponse), removed: make(chan struct{})}
+	m := &Manager{
+		Options:         o,
+		nodeCtx:         nodeCtx,
+		peerAddrs:       peerAddresses{},
+		expendableCache: make(map[metadata.NodeID]expendableResponse),
+		removed:         make(chan struct{}),
+	}
 	m.markRemoved = sync.OnceFunc(func() {
-		nodeCtx.Log.Info("this node was removed from the cluster; you can stop it permanently and delete its data directory")
+		nodeCtx.Log.Info(
+			"this node was removed from the cluster; you can stop it permanently and delete its data directory")
 		close(m.removed)
 	})
 	return m
@@ -101,7 +108,9 @@ func (m *Manager) LoadIdentity() error {
 	case err != nil:
 		return fmt.Errorf("read node record: %w", err)
 	case id.NodeID != m.nodeCtx.ID:
-		return fmt.Errorf("the data directory %s belongs to node %d, but this node is %d: check node.id and the directory", m.Dir, id.NodeID, m.nodeCtx.ID)
+		return fmt.Errorf(
+			"the data directory %s belongs to node %d, but this node is %d: check node.id and the directory",
+			m.Dir, id.NodeID, m.nodeCtx.ID)
 	}
 	m.beginRun(&id)
 	m.peerRuns.runs = make(map[metadata.NodeID]storage.Run)

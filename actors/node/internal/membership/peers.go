@@ -29,7 +29,8 @@ func (m *Manager) UpdatePeers(i *metadata.Image) {
 		m.peerAddrs[id] = a
 	}
 	for id, a := range m.peerAddrs {
-		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) && id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
+		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) &&
+			id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
 			m.nodeCtx.Transport.RemovePeer(id)
 			// forces a reconnect if the node returns, even for an initial member
 			m.peerAddrs[id] = transport.Address{}
@@ -96,7 +97,8 @@ func (m *Manager) handleHandshake(_ metadata.NodeID, other handshake) (handshake
 	if self.BootstrapMembers == nil && self.Peers != other.Peers {
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}
-	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
+	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation &&
+		maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.handleRemoval(m.nodeCtx.Image())
 	}
 	self.Removed = m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation)

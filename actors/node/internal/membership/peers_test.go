@@ -39,7 +39,8 @@ func (l *recordingTransport) RemovePeer(n metadata.NodeID) {
 func TestUpdatePeersDropsOnlyRemovedNodes(t *testing.T) {
 	initialMembers := map[metadata.NodeID]transport.Address{0: {Control: "a"}, 1: {Control: "b"}, 2: {Control: "c"}}
 	tr := &recordingTransport{peers: []metadata.NodeID{1, 2}} // as configured by node.Start
-	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: tr, Peers: initialMembers}), Options{})
+	m := New(nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Transport: tr, Peers: initialMembers}),
+		Options{})
 	full := metadata.NewMachine().Image()
 	for id, a := range initialMembers {
 		full.Nodes[id] = &metadata.Node{ID: id, Control: a.Control}
@@ -123,7 +124,9 @@ type directTransport struct {
 	registry *rpc.Registry
 }
 
-func (h *directTransport) Call(_ context.Context, _ metadata.NodeID, kind string, body []byte) (resp []byte, err error) {
+func (h *directTransport) Call(
+	_ context.Context, _ metadata.NodeID, kind string, body []byte,
+) (resp []byte, err error) {
 	h.registry.Dispatch(1, kind, body, func(b []byte, e error) { resp, err = b, e })
 	return resp, err
 }
@@ -132,7 +135,12 @@ func (h *directTransport) Call(_ context.Context, _ metadata.NodeID, kind string
 func TestNotifyRemoved(t *testing.T) {
 	initialMembers := map[metadata.NodeID]uint64{1: 10, 3: 30}
 	newManager := func(id metadata.NodeID, incarnation uint64, log *[]error) *Manager {
-		nodeCtx := nodectx.New(nodectx.Options{ID: id, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { *log = append(*log, err) }})
+		nodeCtx := nodectx.New(nodectx.Options{
+			ID:      id,
+			Runtime: actors.Goroutines{},
+			Log:     slog.New(slog.DiscardHandler),
+			Fatal:   func(err error) { *log = append(*log, err) },
+		})
 		nodeCtx.SetIdentity(&storage.Node{NodeID: id, Incarnation: incarnation, BootstrapMembers: initialMembers})
 		i := metadata.NewMachine().Image()
 		i.Nodes[3] = &metadata.Node{ID: 3, Incarnation: 30}

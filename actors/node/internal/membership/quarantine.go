@@ -20,7 +20,8 @@ func quarantineBlocker(nodeCtx *nodectx.Node, join []string, u *storage.Unreadab
 	case !u.HasNode:
 		return "its owner is unknown because its NODE file is missing, corrupt or from a newer version"
 	case u.Node.NodeID != nodeCtx.ID:
-		return fmt.Sprintf("it belongs to node %d, but this node is %d: check node.id and the directory", u.Node.NodeID, nodeCtx.ID)
+		return fmt.Sprintf("it belongs to node %d, but this node is %d: check node.id and the directory",
+			u.Node.NodeID, nodeCtx.ID)
 	case len(join) == 0 && len(nodeCtx.InitialMembers) < 2:
 		return "no other node is configured to rebuild from; if a cluster exists, specify one of its nodes (join)"
 	}
@@ -40,7 +41,10 @@ func retiredNodeRecord(old storage.Node, incarnation uint64) storage.Node {
 
 // QuarantineStore replaces the unreadable store in dir with an empty store by calling replace,
 // which returns the old store's new path. join is Options.Join.
-func QuarantineStore(nodeCtx *nodectx.Node, dir string, join []string, u *storage.UnreadableError, replace func(initial storage.Node) (string, error)) error {
+func QuarantineStore(
+	nodeCtx *nodectx.Node, dir string, join []string, u *storage.UnreadableError,
+	replace func(initial storage.Node) (string, error),
+) error {
 	if reason := quarantineBlocker(nodeCtx, join, u); reason != "" {
 		return fmt.Errorf("%w; the store was not quarantined: %s. Restore it, or declare it lost (troupe "+
 			"cluster replace %d) and start with an empty directory", u, reason, nodeCtx.ID)
@@ -69,7 +73,8 @@ func (m *Manager) PruneQuarantinedStores() {
 	}
 	m.nodeCtx.Every(quarantineCheckInterval, func(time.Time) {
 		admitted := m.nodeCtx.Identity().BootstrapMembers != nil
-		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.Ample, m.Disk.DiskSpace().Free) {
+		for _, e := range deletableStores(k.QuarantinedStores(), admitted, m.Space.LocalLevel() == diskspace.Ample,
+			m.Disk.DiskSpace().Free) {
 			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
 			if err := k.DeleteQuarantined(e); err != nil {
 				m.nodeCtx.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)

@@ -28,12 +28,15 @@ func TestQuarantineBlocker(t *testing.T) {
 		{"initial member", 3, three, nil, storage.UnreadableError{HasNode: true, Node: record}, ""},
 		{"a node that joined", 3, nil, []string{"a:1"}, storage.UnreadableError{HasNode: true, Node: record}, ""},
 		{"unknown owner", 3, three, nil, storage.UnreadableError{}, "owner is unknown"},
-		{"owned by another node", 2, three, nil, storage.UnreadableError{HasNode: true, Node: record}, "belongs to node 3"},
+		{"owned by another node", 2, three, nil, storage.UnreadableError{HasNode: true, Node: record},
+			"belongs to node 3"},
 		{"single node", 3, nil, nil, storage.UnreadableError{HasNode: true, Node: record}, "no other node"},
-		{"single node with a peer list", 3, map[metadata.NodeID]transport.Address{3: {}}, nil, storage.UnreadableError{HasNode: true, Node: record}, "no other node"},
+		{"single node with a peer list", 3, map[metadata.NodeID]transport.Address{3: {}}, nil,
+			storage.UnreadableError{HasNode: true, Node: record}, "no other node"},
 	} {
 		nodeCtx := nodectx.New(nodectx.Options{ID: c.id, Runtime: actors.Goroutines{}, Peers: c.peers})
-		if reason := quarantineBlocker(nodeCtx, c.join, &c.u); (reason == "") != (c.want == "") || !strings.Contains(reason, c.want) {
+		if reason := quarantineBlocker(nodeCtx, c.join, &c.u); (reason == "") != (c.want == "") ||
+			!strings.Contains(reason, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, reason, c.want)
 		}
 	}
@@ -41,9 +44,17 @@ func TestQuarantineBlocker(t *testing.T) {
 
 func TestRetiredNodeRecord(t *testing.T) {
 	peers := map[storage.NodeID]storage.Run{1: {Number: 4}}
-	member := storage.Node{NodeID: 3, Incarnation: 7, BootstrapMembers: map[storage.NodeID]uint64{3: 7}, Run: storage.Run{Number: 9}, Peers: peers, ClusterID: "c"}
+	member := storage.Node{
+		NodeID:           3,
+		Incarnation:      7,
+		BootstrapMembers: map[storage.NodeID]uint64{3: 7},
+		Run:              storage.Run{Number: 9},
+		Peers:            peers,
+		ClusterID:        "c",
+	}
 	once := retiredNodeRecord(member, 8)
-	if once.Incarnation != 8 || once.RetiredIncarnation != 7 || once.BootstrapMembers != nil || once.Run.Number != 0 || once.Peers[1].Number != 4 || once.ClusterID != "" {
+	if once.Incarnation != 8 || once.RetiredIncarnation != 7 || once.BootstrapMembers != nil || once.Run.Number != 0 ||
+		once.Peers[1].Number != 4 || once.ClusterID != "" {
 		t.Errorf("unexpected record after retiring a member's disk: %+v", once)
 	}
 	if twice := retiredNodeRecord(once, 9); twice.Incarnation != 9 || twice.RetiredIncarnation != 7 {
@@ -60,7 +71,8 @@ func TestRetiredNodeRecord(t *testing.T) {
 func TestPartitionsNeedingNode(t *testing.T) {
 	i := imageOf(t, [][]metadata.NodeID{{1, 2, 3}, {3, 4, 5}, {5}})
 	t0, t1, t2 := i.Topics["t"].Partitions[0], i.Topics["t"].Partitions[1], i.Topics["t"].Partitions[2]
-	expendableRaftGroups := func(without metadata.NodeID, inSync map[*metadata.Partition][]metadata.NodeID) (all []storage.RaftGroupID) {
+	expendableRaftGroups := func(without metadata.NodeID,
+		inSync map[*metadata.Partition][]metadata.NodeID) (all []storage.RaftGroupID) {
 		for _, p := range []*metadata.Partition{i.Meta, t0, t1, t2} {
 			if health.HasQuorumWithout([][]metadata.NodeID{health.VoterNodes(p)}, inSync[p], without) {
 				all = append(all, p.RaftGroup)
@@ -77,11 +89,13 @@ func TestPartitionsNeedingNode(t *testing.T) {
 	}{
 		{"all peers in sync", 1, in{i.Meta: {2, 3, 4, 5}, t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, nil},
 		{"two lost disks leave a partition leaderless", 2, in{i.Meta: {1, 4, 5}, t1: {4, 5}, t2: {5}}, []string{"t-0"}},
-		{"stale ISR includes the node", 2, in{i.Meta: {1, 2, 3, 4, 5}, t0: {1, 2}, t1: {3, 4, 5}, t2: {5}}, []string{"t-0"}},
+		{"stale ISR includes the node", 2, in{i.Meta: {1, 2, 3, 4, 5}, t0: {1, 2}, t1: {3, 4, 5}, t2: {5}},
+			[]string{"t-0"}},
 		{"only replica", 5, in{i.Meta: {1, 2, 3, 4}, t0: {1, 2, 3}, t1: {3, 4}}, []string{"t-2"}},
 		{"the metadata have no majority", 1, in{t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, []string{"__meta"}},
 	} {
-		if got := partitionsNeedingNode(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got, c.needed) {
+		if got := partitionsNeedingNode(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got,
+			c.needed) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.needed)
 		}
 	}
@@ -108,9 +122,13 @@ func imageOf(t *testing.T, placement [][]metadata.NodeID) *metadata.Image {
 	}
 	apply(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialMembers}})
 	for n, incarnation := range initialMembers {
-		apply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation}}})
+		apply(metadata.Command{
+			RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: n, Incarnation: incarnation}},
+		})
 	}
-	apply(metadata.Command{CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement}})
+	apply(metadata.Command{
+		CreateTopic: &metadata.CreateTopic{Name: "t", ID: metadata.TopicID{1}, Placement: placement},
+	})
 	return m.Image()
 }
 
@@ -122,9 +140,11 @@ func TestDeletableStores(t *testing.T) {
 		free            int64
 		want            int
 	}{
-		{all, false, true, 1000, 0}, {all, false, false, 10, 0}, {all, true, true, 200, 2}, {all, true, true, 199, 3}, {all, true, false, 1000, 3}, {nil, true, false, 10, 0}, {all[2:], true, true, 200, 0},
+		{all, false, true, 1000, 0}, {all, false, false, 10, 0}, {all, true, true, 200, 2}, {all, true, true, 199, 3},
+		{all, true, false, 1000, 3}, {nil, true, false, 10, 0}, {all[2:], true, true, 200, 0},
 	} {
-		if got := deletableStores(c.all, c.admitted, c.ample, c.free); len(got) != c.want || fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
+		if got := deletableStores(c.all, c.admitted, c.ample, c.free); len(got) != c.want ||
+			fmt.Sprint(got) != fmt.Sprint(c.all[:c.want]) {
 			t.Errorf("%+v: got deletable %v, want the first %d", c, got, c.want)
 		}
 	}

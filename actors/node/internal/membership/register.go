@@ -19,7 +19,9 @@ func (m *Manager) Register() {
 		switch {
 		case !formed && m.nodeCtx.IsMetaLeader():
 			m.trySubmit(metadata.Command{FormCluster: &metadata.FormCluster{
-				ClusterID: newClusterID(), InitialNodes: m.nodeCtx.Identity().BootstrapMembers, Levels: m.initialFeatureLevels(),
+				ClusterID:    newClusterID(),
+				InitialNodes: m.nodeCtx.Identity().BootstrapMembers,
+				Levels:       m.initialFeatureLevels(),
 			}})
 		case formed && m.trySubmit(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}}):
 			m.startServing()
@@ -60,7 +62,9 @@ func (m *Manager) maintainRegistration() {
 			continue
 		}
 		if backoff = min(2*backoff, maxReregisterBackoff); backoff > 2*minReregisterBackoff {
-			m.nodeCtx.Log.Warn("node registration is incomplete because the metadata leader ran an older version; retrying", "next_try", backoff)
+			m.nodeCtx.Log.Warn(
+				"node registration is incomplete because the metadata leader ran an older version; retrying",
+				"next_try", backoff)
 		}
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		_, err := m.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}})

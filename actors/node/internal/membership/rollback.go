@@ -43,9 +43,12 @@ func detectRollback(known storage.Run, report runReport) error {
 	case known.Incarnation != report.Incarnation || known.ID == report.ID:
 		return nil // another disk, or the same run
 	case report.Number <= known.Number:
-		return fmt.Errorf("the data directory reports run number %d, but run number %d was already observed", report.Number, known.Number)
+		return fmt.Errorf("the data directory reports run number %d, but run number %d was already observed",
+			report.Number, known.Number)
 	case report.InitialVersion < known.DurableVersion:
-		return fmt.Errorf("the data directory was at version %d when the node started, but version %d was already observed", report.InitialVersion, known.DurableVersion)
+		return fmt.Errorf(
+			"the data directory was at version %d when the node started, but version %d was already observed",
+			report.InitialVersion, known.DurableVersion)
 	}
 	return nil
 }
@@ -152,7 +155,8 @@ func (m *Manager) MarkIDsSkipped() {
 // it.
 func (m *Manager) PreventDowngrade() {
 	extended := func() bool { return m.nodeCtx.Image().AtLevelExtended() }
-	if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, extended) != nil || m.nodeCtx.Identity().Extended {
+	if m.nodeCtx.WaitUntil(m.nodeCtx.Context, &m.nodeCtx.ImageChanged, extended) != nil ||
+		m.nodeCtx.Identity().Extended {
 		return
 	}
 	if err := m.updateRecord(func(*storage.Node) {}); err != nil {
@@ -165,7 +169,8 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply f
 	resp := runCheckResponse{RunID: report.ID, Responder: m.newRunReport()}
 	isNewRun, rollback := m.peerRuns.checkAndRecord(from, report)
 	if rollback != nil {
-		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it", "peer", from, "error", rollback)
+		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it",
+			"peer", from, "error", rollback)
 		resp.RollbackReason = rollback.Error()
 	}
 	if !isNewRun {
@@ -317,7 +322,9 @@ func (m *Manager) quarantineAllExcept(except storage.ReplicaID) error {
 	var all []storage.Append
 	for _, s := range states {
 		if s.Replica != except {
-			all = append(all, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Quarantine: true})
+			all = append(all, storage.Append{
+				State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Quarantine: true,
+			})
 		}
 	}
 	m.ReplicaMgr.Write(all)
@@ -326,7 +333,8 @@ func (m *Manager) quarantineAllExcept(except storage.ReplicaID) error {
 
 // errRolledBack fails a node whose rollback was detected by a peer that was unreachable at startup.
 // The disk is retired first, so that the next start succeeds.
-var errRolledBack = errors.New("data directory was rolled back and has been retired: restart the node to rejoin with an empty disk")
+var errRolledBack = errors.New(
+	"data directory was rolled back and has been retired: restart the node to rejoin with an empty disk")
 
 // SendRunReports periodically sends the store version to the peers and persists theirs, until the
 // node stops.

@@ -13,15 +13,27 @@ func TestDetectRollback(t *testing.T) {
 		report     runReport
 		rolledBack bool
 	}{
-		{"same run, higher version", runReport{storage.Run{Incarnation: 7, Number: 5, ID: 500, DurableVersion: 1100}, 900}, false},
-		{"same run, delayed report", runReport{storage.Run{Incarnation: 7, Number: 5, ID: 500, DurableVersion: 950}, 900}, false},
+		{"same run, higher version", runReport{
+			storage.Run{Incarnation: 7, Number: 5, ID: 500, DurableVersion: 1100}, 900,
+		}, false},
+		{"same run, delayed report", runReport{
+			storage.Run{Incarnation: 7, Number: 5, ID: 500, DurableVersion: 950}, 900,
+		}, false},
 		{"the next run", runReport{storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 1001}, 1000}, false},
 		{"a later run", runReport{storage.Run{Incarnation: 7, Number: 9, ID: 900, DurableVersion: 2001}, 2000}, false},
 		{"another disk", runReport{storage.Run{Incarnation: 8, Number: 1, ID: 1, DurableVersion: 1}, 0}, false},
-		{"a copy from before the run", runReport{storage.Run{Incarnation: 7, Number: 5, ID: 501, DurableVersion: 901}, 900}, true},
-		{"a copy from long ago", runReport{storage.Run{Incarnation: 7, Number: 3, ID: 301, DurableVersion: 301}, 300}, true},
-		{"copy taken during the run", runReport{storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 1050}, 950}, true},
-		{"copy taken during the run, with many later writes", runReport{storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 9000}, 950}, true},
+		{"a copy from before the run", runReport{
+			storage.Run{Incarnation: 7, Number: 5, ID: 501, DurableVersion: 901}, 900,
+		}, true},
+		{"a copy from long ago", runReport{
+			storage.Run{Incarnation: 7, Number: 3, ID: 301, DurableVersion: 301}, 300,
+		}, true},
+		{"copy taken during the run", runReport{
+			storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 1050}, 950,
+		}, true},
+		{"copy taken during the run, with many later writes", runReport{
+			storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 9000}, 950,
+		}, true},
 	} {
 		if err := detectRollback(known, c.report); (err != nil) != c.rolledBack {
 			t.Errorf("%s: %v", c.name, err)

@@ -57,7 +57,9 @@ func TestUnverifiedQueueExpiry(t *testing.T) {
 func TestQueuedRPCsDispatchedInOrder(t *testing.T) {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 1}) // without initial members, no peer is verified
-	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{Store: memory.New(), Unwritten: func() int64 { return 0 }})
+	space := logmgr.NewSpaceMonitor(nodeCtx, logmgr.SpaceOptions{
+		Store: memory.New(), Unwritten: func() int64 { return 0 },
+	})
 	leaders, table := leadership.New(nodeCtx, &replicamgr.Replicas{}, space), rpc.NewRegistry(nodeCtx)
 	leaders.RegisterRPCs(table)
 	space.RegisterRPCs(table)

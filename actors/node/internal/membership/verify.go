@@ -54,7 +54,8 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 		}
 		switch rollback, err := m.checkRun(peer); {
 		case rollback != "":
-			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback), m.retireDisk(peer, rollback)))
+			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback),
+				m.retireDisk(peer, rollback)))
 		case err != nil:
 			m.nodeCtx.Log.Warn("peer verification failed; will retry", "peer", peer, "error", err)
 			m.nodeCtx.Sleep(handshakeTimeout)

@@ -65,9 +65,17 @@ func New(o Options) *Node {
 	failed := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
-		Runtime: o.Runtime, ID: o.ID, Log: o.Log, Transport: o.Transport, StartTime: o.Runtime.Now(), InitialMembers: o.Peers,
-		Context: ctx, Stopping: stopping, Failed: failed, fatal: o.Fatal,
-		stop: sync.OnceFunc(func() { close(stopping); cancel() }),
+		Runtime:        o.Runtime,
+		ID:             o.ID,
+		Log:            o.Log,
+		Transport:      o.Transport,
+		StartTime:      o.Runtime.Now(),
+		InitialMembers: o.Peers,
+		Context:        ctx,
+		Stopping:       stopping,
+		Failed:         failed,
+		fatal:          o.Fatal,
+		stop:           sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
 	n.markFailed = sync.OnceFunc(func() { close(failed); n.stop() })
 	n.image.Store(metadata.NewMachine().Image())
@@ -142,7 +150,9 @@ func (n *Node) ConfiguredPeers() []metadata.NodeID {
 // Peers returns all other configured or registered nodes, excluding removed nodes.
 func (n *Node) Peers() []metadata.NodeID {
 	i := n.Image()
-	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 })
+	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool {
+		return i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0
+	})
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if id != n.ID && !slices.Contains(peers, id) {
 			peers = append(peers, id)

@@ -18,7 +18,8 @@ func (r *RateLimiter) Delay(now time.Time) time.Duration {
 	if r.tokens > 0 {
 		return 0
 	}
-	return time.Duration(float64(1-r.tokens)/float64(r.BytesPerSecond)*float64(time.Second)).Round(time.Millisecond) + time.Millisecond
+	return time.Duration(float64(1-r.tokens)/float64(r.BytesPerSecond)*float64(time.Second)).Round(time.Millisecond) +
+		time.Millisecond
 }
 
 // Consume deducts sent bytes from the bucket.

@@ -35,7 +35,9 @@ func TestOrphanCleanupWaitsForRegistration(t *testing.T) {
 		{"rejected", metadata.Result{Index: 70, Err: rejection}, 0, rejection},
 	} {
 		var failed error
-		mgr := &Manager{nodeCtx: nodectx.New(nodectx.Options{Runtime: noWaitRuntime{}, Fatal: func(err error) { failed = err }})}
+		mgr := &Manager{
+			nodeCtx: nodectx.New(nodectx.Options{Runtime: noWaitRuntime{}, Fatal: func(err error) { failed = err }}),
+		}
 		tries := 0
 		mgr.scheduleOrphanCleanup(func(context.Context) (metadata.Result, error) {
 			if tries++; tries < 5 {
@@ -44,7 +46,8 @@ func TestOrphanCleanupWaitsForRegistration(t *testing.T) {
 			return c.last, nil
 		})
 		if mgr.cleanupIndex.Load() != c.at || !errors.Is(failed, c.failed) || tries != 5 {
-			t.Errorf("%s: unexpected result after %d attempts: cleanup index %d, fatal error %v", c.name, tries, mgr.cleanupIndex.Load(), failed)
+			t.Errorf("%s: unexpected result after %d attempts: cleanup index %d, fatal error %v",
+				c.name, tries, mgr.cleanupIndex.Load(), failed)
 		}
 	}
 }

@@ -25,7 +25,9 @@ func (w checkedStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*
 }
 
 // EntriesWithAlloc implements storage.AllocReader.
-func (w checkedStore) EntriesWithAlloc(r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte) ([]*raftpb.Entry, error) {
+func (w checkedStore) EntriesWithAlloc(
+	r storage.ReplicaID, lo, hi, maxBytes uint64, alloc func(bytes int) []byte,
+) ([]*raftpb.Entry, error) {
 	entries, err := storage.EntriesWithAlloc(w.Store, r, lo, hi, maxBytes, alloc)
 	return entries, w.checkReadError(r, err, func() error { return w.probeEntries(r, lo, hi, maxBytes) })
 }
@@ -39,7 +41,10 @@ func (w checkedStore) probeEntries(r storage.ReplicaID, lo, hi, maxBytes uint64)
 // Checkpoint implements storage.Store.
 func (w checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 	c, err := w.Store.Checkpoint(r)
-	return c, w.checkReadError(r, err, func() error { _, err := w.Store.Checkpoint(r); return err })
+	return c, w.checkReadError(r, err, func() error {
+		_, err := w.Store.Checkpoint(r)
+		return err
+	})
 }
 
 // checkReadError returns the error to report to a reader. A first EIO is transient and schedules

@@ -32,7 +32,8 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 		resp, ok := h.ref.HandleIdleHeartbeat(m)
 		if !ok && m.Message == nil {
 			if err := m.Decode(); err != nil {
-				mgr.nodeCtx.Log.Warn("dropping undecodable Raft message", "peer", from, "partition", mgr.nodeCtx.RaftGroupName(m.RaftGroup), "error", err)
+				mgr.nodeCtx.Log.Warn("dropping undecodable Raft message",
+					"peer", from, "partition", mgr.nodeCtx.RaftGroupName(m.RaftGroup), "error", err)
 				continue
 			}
 			resp, ok = h.ref.HandleIdleHeartbeat(m)

@@ -5,7 +5,11 @@ import "testing"
 // Replicas that always need a slot do not starve other replicas. With enough slots, every replica
 // receives every tick.
 func TestFastTickSlotsRotate(t *testing.T) {
-	for replicas, want := range map[int]int{maxFastTickReplicas: 4 * slotRotationTicks, 4 * maxFastTickReplicas: slotRotationTicks, 3*maxFastTickReplicas + 1: slotRotationTicks} {
+	for replicas, want := range map[int]int{
+		maxFastTickReplicas:       4 * slotRotationTicks,
+		4 * maxFastTickReplicas:   slotRotationTicks,
+		3*maxFastTickReplicas + 1: slotRotationTicks,
+	} {
 		var h fastTickSlots
 		ticks := make([]int, replicas)
 		for tick := range uint64(4 * slotRotationTicks) {

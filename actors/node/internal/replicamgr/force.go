@@ -39,7 +39,8 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 	}
 	a, err := mgr.buildRecoveryAppend(s)
 	if err == nil {
-		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request", "partition", s.Name, "raft_group", s.RaftGroup, "replica", s.Replica,
+		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request",
+			"partition", s.Name, "raft_group", s.RaftGroup, "replica", s.Replica,
 			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term)
 		mgr.Write([]storage.Append{a})
 	}
@@ -63,7 +64,8 @@ func (mgr *Manager) reopenMeta() error {
 // corrupt. The caller has checked that it is not running.
 func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
 	state, err := mgr.State(s.Replica)
-	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup && !mgr.lost.has(s.Replica)
+	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup &&
+		!mgr.lost.has(s.Replica)
 }
 
 // stopReplica stops a replica and waits until its writes are durable.

@@ -52,7 +52,12 @@ func (failingMembership) MetaState() (storage.State, replica.Members, uint64, er
 // would appear healthy without receiving metadata.
 func TestMetaReopenFailureIsFatal(t *testing.T) {
 	var failed error
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:      1,
+		Runtime: actors.Goroutines{},
+		Log:     slog.New(slog.DiscardHandler),
+		Fatal:   func(err error) { failed = err },
+	})
 	mgr := newTestManager(nodeCtx, memory.New(), &stubHost{})
 	mgr.Membership, mgr.Writer = failingMembership{}, &recordingWriter{}
 	const meta = metadata.MetaRaftGroup

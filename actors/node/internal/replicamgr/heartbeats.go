@@ -27,7 +27,9 @@ func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHear
 	if i == len(b.batches) {
 		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.RaftMessage, 0, b.capacity)})
 	}
-	b.batches[i].messages = append(b.batches[i].messages, transport.RaftMessage{RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire})
+	b.batches[i].messages = append(b.batches[i].messages, transport.RaftMessage{
+		RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire,
+	})
 }
 
 // send sends all batches and returns the size of the largest.

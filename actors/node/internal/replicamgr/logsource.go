@@ -29,7 +29,11 @@ type peerChunkRequest struct {
 type resumeSending struct{}
 
 func (mgr *Manager) startLogSource() error {
-	l := &logSource{mgr: mgr, source: raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes}, nodes: make(map[storage.ReplicaID]metadata.NodeID)}
+	l := &logSource{
+		mgr:    mgr,
+		source: raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes},
+		nodes:  make(map[storage.ReplicaID]metadata.NodeID),
+	}
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
@@ -94,7 +98,8 @@ func (l *logSource) sendNextChunk() {
 	c, bytes, err := l.source.Next(l.mgr.Store())
 	l.rate.Consume(bytes)
 	if err != nil {
-		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica", "raft_group", c.RaftGroup, "error", err)
+		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica",
+			"raft_group", c.RaftGroup, "error", err)
 	}
 	if ref := l.mgr.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
 		ref.Send(&replica.SnapshotFailed{To: c.To})

@@ -51,9 +51,14 @@ func (noopLeaderTracker) OnReplicaRemoved(storage.RaftGroupID) {}
 func (noopLeaderTracker) OnLeaderRegistered()                  {}
 
 // newManagerWithStubReplica returns a Manager with one replica whose messages are only counted.
-func newManagerWithStubReplica(t *testing.T, initial storage.Append, d *fakeSpace, tr transport.Transport) (*Manager, *mailbox) {
+func newManagerWithStubReplica(
+	t *testing.T, initial storage.Append, d *fakeSpace, tr transport.Transport,
+) (*Manager, *mailbox) {
 	t.Helper()
-	mgr := &Manager{nodeCtx: nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr}), replicas: &Replicas{}}
+	mgr := &Manager{
+		nodeCtx:  nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: tr}),
+		replicas: &Replicas{},
+	}
 	mgr.Space, mgr.IsWriteBacklogFull, mgr.Leaders = d, func() bool { return false }, noopLeaderTracker{}
 	store, box, state := memory.New(), &mailbox{}, initial.State
 	if err := store.Write([]storage.Append{initial}); err != nil {
@@ -77,7 +82,12 @@ func TestFullDiskDropsChunks(t *testing.T) {
 	initial := raft.Join(300, 7)
 	state := initial.State
 	mgr, box := newManagerWithStubReplica(t, initial, d, tr)
-	piece := &raft.Chunk{RaftGroup: state.RaftGroup, To: state.Replica, First: 1, Entries: []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}}}
+	piece := &raft.Chunk{
+		RaftGroup: state.RaftGroup,
+		To:        state.Replica,
+		First:     1,
+		Entries:   []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}},
+	}
 	unavailable := &raft.Chunk{RaftGroup: state.RaftGroup, To: state.Replica, Unavailable: true}
 	for _, c := range []struct {
 		level         diskspace.Level
@@ -89,7 +99,8 @@ func TestFullDiskDropsChunks(t *testing.T) {
 		}
 		replicaHost{mgr}.RequestChunks(2, &raft.ChunkRequest{RaftGroup: state.RaftGroup, From: state.Replica})
 		if box.messages != c.chunks || tr.requests != c.pulls {
-			t.Errorf("disk level %d: got %d chunks delivered and %d requested, want %d and %d", c.level, box.messages, tr.requests, c.chunks, c.pulls)
+			t.Errorf("disk level %d: got %d chunks delivered and %d requested, want %d and %d",
+				c.level, box.messages, tr.requests, c.chunks, c.pulls)
 		}
 	}
 }

@@ -110,7 +110,13 @@ type Manager struct {
 
 // New returns a Manager with no running replicas and starts its log source.
 func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
-	mgr := &Manager{Options: o, nodeCtx: nodeCtx, replicas: r, lost: newLossTracker(), tasks: taskQueue{ready: make(chan struct{}, 1)}}
+	mgr := &Manager{
+		Options:  o,
+		nodeCtx:  nodeCtx,
+		replicas: r,
+		lost:     newLossTracker(),
+		tasks:    taskQueue{ready: make(chan struct{}, 1)},
+	}
 	return mgr, mgr.startLogSource()
 }
 

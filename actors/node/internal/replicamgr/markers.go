@@ -21,9 +21,17 @@ func (mgr *Manager) EndTransactions(all []txnmarker.Request, done func([]txnmark
 }
 
 func (mgr *Manager) markerWriter() txnmarker.Writer {
-	return txnmarker.Writer{Image: mgr.nodeCtx.Image, Replica: mgr.replicas.Get, WriteOffsetsMarker: mgr.Coordinators.EndTransaction, After: mgr.nodeCtx.After}
+	return txnmarker.Writer{
+		Image:              mgr.nodeCtx.Image,
+		Replica:            mgr.replicas.Get,
+		WriteOffsetsMarker: mgr.Coordinators.EndTransaction,
+		After:              mgr.nodeCtx.After,
+	}
 }
 
-func (mgr *Manager) handleWriteMarkers(_ metadata.NodeID, all []txnmarker.Request, reply func([]txnmarker.Failure, error)) {
-	mgr.markerWriter().WriteMarkers(all, txnmarker.Timeout(all), func(failed []txnmarker.Failure) { reply(failed, nil) })
+func (mgr *Manager) handleWriteMarkers(
+	_ metadata.NodeID, all []txnmarker.Request, reply func([]txnmarker.Failure, error),
+) {
+	mgr.markerWriter().WriteMarkers(all, txnmarker.Timeout(all),
+		func(failed []txnmarker.Failure) { reply(failed, nil) })
 }

@@ -44,7 +44,9 @@ func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
 // image. If sameImage is set, it skips replicas that have been idle since the last round. The
 // metadata ignores reports at or below the last reported index, so those are returned separately;
 // see rewoundReport.
-func (mgr *Manager) collectMembershipChanges(i *metadata.Image, sameImage bool) (reports []metadata.MembershipReport, rewound []rewoundReport) {
+func (mgr *Manager) collectMembershipChanges(
+	i *metadata.Image, sameImage bool,
+) (reports []metadata.MembershipReport, rewound []rewoundReport) {
 	for _, ref := range mgr.replicas.snapshot().refs {
 		v := ref.View()
 		if idle := ref.StayedIdle(); idle && sameImage || v.Role != replica.Leader {
@@ -54,7 +56,13 @@ func (mgr *Manager) collectMembershipChanges(i *metadata.Image, sameImage bool) 
 		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
 			continue
 		}
-		s := metadata.MembershipReport{RaftGroup: ref.RaftGroup, Version: g.Version, Index: membershipIndex(v, g), Voters: ReplicaIDs(g.Conf.GetVoters()), Learners: ReplicaIDs(g.Conf.GetLearners())}
+		s := metadata.MembershipReport{
+			RaftGroup: ref.RaftGroup,
+			Version:   g.Version,
+			Index:     membershipIndex(v, g),
+			Voters:    ReplicaIDs(g.Conf.GetVoters()),
+			Learners:  ReplicaIDs(g.Conf.GetLearners()),
+		}
 		switch {
 		case !p.NeedsMembershipReport(s.Voters, s.Learners):
 		case s.Index > p.ReportedIndex:
@@ -108,12 +116,16 @@ func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadat
 		})
 	}
 	actors.RunConcurrently(mgr.nodeCtx, calls...)
-	return slices.DeleteFunc(reports, func(s metadata.MembershipReport) bool { return votes[s.RaftGroup] <= len(s.Voters)/2 })
+	return slices.DeleteFunc(reports, func(s metadata.MembershipReport) bool {
+		return votes[s.RaftGroup] <= len(s.Voters)/2
+	})
 }
 
 // queryDurableMembership returns the Raft groups for which a peer has persisted the reported
 // configuration, or nil on error.
-func (mgr *Manager) queryDurableMembership(node metadata.NodeID, reports []metadata.MembershipReport) (durable []storage.RaftGroupID) {
+func (mgr *Manager) queryDurableMembership(
+	node metadata.NodeID, reports []metadata.MembershipReport,
+) (durable []storage.RaftGroupID) {
 	if !mgr.nodeCtx.Transport.Up(node) {
 		return nil
 	}
@@ -130,7 +142,9 @@ func (mgr *Manager) queryDurableMembership(node metadata.NodeID, reports []metad
 // configuration.
 var durableMembershipRPC = rpc.Method[[]metadata.MembershipReport, []storage.RaftGroupID]{Name: "group"}
 
-func (mgr *Manager) handleDurableMembership(_ metadata.NodeID, reports []metadata.MembershipReport) ([]storage.RaftGroupID, error) {
+func (mgr *Manager) handleDurableMembership(
+	_ metadata.NodeID, reports []metadata.MembershipReport,
+) ([]storage.RaftGroupID, error) {
 	durable := []storage.RaftGroupID{}
 	for _, s := range reports {
 		ref := mgr.replicas.Get(s.RaftGroup)
@@ -156,14 +170,17 @@ func equalReplicaSets(a []uint64, b []storage.ReplicaID) bool {
 func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport) {
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := mgr.Submit.Submit(ctx, metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: reports}}); err != nil {
+	if _, err := mgr.Submit.Submit(ctx, metadata.Command{
+		ReportMembership: &metadata.ReportMembership{RaftGroups: reports},
+	}); err != nil {
 		if !mgr.nodeCtx.Stopped() {
 			mgr.nodeCtx.Log.Debug("failed to report Raft group membership to the metadata", "error", err)
 		}
 		return
 	}
 	for _, s := range reports {
-		mgr.nodeCtx.Log.Info("Raft group membership changed", "partition", mgr.nodeCtx.RaftGroupName(s.RaftGroup), "voters", s.Voters, "learners", s.Learners)
+		mgr.nodeCtx.Log.Info("Raft group membership changed", "partition", mgr.nodeCtx.RaftGroupName(s.RaftGroup),
+			"voters", s.Voters, "learners", s.Learners)
 	}
 }
 

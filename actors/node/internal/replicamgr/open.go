@@ -11,7 +11,8 @@ import (
 // replicaOptions returns the options for opening a local replica.
 func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica.Options {
 	o := mgr.Replica
-	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version = state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
+	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version =
+		state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
 	o.TailCacheBytes = func() int { return mgr.CacheBytes(mgr.AssignedCount()) }
 	if o.Limits.CacheBytes == 0 {
 		// mostly the same entries as the tail cache

@@ -41,7 +41,11 @@ type replaceBackoff struct {
 }
 
 func newLossTracker() *lossTracker {
-	return &lossTracker{byReplica: make(map[storage.ReplicaID]Loss), added: make(chan struct{}, 1), backoffs: make(map[storage.ReplicaID]replaceBackoff)}
+	return &lossTracker{
+		byReplica: make(map[storage.ReplicaID]Loss),
+		added:     make(chan struct{}, 1),
+		backoffs:  make(map[storage.ReplicaID]replaceBackoff),
+	}
 }
 
 // add records a loss and reports whether it is new.
@@ -115,7 +119,9 @@ func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.Repli
 	defer l.mu.Unlock()
 	for r, loss := range l.byReplica {
 		p := i.RaftGroup(loss.RaftGroup)
-		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool { return m.ID == r && !m.Lost }) {
+		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool {
+			return m.ID == r && !m.Lost
+		}) {
 			delete(l.byReplica, r)
 			delete(l.backoffs, r)
 			resolved = append(resolved, r)
@@ -128,7 +134,8 @@ func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.Repli
 func (mgr *Manager) markLost(p metadata.PlacedReplica, cause error) {
 	loss := Loss{p.Partition.RaftGroup, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
 	if mgr.lost.add(loss) {
-		mgr.nodeCtx.Log.Error("replica is out of service and will be replaced", "topic", loss.Topic, "partition", loss.Partition,
+		mgr.nodeCtx.Log.Error("replica is out of service and will be replaced",
+			"topic", loss.Topic, "partition", loss.Partition,
 			"raft_group", loss.RaftGroup, "replica", loss.Replica, "error", cause)
 	}
 }
@@ -167,7 +174,9 @@ func (mgr *Manager) requestReplacement(l Loss) bool {
 	}
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	r, err := mgr.Submit.Submit(ctx, metadata.Command{ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica}})
+	r, err := mgr.Submit.Submit(ctx, metadata.Command{
+		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica},
+	})
 	switch {
 	case err != nil:
 		return false
@@ -181,9 +190,11 @@ func (mgr *Manager) requestReplacement(l Loss) bool {
 }
 
 var (
-	errNoRemoteLeader = errors.New("the partition has no known leader on another node to confirm that the replica is not needed")
-	errReplicaNeeded  = errors.New("the replica may hold the only copy of some data: no majority is in sync without it. " +
-		"Start all nodes; if that does not help, see troupe cluster recover --lost \"\"")
+	errNoRemoteLeader = errors.New(
+		"the partition has no known leader on another node to confirm that the replica is not needed")
+	errReplicaNeeded = errors.New(
+		"the replica may hold the only copy of some data: no majority is in sync without it. " +
+			"Start all nodes; if that does not help, see troupe cluster recover --lost \"\"")
 )
 
 // checkReplaceable returns an error if the replica must not be discarded yet. With two voters, one
@@ -213,7 +224,8 @@ func (mgr *Manager) checkReplaceable(l Loss) error {
 // recordNotReplaced records why a replica is not replaced, and logs each new reason.
 func (mgr *Manager) recordNotReplaced(l Loss, reason error) {
 	if mgr.lost.setNotReplacedReason(l.Replica, reason.Error()) {
-		mgr.nodeCtx.Log.Error("cannot replace lost replica", "topic", l.Topic, "partition", l.Partition, "replica", l.Replica, "error", reason)
+		mgr.nodeCtx.Log.Error("cannot replace lost replica",
+			"topic", l.Topic, "partition", l.Partition, "replica", l.Replica, "error", reason)
 	}
 }
 
@@ -263,7 +275,9 @@ func (mgr *Manager) quarantinedRemovals(i *metadata.Image) []storage.Append {
 	mgr.replicas.Each(func(ref *replica.Ref) { delete(suspect, ref.Replica) })
 	var removes []storage.Append
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
-		removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
+		removes = append(removes, storage.Append{
+			State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true,
+		})
 	}
 	return removes
 }
@@ -282,7 +296,9 @@ func (mgr *Manager) unopenedRemovals(resolved []storage.ReplicaID) (removes []st
 	for _, s := range states {
 		runs := func(ref *replica.Ref) bool { return ref.Replica == s.Replica }
 		if slices.Contains(resolved, s.Replica) && !slices.ContainsFunc(mgr.replicas.All(), runs) {
-			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
+			removes = append(removes, storage.Append{
+				State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true,
+			})
 		}
 	}
 	return removes
@@ -306,13 +322,17 @@ func (mgr *Manager) orphanRemovals(placed map[storage.RaftGroupID]metadata.Place
 	}
 	for _, s := range states {
 		if !retained[s.Replica] {
-			removes = append(removes, storage.Append{State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true})
+			removes = append(removes, storage.Append{
+				State: storage.State{RaftGroup: s.RaftGroup, Replica: s.Replica}, Remove: true,
+			})
 		}
 	}
 	suspect := mgr.Disk.SuspectReplicas()
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		if !retained[r] {
-			removes = append(removes, storage.Append{State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true})
+			removes = append(removes, storage.Append{
+				State: storage.State{RaftGroup: metadata.MetaRaftGroup, Replica: r}, Remove: true,
+			})
 		}
 	}
 	return removes

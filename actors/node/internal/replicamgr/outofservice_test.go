@@ -39,7 +39,8 @@ func newManagerWithLoss(submitter *fakeSubmitter, p *metadata.Partition) *Manage
 	i.RaftGroups[300] = metadata.RaftGroupRef{Topic: "t"}
 	nodeCtx.SetImage(i)
 	mgr := &Manager{nodeCtx: nodeCtx, lost: newLossTracker(), Options: Options{Submit: submitter}}
-	mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}}, errors.New("a byte is wrong"))
+	mgr.markLost(metadata.PlacedReplica{Partition: p, Replica: metadata.Replica{ID: 7, Node: 1}},
+		errors.New("a byte is wrong"))
 	return mgr
 }
 
@@ -58,7 +59,9 @@ func TestLeavingReplicaRetainedUntilSuccessorHasLog(t *testing.T) {
 		{"stale image", metadata.Replica{ID: 8, Node: 2}, true, 0},
 	} {
 		submitter := &fakeSubmitter{}
-		mgr := newManagerWithLoss(submitter, &metadata.Partition{Replicas: []metadata.Replica{c.next}, Leaving: leaving})
+		mgr := newManagerWithLoss(submitter, &metadata.Partition{
+			Replicas: []metadata.Replica{c.next}, Leaving: leaving,
+		})
 		mgr.upToDate.Store(!c.old)
 		if done := mgr.requestReplacement(mgr.Lost()[0]); submitter.calls != c.wantCalls || done == c.old {
 			t.Errorf("%s: submitted %d commands, want %d", c.name, submitter.calls, c.wantCalls)
@@ -109,7 +112,9 @@ func TestCorruptReplicaRetainedWhileNeeded(t *testing.T) {
 // Rejected replacement requests must not fill the metadata log.
 func TestRejectedReplacementBacksOff(t *testing.T) {
 	submitter := &fakeSubmitter{result: metadata.Result{Err: protocol.Errorf(kerr.KafkaStorageError, "no")}}
-	mgr := newManagerWithLoss(submitter, &metadata.Partition{Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}}})
+	mgr := newManagerWithLoss(submitter, &metadata.Partition{
+		Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}},
+	})
 	mgr.upToDate.Store(true)
 	loss, now := mgr.Lost()[0].Replica, time.Unix(0, 0)
 	mgr.requestReplacement(mgr.Lost()[0])

@@ -109,7 +109,8 @@ func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
 // handleTransientReadError handles a replica that suspended itself after a read error. It reopens
 // the replica if the retry succeeds, and quarantines it otherwise.
 func (mgr *Manager) handleTransientReadError(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
-	mgr.nodeCtx.Log.Warn("replica suspended after a log read error; waiting for retry", "raft_group", s, "replica", r, "error", cause)
+	mgr.nodeCtx.Log.Warn("replica suspended after a log read error; waiting for retry",
+		"raft_group", s, "replica", r, "error", cause)
 	m := mgr.readRetries.get(r)
 	mgr.nodeCtx.StartTask(func() {
 		if m != nil && mgr.nodeCtx.Wait(actors.Forever, m.done, mgr.nodeCtx.Stopping) != 0 {

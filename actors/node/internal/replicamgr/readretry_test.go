@@ -71,7 +71,8 @@ func TestReadErrorQuarantinesOnlyIfPersistent(t *testing.T) {
 		a := bootstrapAppend(raftGroup)
 		a.State.Last.Index++
 		a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(r), openTestReplica(mgr)); err != nil {
+		if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(r),
+			openTestReplica(mgr)); err != nil {
 			t.Fatal(err)
 		}
 		disk.fails = c.fails
@@ -135,7 +136,8 @@ func TestCorruptionDuringReadRetryQuarantines(t *testing.T) {
 	mgr := newManagerWithImage(localAssignment(raftGroup)[raftGroup], 0, corruptionOnlyHost{})
 	clock, writer, disk := &deferredRuntime{}, &recordingWriter{}, &flakyStore{Store: memory.New(), fails: 1}
 	mgr.nodeCtx.Runtime, mgr.Writer, mgr.Disk = clock, writer, disk
-	if err := errors.Join(disk.Write([]storage.Append{bootstrapAppend(raftGroup)}), disk.SetMaxCreatedReplica(r), openTestReplica(mgr)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{bootstrapAppend(raftGroup)}), disk.SetMaxCreatedReplica(r),
+		openTestReplica(mgr)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := mgr.Store().Entries(r, 1, 2, 0)

@@ -101,7 +101,9 @@ func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 		stops = append(stops, h.address.Stop)
 		mgr.Leaders.OnReplicaRemoved(s)
 		mgr.Coordinators.StopRaftGroup(s)
-		removes = append(removes, storage.Append{State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true})
+		removes = append(removes, storage.Append{
+			State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true,
+		})
 	}
 	actors.AwaitAll(mgr.nodeCtx, stops...)
 	mgr.Write(removes)
@@ -159,7 +161,9 @@ func (mgr *Manager) publish(added map[storage.RaftGroupID]*localReplica) {
 
 // openAll returns the replicas that opened successfully. A corrupt replica is marked lost. A
 // transient failure is retried later, because the data may be the last intact copy.
-func (mgr *Manager) openAll(missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State) map[storage.RaftGroupID]*localReplica {
+func (mgr *Manager) openAll(
+	missing map[storage.RaftGroupID]metadata.PlacedReplica, states map[storage.ReplicaID]storage.State,
+) map[storage.RaftGroupID]*localReplica {
 	added := make(map[storage.RaftGroupID]*localReplica, len(missing))
 	var transientErr error
 	for _, s := range slices.Sorted(maps.Keys(missing)) {

@@ -41,7 +41,10 @@ func (noopAddress) Stop(done func()) { done() }
 
 // bootstrapAppend returns the bootstrap write of a Raft group whose only replica is 7.
 func bootstrapAppend(s storage.RaftGroupID) storage.Append {
-	return InitialAppend(metadata.PlacedReplica{Partition: &metadata.Partition{RaftGroup: s, InitialReplicas: []storage.ReplicaID{7}}, Replica: metadata.Replica{ID: 7, Bootstrap: true}})
+	return InitialAppend(metadata.PlacedReplica{
+		Partition: &metadata.Partition{RaftGroup: s, InitialReplicas: []storage.ReplicaID{7}},
+		Replica:   metadata.Replica{ID: 7, Bootstrap: true},
+	})
 }
 
 // localAssignment assigns replica 7 to node 1 as an established member.
@@ -53,7 +56,14 @@ func localAssignment(s storage.RaftGroupID) map[storage.RaftGroupID]metadata.Pla
 // newTestManager returns a Manager with stub dependencies.
 func newTestManager(nodeCtx *nodectx.Node, disk storage.Store, host actors.Host) *Manager {
 	return &Manager{
-		Options: Options{Disk: disk, Host: host, Space: ampleSpace{}, Leaders: stubLeaderTracker{}, Coordinators: noopCoordinators{}, CacheBytes: func(int64) int { return 0 }},
+		Options: Options{
+			Disk:         disk,
+			Host:         host,
+			Space:        ampleSpace{},
+			Leaders:      stubLeaderTracker{},
+			Coordinators: noopCoordinators{},
+			CacheBytes:   func(int64) int { return 0 },
+		},
 		nodeCtx: nodeCtx, replicas: &Replicas{}, lost: newLossTracker(),
 	}
 }
@@ -122,7 +132,10 @@ func TestUnopenedCorruptReplicaDeletedAfterReplacement(t *testing.T) {
 		{"replaced", []metadata.Replica{{ID: 8, Node: 1, Incarnation: 1, Pending: true}}, false},
 	} {
 		i := metadata.NewMachine().Image()
-		i.Topics["t"] = &metadata.Topic{Name: "t", Partitions: []*metadata.Partition{{RaftGroup: 256, Topic: "t", Replicas: c.replicas}}}
+		i.Topics["t"] = &metadata.Topic{
+			Name:       "t",
+			Partitions: []*metadata.Partition{{RaftGroup: 256, Topic: "t", Replicas: c.replicas}},
+		}
 		i.RaftGroups[256] = metadata.RaftGroupRef{Topic: "t"}
 		if err := mgr.reconcileImage(i); err != nil {
 			t.Fatal(err)
@@ -195,7 +208,12 @@ func TestWaitersNotifiedOfLeaderElectedBeforePublish(t *testing.T) {
 	if err := disk.Write([]storage.Append{bootstrapAppend(256)}); err != nil {
 		t.Fatal(err)
 	}
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Transport: noopTransport{}, Log: slog.New(slog.DiscardHandler)})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:        1,
+		Runtime:   actors.Goroutines{},
+		Transport: noopTransport{},
+		Log:       slog.New(slog.DiscardHandler),
+	})
 	mgr, found := newTestManager(nodeCtx, disk, &syncHost{}), false
 	mgr.Writer = syncWriter{disk: disk}
 	mgr.Leaders = callbackLeaderTracker{onUpdate: func() {

@@ -62,9 +62,13 @@ func (mgr *Manager) refreshMembers(requests map[*replica.Ref]uint64) bool {
 		return false
 	}
 	i := mgr.nodeCtx.Image()
-	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int { return cmp.Compare(a.Replica, b.Replica) }) {
+	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int {
+		return cmp.Compare(a.Replica, b.Replica)
+	}) {
 		if p := i.RaftGroup(r.RaftGroup); p != nil {
-			r.Send(&replica.MembersChanged{Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: requests[r]})
+			r.Send(&replica.MembersChanged{
+				Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: requests[r],
+			})
 		}
 	}
 	return true

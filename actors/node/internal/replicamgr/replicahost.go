@@ -67,7 +67,8 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		h.mgr.nodeCtx.FatalUnlessStopping(cause)
 		return
 	}
-	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests", "raft_group", s, "replica", r, "error", cause)
+	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests",
+		"raft_group", s, "replica", r, "error", cause)
 	h.mgr.Writer.Write(groupcommit.Write{
 		// quarantine must survive a restart
 		Append: storage.Append{State: storage.State{RaftGroup: s, Replica: r}, Quarantine: true},

@@ -24,11 +24,20 @@ func (w *recordingWriter) Write(write groupcommit.Write) { w.all = append(w.all,
 // Corruption quarantines it.
 func TestQuarantineSkippedForUpgradeAndTransientErrors(t *testing.T) {
 	unread := (&Manager{}).classifyReadError(1, errors.New("injected I/O error"))
-	for cause, intact := range map[error]bool{fmt.Errorf("raft: apply: %w", metadata.ErrUpgradeRequired): true, fmt.Errorf("raft: %w", unread): true, errors.New("an entry is missing"): false} {
+	for cause, intact := range map[error]bool{
+		fmt.Errorf("raft: apply: %w", metadata.ErrUpgradeRequired): true,
+		fmt.Errorf("raft: %w", unread):                             true,
+		errors.New("an entry is missing"):                          false,
+	} {
 		var failed error
 		w := &recordingWriter{}
-		nodeCtx := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { failed = err }})
-		replicaHost{&Manager{nodeCtx: nodeCtx, Options: Options{Writer: w}}}.Quarantine(metadata.MetaRaftGroup, 1, cause)
+		nodeCtx := nodectx.New(nodectx.Options{
+			Runtime: actors.Goroutines{},
+			Log:     slog.New(slog.DiscardHandler),
+			Fatal:   func(err error) { failed = err },
+		})
+		replicaHost{&Manager{nodeCtx: nodeCtx, Options: Options{Writer: w}}}.Quarantine(metadata.MetaRaftGroup,
+			1, cause)
 		quarantined := len(w.all) == 1 && w.all[0].Append.Quarantine
 		if !errors.Is(failed, cause) || quarantined == intact {
 			t.Errorf("%v: unexpected fatal error %v or quarantined = %v", cause, failed, quarantined)

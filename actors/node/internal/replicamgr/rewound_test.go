@@ -64,7 +64,8 @@ func newManagerWithLeader(t *testing.T, reportedIndex uint64) (*Manager, *report
 	p.Replicas = append(p.Replicas, metadata.Replica{ID: 8, Node: 2})
 	mgr, reports := newManagerWithImage(placed[256], 70, inlineHost{}), &reportRecorder{}
 	mgr.nodeCtx.Transport, mgr.Writer, mgr.Submit = disconnectedTransport{}, syncWriter{disk: mgr.Disk}, reports
-	if err := errors.Join(mgr.Disk.Write([]storage.Append{bootstrapAppend(256)}), mgr.Disk.SetMaxCreatedReplica(7), mgr.addReplicas(placed)); err != nil {
+	if err := errors.Join(mgr.Disk.Write([]storage.Append{bootstrapAppend(256)}), mgr.Disk.SetMaxCreatedReplica(7),
+		mgr.addReplicas(placed)); err != nil {
 		t.Fatal(err)
 	}
 	ref := mgr.replicas.Get(256)
@@ -84,7 +85,8 @@ func TestMembershipReportedAfterLogRewind(t *testing.T) {
 	for _, reportedIndex := range []uint64{0, first.replicas.Get(256).View().Applied(), 500_000} {
 		mgr, reports := newManagerWithLeader(t, reportedIndex)
 		mgr.reportMembershipOnce(nil)
-		if len(*reports) != 1 || (*reports)[0].Index <= reportedIndex || (*reports)[0].Version != 3 || len((*reports)[0].Voters) != 1 {
+		if len(*reports) != 1 || (*reports)[0].Index <= reportedIndex || (*reports)[0].Version != 3 ||
+			len((*reports)[0].Voters) != 1 {
 			t.Errorf("reported index %d: got %+v, want one later report with one voter", reportedIndex, *reports)
 		}
 	}

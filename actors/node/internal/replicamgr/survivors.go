@@ -41,7 +41,9 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 		all = append(all, survivor)
 	}
 	for _, l := range mgr.Lost() {
-		all = append(all, recovery.Survivor{RaftGroup: l.RaftGroup, Replica: l.Replica, Node: mgr.nodeCtx.ID, OutOfService: true})
+		all = append(all, recovery.Survivor{
+			RaftGroup: l.RaftGroup, Replica: l.Replica, Node: mgr.nodeCtx.ID, OutOfService: true,
+		})
 	}
 	unopened, err := mgr.survivorsNewerThanImage(i, states)
 	return append(all, unopened...), err
@@ -50,7 +52,9 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 // survivorsNewerThanImage returns the stored replicas whose IDs were allocated after the image.
 // After a restart, the image reflects only the last persisted commit index, and it cannot advance
 // without a metadata leader.
-func (mgr *Manager) survivorsNewerThanImage(i *metadata.Image, states map[storage.ReplicaID]storage.State) (all []recovery.Survivor, _ error) {
+func (mgr *Manager) survivorsNewerThanImage(
+	i *metadata.Image, states map[storage.ReplicaID]storage.State,
+) (all []recovery.Survivor, _ error) {
 	for _, r := range slices.Sorted(maps.Keys(states)) {
 		if r < i.NextReplica || states[r].RaftGroup == metadata.MetaRaftGroup {
 			continue
@@ -60,7 +64,8 @@ func (mgr *Manager) survivorsNewerThanImage(i *metadata.Image, states map[storag
 		case errors.Is(err, errTransient):
 			return nil, fmt.Errorf("replica %d of Raft group %d: %w", r, states[r].RaftGroup, err)
 		case err != nil:
-			mgr.nodeCtx.Log.Error("omitting corrupt replica from the recovery report", "raft_group", states[r].RaftGroup, "replica", r, "error", err)
+			mgr.nodeCtx.Log.Error("omitting corrupt replica from the recovery report",
+				"raft_group", states[r].RaftGroup, "replica", r, "error", err)
 		default:
 			all = append(all, survivor)
 		}
@@ -73,7 +78,9 @@ var errLoadingMetadata = errors.New("the node is still loading metadata after st
 // checkAllOpen returns an error unless all local replicas are running. The image can list too few
 // replicas: it starts at a checkpoint after a restart, and is empty after readmission until the
 // metadata log arrives.
-func (mgr *Manager) checkAllOpen(i *metadata.Image, table *replicaTable, maxCreated storage.ReplicaID, states map[storage.ReplicaID]storage.State) error {
+func (mgr *Manager) checkAllOpen(
+	i *metadata.Image, table *replicaTable, maxCreated storage.ReplicaID, states map[storage.ReplicaID]storage.State,
+) error {
 	if meta := table.byRaftGroup[metadata.MetaRaftGroup]; meta == nil || i.Index < meta.minImageIndex {
 		return errLoadingMetadata
 	}
@@ -114,16 +121,27 @@ func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (r
 		return recovery.Survivor{}, err
 	}
 	return recovery.Survivor{
-		RaftGroup: state.RaftGroup, Replica: state.Replica, Node: mgr.nodeCtx.ID,
-		Term: state.Term, LastTerm: state.Last.Term, Last: state.Last.Index, Commit: commit, HighWatermark: highWatermark,
-		Voters: ReplicaIDs(conf.GetVoters()), Learners: ReplicaIDs(conf.GetLearners()), OutgoingVoters: ReplicaIDs(conf.GetVotersOutgoing()),
-		CommittedVoters: ReplicaIDs(committedConf.GetVoters()), CommittedOutgoingVoters: ReplicaIDs(committedConf.GetVotersOutgoing()),
+		RaftGroup:               state.RaftGroup,
+		Replica:                 state.Replica,
+		Node:                    mgr.nodeCtx.ID,
+		Term:                    state.Term,
+		LastTerm:                state.Last.Term,
+		Last:                    state.Last.Index,
+		Commit:                  commit,
+		HighWatermark:           highWatermark,
+		Voters:                  ReplicaIDs(conf.GetVoters()),
+		Learners:                ReplicaIDs(conf.GetLearners()),
+		OutgoingVoters:          ReplicaIDs(conf.GetVotersOutgoing()),
+		CommittedVoters:         ReplicaIDs(committedConf.GetVoters()),
+		CommittedOutgoingVoters: ReplicaIDs(committedConf.GetVotersOutgoing()),
 	}, nil
 }
 
 // commitPosition returns a replica's known commit index and high watermark. For a replica that is
 // not running, the high watermark is a lower bound from its checkpoint.
-func commitPosition(state storage.State, c *storage.Checkpoint, view *replica.View) (index uint64, highWatermark int64, _ error) {
+func commitPosition(
+	state storage.State, c *storage.Checkpoint, view *replica.View,
+) (index uint64, highWatermark int64, _ error) {
 	if view != nil {
 		return max(state.Commit, view.Applied()), view.HighWatermark, nil
 	}

@@ -41,7 +41,10 @@ func TestSurvivorsRequiresAllReplicasOpen(t *testing.T) {
 		{"replica not opened", 7, true, true, commit, nil, false},
 		{"replica not created", 0, false, true, commit, nil, false},
 		{"the replica runs", 7, true, true, commit, openTestReplica, true},
-		{"the replica is out of service", 7, true, true, commit, func(mgr *Manager) error { mgr.markLost(placed, errors.New("a byte is wrong")); return nil }, true},
+		{"the replica is out of service", 7, true, true, commit, func(mgr *Manager) error {
+			mgr.markLost(placed, errors.New("a byte is wrong"))
+			return nil
+		}, true},
 		{"the replica was deleted", 7, false, true, commit, nil, true},
 	} {
 		mgr := newManagerWithImage(placed, c.image, &stubHost{})
@@ -54,7 +57,9 @@ func TestSurvivorsRequiresAllReplicasOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.meta {
-			mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: commit}}, nil)
+			mgr.replicas.update(map[storage.RaftGroupID]*localReplica{
+				metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: commit},
+			}, nil)
 		}
 		if c.setup != nil {
 			if err := c.setup(mgr); err != nil {
@@ -112,7 +117,8 @@ func TestSurvivorsDuringMembershipChange(t *testing.T) {
 	}
 	var moved sync.WaitGroup
 	moved.Go(func() {
-		mgr.notifyMembersChanged(mgr.replicas.snapshot().byRaftGroup[metadata.MetaRaftGroup], &metadata.Partition{Version: 71}, 1)
+		mgr.notifyMembersChanged(mgr.replicas.snapshot().byRaftGroup[metadata.MetaRaftGroup],
+			&metadata.Partition{Version: 71}, 1)
 	})
 	if survivors, err := mgr.Survivors(); err != nil || len(survivors) != 2 {
 		t.Errorf("Survivors() = %+v, %v; want 2 replicas", survivors, err)
@@ -133,7 +139,9 @@ func newManagerWithStaleImage(t *testing.T) *Manager {
 	if err := mgr.Disk.Write([]storage.Append{bootstrapAppend(256), a}); err != nil {
 		t.Fatal(err)
 	}
-	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: 70}}, nil)
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{
+		metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}, minImageIndex: 70},
+	}, nil)
 	return mgr
 }
 
@@ -142,7 +150,9 @@ func newManagerWithStaleImage(t *testing.T) *Manager {
 func TestSurvivorsIncludesReplicasNewerThanImage(t *testing.T) {
 	mgr := newManagerWithStaleImage(t)
 	survivors, err := mgr.Survivors()
-	if err != nil || len(survivors) != 1 || survivors[0].Replica != 7 || survivors[0].RaftGroup != 256 || survivors[0].Commit != raft.BootstrapPosition.Index || !slices.Equal(survivors[0].Voters, []storage.ReplicaID{7}) {
+	if err != nil || len(survivors) != 1 || survivors[0].Replica != 7 || survivors[0].RaftGroup != 256 ||
+		survivors[0].Commit != raft.BootstrapPosition.Index ||
+		!slices.Equal(survivors[0].Voters, []storage.ReplicaID{7}) {
 		t.Fatalf("Survivors() = %+v, %v; want only replica 7", survivors, err)
 	}
 	before, err := mgr.State(7)
@@ -151,12 +161,19 @@ func TestSurvivorsIncludesReplicasNewerThanImage(t *testing.T) {
 	}
 	a := before
 	a.Last.Index++
-	lost := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(8))}}}
+	lost := &raftpb.ConfChangeV2{
+		Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode.Enum(), NodeId: new(uint64(8))}},
+	}
 	data, err := proto.Marshal(lost)
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(a.Last.Index), Term: new(a.Last.Term), Data: data}
+	e := &raftpb.Entry{
+		Type:  raftpb.EntryConfChangeV2.Enum(),
+		Index: new(a.Last.Index),
+		Term:  new(a.Last.Term),
+		Data:  data,
+	}
 	if err := mgr.Disk.Write([]storage.Append{{State: a, Entries: []*raftpb.Entry{e}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -233,10 +250,12 @@ func TestSurvivorsSucceedsAfterQuarantine(t *testing.T) {
 	a := bootstrapAppend(raftGroup)
 	a.State.Last.Index++
 	a.Entries = []*raftpb.Entry{{Index: new(a.State.Last.Index), Term: new(a.State.Last.Term)}}
-	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(7), openTestReplica(mgr)); err != nil {
+	if err := errors.Join(disk.Write([]storage.Append{a}), disk.SetMaxCreatedReplica(7),
+		openTestReplica(mgr)); err != nil {
 		t.Fatal(err)
 	}
-	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}}, nil)
+	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: {ref: &replica.Ref{Replica: 1}}},
+		nil)
 	if survivors, err := mgr.Survivors(); err != nil || len(survivors) != 1 {
 		t.Fatalf("before corruption: Survivors() = %+v, %v; want 1 replica", survivors, err)
 	}

@@ -44,7 +44,9 @@ func TestCallRoundTrip(t *testing.T) {
 	tr := &fakeTransport{t: NewRegistry(newTestNode())}
 	add.Handle(tr.t, func(_ metadata.NodeID, s sum) (int, error) { return s.A + s.B, nil })
 	greet.Handle(tr.t, func(metadata.NodeID, Empty) (none Empty, err error) { return none, errors.New("no time") })
-	upper.HandleAsync(tr.t, func(_ metadata.NodeID, s string, reply func(string, error)) { reply(strings.ToUpper(s), nil) })
+	upper.HandleAsync(tr.t, func(_ metadata.NodeID, s string, reply func(string, error)) {
+		reply(strings.ToUpper(s), nil)
+	})
 	if got, err := add.Call(t.Context(), tr, 2, sum{1, 2}); got != 3 || err != nil {
 		t.Errorf("1+2 = %d, %v", got, err)
 	}
@@ -71,7 +73,8 @@ func TestCallRoundTrip(t *testing.T) {
 func TestDispatchIgnoresUnknownFields(t *testing.T) {
 	tr := &fakeTransport{t: NewRegistry(newTestNode())}
 	add.Handle(tr.t, func(_ metadata.NodeID, s sum) (int, error) { return s.A + s.B, nil })
-	if got, err := tr.Call(t.Context(), 2, "add", []byte(`{"A":1,"B":2,"C":{"D":3}}`)); string(got) != "3" || err != nil {
+	if got, err := tr.Call(t.Context(), 2, "add", []byte(`{"A":1,"B":2,"C":{"D":3}}`)); string(got) != "3" ||
+		err != nil {
 		t.Errorf("got %s, %v; want 3", got, err)
 	}
 }

@@ -48,7 +48,8 @@ func (t *Registry) Schema(name string) Schema { return t.handlers[name].schema }
 func (t *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
 	a, known := t.handlers[name]
 	if !known {
-		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version", t.nodeCtx.ID, name))
+		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version",
+			t.nodeCtx.ID, name))
 		return
 	}
 	a.handle(from, body, reply)

@@ -44,8 +44,14 @@ var deadLetterRPC = rpc.Method[appendRequest, appendResponse]{Name: "dead-letter
 
 func (s *Manager) newDeadLetterWriter() *deadletter.Writer {
 	return deadletter.New(deadletter.Options{
-		Runtime: s.nodeCtx, Logger: s.nodeCtx.Log, Context: s.nodeCtx.Context, Do: s.nodeCtx.StartTask, Image: s.nodeCtx.Image,
-		Setting: s.options.Client.Setting, Create: s.options.Client.Create, Append: s.appendToLeader,
+		Runtime: s.nodeCtx,
+		Logger:  s.nodeCtx.Log,
+		Context: s.nodeCtx.Context,
+		Do:      s.nodeCtx.StartTask,
+		Image:   s.nodeCtx.Image,
+		Setting: s.options.Client.Setting,
+		Create:  s.options.Client.Create,
+		Append:  s.appendToLeader,
 	})
 }
 
@@ -57,7 +63,8 @@ func (s *Manager) DeadLetterStats() deadletter.Stats { return s.deadLetters.Stat
 func (s *Manager) appendToLeader(ctx context.Context, topic string, partition int32, b batch.Batch) error {
 	p := s.nodeCtx.Image().Partition(topic, partition)
 	if p == nil {
-		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", partition, topic)
+		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist",
+			partition, topic)
 	}
 	l := s.options.Leader(p.RaftGroup)
 	switch {

@@ -113,7 +113,9 @@ func (e *coordinatorCall[T]) run(backoff time.Duration) {
 
 // callCoordinator sends an RPC to a remote coordinator. After an error, the outcome is unknown.
 // Retrying is safe: a write based on outdated state is rejected, and its sender reads again.
-func callCoordinator[Req, Resp any](s *Manager, q rpc.Method[Req, Resp], node metadata.NodeID, r Req, deadline time.Time) (Resp, error) {
+func callCoordinator[Req, Resp any](
+	s *Manager, q rpc.Method[Req, Resp], node metadata.NodeID, r Req, deadline time.Time,
+) (Resp, error) {
 	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, deadline.Sub(s.nodeCtx.Now()))
 	defer cancel()
 	got, err := q.Call(ctx, s.nodeCtx.Transport, node, r)

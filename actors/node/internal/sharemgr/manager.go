@@ -56,12 +56,20 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	s.states = coordinator.New(coordinator.Kind[*sharestate.Coordinator]{
 		Name: "shares", Topic: metadata.ShareGroupState, Partition: coordination.PartitionOf,
 		New: func(b coordination.Budget) *sharestate.Coordinator {
-			return sharestate.New(sharestate.Config{Budget: b, IsTopicDeleted: s.isTopicDeleted, CheckOrphan: s.deleteStateIfUnused})
+			return sharestate.New(sharestate.Config{
+				Budget: b, IsTopicDeleted: s.isTopicDeleted, CheckOrphan: s.deleteStateIfUnused,
+			})
 		},
 		Retention: retentionInterval, Memory: o.Memory,
 	}, o.Coordinator)
 	s.deadLetters = s.newDeadLetterWriter()
-	s.Host = sharepartition.New(sharepartition.Options{Host: o.Coordinator.Host, Runtime: nodeCtx, State: s.ExecuteStateCommand, WriteDeadLetters: s.deadLetters.Write, Tracer: o.Tracer})
+	s.Host = sharepartition.New(sharepartition.Options{
+		Host:             o.Coordinator.Host,
+		Runtime:          nodeCtx,
+		State:            s.ExecuteStateCommand,
+		WriteDeadLetters: s.deadLetters.Write,
+		Tracer:           o.Tracer,
+	})
 	return s
 }
 
@@ -120,5 +128,6 @@ func (s *Manager) executeLocal(c sharestate.Command, done sharestate.Callback) {
 	if c.Op == sharestate.Describe { // no write would reveal a newer coordinator, so confirm leadership
 		run = s.states.DoLinearizable
 	}
-	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) }, func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
+	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) },
+		func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
 }

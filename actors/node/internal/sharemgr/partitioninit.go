@@ -67,7 +67,8 @@ func (s *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done 
 func (s *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
 	s.queryPartitionInit(k, s.nodeCtx.Now().Add(coordinatorTimeout), func(_ bool, err *kerr.Error) {
 		if err == kerr.InvalidRequest {
-			s.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.DeleteOrphan(k, snapshot) }, func(*protocol.Error) {})
+			s.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.DeleteOrphan(k, snapshot) },
+				func(*protocol.Error) {})
 		}
 	})
 }

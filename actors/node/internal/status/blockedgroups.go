@@ -52,7 +52,9 @@ func (o *Observer) collectBlockedGroups(ctx context.Context, p health.Snapshot) 
 	return all
 }
 
-func (o *Observer) fetchBlockedGroups(ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID) []health.BlockedGroup {
+func (o *Observer) fetchBlockedGroups(
+	ctx context.Context, id metadata.NodeID, raftGroups []storage.RaftGroupID,
+) []health.BlockedGroup {
 	if id == o.nodeCtx.ID {
 		found, _ := o.handleBlockedGroups(id, raftGroups)
 		return found
@@ -61,25 +63,31 @@ func (o *Observer) fetchBlockedGroups(ctx context.Context, id metadata.NodeID, r
 	return found
 }
 
-func (o *Observer) handleBlockedGroups(_ metadata.NodeID, raftGroups []storage.RaftGroupID) (all []health.BlockedGroup, _ error) {
+func (o *Observer) handleBlockedGroups(
+	_ metadata.NodeID, raftGroups []storage.RaftGroupID,
+) (all []health.BlockedGroup, _ error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	image := o.nodeCtx.Image()
 	raftGroup := func(committed offsets.PartitionOffset) storage.RaftGroupID {
-		if p := image.Partition(committed.Topic, committed.Partition); p != nil && slices.Contains(raftGroups, p.RaftGroup) {
+		if p := image.Partition(committed.Topic, committed.Partition); p != nil &&
+			slices.Contains(raftGroups, p.RaftGroup) {
 			return p.RaftGroup
 		}
 		return 0
 	}
 	surveyed := o.listGroups(ctx)
 	for i := range surveyed {
-		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.PartitionOffset) bool { return raftGroup(committed) == 0 })
+		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.PartitionOffset) bool {
+			return raftGroup(committed) == 0
+		})
 	}
 	ends := o.collectLogEnds(ctx, surveyed)
 	for _, g := range surveyed {
 		for _, committed := range g.Offsets {
 			s := raftGroup(committed)
-			if e := ends[logPosition{s, committed.Offset}]; e.isBlockedByTxn(committed.Offset) && len(all) < maxBlockedGroups {
+			if e := ends[logPosition{s, committed.Offset}]; e.isBlockedByTxn(committed.Offset) &&
+				len(all) < maxBlockedGroups {
 				all = append(all, health.BlockedGroup{RaftGroup: s, Group: g.Group})
 			}
 		}

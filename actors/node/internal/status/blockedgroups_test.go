@@ -15,7 +15,9 @@ func TestIsBlockedByTxn(t *testing.T) {
 	}{
 		{5, 9, 5, true}, {5, 9, 4, true}, {5, 9, 6, false}, {9, 9, 9, false}, {9, 9, 3, false},
 	} {
-		if got := (logEnd{Known: true, Stable: test.stable, End: test.end}).isBlockedByTxn(test.committed); got != test.want {
+		if got := (logEnd{
+			Known: true, Stable: test.stable, End: test.end,
+		}).isBlockedByTxn(test.committed); got != test.want {
 			t.Errorf("%+v: %v", test, got)
 		}
 	}
@@ -25,9 +27,18 @@ func TestIsBlockedByTxn(t *testing.T) {
 }
 
 func TestBlockingTxnReason(t *testing.T) {
-	open := txn.OpenTransaction{TransactionalID: "till", ProducerID: 7, ProducerEpoch: 2, State: "Ongoing", StartTime: 1000, Deadline: 61_000,
-		Topics: []txn.Topic{{Name: "paid", Partitions: []int32{0, 3}}}}
-	for _, want := range []string{`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "times out in 20s", "troupe txn abort"} {
+	open := txn.OpenTransaction{
+		TransactionalID: "till",
+		ProducerID:      7,
+		ProducerEpoch:   2,
+		State:           "Ongoing",
+		StartTime:       1000,
+		Deadline:        61_000,
+		Topics:          []txn.Topic{{Name: "paid", Partitions: []int32{0, 3}}},
+	}
+	for _, want := range []string{
+		`"till" (producer 7, epoch 2) in paid-0, paid-3 is open`, "times out in 20s", "troupe txn abort",
+	} {
 		if got := blockingTxnReason(open, 41_000); !strings.Contains(got, want) {
 			t.Errorf("%q does not contain %q", got, want)
 		}

@@ -18,13 +18,15 @@ func TestConcurrentHealthChecksAreCoalesced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reports atomic.Int64
 		release := make(chan struct{})
-		o := newTestObserver(actors.Goroutines{}, funcTransport{handle: func(_ context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-			if kind == reportRPC.Name {
-				reports.Add(1)
-				<-release
-			}
-			return metadata.Marshal(health.Report{Node: to})
-		}}, stubDeps{})
+		o := newTestObserver(actors.Goroutines{}, funcTransport{
+			handle: func(_ context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+				if kind == reportRPC.Name {
+					reports.Add(1)
+					<-release
+				}
+				return metadata.Marshal(health.Report{Node: to})
+			},
+		}, stubDeps{})
 		defer o.nodeCtx.Stop()
 		o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}}})
 		var wg sync.WaitGroup

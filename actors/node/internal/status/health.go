@@ -28,7 +28,8 @@ const (
 // if a transient problem persists.
 func (o *Observer) Health(ctx context.Context) health.Cluster {
 	c := o.freshSnapshot().Assess()
-	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems() && o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) != 0; checks++ {
+	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems() &&
+		o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) != 0; checks++ {
 		c = o.freshSnapshot().Assess()
 	}
 	return c

@@ -134,14 +134,18 @@ func (o *Observer) handleLogEnds(_ metadata.NodeID, positions []logPosition) ([]
 }
 
 // logEnds calls logEndFor for each position, and limits disk reads to timestampReadTimeout.
-func (l *timestampCache) logEnds(nodeCtx *nodectx.Node, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition) []logEnd {
+func (l *timestampCache) logEnds(
+	nodeCtx *nodectx.Node, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition,
+) []logEnd {
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, timestampReadTimeout)
 	defer cancel()
 	return l.logEndsContext(ctx, leaderView, positions)
 }
 
 // logEndsContext is like logEnds but reads timestamps until ctx is done.
-func (l *timestampCache) logEndsContext(ctx context.Context, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition) []logEnd {
+func (l *timestampCache) logEndsContext(
+	ctx context.Context, leaderView func(storage.RaftGroupID) *replica.View, positions []logPosition,
+) []logEnd {
 	all := make([]logEnd, len(positions))
 	for i, p := range positions {
 		all[i] = l.logEndFor(ctx, leaderView(p.RaftGroup), p)
@@ -170,7 +174,14 @@ func (o *Observer) readGroups(ctx context.Context) []GroupStats {
 	image, now := o.nodeCtx.Image(), o.nodeCtx.Now().UnixMilli()
 	groups := make([]GroupStats, 0, len(surveyed))
 	for _, s := range surveyed {
-		g := GroupStats{Group: s.Group, Kind: s.Kind, State: s.State, Members: s.Members, Epoch: s.Epoch, CommittedOffsets: len(s.Offsets)}
+		g := GroupStats{
+			Group:            s.Group,
+			Kind:             s.Kind,
+			State:            s.State,
+			Members:          s.Members,
+			Epoch:            s.Epoch,
+			CommittedOffsets: len(s.Offsets),
+		}
 		if s.AssignmentTime > 0 {
 			g.Age = time.Duration(max(now-s.AssignmentTime, 0)) * time.Millisecond
 		}
@@ -183,7 +194,11 @@ func (o *Observer) readGroups(ctx context.Context) []GroupStats {
 			if !ok || !e.Known {
 				continue
 			}
-			lag := PartitionLag{Topic: committed.Topic, Partition: committed.Partition, Records: e.lag(committed.Offset)}
+			lag := PartitionLag{
+				Topic:     committed.Topic,
+				Partition: committed.Partition,
+				Records:   e.lag(committed.Offset),
+			}
 			if e.Time >= 0 {
 				lag.TimeLag = time.Duration(max(now-e.Time, 0)) * time.Millisecond
 			} else if lag.Records > 0 {

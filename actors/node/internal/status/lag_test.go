@@ -67,7 +67,8 @@ func TestTimestampReadsStopAtTimeout(t *testing.T) {
 		t.Errorf("got %+v, want lag 7 without a disk read", last)
 	}
 	nodeCtx.Stop()
-	if l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v }, positions); disk.remaining < timestampReadTimeout {
+	if l.logEnds(nodeCtx, func(storage.RaftGroupID) *replica.View { return v },
+		positions); disk.remaining < timestampReadTimeout {
 		t.Errorf("stopping node read for %v, want 0", timestampReadTimeout-disk.remaining)
 	}
 }

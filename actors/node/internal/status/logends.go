@@ -38,7 +38,9 @@ func (f *logEndResults) put(p logPosition, e logEnd) {
 // Leaders that do not respond before ctx is done are omitted.
 func (o *Observer) collectLogEnds(ctx context.Context, groups []offsets.GroupStats) map[logPosition]logEnd {
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
-	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) { o.queryLogEnds(ctx, node, positions, &all) })
+	o.queryNodes(o.positionsByLeader(groups), func(node metadata.NodeID, positions []logPosition) {
+		o.queryLogEnds(ctx, node, positions, &all)
+	})
 	return all.ends
 }
 
@@ -52,7 +54,9 @@ func (o *Observer) Ends(ctx context.Context, raftGroups []storage.RaftGroupID) m
 		}
 	}
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
-	o.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) { o.queryInBatches(ctx, node, positions, all.put) })
+	o.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) {
+		o.queryInBatches(ctx, node, positions, all.put)
+	})
 	ends := make(map[storage.RaftGroupID]int64, len(all.ends))
 	for p, e := range all.ends {
 		if e.Known { // false if the node lost leadership
@@ -96,7 +100,9 @@ func (o *Observer) positionsByLeader(groups []offsets.GroupStats) map[metadata.N
 
 // queryLogEnds first requests a node's log bounds, which determine the lag of every position, and
 // then the record timestamps of the lagging positions.
-func (o *Observer) queryLogEnds(ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults) {
+func (o *Observer) queryLogEnds(
+	ctx context.Context, node metadata.NodeID, positions []logPosition, all *logEndResults,
+) {
 	logs := make(map[storage.RaftGroupID]logEnd)
 	var raftGroups []logPosition
 	for _, p := range positions {
@@ -122,7 +128,9 @@ func (o *Observer) queryLogEnds(ctx context.Context, node metadata.NodeID, posit
 }
 
 // queryInBatches queries a node in batches of maxPositionsPerRPC and stops at the first failure.
-func (o *Observer) queryInBatches(ctx context.Context, node metadata.NodeID, positions []logPosition, onResult func(logPosition, logEnd)) {
+func (o *Observer) queryInBatches(
+	ctx context.Context, node metadata.NodeID, positions []logPosition, onResult func(logPosition, logEnd),
+) {
 	for batch := range slices.Chunk(positions, maxPositionsPerRPC) {
 		ends := o.fetchLogEnds(ctx, node, batch)
 		if ends == nil {

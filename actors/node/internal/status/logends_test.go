@@ -25,13 +25,15 @@ const (
 func manyGroupsFixture() (*metadata.Image, []offsets.GroupStats) {
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {}}}
 	for i := range int32(manyPartitions) {
-		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: i, RaftGroup: storage.RaftGroupID(1000 + i)})
+		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions,
+			&metadata.Partition{Topic: "t", Index: i, RaftGroup: storage.RaftGroupID(1000 + i)})
 	}
 	groups := make([]offsets.GroupStats, manyGroups)
 	for i := range groups {
 		groups[i].Group = fmt.Sprint(i)
 		for p := range int32(manyPartitions) {
-			groups[i].Offsets = append(groups[i].Offsets, offsets.PartitionOffset{Topic: "t", Partition: p, Offset: farOffset + int64(i)})
+			groups[i].Offsets = append(groups[i].Offsets,
+				offsets.PartitionOffset{Topic: "t", Partition: p, Offset: farOffset + int64(i)})
 		}
 	}
 	return image, groups
@@ -68,7 +70,8 @@ func leaderTransport(maxCalls int) funcTransport {
 func TestCollectLogEndsWithManyPositions(t *testing.T) {
 	image, groups := manyGroupsFixture()
 	for _, c := range []struct{ maxCalls, times int }{{1000, manyGroups * manyPartitions}, {2, manyGroups}} {
-		o := newTestObserver(actors.Goroutines{}, leaderTransport(c.maxCalls), stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
+		o := newTestObserver(actors.Goroutines{}, leaderTransport(c.maxCalls),
+			stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
 		o.nodeCtx.SetImage(image)
 		ends := o.collectLogEnds(t.Context(), groups)
 		lags, times, timed := 0, 0, make(map[int64]bool)
@@ -82,7 +85,8 @@ func TestCollectLogEndsWithManyPositions(t *testing.T) {
 			}
 		}
 		if lags != manyGroups*manyPartitions || times < c.times || len(timed) != manyGroups {
-			t.Errorf("with %d RPCs: got only %d lags and %d timestamps for %d groups", c.maxCalls, lags, times, len(timed))
+			t.Errorf("with %d RPCs: got only %d lags and %d timestamps for %d groups",
+				c.maxCalls, lags, times, len(timed))
 		}
 	}
 }

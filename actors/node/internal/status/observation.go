@@ -95,9 +95,17 @@ func (o *Observer) observe() *Observation {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 	obs := &Observation{
-		Status: o.Status(), Version: o.Version, Image: o.nodeCtx.Image(),
-		Meters: o.Meters, Stages: o.Stages, Store: o.Disk.Usage(), QuarantinedStores: storage.QuarantinedStores(o.Disk), Scrub: o.LogMgr.ScrubStats(),
-		Server: o.Server.Stats(), Peers: o.nodeCtx.Transport.Stats(), RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
+		Status:            o.Status(),
+		Version:           o.Version,
+		Image:             o.nodeCtx.Image(),
+		Meters:            o.Meters,
+		Stages:            o.Stages,
+		Store:             o.Disk.Usage(),
+		QuarantinedStores: storage.QuarantinedStores(o.Disk),
+		Scrub:             o.LogMgr.ScrubStats(),
+		Server:            o.Server.Stats(),
+		Peers:             o.nodeCtx.Transport.Stats(),
+		RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.DeadLetters = o.DeadLetterStats()
@@ -144,7 +152,10 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
 		refs[ref.RaftGroup] = ref
-		ref.Send(&replica.GetStatus{Done: func(s replica.Status) { responses.Add(s) }, OnStopped: func() { responses.Add() }})
+		ref.Send(&replica.GetStatus{
+			Done:      func(s replica.Status) { responses.Add(s) },
+			OnStopped: func() { responses.Add() },
+		})
 	}
 	all := make([]ReplicaStats, 0, len(running))
 	for _, s := range responses.Wait(ctx, o.nodeCtx) {

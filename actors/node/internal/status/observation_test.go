@@ -85,11 +85,25 @@ func (p scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (
 
 func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Observer {
 	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: r, Log: slog.New(slog.DiscardHandler), Transport: tr})
-	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets}, coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
+	groups := coordinator.New(coordinator.Kind[*group.Coordinator]{Topic: metadata.ConsumerOffsets},
+		coordinator.Options{Runtime: nodeCtx, Image: nodeCtx.Image})
 	return New(nodeCtx, Options{
-		Leaders: b, ReplicaMgr: b, Replicas: b, Space: b, LogMgr: b, Writer: b, Server: b, Groups: groups, Transactions: slowTxnManager{},
-		DeadLetterStats: func() deadletter.Stats { return deadletter.Stats{} }, Shares: func(context.Context) sharepartition.Stats { return sharepartition.Stats{} },
-		Quotas: quota.NewManager(), ClientMetrics: clientmetrics.NewManager(nil, &inflight.Counters{}), Disk: memory.New(), InFlight: &inflight.Counters{}, LastJoinError: func() string { return "" },
+		Leaders:         b,
+		ReplicaMgr:      b,
+		Replicas:        b,
+		Space:           b,
+		LogMgr:          b,
+		Writer:          b,
+		Server:          b,
+		Groups:          groups,
+		Transactions:    slowTxnManager{},
+		DeadLetterStats: func() deadletter.Stats { return deadletter.Stats{} },
+		Shares:          func(context.Context) sharepartition.Stats { return sharepartition.Stats{} },
+		Quotas:          quota.NewManager(),
+		ClientMetrics:   clientmetrics.NewManager(nil, &inflight.Counters{}),
+		Disk:            memory.New(),
+		InFlight:        &inflight.Counters{},
+		LastJoinError:   func() string { return "" },
 	})
 }
 
@@ -111,7 +125,8 @@ func TestObserveIncludesPartialResults(t *testing.T) {
 }
 
 func TestObserveCountsRejectedPeers(t *testing.T) {
-	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Millisecond }}, funcTransport{}, stubDeps{})
+	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Millisecond }},
+		funcTransport{}, stubDeps{})
 	if got := o.Observe(t.Context()).RejectedPeerConns; got != 3 {
 		t.Errorf("got %d rejected connections, want 3", got)
 	}
@@ -120,17 +135,22 @@ func TestObserveCountsRejectedPeers(t *testing.T) {
 // An unresponsive node exhausts the report timeout, but not the timeout of the later RPCs.
 func TestSnapshotIncludesBlockedGroupsDespiteUnresponsiveNode(t *testing.T) {
 	scale := func(d time.Duration) time.Duration { return d / 4 }
-	o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{handle: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-		switch {
-		case to == 3:
-			<-ctx.Done()
-		case kind == reportRPC.Name:
-			return metadata.Marshal(health.Report{Node: to, Blockers: []health.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}}})
-		case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
-			return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
-		}
-		return nil, context.DeadlineExceeded
-	}}, stubDeps{})
+	o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{
+		handle: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+			switch {
+			case to == 3:
+				<-ctx.Done()
+			case kind == reportRPC.Name:
+				return metadata.Marshal(health.Report{
+					Node:     to,
+					Blockers: []health.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}},
+				})
+			case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
+				return metadata.Marshal([]health.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
+			}
+			return nil, context.DeadlineExceeded
+		},
+	}, stubDeps{})
 	o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
 	if p := o.buildSnapshot(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
 		t.Errorf("got %d reports and blocked groups %v, want one of each", len(p.Reports), p.BlockedGroups)
@@ -139,10 +159,19 @@ func TestSnapshotIncludesBlockedGroupsDespiteUnresponsiveNode(t *testing.T) {
 
 // Learners are never in the ISR and must not count as missing from it.
 func TestExpectedISRSizeCountsOnlyVoters(t *testing.T) {
-	p := &metadata.Partition{Topic: "t", Index: 2, RaftGroup: 300, Replicas: []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}}}
-	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}}, RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}}}
+	p := &metadata.Partition{
+		Topic:     "t",
+		Index:     2,
+		RaftGroup: 300,
+		Replicas:  []metadata.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4, Role: metadata.Reader}},
+	}
+	image := &metadata.Image{
+		Topics:     map[string]*metadata.Topic{"t": {Partitions: []*metadata.Partition{nil, nil, p}}},
+		RaftGroups: map[storage.RaftGroupID]metadata.RaftGroupRef{300: {Topic: "t", Partition: 2}},
+	}
 	for _, raftGroup := range []storage.RaftGroupID{metadata.MetaRaftGroup, 300} {
-		if r, ok := newReplicaStats(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok || r.Wanted != 3 {
+		if r, ok := newReplicaStats(image, replica.Status{RaftGroup: raftGroup, Members: 4, Voters: 3}); !ok ||
+			r.Wanted != 3 {
 			t.Errorf("%s: got expected ISR size %d, want 3", r.Topic, r.Wanted)
 		}
 	}

@@ -116,7 +116,12 @@ type Observer struct {
 
 // New returns an Observer for the node.
 func New(nodeCtx *nodectx.Node, o Options) *Observer {
-	return &Observer{Options: o, nodeCtx: nodeCtx, snapshots: newCoalescer[health.Snapshot](), observations: newCoalescer[*Observation]()}
+	return &Observer{
+		Options:      o,
+		nodeCtx:      nodeCtx,
+		snapshots:    newCoalescer[health.Snapshot](),
+		observations: newCoalescer[*Observation](),
+	}
 }
 
 // RegisterRPCs registers the monitoring RPC handlers.

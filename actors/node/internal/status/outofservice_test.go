@@ -26,15 +26,17 @@ func TestFetchQuarantinedFallsBackOnlyForOlderVersion(t *testing.T) {
 		"busy":           {errors.New("timeout"), []string{"quarantined"}, false},
 	} {
 		var rpcs []string
-		o := newTestObserver(actors.Goroutines{}, funcTransport{handle: func(_ context.Context, _ metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-			switch rpcs = append(rpcs, kind); {
-			case kind == "report":
-				return metadata.Marshal(health.Report{Quarantined: out})
-			case c.err != nil:
-				return nil, c.err
-			}
-			return metadata.Marshal(out)
-		}}, stubDeps{})
+		o := newTestObserver(actors.Goroutines{}, funcTransport{
+			handle: func(_ context.Context, _ metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+				switch rpcs = append(rpcs, kind); {
+				case kind == "report":
+					return metadata.Marshal(health.Report{Quarantined: out})
+				case c.err != nil:
+					return nil, c.err
+				}
+				return metadata.Marshal(out)
+			},
+		}, stubDeps{})
 		got, known := o.fetchQuarantined(t.Context(), 2)
 		if known != c.known || known && (len(got) != 1 || got[0].Replica != 70) || !slices.Equal(rpcs, c.wantRPCs) {
 			t.Errorf("%s: unexpected RPCs %v or result %v, %v", name, rpcs, got, known)

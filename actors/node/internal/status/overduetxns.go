@@ -30,14 +30,17 @@ func (o *Observer) overdueTxns(ctx context.Context) (all []health.OverdueTxn) {
 	now := o.nodeCtx.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
-		if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || v.LastStable >= v.HighWatermark || len(all) == maxOverdueTxns {
+		if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || v.LastStable >= v.HighWatermark ||
+			len(all) == maxOverdueTxns {
 			return
 		}
 		e := o.timestamps.logEndFor(ctx, v, logPosition{ref.RaftGroup, v.LastStable})
 		if e.Time < 0 || now.Sub(time.UnixMilli(e.Time)) < overdueTxnAge {
 			return
 		}
-		all = append(all, health.OverdueTxn{RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time})
+		all = append(all, health.OverdueTxn{
+			RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - e.Time,
+		})
 	})
 	for i := range all {
 		o.resolveProducer(ctx, &all[i])
@@ -54,7 +57,9 @@ func (o *Observer) resolveProducer(ctx context.Context, l *health.OverdueTxn) {
 		return
 	}
 	collector := nodectx.NewCollectorExpecting[[]partition.ProducerState](1)
-	ref.Send(&replica.DescribeProducers{Done: func(all []partition.ProducerState, _ *protocol.Error) { collector.Add(all) }})
+	ref.Send(&replica.DescribeProducers{
+		Done: func(all []partition.ProducerState, _ *protocol.Error) { collector.Add(all) },
+	})
 	for _, all := range collector.Wait(ctx, o.nodeCtx) {
 		for _, p := range all {
 			if p.TransactionStart == l.Offset {
@@ -114,7 +119,9 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p health.Snapshot) 
 // hasLeaderlessTxnPartition reports whether any __transaction_state partition lacks a known leader.
 func hasLeaderlessTxnPartition(p health.Snapshot) bool {
 	topic := p.Image.Topics[metadata.TransactionState]
-	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool { return !p.Leader(part.RaftGroup).Known })
+	return topic != nil && slices.ContainsFunc(topic.Partitions, func(part *metadata.Partition) bool {
+		return !p.Leader(part.RaftGroup).Known
+	})
 }
 
 func (o *Observer) fetchKnownProducers(ctx context.Context, id metadata.NodeID, producers []int64) ([]int64, error) {

@@ -32,7 +32,8 @@ func (o *Observer) QuorumStatus(ctx context.Context, s storage.RaftGroupID) (clu
 		out, err = quorumStatusRPC.Call(ctx, o.nodeCtx.Transport, l.Node, s)
 	}
 	if err != nil {
-		return out, protocol.Errorf(kerr.LeaderNotAvailable, "failed to get quorum status from leader node %d: %v", l.Node, err)
+		return out, protocol.Errorf(kerr.LeaderNotAvailable, "failed to get quorum status from leader node %d: %v",
+			l.Node, err)
 	}
 	return out, nil
 }
@@ -43,7 +44,10 @@ func (o *Observer) localQuorumStatus(ctx context.Context, s storage.RaftGroupID)
 		return clusterinfo.QuorumStatus{}, errNotLeader
 	}
 	collector := nodectx.NewCollectorExpecting[replica.Status](1)
-	ref.Send(&replica.GetStatus{Done: func(s replica.Status) { collector.Add(s) }, OnStopped: func() { collector.Add() }})
+	ref.Send(&replica.GetStatus{
+		Done:      func(s replica.Status) { collector.Add(s) },
+		OnStopped: func() { collector.Add() },
+	})
 	for _, status := range collector.Wait(ctx, o.nodeCtx) {
 		if status.Established {
 			return o.toQuorumStatus(status), nil
@@ -54,9 +58,14 @@ func (o *Observer) localQuorumStatus(ctx context.Context, s storage.RaftGroupID)
 
 // toQuorumStatus converts a leader's replica status.
 func (o *Observer) toQuorumStatus(status replica.Status) clusterinfo.QuorumStatus {
-	out := clusterinfo.QuorumStatus{Leader: o.nodeCtx.ID, Epoch: int32(status.Term), Commit: status.Commit, Members: []clusterinfo.ReplicaProgress{
-		{Replica: status.Replica, Node: o.nodeCtx.ID, RecentActive: true, Match: status.Last},
-	}}
+	out := clusterinfo.QuorumStatus{
+		Leader: o.nodeCtx.ID,
+		Epoch:  int32(status.Term),
+		Commit: status.Commit,
+		Members: []clusterinfo.ReplicaProgress{
+			{Replica: status.Replica, Node: o.nodeCtx.ID, RecentActive: true, Match: status.Last},
+		},
+	}
 	for _, f := range status.Followers {
 		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
 			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable,

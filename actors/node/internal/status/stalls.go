@@ -46,7 +46,9 @@ func (w *stallTracker) update(now time.Time, found []activeWait) (started, ended
 		}
 		since[f.key()] = start
 		if ms := now.Sub(start).Milliseconds(); ms >= health.StallThresholdMS {
-			w.stalls = append(w.stalls, health.Stall{RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail})
+			w.stalls = append(w.stalls, health.Stall{
+				RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail,
+			})
 		}
 	}
 	w.since = since
@@ -92,17 +94,21 @@ func (o *Observer) WatchStalls() {
 		started, ended := o.stalls.update(now, o.activeWaits())
 		for i, w := range started {
 			if i == maxLoggedStalls {
-				o.nodeCtx.Log.Warn("additional stalled operations omitted; see troupe cluster status", "count", len(started)-i)
+				o.nodeCtx.Log.Warn("additional stalled operations omitted; see troupe cluster status",
+					"count", len(started)-i)
 				break
 			}
-			o.nodeCtx.Log.Warn("replica operation stalled", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "detail", w.Detail, "duration", time.Duration(w.MS)*time.Millisecond)
+			o.nodeCtx.Log.Warn("replica operation stalled", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup),
+				"replica", w.Replica, "phase", string(w.Phase), "detail", w.Detail,
+				"duration", time.Duration(w.MS)*time.Millisecond)
 		}
 		for i, w := range ended {
 			if i == maxLoggedStalls {
 				o.nodeCtx.Log.Info("additional resumed operations omitted", "count", len(ended)-i)
 				break
 			}
-			o.nodeCtx.Log.Info("stalled replica operation resumed", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup), "replica", w.Replica, "phase", string(w.Phase), "duration", time.Duration(w.MS)*time.Millisecond)
+			o.nodeCtx.Log.Info("stalled replica operation resumed", "partition", o.nodeCtx.RaftGroupName(w.RaftGroup),
+				"replica", w.Replica, "phase", string(w.Phase), "duration", time.Duration(w.MS)*time.Millisecond)
 		}
 	})
 }
@@ -155,10 +161,20 @@ func (o *Observer) describeMissingQuorum(p *metadata.Partition) string {
 func (o *Observer) buildReport(ctx context.Context) health.Report {
 	image, usage := o.nodeCtx.Image(), o.Disk.Usage()
 	r := health.Report{
-		Node: o.nodeCtx.ID, Version: o.Version, Draining: o.Leaders.Draining(), DiskUsed: usage.Disk, DiskFree: usage.Free, Stalls: o.stalls.list(),
+		Node:     o.nodeCtx.ID,
+		Version:  o.Version,
+		Draining: o.Leaders.Draining(),
+		DiskUsed: usage.Disk,
+		DiskFree: usage.Free,
+		Stalls:   o.stalls.list(),
 	}
 	for _, e := range storage.QuarantinedStores(o.Disk) {
-		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{Dir: e.Dir, Bytes: e.Bytes, Cause: e.Cause, MS: o.nodeCtx.Now().Sub(e.At).Milliseconds()})
+		r.QuarantinedStores = append(r.QuarantinedStores, health.QuarantinedStore{
+			Dir:   e.Dir,
+			Bytes: e.Bytes,
+			Cause: e.Cause,
+			MS:    o.nodeCtx.Now().Sub(e.At).Milliseconds(),
+		})
 	}
 	r.Quarantined = o.quarantined()
 	var toQuery []*replica.Ref
@@ -184,7 +200,15 @@ func laggingFollowers(read []ReplicaStats) (all []health.LaggingReplica) {
 		s := &read[i].Status
 		for _, f := range s.Followers {
 			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= health.StallThresholdMS || !f.Reachable) {
-				all = append(all, health.LaggingReplica{RaftGroup: s.RaftGroup, Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable, Entries: f.Lag, MS: ms})
+				all = append(all, health.LaggingReplica{
+					RaftGroup:    s.RaftGroup,
+					Replica:      f.Replica,
+					Node:         f.Node,
+					Learner:      f.Learner,
+					RecentActive: f.Reachable,
+					Entries:      f.Lag,
+					MS:           ms,
+				})
 			}
 		}
 	}

@@ -101,7 +101,8 @@ func (o *Observer) CheckReady() error {
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
 	case s.LeaderlessWithQuorum > 0:
-		return fmt.Errorf("%d of %d local replicas know no leader, although a majority is up", s.LeaderlessWithQuorum, s.Replicas)
+		return fmt.Errorf("%d of %d local replicas know no leader, although a majority is up",
+			s.LeaderlessWithQuorum, s.Replicas)
 	case s.Behind > 0:
 		return fmt.Errorf("%d of %d local replicas have yet to catch up with their leaders", s.Behind, s.Replicas)
 	}

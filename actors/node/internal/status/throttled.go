@@ -52,7 +52,9 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 		})
 	}
 	actors.RunConcurrently(o.nodeCtx, calls...)
-	slices.SortFunc(all, func(a, b Throttled) int { return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node)) })
+	slices.SortFunc(all, func(a, b Throttled) int {
+		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node))
+	})
 	if len(unresponsive) > 0 {
 		slices.Sort(unresponsive)
 		err = fmt.Errorf("nodes %v did not respond", unresponsive)

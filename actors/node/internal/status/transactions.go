@@ -31,10 +31,15 @@ func (o *Observer) blockingTxns(ctx context.Context) (all []health.Blocker) {
 	now := o.nodeCtx.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.StartTime
-		if ms < health.StallThresholdMS || t.Deadline != 0 && ms < longTxnThreshold.Milliseconds() || len(t.Topics) == 0 {
+		if ms < health.StallThresholdMS || t.Deadline != 0 && ms < longTxnThreshold.Milliseconds() ||
+			len(t.Topics) == 0 {
 			continue
 		}
-		h := health.Blocker{MS: ms, Reason: blockingTxnReason(t, now), RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics)}
+		h := health.Blocker{
+			MS:         ms,
+			Reason:     blockingTxnReason(t, now),
+			RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics),
+		}
 		if len(h.RaftGroups) > 0 {
 			h.RaftGroup = h.RaftGroups[0]
 		}
@@ -81,9 +86,11 @@ func formatPartitions(topics []txn.Topic) string {
 
 // blockingTxnReason describes a blocking transaction and the ways in which it can end.
 func blockingTxnReason(t txn.OpenTransaction, now int64) string {
-	subject := fmt.Sprintf("transaction of %q (producer %d, epoch %d) in %s", t.TransactionalID, t.ProducerID, t.ProducerEpoch, formatPartitions(t.Topics))
+	subject := fmt.Sprintf("transaction of %q (producer %d, epoch %d) in %s",
+		t.TransactionalID, t.ProducerID, t.ProducerEpoch, formatPartitions(t.Topics))
 	if t.Deadline == 0 {
-		return subject + " is decided (" + t.State + "), but a partition leader has not committed its marker yet; retrying"
+		return subject + " is decided (" + t.State +
+			"), but a partition leader has not committed its marker yet; retrying"
 	}
 	remaining := time.Duration(max(t.Deadline-now, 0)) * time.Millisecond
 	return fmt.Sprintf("%s is open and blocks read_committed consumers until its producer ends it, it times "+

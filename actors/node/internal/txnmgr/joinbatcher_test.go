@@ -23,7 +23,10 @@ func TestJoinBatcherBatchesUnderLoad(t *testing.T) {
 	}
 	completed := map[int32]*kerr.Error{}
 	for p := range int32(partitions) {
-		g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", Topic: "t", Partition: p}, func(err *kerr.Error) { completed[p] = err }})
+		g.join(pendingJoin{
+			txn.JoinRequest{TransactionalID: "a", Topic: "t", Partition: p},
+			func(err *kerr.Error) { completed[p] = err },
+		})
 	}
 	other := 0
 	g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", ProducerEpoch: 1}, func(*kerr.Error) { other++ }})
@@ -41,7 +44,8 @@ func TestJoinBatcherBatchesUnderLoad(t *testing.T) {
 		t.Errorf("got batch sizes %v, want the remaining joins in a sixth batch", sizes)
 	}
 	if len(completed) != partitions || completed[1] != nil || completed[2] != kerr.ProducerFenced || other != 1 {
-		t.Errorf("unexpected results: %d completed, errors %v and %v, %d in the other transaction", len(completed), completed[1], completed[2], other)
+		t.Errorf("unexpected results: %d completed, errors %v and %v, %d in the other transaction",
+			len(completed), completed[1], completed[2], other)
 	}
 	if len(g.byTxn) != 0 {
 		t.Errorf("%d transactions still tracked, want 0", len(g.byTxn))
@@ -65,9 +69,15 @@ func TestJoinBatcherBatchesOneRequest(t *testing.T) {
 			var timers []func()
 			g, completed := joinBatcher{byTxn: map[txnKey]*joinBatch{}}, 0
 			g.send = func(all []pendingJoin, done func(*kerr.Error)) { sizes = append(sizes, len(all)); done(nil) }
-			g.after = func(_ time.Duration, f func()) actors.Timer { timers = append(timers, f); return unstoppableTimer{} }
+			g.after = func(_ time.Duration, f func()) actors.Timer {
+				timers = append(timers, f)
+				return unstoppableTimer{}
+			}
 			for p := range c.arrived {
-				g.join(pendingJoin{txn.JoinRequest{TransactionalID: "a", Partition: int32(p), BatchSizeHint: c.expected}, func(*kerr.Error) { completed++ }})
+				g.join(pendingJoin{
+					txn.JoinRequest{TransactionalID: "a", Partition: int32(p), BatchSizeHint: c.expected},
+					func(*kerr.Error) { completed++ },
+				})
 			}
 			if !slices.Equal(sizes, c.wantImmediate) {
 				t.Errorf("got immediate batch sizes %v, want %v", sizes, c.wantImmediate)
@@ -76,7 +86,8 @@ func TestJoinBatcherBatchesOneRequest(t *testing.T) {
 				fire()
 			}
 			if !slices.Equal(sizes, c.wantFinal) || completed != c.arrived || len(g.byTxn) != 0 {
-				t.Errorf("got batch sizes %v, want %v; %d completed; %d transactions still tracked", sizes, c.wantFinal, completed, len(g.byTxn))
+				t.Errorf("got batch sizes %v, want %v; %d completed; %d transactions still tracked",
+					sizes, c.wantFinal, completed, len(g.byTxn))
 			}
 		})
 	}

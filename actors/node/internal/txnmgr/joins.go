@@ -67,7 +67,12 @@ func (t *Manager) joinBatchLocal(j txn.JoinBatchRequest, done func(*kerr.Error))
 // mergeJoins combines the joins of one transaction into one request.
 func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 	j := all[0]
-	out := txn.JoinBatchRequest{TransactionalID: j.TransactionalID, ProducerID: j.ProducerID, ProducerEpoch: j.ProducerEpoch, Topics: map[string][]int32{}}
+	out := txn.JoinBatchRequest{
+		TransactionalID: j.TransactionalID,
+		ProducerID:      j.ProducerID,
+		ProducerEpoch:   j.ProducerEpoch,
+		Topics:          map[string][]int32{},
+	}
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
 		out.RaftGroup = max(out.RaftGroup, j.RaftGroup)
@@ -129,7 +134,8 @@ func (t *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline t
 		return t.joinRemoteIndividually(node, all, deadline)
 	}
 	if err != nil {
-		t.nodeCtx.Log.Debug("transaction coordinator RPC failed", "node", node, "transactional_id", all[0].TransactionalID, "error", err)
+		t.nodeCtx.Log.Debug("transaction coordinator RPC failed",
+			"node", node, "transactional_id", all[0].TransactionalID, "error", err)
 		return kerr.CoordinatorNotAvailable
 	}
 	return kerr.TypedErrorForCode(code)

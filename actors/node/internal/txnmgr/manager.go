@@ -30,7 +30,8 @@ type Options struct {
 	Settings    nodectx.Settings
 	Memory      int64 // budget for transaction state, in bytes; 0 means unlimited
 	// WriteMarkers writes transaction markers to partitions led by node and returns the failures.
-	WriteMarkers func(ctx context.Context, node metadata.NodeID, requests []txnmarker.Request) ([]txnmarker.Failure, error)
+	WriteMarkers func(ctx context.Context, node metadata.NodeID,
+		requests []txnmarker.Request) ([]txnmarker.Failure, error)
 	// Submit commits a metadata command and returns once the local image includes it.
 	Submit func(context.Context, metadata.Command) (metadata.Result, error)
 }
@@ -53,9 +54,15 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 	t.producers.mgr = t
 	t.joins = joinBatcher{send: t.sendJoins, after: nodeCtx.After, byTxn: make(map[txnKey]*joinBatch)}
 	t.sender = markerSender{
-		nodeCtx: nodeCtx, leaders: o.Leaders, write: o.WriteMarkers, refresh: t.refreshImage, isCoordinator: t.isCoordinator, onComplete: t.completeTxn,
-		inFlight: make(map[string]*pendingTxn), queues: make(map[queueKey]*markerQueue),
-		linger: o.Settings.Millis("transaction.marker.linger.ms"),
+		nodeCtx:       nodeCtx,
+		leaders:       o.Leaders,
+		write:         o.WriteMarkers,
+		refresh:       t.refreshImage,
+		isCoordinator: t.isCoordinator,
+		onComplete:    t.completeTxn,
+		inFlight:      make(map[string]*pendingTxn),
+		queues:        make(map[queueKey]*markerQueue),
+		linger:        o.Settings.Millis("transaction.marker.linger.ms"),
 	}
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
@@ -106,7 +113,9 @@ func (t *Manager) coordinatorOf(id string) *metadata.Partition {
 func (t *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 	for _, e := range c.TakePendingMarkers() {
 		t.counts.recordDecision(e)
-		t.sender.sendMarkers(&pendingTxn{PendingMarkers: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID)})
+		t.sender.sendMarkers(&pendingTxn{
+			PendingMarkers: e, epoch: epoch, statePartition: t.coordinatorOf(e.TransactionalID),
+		})
 	}
 }
 

@@ -60,7 +60,9 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	nodeCtx := p.mgr.nodeCtx
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
 	defer cancel()
-	result, err := p.mgr.Submit(ctx, metadata.Command{AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize}})
+	result, err := p.mgr.Submit(ctx, metadata.Command{
+		AllocateProducerIDs: &metadata.AllocateProducerIDs{Count: producerIDBlockSize},
+	})
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}

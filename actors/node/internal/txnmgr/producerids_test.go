@@ -15,16 +15,24 @@ import (
 
 // Producer IDs are unique and prefetched, and a failed fetch is retried.
 func TestProducerIDsAreUnique(t *testing.T) {
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:      1,
+		Runtime: actors.Goroutines{},
+		Log:     slog.New(slog.DiscardHandler),
+		Fatal:   func(err error) { t.Error(err) },
+	})
 	t.Cleanup(func() { nodeCtx.Stop(); nodeCtx.WaitForTasks() })
 	var fetches atomic.Int64
-	r := &Manager{nodeCtx: nodeCtx, Options: Options{Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
-		n := fetches.Add(1)
-		if n == 1 {
-			return metadata.Result{}, errors.New("no leader")
-		}
-		return metadata.Result{FirstProducerID: n * c.AllocateProducerIDs.Count}, nil
-	}}}
+	r := &Manager{
+		nodeCtx: nodeCtx,
+		Options: Options{Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
+			n := fetches.Add(1)
+			if n == 1 {
+				return metadata.Result{}, errors.New("no leader")
+			}
+			return metadata.Result{FirstProducerID: n * c.AllocateProducerIDs.Count}, nil
+		}},
+	}
 	r.producers.mgr = r
 	if r.WaitForProducerIDs(); fetches.Load() != 1 {
 		t.Fatalf("got %d fetches, want 1", fetches.Load())

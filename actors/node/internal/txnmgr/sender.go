@@ -41,7 +41,8 @@ type pendingTxn struct {
 
 // isSameDecision reports whether o is the same decision, reissued by a reloaded coordinator.
 func (e *pendingTxn) isSameDecision(o *pendingTxn) bool {
-	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch && e.PrepareTime == o.PrepareTime
+	return o != nil && e.epoch == o.epoch && e.ProducerID == o.ProducerID && e.ProducerEpoch == o.ProducerEpoch &&
+		e.PrepareTime == o.PrepareTime
 }
 
 // markerTarget is one partition of a transaction, and marker adds its retry state.
@@ -239,7 +240,11 @@ func (s *markerSender) markCommitted(m markerTarget) {
 	m.pending.remaining--
 	s.unsent--
 	complete := m.pending.remaining == 0
-	completed := &pendingTxn{PendingMarkers: m.pending.latest, statePartition: m.pending.statePartition, epoch: m.pending.epoch}
+	completed := &pendingTxn{
+		PendingMarkers: m.pending.latest,
+		statePartition: m.pending.statePartition,
+		epoch:          m.pending.epoch,
+	}
 	if complete {
 		s.untrackLocked(m.pending)
 	}
@@ -291,7 +296,8 @@ func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 	requests, txns := buildMarkerRequests(all)
 	failures, err := s.write(ctx, node, requests)
 	if err != nil {
-		s.nodeCtx.Log.Debug("failed to send transaction markers; will retry", "node", node, "markers", len(all), "error", err)
+		s.nodeCtx.Log.Debug("failed to send transaction markers; will retry",
+			"node", node, "markers", len(all), "error", err)
 		s.retryUnknownOutcome(all)
 		return
 	}
@@ -303,7 +309,8 @@ func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 		m := markerTarget{txns[f.RequestIndex], f.Topic, f.Partition}
 		if isFencedCode(f.Code) {
 			s.nodeCtx.Log.Info("transaction marker fenced by a newer epoch", "partition", f.Partition, "topic", f.Topic,
-				"transactional_id", m.pending.TransactionalID, "producer", m.pending.ProducerID, "epoch", m.pending.ProducerEpoch, "error", f.Message)
+				"transactional_id", m.pending.TransactionalID, "producer", m.pending.ProducerID,
+				"epoch", m.pending.ProducerEpoch, "error", f.Message)
 			continue
 		}
 		failed[m] = true
@@ -353,7 +360,12 @@ func buildMarkerRequests(all []marker) (requests []txnmarker.Request, txns []*pe
 			indexOf[m.pending] = i
 			txns = append(txns, m.pending)
 			requests = append(requests, txnmarker.Request{
-				Marker:  batch.Marker{ProducerID: m.pending.ProducerID, ProducerEpoch: m.pending.ProducerEpoch, CoordinatorEpoch: m.pending.epoch, Commit: m.pending.Commit},
+				Marker: batch.Marker{
+					ProducerID:       m.pending.ProducerID,
+					ProducerEpoch:    m.pending.ProducerEpoch,
+					CoordinatorEpoch: m.pending.epoch,
+					Commit:           m.pending.Commit,
+				},
 				Version: int8(m.pending.Version), TimeoutMillis: (txnmarker.MinTimeout + m.backoff).Milliseconds(),
 			})
 		}

@@ -39,12 +39,20 @@ type testSender struct {
 
 // newTestSender returns a sender for a topic with the given partition count. result determines the
 // outcome of each marker write.
-func newTestSender(t *testing.T, partitions int, leaders leaderFunc, result func(marker string) (int16, error)) *testSender {
-	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) }})
+func newTestSender(
+	t *testing.T, partitions int, leaders leaderFunc, result func(marker string) (int16, error),
+) *testSender {
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID:      1,
+		Runtime: actors.Goroutines{},
+		Log:     slog.New(slog.DiscardHandler),
+		Fatal:   func(err error) { t.Error(err) },
+	})
 	t.Cleanup(func() { nodeCtx.Stop(); nodeCtx.WaitForTasks() })
 	image := &metadata.Image{Topics: map[string]*metadata.Topic{"t": {Name: "t"}}}
 	for i := range partitions {
-		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: int32(i), RaftGroup: storage.RaftGroupID(i + 1)})
+		image.Topics["t"].Partitions = append(image.Topics["t"].Partitions,
+			&metadata.Partition{Topic: "t", Index: int32(i), RaftGroup: storage.RaftGroupID(i + 1)})
 	}
 	nodeCtx.SetImage(image)
 	w := &testSender{got: map[string]int{}, writing: map[string]bool{}, completed: make(chan *pendingTxn, 10_000)}
@@ -53,7 +61,8 @@ func newTestSender(t *testing.T, partitions int, leaders leaderFunc, result func
 		isCoordinator: func(*pendingTxn) bool { return true }, onComplete: func(e *pendingTxn) { w.completed <- e },
 		refresh: func(context.Context) error { return nil },
 	}
-	w.write = func(_ context.Context, _ metadata.NodeID, requests []txnmarker.Request) (failures []txnmarker.Failure, err error) {
+	w.write = func(_ context.Context, _ metadata.NodeID,
+		requests []txnmarker.Request) (failures []txnmarker.Failure, err error) {
 		for i, e := range requests {
 			for _, topic := range e.Topics {
 				for _, p := range topic.Partitions {
@@ -65,7 +74,9 @@ func newTestSender(t *testing.T, partitions int, leaders leaderFunc, result func
 					}
 					w.endWrite(name, code)
 					if code != 0 {
-						failures = append(failures, txnmarker.Failure{RequestIndex: i, Topic: topic.Name, Partition: p, Code: code})
+						failures = append(failures, txnmarker.Failure{
+							RequestIndex: i, Topic: topic.Name, Partition: p, Code: code,
+						})
 					}
 				}
 			}
@@ -94,7 +105,14 @@ func (w *testSender) endWrite(name string, code int16) {
 }
 
 func newPendingTxn(producer int64, partitions ...int32) *pendingTxn {
-	return &pendingTxn{PendingMarkers: &txn.PendingMarkers{TransactionalID: fmt.Sprint(producer), ProducerID: producer, Version: 2, Topics: []txn.Topic{{Name: "t", Partitions: partitions}}}}
+	return &pendingTxn{
+		PendingMarkers: &txn.PendingMarkers{
+			TransactionalID: fmt.Sprint(producer),
+			ProducerID:      producer,
+			Version:         2,
+			Topics:          []txn.Topic{{Name: "t", Partitions: partitions}},
+		},
+	}
 }
 
 func (w *testSender) await(t *testing.T) *pendingTxn {
@@ -158,7 +176,13 @@ func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
 			return errors.New("the metadata has no leader")
 		case 2: // the partition exists, but the image was stale
 			next := *w.nodeCtx.Image()
-			next.Topics = map[string]*metadata.Topic{"t": {Name: "t", Partitions: append(next.Topics["t"].Partitions, &metadata.Partition{Topic: "t", Index: 1, RaftGroup: 2})}}
+			next.Topics = map[string]*metadata.Topic{
+				"t": {
+					Name: "t",
+					Partitions: append(next.Topics["t"].Partitions,
+						&metadata.Partition{Topic: "t", Index: 1, RaftGroup: 2}),
+				},
+			}
 			w.nodeCtx.SetImage(&next)
 		}
 		return nil
@@ -168,7 +192,8 @@ func TestDeletedPartitionsNeedNoMarker(t *testing.T) {
 	w.sendMarkers(newPendingTxn(8, 0, 5))
 	w.await(t)
 	if w.got["1/0 of 7"] != 1 || w.got["5/0 of 8"] != 0 || calls.Load() != 3 {
-		t.Errorf("got markers %v after %d refreshes, want 3 refreshes and a marker in partition 1 but not 5", w.got, calls.Load())
+		t.Errorf("got markers %v after %d refreshes, want 3 refreshes and a marker in partition 1 but not 5",
+			w.got, calls.Load())
 	}
 }
 
@@ -211,8 +236,10 @@ func TestReloadedCoordinatorDoesNotDuplicateMarkers(t *testing.T) {
 	}
 	close(written)
 	w.sendMarkers(other)
-	if e := w.await(t); e.PendingMarkers != other.PendingMarkers || len(calls) != 1 || w.got["0/0 of 7"] != 1 || len(w.inFlight) != 0 {
-		t.Errorf("got %d further RPCs, markers %v, %d in flight; want 1 RPC, no duplicates, 0 in flight", len(calls), w.got, len(w.inFlight))
+	if e := w.await(t); e.PendingMarkers != other.PendingMarkers || len(calls) != 1 || w.got["0/0 of 7"] != 1 ||
+		len(w.inFlight) != 0 {
+		t.Errorf("got %d further RPCs, markers %v, %d in flight; want 1 RPC, no duplicates, 0 in flight",
+			len(calls), w.got, len(w.inFlight))
 	}
 }
 

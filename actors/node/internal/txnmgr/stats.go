@@ -59,7 +59,12 @@ const maxOldestTxns = 100
 // Read returns the node's transaction statistics. It omits coordinators that do not respond before
 // ctx is done.
 func (t *Manager) Read(ctx context.Context) Stats {
-	r := Stats{Committed: t.counts.committed.Load(), MarkerLatency: t.counts.markerLatency.Read(), Bytes: t.Bytes(), CorruptRecords: t.CorruptRecords()}
+	r := Stats{
+		Committed:      t.counts.committed.Load(),
+		MarkerLatency:  t.counts.markerLatency.Read(),
+		Bytes:          t.Bytes(),
+		CorruptRecords: t.CorruptRecords(),
+	}
 	for i := range r.Aborted {
 		r.Aborted[i] = t.counts.aborted[i].Load()
 	}
@@ -67,7 +72,8 @@ func (t *Manager) Read(ctx context.Context) Stats {
 	r.Markers = t.sender.unsent
 	t.sender.mu.Unlock()
 	responses := nodectx.NewCollector[txn.Stats]()
-	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) }, func(*protocol.Error) { responses.Add() }))
+	responses.Expect(t.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
+		func(*protocol.Error) { responses.Add() }))
 	for _, s := range responses.Wait(ctx, t.nodeCtx) {
 		r.IDs += s.IDs
 		r.Open += s.OpenCount
@@ -94,7 +100,10 @@ func (t *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) 
 	}
 	var failed atomic.Bool
 	responses := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
-	count := t.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) { failed.Store(true); responses.Add() })
+	count := t.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) {
+		failed.Store(true)
+		responses.Add()
+	})
 	responses.Expect(count)
 	got := responses.Wait(ctx, t.nodeCtx)
 	if failed.Load() || len(got) < count {

@@ -137,7 +137,8 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		req.ResourceType, req.ResourceName = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), nilIfEmpty(f.Name)
 		req.ResourcePatternType = cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny)
 		req.Principal, req.Host = nilIfEmpty(f.Principal), nilIfEmpty(f.Host)
-		req.Operation, req.PermissionType = cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
+		req.Operation, req.PermissionType =
+			cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
 		resp, err := req.RequestWith(ctx, r)
 		if err == nil {
 			err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
@@ -147,7 +148,10 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		}
 		for _, resource := range resp.Resources {
 			for _, a := range resource.ACLs {
-				item := ACL{Resource{resource.ResourceType, resource.ResourceName}, resource.ResourcePatternType, Subject{a.PermissionType, a.Principal, a.Host}, a.Operation}
+				item := ACL{
+					Resource{resource.ResourceType, resource.ResourceName}, resource.ResourcePatternType,
+					Subject{a.PermissionType, a.Principal, a.Host}, a.Operation,
+				}
 				if !slices.Contains(found, item) {
 					found = append(found, item)
 				}
@@ -162,9 +166,13 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Res
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
 		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-			ResourceType: cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), ResourceName: nilIfEmpty(f.Name),
-			ResourcePatternType: cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny), Principal: nilIfEmpty(f.Principal), Host: nilIfEmpty(f.Host),
-			Operation: cmp.Or(f.Operation, kmsg.ACLOperationAny), PermissionType: cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny),
+			ResourceType:        cmp.Or(f.Kind, kmsg.ACLResourceTypeAny),
+			ResourceName:        nilIfEmpty(f.Name),
+			ResourcePatternType: cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny),
+			Principal:           nilIfEmpty(f.Principal),
+			Host:                nilIfEmpty(f.Host),
+			Operation:           cmp.Or(f.Operation, kmsg.ACLOperationAny),
+			PermissionType:      cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny),
 		})
 	}
 	resp, err := req.RequestWith(ctx, r)
@@ -176,7 +184,10 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Res
 			return nil, err
 		}
 		for _, a := range filterResult.MatchingACLs {
-			item := ACL{Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType, Subject{a.PermissionType, a.Principal, a.Host}, a.Operation}
+			item := ACL{
+				Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType,
+				Subject{a.PermissionType, a.Principal, a.Host}, a.Operation,
+			}
 			if !slices.ContainsFunc(results, func(d Result) bool { return d.ACL == item }) {
 				results = append(results, Result{item, cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
 			}

@@ -16,13 +16,16 @@ import (
 // Command returns `troupe broker`.
 func Command(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "broker", Aliases: []string{"brokers"}, Short: "Inspect broker addresses, disk usage, API versions and features",
+		Use:     "broker",
+		Aliases: []string{"brokers"},
+		Short:   "Inspect broker addresses, disk usage, API versions and features",
 		Long: "Inspect brokers through the Kafka protocol. Use `troupe cluster` for Troupe-specific " +
 			"node details and\n" +
 			"`troupe config describe broker` for broker settings.",
 		Example: "  troupe broker list\n  troupe broker storage orders\n  troupe broker features --set troupe.version=5   # finalize an upgrade",
 	}
-	c.AddCommand(listCommand(t), storageCommand(t), apisCommand(t), featuresCommand(t), quorumCommand(t), requestCommand(t))
+	c.AddCommand(listCommand(t), storageCommand(t), apisCommand(t), featuresCommand(t), quorumCommand(t),
+		requestCommand(t))
 	return c
 }
 
@@ -38,7 +41,10 @@ type brokerRow struct {
 
 func listCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List brokers with their leader and replica counts", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List brokers with their leader and replica counts",
+		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.Metadata(ctx)
 			if err != nil {
@@ -47,7 +53,9 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			rows := make([]brokerRow, len(all.Brokers))
 			byID := map[int32]*brokerRow{}
 			for i, b := range all.Brokers {
-				rows[i] = brokerRow{Broker: b.NodeID, Host: b.Host, Port: b.Port, Controller: b.NodeID == all.Controller}
+				rows[i] = brokerRow{
+					Broker: b.NodeID, Host: b.Host, Port: b.Port, Controller: b.NodeID == all.Controller,
+				}
 				if b.Rack != nil {
 					rows[i].Rack = *b.Rack
 				}
@@ -80,8 +88,10 @@ type storageRow struct {
 
 func storageCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
-		Use: "storage [TOPIC…]", Short: "Show the disk usage of each replica, largest first", ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe broker storage\n  troupe broker storage orders --format json",
+		Use:               "storage [TOPIC…]",
+		Short:             "Show the disk usage of each replica, largest first",
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe broker storage\n  troupe broker storage orders --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var set kadm.TopicsSet
 			if len(args) > 0 {
@@ -103,7 +113,8 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 				}
 			}
 			slices.SortStableFunc(rows, func(a, b storageRow) int {
-				return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+				return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Topic, b.Topic),
+					cmp.Compare(a.Partition, b.Partition))
 			})
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),

@@ -23,10 +23,15 @@ type quorumRow struct {
 
 func quorumCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "quorum", Aliases: []string{"describe-quorum"}, Short: "Show the metadata quorum members and their lag", Args: cobra.NoArgs,
+		Use:     "quorum",
+		Aliases: []string{"describe-quorum"},
+		Short:   "Show the metadata quorum members and their lag",
+		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			request := kmsg.NewPtrDescribeQuorumRequest()
-			request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: quorumTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+			request.Topics = []kmsg.DescribeQuorumRequestTopic{
+				{Topic: quorumTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
+			}
 			resp, err := request.RequestWith(ctx, s.Client)
 			if err == nil {
 				err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)

@@ -33,7 +33,9 @@ type requestOptions struct {
 func requestCommand(t *cli.Tool) *cobra.Command {
 	o := &requestOptions{}
 	c := &cobra.Command{
-		Use: "request NAME|KEY [JSON]", Aliases: []string{"raw-req"}, Short: "Send a raw Kafka protocol request and print the response",
+		Use:     "request NAME|KEY [JSON]",
+		Aliases: []string{"raw-req"},
+		Short:   "Send a raw Kafka protocol request and print the response",
 		Long: `Send a request given as JSON in an argument or on standard input, and print the response as JSON. Field names follow
 franz-go's kmsg package. Omitted fields use their defaults, and bytes are base64-encoded. --dry-run prints the full request.
 
@@ -47,7 +49,8 @@ Produce and Fetch require --to. Produce always uses acks=all, regardless of the 
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(t, c, args) },
 	}
-	c.Flags().Int16VarP(&o.version, "version", "v", autoSelect, "request version; -1 selects the latest mutually supported version")
+	c.Flags().Int16VarP(&o.version, "version", "v", autoSelect,
+		"request version; -1 selects the latest mutually supported version")
 	c.Flags().Int32Var(&o.brokerID, "to", autoSelect, "ID of the target broker; -1 routes the request automatically")
 	o.AddFlags(c)
 	return c
@@ -94,7 +97,8 @@ func parseRequest(args []string, in io.Reader) (kmsg.Request, error) {
 	case err != nil:
 		return nil, cli.Failure{Err: err}
 	case len(text) > maxRequestJSONBytes:
-		return nil, cli.Usagef("request exceeds %d MiB of JSON: split it into smaller requests", maxRequestJSONBytes>>20)
+		return nil, cli.Usagef("request exceeds %d MiB of JSON: split it into smaller requests",
+			maxRequestJSONBytes>>20)
 	}
 	return request, fillRequest(request, text)
 }
@@ -129,11 +133,14 @@ func (o *requestOptions) validate(r kmsg.Request) error {
 func (o *requestOptions) isReadOnly(r kmsg.Request) bool {
 	if m, ok := r.(*kmsg.MetadataRequest); ok {
 		const minAutoCreateFlagVersion = 4 // Older versions may create the requested topics.
-		return len(m.Topics) == 0 || !m.AllowAutoTopicCreation && (o.version == autoSelect || o.version >= minAutoCreateFlagVersion)
+		return len(m.Topics) == 0 ||
+			!m.AllowAutoTopicCreation && (o.version == autoSelect || o.version >= minAutoCreateFlagVersion)
 	}
 	name := kmsg.NameForKey(r.Key())
 	return strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") ||
-		slices.Contains([]string{"ApiVersions", "Fetch", "OffsetFetch", "FindCoordinator", "OffsetForLeaderEpoch"}, name)
+		slices.Contains([]string{
+			"ApiVersions", "Fetch", "OffsetFetch", "FindCoordinator", "OffsetForLeaderEpoch",
+		}, name)
 }
 
 func (o *requestOptions) send(ctx context.Context, s *cli.Session, request kmsg.Request) error {
@@ -163,7 +170,9 @@ func (o *requestOptions) checkVersionSupported(ctx context.Context, s *cli.Sessi
 			continue
 		}
 		if low, high, known := b.KeyVersions(key); !known || o.version < low || o.version > high {
-			return cli.Failf("broker %d does not support version %d of %s: `troupe broker apis` lists supported versions", b.NodeID, o.version, kmsg.NameForKey(key))
+			return cli.Failf(
+				"broker %d does not support version %d of %s: `troupe broker apis` lists supported versions",
+				b.NodeID, o.version, kmsg.NameForKey(key))
 		}
 	}
 	return err

@@ -25,7 +25,10 @@ type apiRow struct {
 func apisCommand(t *cli.Tool) *cobra.Command {
 	var release bool
 	c := &cobra.Command{
-		Use: "apis", Aliases: []string{"api-versions"}, Short: "List the APIs and versions that the brokers support", Args: cobra.NoArgs,
+		Use:     "apis",
+		Aliases: []string{"api-versions"},
+		Short:   "List the APIs and versions that the brokers support",
+		Args:    cobra.NoArgs,
 		Long: "List supported APIs. An API has multiple rows if brokers support different versions, " +
 			"as during a rolling upgrade.\n\n" +
 			"--release estimates each broker's Kafka release from its API versions, because the " +
@@ -129,7 +132,8 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 func featureRows(r *kmsg.ApiVersionsResponse) (rows []featureRow) {
 	for _, f := range r.SupportedFeatures {
 		row := featureRow{Feature: f.Name, Min: f.MinVersion, Max: f.MaxVersion}
-		if i := slices.IndexFunc(r.FinalizedFeatures, func(l kmsg.ApiVersionsResponseFinalizedFeature) bool { return l.Name == f.Name }); i >= 0 {
+		if i := slices.IndexFunc(r.FinalizedFeatures,
+			func(l kmsg.ApiVersionsResponseFinalizedFeature) bool { return l.Name == f.Name }); i >= 0 {
 			row.Level = r.FinalizedFeatures[i].MaxVersionLevel
 		}
 		rows = append(rows, row)

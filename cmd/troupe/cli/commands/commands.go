@@ -19,7 +19,9 @@ import (
 func All(version string) []*cobra.Command {
 	t := &cli.Tool{Version: version}
 	all := []*cobra.Command{
-		topics.TopicCommand(t), records.ProduceCommand(t), records.ConsumeCommand(t), groups.Command(t), topics.ConfigCommand(t), brokers.Command(t), txn.Command(t), security.ACLCommand(t), security.UserCommand(t), security.TokenCommand(t), security.QuotaCommand(t), explain.TopCommand(t), explain.Command(t),
+		topics.TopicCommand(t), records.ProduceCommand(t), records.ConsumeCommand(t), groups.Command(t),
+		topics.ConfigCommand(t), brokers.Command(t), txn.Command(t), security.ACLCommand(t), security.UserCommand(t),
+		security.TokenCommand(t), security.QuotaCommand(t), explain.TopCommand(t), explain.Command(t),
 	}
 	for _, c := range all {
 		t.AddFlags(c)

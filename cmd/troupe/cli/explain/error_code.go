@@ -14,7 +14,9 @@ import (
 // errorCommand returns `explain error`, which describes a Kafka error by code or name.
 func errorCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "error [CODE|NAME]", Short: "Describe a Kafka error code and suggest a remedy", Args: cobra.MaximumNArgs(1),
+		Use:   "error [CODE|NAME]",
+		Short: "Describe a Kafka error code and suggest a remedy",
+		Args:  cobra.MaximumNArgs(1),
 		Long: "Describe a Kafka error by code or name, or list all errors. This command does not " +
 			"connect to a cluster.",
 		Example: "  troupe explain error 16\n  troupe explain error NOT_COORDINATOR\n  troupe explain error | grep -i leader",
@@ -30,7 +32,11 @@ func errorCommand() *cobra.Command {
 			if found == nil {
 				return cli.Failf("unknown Kafka error %s", cli.Sanitize(args[0]))
 			}
-			e := &Explanation{Subject: fmt.Sprintf("error %d", found.Code), Summary: "is " + found.Message + ": " + found.Description, Causes: []Cause{}}
+			e := &Explanation{
+				Subject: fmt.Sprintf("error %d", found.Code),
+				Summary: "is " + found.Message + ": " + found.Description,
+				Causes:  []Cause{},
+			}
 			if found.Retriable {
 				e.Summary += " Clients retry automatically."
 			}

@@ -47,7 +47,9 @@ func (e *Explanation) AddCause(cause string, evidence, remedies []string) {
 
 // runExplainer returns a cobra RunE function that diagnoses the first argument and prints the
 // result.
-func runExplainer(t *cli.Tool, explain func(context.Context, *cli.Session, string) (*Explanation, error)) func(*cobra.Command, []string) error {
+func runExplainer(
+	t *cli.Tool, explain func(context.Context, *cli.Session, string) (*Explanation, error),
+) func(*cobra.Command, []string) error {
 	return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 		e, err := explain(ctx, s, args[0])
 		if err != nil {

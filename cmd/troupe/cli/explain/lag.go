@@ -16,7 +16,10 @@ import (
 func lagCommand(t *cli.Tool) *cobra.Command {
 	var watch time.Duration
 	c := &cobra.Command{
-		Use: "lag GROUP", Short: "Diagnose consumer group lag", Args: cobra.ExactArgs(1), ValidArgsFunction: groups.CompleteGroups(t),
+		Use:               "lag GROUP",
+		Short:             "Diagnose consumer group lag",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: groups.CompleteGroups(t),
 		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, name string) (*Explanation, error) {
 			return explainLag(ctx, s, name, watch)
 		}),
@@ -61,7 +64,8 @@ func explainLag(ctx context.Context, s *cli.Session, name string, watch time.Dur
 		l.Summary = fmt.Sprintf("has no lag in any of its %d partitions", len(g.Partitions))
 		return l.Explanation, nil
 	}
-	l.Summary = fmt.Sprintf("has a lag of %d offsets in %d of %d partitions (maximum time lag %s)", g.Lag, len(l.lagged), len(g.Partitions), time.Duration(maxLagSeconds*float64(time.Second)).Round(time.Second))
+	l.Summary = fmt.Sprintf("has a lag of %d offsets in %d of %d partitions (maximum time lag %s)", g.Lag,
+		len(l.lagged), len(g.Partitions), time.Duration(maxLagSeconds*float64(time.Second)).Round(time.Second))
 	l.checkLeaderless()
 	l.checkDeletedRecords()
 	if err := checkBlockingTransactions(ctx, s, l); err != nil {
@@ -77,7 +81,8 @@ func explainLag(ctx context.Context, s *cli.Session, name string, watch time.Dur
 func (l *lagDiagnosis) checkLeaderless() {
 	for _, r := range l.lagged {
 		if r.End == nil {
-			l.AddCause(fmt.Sprintf("%s has no leader and cannot be consumed", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))), nil,
+			l.AddCause(fmt.Sprintf("%s has no leader and cannot be consumed",
+				cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))), nil,
 				[]string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(r.Topic), r.Partition)})
 		}
 	}
@@ -88,9 +93,13 @@ func (l *lagDiagnosis) checkLeaderless() {
 func (l *lagDiagnosis) checkDeletedRecords() {
 	for _, r := range l.lagged {
 		if r.Committed != nil && r.Start != nil && *r.Committed < *r.Start {
-			l.AddCause(fmt.Sprintf("records in %s were deleted before the group consumed them", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))),
+			l.AddCause(fmt.Sprintf("records in %s were deleted before the group consumed them",
+				cli.Sanitize(cli.PartitionName(r.Topic, r.Partition))),
 				[]string{fmt.Sprintf("committed offset %d, log start offset %d", *r.Committed, *r.Start)},
-				[]string{fmt.Sprintf("troupe topic alter %s --set retention.ms=MORE", cli.Sanitize(r.Topic)), "consumers resume according to auto.offset.reset"})
+				[]string{
+					fmt.Sprintf("troupe topic alter %s --set retention.ms=MORE", cli.Sanitize(r.Topic)),
+					"consumers resume according to auto.offset.reset",
+				})
 		}
 	}
 }
@@ -107,7 +116,8 @@ func checkBlockingTransactions(ctx context.Context, s *cli.Session, l *lagDiagno
 	}
 	for _, r := range l.lagged {
 		lastStable := cli.LookupOffset(stable, r.Topic, r.Partition)
-		if lastStable == nil || r.End == nil || *lastStable >= *r.End || r.Committed == nil || *r.Committed < *lastStable {
+		if lastStable == nil || r.End == nil || *lastStable >= *r.End || r.Committed == nil ||
+			*r.Committed < *lastStable {
 			continue
 		}
 		if err := addOpenTransactions(ctx, s, l.Explanation, r.Topic, r.Partition); err != nil {
@@ -132,7 +142,10 @@ func addOpenTransactions(ctx context.Context, s *cli.Session, e *Explanation, to
 		txns, err := s.Admin.ListTransactions(ctx, []int64{p.Producer}, nil)
 		if err == nil && len(txns) == 0 {
 			producer += ", unknown to all transaction coordinators"
-			remedies = []string{fmt.Sprintf("troupe txn hanging %s --abort   # this transaction will not time out", cli.Sanitize(topic))}
+			remedies = []string{
+				fmt.Sprintf("troupe txn hanging %s --abort   # this transaction will not time out",
+					cli.Sanitize(topic)),
+			}
 		}
 		if err == nil {
 			for _, x := range txns.Sorted() {
@@ -140,8 +153,12 @@ func addOpenTransactions(ctx context.Context, s *cli.Session, e *Explanation, to
 				remedies = append(remedies, fmt.Sprintf("troupe txn abort %s", cli.Sanitize(x.TxnID)))
 			}
 		}
-		e.AddCause(fmt.Sprintf("an open transaction in %s is blocking read_committed consumers", cli.Sanitize(cli.PartitionName(topic, partition))),
-			[]string{fmt.Sprintf("%s, first offset %d, last write %s ago", producer, *p.TxnStartOffset, time.Since(p.LastWrite).Round(time.Second))}, remedies)
+		e.AddCause(fmt.Sprintf("an open transaction in %s is blocking read_committed consumers",
+			cli.Sanitize(cli.PartitionName(topic, partition))),
+			[]string{
+				fmt.Sprintf("%s, first offset %d, last write %s ago",
+					producer, *p.TxnStartOffset, time.Since(p.LastWrite).Round(time.Second)),
+			}, remedies)
 	}
 	return nil
 }
@@ -152,13 +169,20 @@ func (l *lagDiagnosis) checkAssignments() bool {
 	g := l.group
 	if g.MemberCount == 0 {
 		l.AddCause("the group has no running consumers", []string{"the group is " + g.State + " and has no members"},
-			[]string{"start its consumers", "troupe group delete " + cli.Sanitize(g.Group) + "   # if the group is no longer needed"})
+			[]string{
+				"start its consumers",
+				"troupe group delete " + cli.Sanitize(g.Group) + "   # if the group is no longer needed",
+			})
 		return true
 	}
 	if g.State != "Stable" {
-		evidence := []string{fmt.Sprintf("its state is %s, members: %s", g.State, abbreviateList(groups.MemberLabels(g)))}
+		evidence := []string{
+			fmt.Sprintf("its state is %s, members: %s", g.State, abbreviateList(groups.MemberLabels(g))),
+		}
 		if len(g.Reconciling) > 0 {
-			evidence = append(evidence, "waiting for these members to revoke partitions or fetch their new assignment: "+abbreviateList(g.Reconciling))
+			evidence = append(evidence,
+				"waiting for these members to revoke partitions or fetch their new assignment: "+
+					abbreviateList(g.Reconciling))
 		}
 		l.AddCause("the group is rebalancing, which slows or pauses consumption", evidence,
 			[]string{"check again in a minute: `troupe group describe " + cli.Sanitize(g.Group) + "`",
@@ -174,7 +198,10 @@ func (l *lagDiagnosis) checkAssignments() bool {
 	if len(unassigned) == 0 {
 		return false
 	}
-	l.AddCause("no member is assigned to "+abbreviateList(unassigned), []string{"the group has committed offsets for these partitions, but its members have other assignments: " + abbreviateList(groups.MemberLabels(g))},
+	l.AddCause("no member is assigned to "+abbreviateList(unassigned), []string{
+		"the group has committed offsets for these partitions, but its members have other assignments: " +
+			abbreviateList(groups.MemberLabels(g)),
+	},
 		[]string{"subscribe the consumers to the topic again if it is still needed"})
 	return len(unassigned) == len(l.lagged)
 }
@@ -197,22 +224,33 @@ func checkConsumeRate(ctx context.Context, s *cli.Session, l *lagDiagnosis, watc
 	}
 	read, written := l.offsetDeltas(committed, ends)
 	seconds := watch.Seconds()
-	evidence := []string{fmt.Sprintf("over %s, the group committed %.0f offsets/s and producers wrote %.0f offsets/s", watch, float64(read)/seconds, float64(written)/seconds)}
+	evidence := []string{
+		fmt.Sprintf("over %s, the group committed %.0f offsets/s and producers wrote %.0f offsets/s",
+			watch, float64(read)/seconds, float64(written)/seconds),
+	}
 	members := l.group.MemberCount
 	switch {
 	case read == 0:
 		l.AddCause("the group is not committing offsets: consumers may be hung, retrying a failed record "+
 			"or committing infrequently", append(evidence, "members: "+abbreviateList(groups.MemberLabels(l.group))),
-			[]string{"check the consumer logs", fmt.Sprintf("troupe consume %s --partition %d --offset %d --num 1 --format json   # inspect the next record",
-				cli.Sanitize(l.lagged[0].Topic), l.lagged[0].Partition, nextOffset(l.lagged[0]))})
+			[]string{"check the consumer logs",
+				fmt.Sprintf("troupe consume %s --partition %d --offset %d --num 1 --format json   # inspect the next record",
+					cli.Sanitize(l.lagged[0].Topic), l.lagged[0].Partition, nextOffset(l.lagged[0]))})
 	case read > written:
-		l.AddCause("the group is catching up", append(evidence, fmt.Sprintf("estimated catch-up time: %s", (time.Duration(float64(l.group.Lag)/float64(read-written)*seconds)*time.Second).Round(time.Second))), nil)
+		l.AddCause("the group is catching up",
+			append(evidence, fmt.Sprintf("estimated catch-up time: %s",
+				(time.Duration(float64(l.group.Lag)/float64(read-written)*seconds)*time.Second).Round(time.Second))),
+			nil)
 	case members < len(l.group.Partitions):
-		l.AddCause("consumers are slower than producers", append(evidence, fmt.Sprintf("%d members read %d partitions", members, len(l.group.Partitions))),
+		l.AddCause("consumers are slower than producers",
+			append(evidence, fmt.Sprintf("%d members read %d partitions", members, len(l.group.Partitions))),
 			[]string{"start more consumers: up to one for each partition"})
 	default:
 		l.AddCause("consumers are slower than producers, and each partition already has its own consumer", evidence,
-			[]string{fmt.Sprintf("troupe topic add-partitions %s --to N   # and start more consumers; this changes the key-to-partition mapping", cli.Sanitize(l.topics[0])), "or increase the throughput of each consumer"})
+			[]string{
+				fmt.Sprintf("troupe topic add-partitions %s --to N   # and start more consumers; this changes the key-to-partition mapping",
+					cli.Sanitize(l.topics[0])), "or increase the throughput of each consumer",
+			})
 	}
 	return nil
 }

@@ -68,7 +68,8 @@ func explainNode(ctx context.Context, s *cli.Session, arg string) (*Explanation,
 	h := partitionsOnNode(id, cluster.Topics)
 	if !slices.Contains(cluster.Brokers.NodeIDs(), id) {
 		if h.replicas == 0 {
-			return nil, cli.Failf("node %d not found and has no replicas; live nodes: %s", id, cli.FormatCell(cluster.Brokers.NodeIDs()))
+			return nil, cli.Failf("node %d not found and has no replicas; live nodes: %s",
+				id, cli.FormatCell(cluster.Brokers.NodeIDs()))
 		}
 		e.Summary = fmt.Sprintf("is down. It has replicas of %d partitions", h.replicas)
 		h.addOutageImpact(e, id)
@@ -76,14 +77,18 @@ func explainNode(ctx context.Context, s *cli.Session, arg string) (*Explanation,
 	}
 	latency, err := pingBroker(ctx, s, id)
 	if err != nil {
-		e.Summary = fmt.Sprintf("is a cluster member but is unreachable from this machine. It leads %d partitions", h.leaders)
+		e.Summary = fmt.Sprintf("is a cluster member but is unreachable from this machine. It leads %d partitions",
+			h.leaders)
 		e.AddCause("clients cannot reach the node's advertised address", []string{cli.DescribeError(err, "")},
 			[]string{"check the node's advertised.listeners and the network path to it"})
 		return e, nil
 	}
-	e.Summary = fmt.Sprintf("is up and responds in %s. It leads %d partitions and hosts %d replicas", latency.Round(100*time.Microsecond), h.leaders, h.replicas)
+	e.Summary = fmt.Sprintf("is up and responds in %s. It leads %d partitions and hosts %d replicas",
+		latency.Round(100*time.Microsecond), h.leaders, h.replicas)
 	if len(h.outOfSync) > 0 {
-		e.AddCause("the node has out-of-sync replicas", []string{fmt.Sprintf("%d partitions: %s", len(h.outOfSync), abbreviateList(h.outOfSync))}, []string{"troupe cluster status   # show replica lag and its cause"})
+		e.AddCause("the node has out-of-sync replicas", []string{
+			fmt.Sprintf("%d partitions: %s", len(h.outOfSync), abbreviateList(h.outOfSync)),
+		}, []string{"troupe cluster status   # show replica lag and its cause"})
 	}
 	checkDisk(ctx, s, e, id)
 	return e, nil
@@ -91,13 +96,17 @@ func explainNode(ctx context.Context, s *cli.Session, arg string) (*Explanation,
 
 // addOutageImpact adds causes for the partitions affected by the node being down.
 func (h *nodePartitions) addOutageImpact(e *Explanation, id int32) {
-	start := []string{fmt.Sprintf("start node %d", id), fmt.Sprintf("troupe cluster replace %d   # if its disk is lost", id)}
+	start := []string{
+		fmt.Sprintf("start node %d", id), fmt.Sprintf("troupe cluster replace %d   # if its disk is lost", id),
+	}
 	if len(h.leaderless) > 0 {
-		e.AddCause("partitions are unavailable while the node is down", []string{fmt.Sprintf("%d have no leader: %s", len(h.leaderless), abbreviateList(h.leaderless)),
-			fmt.Sprintf("%d have their only replica on this node", len(h.unreplicated))}, start)
+		e.AddCause("partitions are unavailable while the node is down",
+			[]string{fmt.Sprintf("%d have no leader: %s", len(h.leaderless), abbreviateList(h.leaderless)),
+				fmt.Sprintf("%d have their only replica on this node", len(h.unreplicated))}, start)
 	}
 	if n := h.replicas - len(h.leaderless); n > 0 {
-		e.AddCause("partitions are under-replicated", []string{fmt.Sprintf("%d remain available on other replicas", n)}, start)
+		e.AddCause("partitions are under-replicated",
+			[]string{fmt.Sprintf("%d remain available on other replicas", n)}, start)
 	}
 }
 
@@ -122,9 +131,12 @@ func checkDisk(ctx context.Context, s *cli.Session, e *Explanation, id int32) {
 	for _, d := range dirs.Sorted() {
 		switch {
 		case d.Err != nil:
-			e.AddCause("its disk has failed", []string{cli.Sanitize(d.Dir) + ": " + cli.DescribeError(d.Err, "")}, []string{fmt.Sprintf("troupe cluster replace %d   # after replacing the disk", id)})
+			e.AddCause("its disk has failed", []string{cli.Sanitize(d.Dir) + ": " + cli.DescribeError(d.Err, "")},
+				[]string{fmt.Sprintf("troupe cluster replace %d   # after replacing the disk", id)})
 		case d.TotalBytes > 0 && 100*(d.TotalBytes-d.UsableBytes) >= diskWarningPercent*d.TotalBytes:
-			e.AddCause("its disk is nearly full; the node will reject writes when space runs out", []string{fmt.Sprintf("%s: %d of %d MiB free", cli.Sanitize(d.Dir), d.UsableBytes>>20, d.TotalBytes>>20)},
+			e.AddCause("its disk is nearly full; the node will reject writes when space runs out", []string{
+				fmt.Sprintf("%s: %d of %d MiB free", cli.Sanitize(d.Dir), d.UsableBytes>>20, d.TotalBytes>>20),
+			},
 				[]string{"troupe topic alter TOPIC --set retention.bytes=LESS", "or increase the disk size"})
 		}
 	}

@@ -16,7 +16,9 @@ import (
 
 func stuckCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "stuck TOPIC/PARTITION", Short: "Diagnose a partition that cannot be produced to or consumed", Args: cobra.ExactArgs(1),
+		Use:     "stuck TOPIC/PARTITION",
+		Short:   "Diagnose a partition that cannot be produced to or consumed",
+		Args:    cobra.ExactArgs(1),
 		Example: "  troupe explain stuck orders/3",
 		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, arg string) (*Explanation, error) {
 			return explainStuck(ctx, s, arg)
@@ -41,7 +43,8 @@ func explainStuck(ctx context.Context, s *cli.Session, arg string) (*Explanation
 	}
 	p, ok := topic.Partitions[int32(partition)]
 	if !ok {
-		return nil, cli.Failf("%s has no partition %d (partition count: %d)", cli.Sanitize(topic.Topic), partition, len(topic.Partitions))
+		return nil, cli.Failf("%s has no partition %d (partition count: %d)",
+			cli.Sanitize(topic.Topic), partition, len(topic.Partitions))
 	}
 	e := &Explanation{Subject: cli.PartitionName(p.Topic, p.Partition), Causes: []Cause{}}
 	up := cluster.Brokers.NodeIDs()
@@ -60,8 +63,10 @@ func explainStuck(ctx context.Context, s *cli.Session, arg string) (*Explanation
 	if err != nil {
 		return nil, err
 	}
-	e.Summary = fmt.Sprintf("is led by node %d, with ISR %s and replicas %s", p.Leader, cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas))
-	if start, end := cli.LookupOffset(b.Starts, p.Topic, p.Partition), cli.LookupOffset(b.Ends, p.Topic, p.Partition); start != nil && end != nil {
+	e.Summary = fmt.Sprintf("is led by node %d, with ISR %s and replicas %s",
+		p.Leader, cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas))
+	if start, end := cli.LookupOffset(b.Starts, p.Topic, p.Partition),
+		cli.LookupOffset(b.Ends, p.Topic, p.Partition); start != nil && end != nil {
 		e.Summary += fmt.Sprintf("; its log has offsets %d to %d", *start, *end)
 	}
 	if len(e.Causes) == 0 {
@@ -83,12 +88,18 @@ func offlineReplicas(p kadm.PartitionDetail, up []int32) (ids []int32) {
 func explainLeaderless(e *Explanation, p kadm.PartitionDetail, up []int32) {
 	offline := offlineReplicas(p, up)
 	if 2*len(offline) < len(p.Replicas) {
-		e.AddCause("a leader is being elected", []string{fmt.Sprintf("replicas are on nodes %s, and a majority is up", cli.FormatCell(p.Replicas))}, []string{"check again in a few seconds", "troupe cluster status"})
+		e.AddCause("a leader is being elected", []string{
+			fmt.Sprintf("replicas are on nodes %s, and a majority is up", cli.FormatCell(p.Replicas)),
+		}, []string{"check again in a few seconds", "troupe cluster status"})
 		return
 	}
-	e.AddCause(fmt.Sprintf("too many of its replicas are down: %s of %s", cli.FormatCell(offline), cli.FormatCell(p.Replicas)),
+	e.AddCause(fmt.Sprintf("too many of its replicas are down: %s of %s",
+		cli.FormatCell(offline), cli.FormatCell(p.Replicas)),
 		[]string{"nodes that are up: " + cli.FormatCell(up)},
-		[]string{"start nodes " + cli.FormatCell(offline), "troupe cluster recover --lost " + cli.FormatCell(offline) + "   # only if their disks are permanently lost; may lose acknowledged records"})
+		[]string{
+			"start nodes " + cli.FormatCell(offline), "troupe cluster recover --lost " + cli.FormatCell(offline) +
+				"   # only if their disks are permanently lost; may lose acknowledged records",
+		})
 }
 
 // checkISR adds a cause if replicas are out of sync, stating whether acks=all writes are rejected.
@@ -106,10 +117,15 @@ func checkISR(ctx context.Context, s *cli.Session, e *Explanation, p kadm.Partit
 			minISR, _ = strconv.Atoi(*c.Value)
 		}
 	}
-	evidence := []string{fmt.Sprintf("in sync: %s of %s, min.insync.replicas is %d", cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas), minISR)}
+	evidence := []string{
+		fmt.Sprintf("in sync: %s of %s, min.insync.replicas is %d",
+			cli.FormatCell(p.ISR), cli.FormatCell(p.Replicas), minISR),
+	}
 	remedies := []string{"troupe cluster status   # which nodes lag, and why"}
 	if offline := offlineReplicas(p, up); len(offline) > 0 {
-		evidence, remedies = append(evidence, "nodes that are down: "+cli.FormatCell(offline)), []string{"start nodes " + cli.FormatCell(offline), fmt.Sprintf("troupe explain node %d", offline[0])}
+		evidence, remedies = append(evidence, "nodes that are down: "+cli.FormatCell(offline)), []string{
+			"start nodes " + cli.FormatCell(offline), fmt.Sprintf("troupe explain node %d", offline[0]),
+		}
 	}
 	if len(p.ISR) < minISR {
 		e.AddCause("writes with acks=all are rejected: too few replicas are in sync", evidence, remedies)

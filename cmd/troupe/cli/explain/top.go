@@ -97,7 +97,9 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 		now.committed = s.Admin.FetchManyOffsets(ctx, listed.Groups()...)
 		shared, _ := s.Admin.DescribeShareGroupOffsets(ctx) // Older clusters do not support share groups.
 		for name, g := range shared {
-			now.committed[name] = kadm.FetchOffsetsResponse{Group: name, Fetched: equivalentCommittedOffsets(g, now.ends), Err: g.Err}
+			now.committed[name] = kadm.FetchOffsetsResponse{
+				Group: name, Fetched: equivalentCommittedOffsets(g, now.ends), Err: g.Err,
+			}
 		}
 	}
 	return now, nil
@@ -161,14 +163,19 @@ func computeRates(before, now sample, rows int) topReport {
 		m.Groups = append(m.Groups, computeGroupRate(name, group, before, now, perSecond))
 	}
 	slices.SortFunc(m.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond), strings.Compare(a.Topic, b.Topic))
+		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond),
+			strings.Compare(a.Topic, b.Topic))
 	})
-	slices.SortFunc(m.Groups, func(a, b groupRate) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group)) })
+	slices.SortFunc(m.Groups, func(a, b groupRate) int {
+		return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group))
+	})
 	m.Topics, m.Groups = m.Topics[:min(rows, len(m.Topics))], m.Groups[:min(rows, len(m.Groups))]
 	return m
 }
 
-func computeGroupRate(name string, group kadm.FetchOffsetsResponse, before, now sample, perSecond func(int64) float64) groupRate {
+func computeGroupRate(
+	name string, group kadm.FetchOffsetsResponse, before, now sample, perSecond func(int64) float64,
+) groupRate {
 	row, read, written := groupRate{Group: name}, int64(0), int64(0)
 	group.Fetched.Each(func(o kadm.OffsetResponse) {
 		end, ok := now.ends.Lookup(o.Topic, o.Partition)
@@ -198,7 +205,8 @@ func printReport(s *cli.Session, m topReport) error {
 	if !s.JSON {
 		fmt.Fprintf(s.Out, "%s\n\n", m.At.Format(time.RFC3339))
 	}
-	err := s.PrintSections(m, "", cli.Section{Name: "topics", Rows: m.Topics}, cli.Section{Name: "groups", Rows: m.Groups})
+	err := s.PrintSections(m, "", cli.Section{Name: "topics", Rows: m.Topics},
+		cli.Section{Name: "groups", Rows: m.Groups})
 	if !s.JSON {
 		_, writeErr := fmt.Fprintln(s.Out)
 		err = errors.Join(err, writeErr)

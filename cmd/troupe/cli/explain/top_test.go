@@ -12,7 +12,10 @@ func TestComputeRates(t *testing.T) {
 	at := time.Now()
 	newSample := func(after time.Duration, end, read int64) sample {
 		committed := kadm.OffsetResponses{"a": {0: {Offset: kadm.Offset{Topic: "a", At: read}}}}
-		return sample{at.Add(after), kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}}, kadm.FetchOffsetsResponses{"g": {Group: "g", Fetched: committed}}}
+		return sample{
+			at.Add(after), kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: end}}, "b": {0: {Topic: "b"}}},
+			kadm.FetchOffsetsResponses{"g": {Group: "g", Fetched: committed}},
+		}
 	}
 	m := computeRates(newSample(0, 100, 0), newSample(2*time.Second, 200, 150), 1)
 	if len(m.Topics) != 1 || m.Topics[0] != (topicRate{"a", 50, 1, 0}) {
@@ -28,7 +31,9 @@ func TestEquivalentCommittedOffsets(t *testing.T) {
 	ends := kadm.ListedOffsets{"a": {0: {Topic: "a", Offset: 100}}}
 	// A lag of 95 includes records produced after the end offset was sampled.
 	for lag, want := range map[int64]int64{1: 99, 0: 100, 95: 10, -1: 10} {
-		g := kadm.DescribedShareGroupOffsets{Offsets: kadm.ShareOffsets{"a": {0: {Topic: "a", StartOffset: 10, Lag: lag}}}}
+		g := kadm.DescribedShareGroupOffsets{
+			Offsets: kadm.ShareOffsets{"a": {0: {Topic: "a", StartOffset: 10, Lag: lag}}},
+		}
 		if got := equivalentCommittedOffsets(g, ends)["a"][0].At; got != want {
 			t.Errorf("lag %d: got offset %d, want %d", lag, got, want)
 		}

@@ -13,7 +13,9 @@ import (
 
 func txnCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "txn ID", Short: "Diagnose a long-running transaction and the reads that it blocks", Args: cobra.ExactArgs(1),
+		Use:   "txn ID",
+		Short: "Diagnose a long-running transaction and the reads that it blocks",
+		Args:  cobra.ExactArgs(1),
 		RunE: runExplainer(t, func(ctx context.Context, s *cli.Session, id string) (*Explanation, error) {
 			all, err := s.Admin.DescribeTransactions(ctx, id)
 			if err == nil {
@@ -27,12 +29,15 @@ func txnCommand(t *cli.Tool) *cobra.Command {
 	}
 }
 
-func explainTransaction(ctx context.Context, s *cli.Session, d kadm.DescribedTransaction, now time.Time) (*Explanation, error) {
+func explainTransaction(
+	ctx context.Context, s *cli.Session, d kadm.DescribedTransaction, now time.Time,
+) (*Explanation, error) {
 	e := &Explanation{Subject: "transaction " + d.TxnID, Causes: []Cause{}}
 	started := time.UnixMilli(d.StartTimestamp)
 	switch d.State {
 	case "Ongoing":
-		e.Summary = fmt.Sprintf("has been open for %s in %d partitions", now.Sub(started).Round(time.Second), countPartitions(d))
+		e.Summary = fmt.Sprintf("has been open for %s in %d partitions",
+			now.Sub(started).Round(time.Second), countPartitions(d))
 		e.addOngoingCause(d, started.Add(time.Duration(d.TimeoutMillis)*time.Millisecond).Sub(now))
 		return e, summarizeBlockedOffsets(ctx, s, e, d)
 	case "PrepareCommit", "PrepareAbort":
@@ -51,13 +56,22 @@ func countPartitions(d kadm.DescribedTransaction) (n int) {
 // addOngoingCause explains an open transaction, which only its producer or its timeout can end.
 // remaining is the time until the timeout.
 func (e *Explanation) addOngoingCause(d kadm.DescribedTransaction, remaining time.Duration) {
-	evidence := []string{fmt.Sprintf("producer id %d, epoch %d, transaction.timeout.ms=%d", d.ProducerID, d.ProducerEpoch, d.TimeoutMillis)}
-	remedies := []string{"commit or abort the transaction in the producer", "troupe txn abort " + cli.Sanitize(d.TxnID) + "   # fences the producer"}
+	evidence := []string{
+		fmt.Sprintf("producer id %d, epoch %d, transaction.timeout.ms=%d",
+			d.ProducerID, d.ProducerEpoch, d.TimeoutMillis),
+	}
+	remedies := []string{
+		"commit or abort the transaction in the producer",
+		"troupe txn abort " + cli.Sanitize(d.TxnID) + "   # fences the producer",
+	}
 	if remaining > 0 {
-		e.AddCause("its producer has neither committed nor aborted it", append(evidence, fmt.Sprintf("it will time out and abort in %s", remaining.Round(time.Second))), remedies)
+		e.AddCause("its producer has neither committed nor aborted it",
+			append(evidence, fmt.Sprintf("it will time out and abort in %s", remaining.Round(time.Second))), remedies)
 		return
 	}
-	e.AddCause("the transaction has timed out but has not been aborted yet", append(evidence, fmt.Sprintf("timed out %s ago; the coordinator is node %d", (-remaining).Round(time.Second), d.Coordinator)),
+	e.AddCause("the transaction has timed out but has not been aborted yet",
+		append(evidence, fmt.Sprintf("timed out %s ago; the coordinator is node %d",
+			(-remaining).Round(time.Second), d.Coordinator)),
 		append(remedies, fmt.Sprintf("troupe explain node %d", d.Coordinator)))
 }
 
@@ -71,12 +85,15 @@ func (e *Explanation) addPendingMarkerCauses(ctx context.Context, s *cli.Session
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
 			if found, ok := topics[t.Topic].Partitions[p]; ok && found.Leader < 0 {
-				e.AddCause(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader to write the transaction marker", nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
+				e.AddCause(cli.Sanitize(cli.PartitionName(t.Topic, p))+" has no leader to write the transaction marker",
+					nil, []string{fmt.Sprintf("troupe explain stuck %s/%d", cli.Sanitize(t.Topic), p)})
 			}
 		}
 	}
 	if len(e.Causes) == 0 {
-		e.AddCause("transaction markers are being written", []string{fmt.Sprintf("all partitions have leaders; the coordinator is node %d", d.Coordinator)}, []string{"check again in a few seconds"})
+		e.AddCause("transaction markers are being written", []string{
+			fmt.Sprintf("all partitions have leaders; the coordinator is node %d", d.Coordinator),
+		}, []string{"check again in a few seconds"})
 	}
 	return nil
 }
@@ -106,7 +123,8 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 		}
 	}
 	if len(blocked) > 0 {
-		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %d offsets in %s", records, abbreviateList(blocked))
+		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %d offsets in %s",
+			records, abbreviateList(blocked))
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ func Command(t *cli.Tool) *cobra.Command {
 		Use: "group", Aliases: []string{"groups"}, Short: "Inspect and manage consumer groups and their offsets",
 		Example: "  troupe group list\n  troupe group describe billing\n  troupe group reset billing --to @1h",
 	}
-	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), offsetDeleteCommand(t), deleteCommand(t), records.RedriveCommand(t, CompleteGroups(t), topics.GroupConfigs))
+	c.AddCommand(listCommand(t), describeCommand(t), resetCommand(t), offsetDeleteCommand(t), deleteCommand(t),
+		records.RedriveCommand(t, CompleteGroups(t), topics.GroupConfigs))
 	return c
 }
 
@@ -164,7 +165,12 @@ func (g *GroupDescription) setCoordinator(b kadm.BrokerDetail) {
 
 // DescribeGroup returns the state and members of a group of any type.
 func DescribeGroup(ctx context.Context, s *cli.Session, name string) (*GroupDescription, error) {
-	g := &GroupDescription{Group: name, Members: []memberRow{}, Partitions: []LagRow{}, assigned: map[string]map[int32]string{}}
+	g := &GroupDescription{
+		Group:      name,
+		Members:    []memberRow{},
+		Partitions: []LagRow{},
+		assigned:   map[string]map[int32]string{},
+	}
 	classic, err := s.Admin.DescribeGroups(ctx, name)
 	c := classic[name]
 	if err == nil {
@@ -208,7 +214,10 @@ func (g *GroupDescription) fillFromConsumerGroup(d kadm.DescribedConsumerGroup) 
 	g.State, g.Type, g.Assignor, g.Epochs = d.State, "consumer", d.AssignorName, &Epochs{d.Epoch, d.AssignmentEpoch}
 	g.setCoordinator(d.Coordinator)
 	for _, m := range d.Members {
-		row := memberRow{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, &consumerMemberDetails{m.MemberEpoch, partitionNames(m.TargetAssignment), nil}}
+		row := memberRow{
+			m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil,
+			&consumerMemberDetails{m.MemberEpoch, partitionNames(m.TargetAssignment), nil},
+		}
 		if m.MemberType >= 0 {
 			row.Classic = new(m.MemberType == 0)
 		}
@@ -225,11 +234,14 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 	var section string
 	var skipTimeLag bool
 	c := &cobra.Command{
-		Use: "describe GROUP…", Aliases: []string{"get"}, Short: "Show group members, committed offsets and consumer lag",
+		Use:     "describe GROUP…",
+		Aliases: []string{"get"},
+		Short:   "Show group members, committed offsets and consumer lag",
 		Long: `Show the state and members of each group, and its consumer lag per partition. LAG is in offsets and includes transaction
 markers and compacted records. LAG-SECONDS is the age of the first record at or after the committed offset.`,
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: CompleteGroups(t),
-		Example: "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: CompleteGroups(t),
+		Example:           "  troupe group describe billing\n  troupe group describe billing --section lag --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []*GroupDescription
 			var failed []cli.Result
@@ -251,7 +263,9 @@ markers and compacted records. LAG-SECONDS is the age of the first record at or 
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.PrintSections(g, section, cli.Section{Name: "summary", Rows: []GroupDescription{*g}}, cli.Section{Name: "members", Rows: g.Members}, cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
+				if err := s.PrintSections(g, section, cli.Section{Name: "summary", Rows: []GroupDescription{*g}},
+					cli.Section{Name: "members", Rows: g.Members},
+					cli.Section{Name: "lag", Rows: g.Partitions}); err != nil {
 					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
@@ -266,8 +280,12 @@ markers and compacted records. LAG-SECONDS is the age of the first record at or 
 func deleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "delete GROUP…", Aliases: []string{"rm"}, Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1), ValidArgsFunction: CompleteGroups(t),
-		Example: "  troupe group delete billing --yes",
+		Use:               "delete GROUP…",
+		Aliases:           []string{"rm"},
+		Short:             "Delete groups and their committed offsets",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: CompleteGroups(t),
+		Example:           "  troupe group delete billing --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			var all []cli.Result
 			if a.PlanOnly() {
@@ -275,7 +293,8 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 					g, err := DescribeGroup(ctx, s, name)
 					action := ""
 					if err == nil {
-						action = cli.IfElse(g.MemberCount == 0, "would be deleted", "would be rejected, has members: "+strings.Join(MemberLabels(g), ", "))
+						action = cli.IfElse(g.MemberCount == 0, "would be deleted",
+							"would be rejected, has members: "+strings.Join(MemberLabels(g), ", "))
 					}
 					all = append(all, cli.NewResult(name, action, err, ""))
 				}

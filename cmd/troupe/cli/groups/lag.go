@@ -48,7 +48,13 @@ func AddLag(ctx context.Context, s *cli.Session, g *GroupDescription, withTimeLa
 		return err
 	}
 	add := func(topic string, partition int32) {
-		row := LagRow{Topic: topic, Partition: partition, Start: cli.LookupOffset(b.Starts, topic, partition), End: cli.LookupOffset(b.Ends, topic, partition), Member: g.assigned[topic][partition]}
+		row := LagRow{
+			Topic:     topic,
+			Partition: partition,
+			Start:     cli.LookupOffset(b.Starts, topic, partition),
+			End:       cli.LookupOffset(b.Ends, topic, partition),
+			Member:    g.assigned[topic][partition],
+		}
 		if c, ok := committed.Lookup(topic, partition); ok && c.Err == nil && c.At >= 0 {
 			row.Committed = &c.At
 			if c.LeaderEpoch >= 0 {
@@ -99,7 +105,8 @@ func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []str
 		}
 		remaining--
 		d := details[r.Topic]
-		if at := firstRecordTime(ctx, s, d, d.Partitions[r.Partition], max(*cmp.Or(r.Committed, r.Start), *r.Start), *r.End); !at.IsZero() {
+		if at := firstRecordTime(ctx, s, d, d.Partitions[r.Partition], max(*cmp.Or(r.Committed, r.Start), *r.Start),
+			*r.End); !at.IsZero() {
 			seconds := max(time.Since(at).Round(100*time.Millisecond).Seconds(), 0)
 			r.LagSeconds = &seconds
 		}
@@ -109,7 +116,9 @@ func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []str
 
 // firstRecordTime returns the timestamp of the first record at or after offset, or the zero time if
 // none can be read.
-func firstRecordTime(ctx context.Context, s *cli.Session, d kadm.TopicDetail, p kadm.PartitionDetail, offset, end int64) time.Time {
+func firstRecordTime(
+	ctx context.Context, s *cli.Session, d kadm.TopicDetail, p kadm.PartitionDetail, offset, end int64,
+) time.Time {
 	for p.Leader >= 0 && offset < end {
 		records, next, err := records.Peek(ctx, s, p, d.ID, offset)
 		switch {

@@ -14,7 +14,11 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var topics []string
 	c := &cobra.Command{
-		Use: "offset-delete GROUP --topic TOPIC", Aliases: []string{"forget"}, Short: "Delete a group's committed offsets for selected topics", Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
+		Use:               "offset-delete GROUP --topic TOPIC",
+		Aliases:           []string{"forget"},
+		Short:             "Delete a group's committed offsets for selected topics",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: CompleteGroups(t),
 		Long: "Delete a group's committed offsets for topics that it no longer consumes, so that " +
 			"they stop contributing to its lag.\n" +
 			"The request is rejected for topics to which a member is still subscribed.",
@@ -37,7 +41,11 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 					set.Add(topic, partition)
 				}
 				if len(committed[topic]) == 0 {
-					all = append(all, cli.Result{Name: topic, Result: "failed", Error: "the group has no committed offsets for this topic"})
+					all = append(all, cli.Result{
+						Name:   topic,
+						Result: "failed",
+						Error:  "the group has no committed offsets for this topic",
+					})
 				}
 			}
 			if a.PlanOnly() {
@@ -63,7 +71,9 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 
 // deleteOffsets deletes the group's committed offsets for set. For a share group, it deletes the
 // offsets of entire topics.
-func deleteOffsets(ctx context.Context, s *cli.Session, g *GroupDescription, set kadm.TopicsSet) (all []cli.Result, err error) {
+func deleteOffsets(
+	ctx context.Context, s *cli.Session, g *GroupDescription, set kadm.TopicsSet,
+) (all []cli.Result, err error) {
 	if g.Type == shareType {
 		deleted, err := s.Admin.DeleteShareGroupOffsets(ctx, g.Group, set.Topics()...)
 		for topic, err := range deleted {

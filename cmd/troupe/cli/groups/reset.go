@@ -60,14 +60,20 @@ would overwrite the new offsets; the plan lists any members. The rpk flags --to-
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.in, r.shiftSet = c.InOrStdin(), c.Flags().Changed("shift")
-		return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return r.run(ctx, s, args[0]) })(c, args)
+		return t.WithSession(func(ctx context.Context, s *cli.Session,
+			args []string) error {
+			return r.run(ctx, s, args[0])
+		})(c, args)
 	}
 	c.Flags().StringVar(&r.to, "to", "", "target position: start, end, an offset, +N, -N or @TIME")
 	c.Flags().Int64Var(&r.shift, "shift", 0, "add this number, which may be negative, to each committed offset")
-	c.Flags().StringVar(&r.toGroup, "to-group", "", "copy the committed offsets of this group, optionally limited by --topic")
-	c.Flags().StringVar(&r.offsetsFile, "offsets", "", "file of offsets: lines of topic,partition,offset (comma- or space-separated) or kcl "+
-		"JSON; - for standard input")
-	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil, "topics to reset, which need not have committed offsets (default: all topics with committed offsets)")
+	c.Flags().StringVar(&r.toGroup,
+		"to-group", "", "copy the committed offsets of this group, optionally limited by --topic")
+	c.Flags().StringVar(&r.offsetsFile,
+		"offsets", "", "file of offsets: lines of topic,partition,offset (comma- or space-separated) or kcl "+
+			"JSON; - for standard input")
+	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil,
+		"topics to reset, which need not have committed offsets (default: all topics with committed offsets)")
 	r.AddFlags(c)
 	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(resetFlagAliases[name], name))
@@ -79,7 +85,9 @@ would overwrite the new offsets; the plan lists any members. The rpk flags --to-
 var resetFlagAliases = map[string]string{"to-file": "offsets", "like": "to-group", "topics": "topic"}
 
 func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) error {
-	if modes := []bool{r.to != "", r.shiftSet, r.toGroup != "", r.offsetsFile != ""}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+	if modes := []bool{
+		r.to != "", r.shiftSet, r.toGroup != "", r.offsetsFile != "",
+	}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
 		return cli.Usagef("specify exactly one target: --to POSITION (such as start, 42 or " +
 			"@2026-01-31T12:00:00Z), --shift N, --to-group GROUP or --offsets FILE")
 	}
@@ -98,7 +106,8 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 		return r.emptyPlanError(name)
 	}
 	if group.MemberCount > 0 {
-		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s", cli.Sanitize(name), strings.Join(MemberLabels(group), "\n  "))
+		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s",
+			cli.Sanitize(name), strings.Join(MemberLabels(group), "\n  "))
 	}
 	if r.PlanOnly() {
 		return errors.Join(s.PrintRows(rows), r.FinishPlan())
@@ -121,7 +130,9 @@ func (r *resetOptions) emptyPlanError(name string) error {
 }
 
 // planReset returns the planned changes and the offsets to commit.
-func (r *resetOptions) planReset(ctx context.Context, s *cli.Session, group *GroupDescription) (rows []resetRow, to kadm.Offsets, err error) {
+func (r *resetOptions) planReset(
+	ctx context.Context, s *cli.Session, group *GroupDescription,
+) (rows []resetRow, to kadm.Offsets, err error) {
 	committed, err := fetchCommitted(ctx, s, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil, err
@@ -155,11 +166,13 @@ func (r *resetOptions) planReset(ctx context.Context, s *cli.Session, group *Gro
 		row := newResetRow(committed, o)
 		if r.shiftSet && row.Committed == nil {
 			// Guessing a base offset could skip unconsumed records.
-			s.Notef("skipping %s: no committed offset to shift (use --to instead)", cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
+			s.Notef("skipping %s: no committed offset to shift (use --to instead)",
+				cli.Sanitize(cli.PartitionName(o.Topic, o.Partition)))
 			continue
 		}
 		if r.shiftSet {
-			start, end := cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
+			start, end :=
+				cli.LookupOffset(b.Starts, o.Topic, o.Partition), cli.LookupOffset(b.Ends, o.Topic, o.Partition)
 			o.At = min(max(records.ShiftOffset(*row.Committed, r.shift), *start), *end)
 		}
 		row.New = o.At
@@ -170,7 +183,9 @@ func (r *resetOptions) planReset(ctx context.Context, s *cli.Session, group *Gro
 }
 
 // planFromGroup plans a reset to another group's committed offsets.
-func (r *resetOptions) planFromGroup(ctx context.Context, s *cli.Session, current kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
+func (r *resetOptions) planFromGroup(
+	ctx context.Context, s *cli.Session, current kadm.OffsetResponses,
+) (rows []resetRow, to kadm.Offsets, err error) {
 	other, err := DescribeGroup(ctx, s, r.toGroup)
 	if err != nil {
 		return nil, nil, cli.JoinFailures([]cli.Result{cli.NewResult(r.toGroup, "", err, "")})

@@ -85,7 +85,9 @@ func parseOffsetLines(in io.Reader) (to kadm.Offsets, err error) {
 }
 
 // planFromFile plans a reset to the offsets in a file, clamped to each log's range.
-func (r *resetOptions) planFromFile(ctx context.Context, s *cli.Session, committed kadm.OffsetResponses) (rows []resetRow, to kadm.Offsets, err error) {
+func (r *resetOptions) planFromFile(
+	ctx context.Context, s *cli.Session, committed kadm.OffsetResponses,
+) (rows []resetRow, to kadm.Offsets, err error) {
 	requested, err := ReadOffsets(r.offsetsFile, r.in)
 	if err != nil {
 		return nil, nil, cli.Usagef("--offsets: %w", err)

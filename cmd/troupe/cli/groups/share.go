@@ -52,18 +52,29 @@ func (g *GroupDescription) partitionLag(topic string, partition int32, from, end
 func ShareStartOffsets(d kadm.DescribedShareGroupOffsets) kadm.OffsetResponses {
 	committed := kadm.OffsetResponses{}
 	for _, o := range d.Offsets.Sorted() {
-		committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1}, Err: o.Err})
+		committed.Add(kadm.OffsetResponse{
+			Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1},
+			Err:    o.Err,
+		})
 	}
 	return committed
 }
 
 // commitOffsets sets the offsets of a group of any type. The returned function looks up each
 // partition's error.
-func commitOffsets(ctx context.Context, s *cli.Session, g *GroupDescription, to kadm.Offsets) (outcome func(string, int32) error, err error) {
+func commitOffsets(
+	ctx context.Context, s *cli.Session, g *GroupDescription, to kadm.Offsets,
+) (outcome func(string, int32) error, err error) {
 	if g.Type != shareType {
 		results, err := s.Admin.CommitOffsets(ctx, g.Group, to)
-		return func(topic string, p int32) error { one, _ := results.Lookup(topic, p); return one.Err }, err
+		return func(topic string, p int32) error {
+			one, _ := results.Lookup(topic, p)
+			return one.Err
+		}, err
 	}
 	results, err := s.Admin.AlterShareGroupOffsets(ctx, g.Group, to)
-	return func(topic string, p int32) error { err, _ := results.Lookup(topic, p); return err }, err
+	return func(topic string, p int32) error {
+		err, _ := results.Lookup(topic, p)
+		return err
+	}, err
 }

@@ -44,7 +44,8 @@ milliseconds. TO can also be end.`,
 	f.StringVarP(&o.timeRange, "time-range", "t", "1m:end", "time range to analyze, as FROM:TO")
 	f.Int64Var(&o.sampleMiB, "sample", 4, "MiB to sample per partition, up to 256")
 	f.StringVar(&o.section, "section", "", "print only this section: summary, topics or partitions")
-	f.BoolVar(&o.regex, "regex", false, "treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
+	f.BoolVar(&o.regex, "regex", false,
+		"treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to analyze (default: all)")
 	return c
 }
@@ -101,7 +102,9 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 
 // analyzeTraffic samples up to maxBytes of each partition and computes rates over the given number
 // of seconds.
-func (r *rangeReader) analyzeTraffic(ctx context.Context, maxBytes int64, seconds float64) (all trafficReport, err error) {
+func (r *rangeReader) analyzeTraffic(
+	ctx context.Context, maxBytes int64, seconds float64,
+) (all trafficReport, err error) {
 	var total trafficStats
 	for _, topic := range slices.Sorted(maps.Keys(r.next)) {
 		var topicTotal trafficStats
@@ -138,15 +141,23 @@ type trafficRow struct {
 
 func (t *trafficStats) toRow(topic string, partition *int32, seconds float64) trafficRow {
 	rate := func(n float64) float64 { return math.Round(n/seconds*1000) / 1000 }
-	row := trafficRow{Topic: topic, Partition: partition, Batches: int64(math.Round(t.batches)), Records: int64(math.Round(t.records)),
-		BatchRate: rate(t.batches), ByteRate: rate(t.bytes), ReadPercent: 100}
+	row := trafficRow{
+		Topic:       topic,
+		Partition:   partition,
+		Batches:     int64(math.Round(t.batches)),
+		Records:     int64(math.Round(t.records)),
+		BatchRate:   rate(t.batches),
+		ByteRate:    rate(t.bytes),
+		ReadPercent: 100,
+	}
 	if t.read < t.offsets {
 		row.ReadPercent = 100 * t.read / t.offsets
 	}
 	if len(t.sizes) > 0 {
 		slices.Sort(t.sizes)
 		percentile := func(percent int) int32 { return t.sizes[(len(t.sizes)*percent-1)/100] }
-		row.Mean, row.P25, row.P50, row.P75, row.P99 = int64(math.Round(t.bytes/t.batches)), percentile(25), percentile(50), percentile(75), percentile(99)
+		row.Mean, row.P25, row.P50, row.P75, row.P99 =
+			int64(math.Round(t.bytes/t.batches)), percentile(25), percentile(50), percentile(75), percentile(99)
 	}
 	return row
 }

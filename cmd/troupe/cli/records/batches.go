@@ -21,15 +21,18 @@ const maxListedBatches = 1_000_000
 func BatchesCommand(t *cli.Tool) *cobra.Command {
 	o := &consumeOptions{}
 	c := &cobra.Command{
-		Use: "batches TOPIC", Aliases: []string{"dump"}, Short: "List record batches with their producers, sequences, transactions, sizes and checksums",
+		Use:     "batches TOPIC",
+		Aliases: []string{"dump"},
+		Short:   "List record batches with their producers, sequences, transactions, sizes and checksums",
 		Long: `List the record batches on a topic's partition leaders, like kafka-dump-log. The list includes transaction markers and
 batches of open or aborted transactions. KIND is records, transactional, commit or abort. TIME is the batch's maximum
 timestamp. The exit code is 1 if any batch fails its checksum.
 
 --offset accepts ` + PositionHelp + `.
 FROM:TO lists a range. ` + "`troupe consume`" + ` shows the records themselves.`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic batches orders --partition 0 --offset -20\n  troupe topic batches orders --offset @1h --format json",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic batches orders --partition 0 --offset -20\n  troupe topic batches orders --offset @1h --format json",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return listBatches(ctx, s, o, args[0])
 		}),
@@ -69,8 +72,18 @@ var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd", "5", "6", "7"
 var maxJSONTime = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 
 func newBatchRow(partition int32, b batch.Batch) batchRow {
-	row := batchRow{Partition: partition, Offset: b.BaseOffset(), LastOffset: b.LastOffset(), Records: b.Count(), LeaderEpoch: b.LeaderEpoch(),
-		AppendTime: b.AppendTime(), Codec: codecNames[b.Codec()], Bytes: len(b), CRC: b.CRC(), Intact: b.HasValidCRC()}
+	row := batchRow{
+		Partition:   partition,
+		Offset:      b.BaseOffset(),
+		LastOffset:  b.LastOffset(),
+		Records:     b.Count(),
+		LeaderEpoch: b.LeaderEpoch(),
+		AppendTime:  b.AppendTime(),
+		Codec:       codecNames[b.Codec()],
+		Bytes:       len(b),
+		CRC:         b.CRC(),
+		Intact:      b.HasValidCRC(),
+	}
 	if ms := b.MaxTimestamp(); ms >= 0 {
 		row.Time = time.UnixMilli(min(ms, maxJSONTime.UnixMilli())).UTC()
 	}
@@ -117,7 +130,8 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 	}
 	if len(rows) > int(o.limit) {
 		next := rows[o.limit]
-		s.Notef("output truncated at offset %d of partition %d: increase --num to list more", next.Offset, next.Partition)
+		s.Notef("output truncated at offset %d of partition %d: increase --num to list more",
+			next.Offset, next.Partition)
 		rows = rows[:o.limit]
 	}
 	return errors.Join(s.PrintRows(rows), cli.JoinFailures(append(failed, checksumFailures(topic, rows)...)))
@@ -125,7 +139,9 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 
 // readBatchHeaders returns the headers of up to maxBatches batches that overlap the partition's
 // selected range.
-func (r *rangeReader) readBatchHeaders(ctx context.Context, topic string, partition int32, maxBatches int) (rows []batchRow, err error) {
+func (r *rangeReader) readBatchHeaders(
+	ctx context.Context, topic string, partition int32, maxBatches int,
+) (rows []batchRow, err error) {
 	offset, stop := r.next[topic][partition].At, r.stop[topic][partition].At
 	for offset < stop && len(rows) < maxBatches {
 		batches, err := r.fetchBatches(ctx, r.topics[topic], partition, offset)
@@ -147,7 +163,9 @@ func checksumFailures(topic string, rows []batchRow) (all []cli.Result) {
 	for _, row := range rows {
 		if !row.Intact {
 			all = append(all, cli.Result{Name: cli.PartitionName(topic, row.Partition),
-				Error: fmt.Sprintf("checksum mismatch in the batch at offset %d (check the node's disk with `troupe storage verify`)", row.Offset)})
+				Error: fmt.Sprintf(
+					"checksum mismatch in the batch at offset %d (check the node's disk with `troupe storage verify`)",
+					row.Offset)})
 		}
 	}
 	return all

@@ -32,7 +32,10 @@ type consumeOptions struct {
 func ConsumeCommand(t *cli.Tool) *cobra.Command {
 	o := &consumeOptions{}
 	c := &cobra.Command{
-		Use: "consume TOPIC…", Short: "Consume records from topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "consume TOPIC…",
+		Short:             "Consume records from topics",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: `Consume records, by default from the start of each topic. Wait for new records until interrupted, or until --num,
 --exit or the end of a range stops the command.
 
@@ -60,9 +63,11 @@ On a terminal, control characters are escaped and long records are truncated. Pi
 	f.StringVarP(&o.format, "format", "f", "text", "record output format: text, json or a template")
 	f.StringVarP(&o.offset, "offset", "o", "start", "start position, or a range as FROM:TO")
 	f.StringVarP(&o.group, "group", "g", "", "join this consumer group and commit the offsets of consumed records")
-	f.StringVar(&o.shareGroup, "share-group", "", "join this share group and acknowledge printed records (see the group setting "+
-		"share.auto.offset.reset)")
-	f.BoolVar(&o.regex, "regex", false, "treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
+	f.StringVar(&o.shareGroup,
+		"share-group", "", "join this share group and acknowledge printed records (see the group setting "+
+			"share.auto.offset.reset)")
+	f.BoolVar(&o.regex, "regex", false,
+		"treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
 	f.StringVar(&o.grep, "grep", "", "print only records whose key, value or headers match this regular expression")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to consume (default: all)")
 	f.Int64VarP(&o.limit, "num", "n", 0, "exit after printing this many records")
@@ -71,8 +76,9 @@ On a terminal, control characters are escaped and long records are truncated. Pi
 	f.BoolVar(&o.raw, "raw", false, "do not escape control characters or truncate long records on a terminal")
 	f.StringVar(&o.rack, "rack", "", "prefer replicas in this rack for fetching")
 	f.StringVar(&o.schemas.registry, "registry", "", "schema registry URL for decoding keys and values")
-	f.StringVar(&o.schemas.message, "proto", "", "decode values as Protobuf without a registry: FILE:MESSAGE, a .proto file or "+
-		"descriptor set and a fully qualified type, such as order.proto:shop.Order")
+	f.StringVar(&o.schemas.message,
+		"proto", "", "decode values as Protobuf without a registry: FILE:MESSAGE, a .proto file or "+
+			"descriptor set and a fully qualified type, such as order.proto:shop.Order")
 	return c
 }
 
@@ -132,7 +138,9 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 
 func (s *recordSink) matches(r *kgo.Record) bool {
 	return s.grep.String() == "" || s.grep.Match(r.Key) || s.grep.Match(r.Value) ||
-		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return s.grep.MatchString(h.Key + "=" + string(h.Value)) })
+		slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool {
+			return s.grep.MatchString(h.Key + "=" + string(h.Value))
+		})
 }
 
 func (o *consumeOptions) clientOptions() []kgo.Opt {
@@ -170,7 +178,8 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	}
 	if o.group != "" {
 		if to != nil || o.exit || o.partitions != nil {
-			return errors.New("--group cannot be combined with --exit, --partition or a range; use --num to limit the output")
+			return errors.New(
+				"--group cannot be combined with --exit, --partition or a range; use --num to limit the output")
 		}
 		return consumeInGroup(ctx, t, c, o, from, out, topics)
 	}
@@ -197,7 +206,10 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 
 // consumeInGroup consumes as a consumer group member. It commits only records that were printed or
 // filtered out.
-func consumeInGroup(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, from Position, out *recordSink, topics []string) error {
+func consumeInGroup(
+	ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, from Position, out *recordSink,
+	topics []string,
+) error {
 	reset := kgo.NewOffset()
 	switch {
 	case from.From == 's':
@@ -210,8 +222,9 @@ func consumeInGroup(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consu
 		return errors.New("with --group, --offset must be start, end or @TIME and applies only without " +
 			"committed offsets; use `troupe group reset` to set exact offsets")
 	}
-	s, err := t.Connect(ctx, c, append(o.subscriptionOptions(topics), kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset),
-		kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())...)
+	s, err := t.Connect(ctx, c,
+		append(o.subscriptionOptions(topics), kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset),
+			kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())...)
 	if err != nil {
 		return err
 	}

@@ -14,19 +14,25 @@ import (
 // Peek fetches records at offset from the partition leader without waiting, and returns the next
 // offset to fetch. The offset can advance without any records because of transaction markers or
 // compaction.
-func Peek(ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64) (records []*kgo.Record, next int64, err error) {
+func Peek(
+	ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64,
+) (records []*kgo.Record, next int64, err error) {
 	resp, err := fetchPartition(ctx, s, p, id, offset, 1)
 	if err != nil {
 		return nil, offset, err
 	}
-	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: p.Topic, Partition: p.Partition, Offset: offset},
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Topic: p.Topic, Partition: p.Partition, Offset: offset,
+	},
 		resp, kgo.DefaultDecompressor(), nil)
 	return read.Records, next, read.Err
 }
 
 // fetchPartition sends a non-blocking Fetch request to the partition leader. The first batch is
 // returned in full even if it exceeds maxBytes.
-func fetchPartition(ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchPartition(
+	ctx context.Context, s *cli.Session, p kadm.PartitionDetail, id kadm.TopicID, offset int64, maxBytes int32,
+) (*kmsg.FetchResponseTopicPartition, error) {
 	request := kmsg.NewPtrFetchRequest()
 	request.MaxBytes, request.MaxWaitMillis = 1<<20, 0
 	topic := kmsg.NewFetchRequestTopic()

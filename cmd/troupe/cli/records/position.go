@@ -64,13 +64,16 @@ func parseTime(s string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999", "2006-01-02 15:04:05", "2006-01-02T15:04", time.DateOnly} {
+	for _, layout := range []string{
+		time.RFC3339Nano, "2006-01-02T15:04:05.999", "2006-01-02 15:04:05", "2006-01-02T15:04", time.DateOnly,
+	} {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("invalid time %q: expected 2026-01-31, 2026-01-31T12:00:00Z, an age such as 1h30m, or "+
-		"Unix milliseconds", s)
+	return time.Time{},
+		fmt.Errorf("invalid time %q: expected 2026-01-31, 2026-01-31T12:00:00Z, an age such as 1h30m, or "+
+			"Unix milliseconds", s)
 }
 
 // parseRange parses FROM or FROM:TO. Timestamps contain colons, so it first tries to parse s as a
@@ -129,7 +132,9 @@ func ListBounds(ctx context.Context, s *cli.Session, readCommitted bool, topics 
 
 // hasLeaderlessPartition reports whether err or the listed offsets indicate LEADER_NOT_AVAILABLE.
 func (b Bounds) hasLeaderlessPartition(err error) bool {
-	return slices.ContainsFunc([]error{err, b.Starts.Error(), b.Ends.Error()}, func(err error) bool { return errors.Is(err, kerr.LeaderNotAvailable) })
+	return slices.ContainsFunc([]error{err, b.Starts.Error(), b.Ends.Error()}, func(err error) bool {
+		return errors.Is(err, kerr.LeaderNotAvailable)
+	})
 }
 
 func listBounds(ctx context.Context, s *cli.Session, readCommitted bool, topics ...string) (b Bounds, err error) {
@@ -147,7 +152,9 @@ func listBounds(ctx context.Context, s *cli.Session, readCommitted bool, topics 
 }
 
 // resolvePosition converts p to an offset in each partition, clamped to the log's bounds.
-func resolvePosition(ctx context.Context, s *cli.Session, p Position, b Bounds, topics ...string) (kadm.ListedOffsets, error) {
+func resolvePosition(
+	ctx context.Context, s *cli.Session, p Position, b Bounds, topics ...string,
+) (kadm.ListedOffsets, error) {
 	offsets := kadm.ListedOffsets{}
 	if len(topics) == 0 {
 		return offsets, nil

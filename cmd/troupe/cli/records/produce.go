@@ -32,7 +32,10 @@ type produceOptions struct {
 func ProduceCommand(t *cli.Tool) *cobra.Command {
 	p := &produceOptions{}
 	c := &cobra.Command{
-		Use: "produce TOPIC [VALUE…]", Short: "Produce records to a topic", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "produce TOPIC [VALUE…]",
+		Short:             "Produce records to a topic",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: `Produce the VALUE arguments, or one record per line of standard input, and wait for all acknowledgements. Exit with code 1
 if a record fails or no acknowledgement arrives within --timeout. A missing topic is created if the cluster allows it.
 
@@ -52,11 +55,13 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 	}
 	f := c.Flags()
 	f.StringVarP(&p.format, "format", "f", "text", "input format: text, json or a template")
-	f.StringVarP(&p.outputFormat, "output-format", "o", "", "print each acknowledged record as json or with a template such as '%p %o\\n'")
+	f.StringVarP(&p.outputFormat,
+		"output-format", "o", "", "print each acknowledged record as json or with a template such as '%p %o\\n'")
 	f.StringVarP(&p.key, "key", "k", "", "key for records that have no key")
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header to add to every record, as key=value")
 	f.Int32VarP(&p.partition, "partition", "p", -1, "produce to this partition regardless of the key")
-	f.BoolVarP(&p.tombstone, "tombstone", "Z", false, "write empty values as null; with --key and no VALUE, write a single tombstone")
+	f.BoolVarP(&p.tombstone, "tombstone", "Z", false,
+		"write empty values as null; with --key and no VALUE, write a single tombstone")
 	f.StringVarP(&p.compression, "compression", "z", "snappy", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL")
 	f.StringVar(&p.schemas.value, "schema", "", "value schema: a subject (latest version) or a schema ID")
@@ -66,7 +71,8 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 }
 
 var codecs = map[string]kgo.CompressionCodec{
-	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
 // maxRecordBytes is the maximum record size. It covers the largest allowed max.message.bytes.
@@ -78,7 +84,8 @@ func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 		return nil, fmt.Errorf("--compression must be none, gzip, snappy, lz4 or zstd, got %q", p.compression)
 	}
 	opts := []kgo.Opt{
-		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytesFn(p.batch.forTopic), kgo.BrokerMaxWriteBytes(2 * maxRecordBytes),
+		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchMaxBytesFn(p.batch.forTopic), kgo.BrokerMaxWriteBytes(2 * maxRecordBytes),
 		kgo.UnknownTopicRetries(unknownTopicRetries),
 	}
 	if p.partition >= 0 || strings.Contains(p.format, "%p") {
@@ -268,7 +275,8 @@ func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(*k
 func (r *deliveryReporter) printSummary() {
 	switch {
 	case r.n == 1:
-		r.Notef("1 record written to %s, partition %d, offset %d", cli.Sanitize(r.topic), r.last.Partition, r.last.Offset)
+		r.Notef("1 record written to %s, partition %d, offset %d",
+			cli.Sanitize(r.topic), r.last.Partition, r.last.Offset)
 	case r.n > 1:
 		r.Notef("%d records written to %s", r.n, cli.Sanitize(r.topic))
 	}

@@ -22,7 +22,9 @@ type rangeReader struct {
 
 // newRangeReader resolves the topics and the start and stop offsets. to is nil for an unbounded
 // read.
-func newRangeReader(ctx context.Context, s *cli.Session, o *consumeOptions, from Position, to *Position, topics []string) (*rangeReader, error) {
+func newRangeReader(
+	ctx context.Context, s *cli.Session, o *consumeOptions, from Position, to *Position, topics []string,
+) (*rangeReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	if o.regex {
@@ -57,7 +59,9 @@ func newRangeReader(ctx context.Context, s *cli.Session, o *consumeOptions, from
 
 // ResolveOffsets resolves p in the given partitions of each topic, or in all partitions if only is
 // nil.
-func ResolveOffsets(ctx context.Context, s *cli.Session, only []int32, p Position, b Bounds, topics []string) (kadm.Offsets, error) {
+func ResolveOffsets(
+	ctx context.Context, s *cli.Session, only []int32, p Position, b Bounds, topics []string,
+) (kadm.Offsets, error) {
 	listed, err := resolvePosition(ctx, s, p, b, topics...)
 	if err != nil {
 		return nil, err
@@ -71,7 +75,8 @@ func ResolveOffsets(ctx context.Context, s *cli.Session, only []int32, p Positio
 		for topic := range listed {
 			for _, p := range only {
 				if _, ok := found.Lookup(topic, p); !ok {
-					return nil, cli.Usagef("%s has no partition %d (partition count: %d)", cli.Sanitize(topic), p, len(listed[topic]))
+					return nil, cli.Usagef("%s has no partition %d (partition count: %d)",
+						cli.Sanitize(topic), p, len(listed[topic]))
 				}
 			}
 		}

@@ -48,7 +48,8 @@ func TestParseRange(t *testing.T) {
 // The last line is terminated even if the input has no trailing newline.
 func TestTrailingNewlineReader(t *testing.T) {
 	for in, want := range map[string]string{"": "", "a": "a\n", "a\n": "a\n", "a\n\n": "a\n\n", "a\x00": "a\x00\n"} {
-		if got, err := io.ReadAll(&trailingNewlineReader{in: strings.NewReader(in)}); err != nil || string(got) != want {
+		if got, err := io.ReadAll(&trailingNewlineReader{in: strings.NewReader(in)}); err != nil ||
+			string(got) != want {
 			t.Errorf("%q is read as %q, %v", in, got, err)
 		}
 	}
@@ -69,7 +70,8 @@ func TestLineSource(t *testing.T) {
 	if _, err := next(); err != io.EOF {
 		t.Error(err)
 	}
-	if _, err := newLineSource(strings.NewReader(strings.Repeat("x", maxRecordBytes+1)))(); err == nil || !strings.Contains(err.Error(), "32 MiB") {
+	if _, err := newLineSource(strings.NewReader(strings.Repeat("x", maxRecordBytes+1)))(); err == nil ||
+		!strings.Contains(err.Error(), "32 MiB") {
 		t.Error(err)
 	}
 }
@@ -82,7 +84,10 @@ func TestHasLeaderlessPartition(t *testing.T) {
 	for _, c := range []struct {
 		starts, ends, err error
 		want              bool
-	}{{nil, nil, nil, false}, {kerr.LeaderNotAvailable, nil, nil, true}, {nil, kerr.LeaderNotAvailable, nil, true}, {nil, nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, nil, false}} {
+	}{
+		{nil, nil, nil, false}, {kerr.LeaderNotAvailable, nil, nil, true}, {nil, kerr.LeaderNotAvailable, nil, true},
+		{nil, nil, kerr.LeaderNotAvailable, true}, {kerr.TopicAuthorizationFailed, nil, nil, false},
+	} {
 		if got := (Bounds{withErr(c.starts), withErr(c.ends)}).hasLeaderlessPartition(c.err); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}

@@ -30,10 +30,16 @@ type redriver struct {
 }
 
 // RedriveCommand returns `group redrive`. configs fetches group configurations.
-func RedriveCommand(t *cli.Tool, complete cobra.CompletionFunc, configs func(context.Context, *cli.Session, ...string) (kadm.ResourceConfigs, error)) *cobra.Command {
+func RedriveCommand(
+	t *cli.Tool, complete cobra.CompletionFunc,
+	configs func(context.Context, *cli.Session, ...string) (kadm.ResourceConfigs, error),
+) *cobra.Command {
 	r := &redriver{configs: configs}
 	c := &cobra.Command{
-		Use: "redrive GROUP", Short: "Republish a share group's dead-letter records to their source topics", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Use:               "redrive GROUP",
+		Short:             "Republish a share group's dead-letter records to their source topics",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: complete,
 		Long: `Republish a share group's dead-letter records to their source topics. All consumers of those topics receive the records
 again, not only this group. Without --yes, only count the records.
 
@@ -52,9 +58,11 @@ no offsets for its source topic, unless you allow that topic with --topic.`,
 		RunE: func(c *cobra.Command, args []string) error { return r.run(t, c, args[0]) },
 	}
 	f := c.Flags()
-	f.StringVar(&r.deadLetterTopic, "dead-letter-topic", "", "dead-letter topic to read (default: from the group configuration)")
+	f.StringVar(&r.deadLetterTopic,
+		"dead-letter-topic", "", "dead-letter topic to read (default: from the group configuration)")
 	f.StringVar(&r.to, "to", "", "write all records to this topic instead of their source topics")
-	f.StringSliceVar(&r.allowedTopics, "topic", nil, "also allow these source topics, even if the group has no offsets for them")
+	f.StringSliceVar(&r.allowedTopics, "topic", nil,
+		"also allow these source topics, even if the group has no offsets for them")
 	f.IntVar(&r.rate, "rate", 100, "maximum number of records per second")
 	f.StringVar(&r.offset, "offset", "", "start position in the dead-letter topic, or a range as FROM:TO")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "partitions of the dead-letter topic to read (default: all)")
@@ -79,7 +87,8 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 		return cli.UsageError(err)
 	}
 	ctx := cli.SignalContext(c)
-	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.BrokerMaxWriteBytes(2*maxRecordBytes))
+	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.BrokerMaxWriteBytes(2*maxRecordBytes))
 	if err != nil {
 		return err
 	}
@@ -116,7 +125,8 @@ func (r *redriver) lookupDeadLetterTopic(ctx context.Context) (string, error) {
 			return "", cli.JoinFailures([]cli.Result{cli.NewResult(r.group, "", resource.Err, resource.ErrMessage)})
 		}
 	}
-	return "", cli.Failf("%s has no dead-letter topic (%s): specify --dead-letter-topic", cli.Sanitize(r.group), configdef.DeadLetterTopic)
+	return "", cli.Failf("%s has no dead-letter topic (%s): specify --dead-letter-topic",
+		cli.Sanitize(r.group), configdef.DeadLetterTopic)
 }
 
 func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
@@ -125,8 +135,15 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 		return cli.UsageError(err)
 	}
 	order := redrive.Request{
-		Group: r.group, DeadLetterTopic: r.deadLetterTopic, Matches: filter.matches, MaxRecords: r.limit, CommitProgress: !r.hasFilter(), To: r.to, Rate: r.rate, DryRun: r.PlanOnly(),
-		TrustedTopics: r.allowedTopics,
+		Group:           r.group,
+		DeadLetterTopic: r.deadLetterTopic,
+		Matches:         filter.matches,
+		MaxRecords:      r.limit,
+		CommitProgress:  !r.hasFilter(),
+		To:              r.to,
+		Rate:            r.rate,
+		DryRun:          r.PlanOnly(),
+		TrustedTopics:   r.allowedTopics,
 	}
 	for _, from := range p.next.Sorted() {
 		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
@@ -144,15 +161,20 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 
 // blockedRecordError describes the dead-letter record that stopped the redrive of a partition.
 func blockedRecordError(s redrive.Failure) error {
-	partition, reason := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
+	partition, reason :=
+		cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
-		return cli.Failf("topic %s not found for the dead-letter record in %s at offset %d: use --to to select another topic", cli.Sanitize(s.To), partition, s.Offset)
+		return cli.Failf(
+			"topic %s not found for the dead-letter record in %s at offset %d: use --to to select another topic",
+			cli.Sanitize(s.To), partition, s.Offset)
 	case errors.Is(s.Err, redrive.ErrUntrustedTopic):
 		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s; if the record is "+
 			"legitimate, allow its source topic with --topic", partition, s.Offset, reason)
 	case s.To == "":
-		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s", partition, s.Offset, reason)
+		return cli.Failf("the dead-letter record in %s at offset %d blocks later records: %s",
+			partition, s.Offset, reason)
 	}
-	return cli.Failf("the dead-letter record in %s at offset %d could not be written to %s: %s", partition, s.Offset, cli.Sanitize(s.To), reason)
+	return cli.Failf("the dead-letter record in %s at offset %d could not be written to %s: %s",
+		partition, s.Offset, cli.Sanitize(s.To), reason)
 }

@@ -20,7 +20,9 @@ const maxDecodeWarnings = 10
 
 // newDecoder returns a function that decodes keys and values to JSON, or nil if no schema source is
 // configured. Each distinct decoding error is passed to note once.
-func (d decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(string, ...any)) (func(*kgo.Record) *kgo.Record, error) {
+func (d decodeOptions) newDecoder(
+	ctx context.Context, t *cli.Tool, note func(string, ...any),
+) (func(*kgo.Record) *kgo.Record, error) {
 	registry, err := t.Registry(d.registry)
 	if err != nil {
 		return nil, err
@@ -49,7 +51,8 @@ func (d decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 		if err == nil {
 			return text
 		}
-		if reason := err.Error(); ctx.Err() == nil && len(reported) < maxDecodeWarnings && !slices.Contains(reported, reason) {
+		if reason := err.Error(); ctx.Err() == nil && len(reported) < maxDecodeWarnings &&
+			!slices.Contains(reported, reason) {
 			reported = append(reported, reason)
 			note("Failed to decode record: %s", cli.Sanitize(reason))
 		}
@@ -97,7 +100,9 @@ func (d encodeOptions) newEncoder(ctx context.Context, t *cli.Tool) (func(*kgo.R
 	}, nil
 }
 
-func newFieldEncoder(ctx context.Context, registry *schema.Registry, name string) (func([]byte) ([]byte, error), error) {
+func newFieldEncoder(
+	ctx context.Context, registry *schema.Registry, name string,
+) (func([]byte) ([]byte, error), error) {
 	if name == "" {
 		return func(b []byte) ([]byte, error) { return b, nil }, nil
 	}

@@ -12,13 +12,16 @@ import (
 
 // consumeInShareGroup consumes as a share group member. It accepts printed records and releases all
 // other acquired records.
-func consumeInShareGroup(ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string) error {
+func consumeInShareGroup(
+	ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string,
+) error {
 	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || o.grep != "" {
 		return errors.New("--share-group cannot be combined with --exit, --partition, --offset or --grep; use " +
 			"--num to limit the output")
 	}
 	ackErr := make(firstAckError, 1)
-	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup), kgo.ShareAckCallback(ackErr.onAckResults))
+	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup),
+		kgo.ShareAckCallback(ackErr.onAckResults))
 	if o.limit > 0 {
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.limit, 500))), kgo.ShareMaxRecordsStrict())
 	}
@@ -61,7 +64,8 @@ func (r firstAckError) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) 
 			continue
 		}
 		select {
-		case r <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s", cli.Sanitize(result.Topic), result.Partition, cli.DescribeError(result.Err, "")):
+		case r <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s",
+			cli.Sanitize(result.Topic), result.Partition, cli.DescribeError(result.Err, "")):
 		default:
 		}
 	}

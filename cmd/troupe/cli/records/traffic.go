@@ -24,7 +24,9 @@ func (t *trafficStats) add(more trafficStats) {
 
 // samplePartition reads about maxBytes of batches and extrapolates the totals to the partition's
 // whole range.
-func (r *rangeReader) samplePartition(ctx context.Context, d kadm.TopicDetail, partition int32, maxBytes int64) (t trafficStats, err error) {
+func (r *rangeReader) samplePartition(
+	ctx context.Context, d kadm.TopicDetail, partition int32, maxBytes int64,
+) (t trafficStats, err error) {
 	begin, stop := r.next[d.Topic][partition].At, r.stop[d.Topic][partition].At
 	t.offsets = max(stop-begin, 0)
 	for t.read < t.offsets && t.bytes < float64(maxBytes) {
@@ -55,7 +57,9 @@ func (r *rangeReader) samplePartition(ctx context.Context, d kadm.TopicDetail, p
 
 // fetchBatches fetches about 1 MiB of batches at offset from the leader without decoding their
 // records.
-func (r *rangeReader) fetchBatches(ctx context.Context, d kadm.TopicDetail, partition int32, offset int64) (all []batch.Batch, err error) {
+func (r *rangeReader) fetchBatches(
+	ctx context.Context, d kadm.TopicDetail, partition int32, offset int64,
+) (all []batch.Batch, err error) {
 	resp, err := fetchPartition(ctx, r.Session, d.Partitions[partition], d.ID, offset, 1<<20)
 	if err != nil {
 		return nil, err
@@ -69,7 +73,9 @@ func (r *rangeReader) fetchBatches(ctx context.Context, d kadm.TopicDetail, part
 			break // The last batch may be truncated, but the first never is.
 		}
 		if !complete {
-			return nil, fmt.Errorf("data at offset %d is not in the record batch format of Kafka 0.11 or later: start at a later offset", offset)
+			return nil, fmt.Errorf(
+				"data at offset %d is not in the record batch format of Kafka 0.11 or later: start at a later offset",
+				offset)
 		}
 		all, rest = append(all, b), after
 	}

@@ -26,7 +26,11 @@ func (r *registry) schemaCheckCommand() *cobra.Command {
 	var d schemaInput
 	against := versionOrAll{latestVersion}
 	c := &cobra.Command{
-		Use: "check-compatibility SUBJECT --schema FILE", Aliases: []string{"check"}, Short: "Check whether a schema is compatible with a subject version", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Use:               "check-compatibility SUBJECT --schema FILE",
+		Aliases:           []string{"check"},
+		Short:             "Check whether a schema is compatible with a subject version",
+		Args:              subjectArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
 		Long: "Check a schema using the subject's compatibility level, without registering it. Exit " +
 			"with code 1 if it is not compatible.",
 		Example: "  troupe registry schema check-compatibility orders-value --schema order.avsc",
@@ -40,12 +44,15 @@ func (r *registry) schemaCheckCommand() *cobra.Command {
 		}),
 	}
 	d.addFlags(c)
-	c.Flags().VarP(&against, versionFlag, "v", "version to check against: a number, latest, or all (the versions that the "+
-		"compatibility level covers)")
+	c.Flags().VarP(&against, versionFlag,
+		"v", "version to check against: a number, latest, or all (the versions that the "+
+			"compatibility level covers)")
 	return c
 }
 
-func (s *session) testCompatibility(ctx context.Context, subject string, v version, schema sr.Schema) (compatibilityResult, error) {
+func (s *session) testCompatibility(
+	ctx context.Context, subject string, v version, schema sr.Schema,
+) (compatibilityResult, error) {
 	resp, err := s.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, int(v), schema)
 	return compatibilityResult{subject, v.String(), resp.Is, resp.Messages}, err
 }

@@ -78,7 +78,10 @@ type contextRow struct {
 
 func (r *registry) contextListCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List contexts with their compatibility levels and modes", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List contexts with their compatibility levels and modes",
+		Args:    cobra.NoArgs,
 		RunE: r.withSession(func(ctx context.Context, s *session, _ []string) error {
 			all, err := s.Contexts(ctx)
 			if err := cmp.Or(err, s.reserveRows(len(all), "")); err != nil {
@@ -102,7 +105,8 @@ func (r *registry) contextListCommand() *cobra.Command {
 // empty.
 func (s *session) describeContext(ctx context.Context, name string) (row contextRow, err error) {
 	row.Context = name
-	if row.Level, err = compatibilitySetting.effectiveValue(ctx, s, globalSubject); err != nil && !isNotFoundOrUnsupported(err) {
+	if row.Level, err = compatibilitySetting.effectiveValue(ctx, s, globalSubject); err != nil &&
+		!isNotFoundOrUnsupported(err) {
 		return row, err
 	}
 	if row.Mode, err = modeSetting.effectiveValue(ctx, s, globalSubject); err != nil && !isNotFoundOrUnsupported(err) {
@@ -114,7 +118,10 @@ func (s *session) describeContext(ctx context.Context, name string) (row context
 func (r *registry) contextDeleteCommand() *cobra.Command {
 	var d deleteOptions
 	c := &cobra.Command{
-		Use: "delete CONTEXT…", Aliases: []string{"rm"}, Short: "Delete contexts that contain no active or soft-deleted subjects", Args: cobra.MinimumNArgs(1),
+		Use:     "delete CONTEXT…",
+		Aliases: []string{"rm"},
+		Short:   "Delete contexts that contain no active or soft-deleted subjects",
+		Args:    cobra.MinimumNArgs(1),
 		Example: "  troupe registry context delete .staging --yes",
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			existing, err := s.Contexts(ctx)

@@ -22,7 +22,11 @@ type createOptions struct {
 func (r *registry) schemaCreateCommand() *cobra.Command {
 	var o createOptions
 	c := &cobra.Command{
-		Use: "create SUBJECT --schema FILE", Aliases: []string{"register"}, Short: "Register a schema as the next version of a subject", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Use:               "create SUBJECT --schema FILE",
+		Aliases:           []string{"register"},
+		Short:             "Register a schema as the next version of a subject",
+		Args:              subjectArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
 		Long: "Register a schema, creating the subject if necessary. Registering an existing schema " +
 			"succeeds and returns its version.\n" +
 			"The registry rejects schemas that violate the subject's compatibility level.",
@@ -61,7 +65,8 @@ func (o *createOptions) registerSchema(ctx context.Context, s *session, subject 
 	if err != nil {
 		return cli.Failf("schema registered with ID %d, but its version lookup failed: %s", id, describeError(err))
 	}
-	return errors.Join(s.PrintRows([]schemaRow{{subject, registered.Version, id, o.schema.Type.String()}}), o.checkOptionsApplied(id, registered))
+	return errors.Join(s.PrintRows([]schemaRow{{subject, registered.Version, id, o.schema.Type.String()}}),
+		o.checkOptionsApplied(id, registered))
 }
 
 // checkOptionsApplied returns an error if the registry accepted the schema but ignored the
@@ -71,7 +76,8 @@ func (o *createOptions) checkOptionsApplied(id int, registered sr.SubjectSchema)
 	case o.id != 0 && o.id != id, o.version != 0 && o.version != registered.Version:
 		return cli.Failf("schema registered, but the registry ignored the requested ID or version, which " +
 			"require IMPORT mode (`troupe registry mode get`)")
-	case o.schema.SchemaMetadata != nil && len(o.schema.SchemaMetadata.Properties) > 0 && registered.SchemaMetadata == nil:
+	case o.schema.SchemaMetadata != nil && len(o.schema.SchemaMetadata.Properties) > 0 &&
+		registered.SchemaMetadata == nil:
 		return cli.Failf("schema registered without its properties: this registry does not store them")
 	}
 	return nil
@@ -82,9 +88,13 @@ func (o *createOptions) printPlan(ctx context.Context, s *session, subject strin
 	existing, err := s.findByContent(ctx, subject, o.schema)
 	switch {
 	case hasErrorCode(err, sr.ErrSubjectNotFound):
-		return s.PrintResults([]cli.Result{{Name: subject, Result: "would be created with this schema as its first version"}})
+		return s.PrintResults([]cli.Result{
+			{Name: subject, Result: "would be created with this schema as its first version"},
+		})
 	case !hasErrorCode(err, sr.ErrSchemaNotFound):
-		return s.PrintResults([]cli.Result{newResult(subject, fmt.Sprintf("schema already registered as version %d", existing.Version), err)})
+		return s.PrintResults([]cli.Result{
+			newResult(subject, fmt.Sprintf("schema already registered as version %d", existing.Version), err),
+		})
 	}
 	v, err := s.testCompatibility(ctx, subject, allVersions, o.schema)
 	if isNotFoundOrUnsupported(err) { // Karapace can only check against a single version.

@@ -59,9 +59,13 @@ func (s *session) printOutcome(a cli.Approval, all ...cli.Result) error {
 func (r *registry) subjectDeleteCommand() *cobra.Command {
 	var d deleteOptions
 	c := &cobra.Command{
-		Use: "delete SUBJECT…", Aliases: []string{"rm"}, Short: "Delete subjects with all their versions", Args: subjectArgs(cobra.MinimumNArgs(1)), ValidArgsFunction: r.completeSubjects,
-		Long:    deleteHelp,
-		Example: "  troupe registry subject delete old-orders-key old-orders-value --yes",
+		Use:               "delete SUBJECT…",
+		Aliases:           []string{"rm"},
+		Short:             "Delete subjects with all their versions",
+		Args:              subjectArgs(cobra.MinimumNArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
+		Long:              deleteHelp,
+		Example:           "  troupe registry subject delete old-orders-key old-orders-value --yes",
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			var all []cli.Result
 			for _, subject := range args {
@@ -72,7 +76,8 @@ func (r *registry) subjectDeleteCommand() *cobra.Command {
 						return err
 					})
 				}
-				action := fmt.Sprintf("%s, with %d %s", d.resultText(), len(versions), cli.IfElse(len(versions) == 1, "version", "versions"))
+				action := fmt.Sprintf("%s, with %d %s",
+					d.resultText(), len(versions), cli.IfElse(len(versions) == 1, "version", "versions"))
 				all = append(all, newResult(subject, action, err))
 			}
 			return s.printOutcome(d.Approval, all...)
@@ -86,9 +91,13 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 	var d deleteOptions
 	var v version
 	c := &cobra.Command{
-		Use: "delete SUBJECT --schema-version N", Aliases: []string{"rm"}, Short: "Delete one version of a subject", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
-		Long:    deleteHelp,
-		Example: "  troupe registry schema delete orders-value --schema-version 3 --yes",
+		Use:               "delete SUBJECT --schema-version N",
+		Aliases:           []string{"rm"},
+		Short:             "Delete one version of a subject",
+		Args:              subjectArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
+		Long:              deleteHelp,
+		Example:           "  troupe registry schema delete orders-value --schema-version 3 --yes",
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			if v == latestVersion && d.permanent {
 				return cli.Usagef("--permanent requires a version number, because latest refers to another version " +
@@ -96,9 +105,12 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 			}
 			found, err := s.fetchVersion(withDeleted(ctx, d.permanent), args[0], v)
 			if err == nil {
-				err = d.execute(func(how sr.DeleteHow) error { return s.DeleteSchema(ctx, args[0], found.Version, how) })
+				err = d.execute(func(how sr.DeleteHow) error {
+					return s.DeleteSchema(ctx, args[0], found.Version, how)
+				})
 			}
-			return s.printOutcome(d.Approval, newResult(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.resultText()), err))
+			return s.printOutcome(d.Approval,
+				newResult(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.resultText()), err))
 		}),
 	}
 	v.addFlag(c, "version number, or latest")

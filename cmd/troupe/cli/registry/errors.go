@@ -54,11 +54,13 @@ func describeError(err error) string {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, new(*http.MaxBytesError)):
-		return fmt.Sprintf("registry response exceeds %d MiB or contains more than %d values", maxResponseBytes>>20, schema.MaxJSONValues(maxResponseBytes))
+		return fmt.Sprintf("registry response exceeds %d MiB or contains more than %d values",
+			maxResponseBytes>>20, schema.MaxJSONValues(maxResponseBytes))
 	case errors.As(err, new(*json.SyntaxError)), errors.As(err, new(*json.UnmarshalTypeError)):
 		return errInvalidResponse.Error()
 	case isURLErr:
-		return "no response from the registry: " + cli.Sanitize(urlErr.Err.Error()) + " (check --registry or schema.registry.url)"
+		return "no response from the registry: " + cli.Sanitize(urlErr.Err.Error()) +
+			" (check --registry or schema.registry.url)"
 	case errors.Unwrap(err) != nil:
 		return "failed to read the registry response: " + cli.Sanitize(errors.Unwrap(err).Error())
 	}

@@ -44,7 +44,11 @@ func newSchemaDetails(id int, s sr.Schema, versions ...sr.SubjectVersion) schema
 func (r *registry) schemaGetCommand() *cobra.Command {
 	g := getOptions{version: latestVersion}
 	c := &cobra.Command{
-		Use: "get [SUBJECT]", Aliases: []string{"describe"}, Short: "Look up a schema by version, ID or content", Args: subjectArgs(cobra.MaximumNArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Use:               "get [SUBJECT]",
+		Aliases:           []string{"describe"},
+		Short:             "Look up a schema by version, ID or content",
+		Args:              subjectArgs(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
 		Long: "Look up a schema and list the subject versions that use it. --print-schema prints " +
 			"the schema text instead, indented\n" +
 			"on a terminal. --format json prints all details, including references.",
@@ -96,7 +100,8 @@ func (g *getOptions) findSchema(ctx context.Context, s *session, subject string)
 	default:
 		found, err = s.fetchVersion(ctx, subject, g.version)
 	}
-	return newSchemaDetails(found.ID, found.Schema, sr.SubjectVersion{Subject: found.Subject, Version: found.Version}), err
+	return newSchemaDetails(found.ID, found.Schema, sr.SubjectVersion{Subject: found.Subject, Version: found.Version}),
+		err
 }
 
 // findByID returns a schema and the versions that use it, restricted to subject if that is not
@@ -117,7 +122,8 @@ func (s *session) findByID(ctx context.Context, id int, subject string) (schemaD
 			return other != name || s.isOtherContext(subject, v.Subject)
 		})
 		if len(all) == 0 {
-			return schemaDetails{}, fmt.Errorf("schema %d is not a version of %s: omit the subject to list its subjects", id, subject)
+			return schemaDetails{},
+				fmt.Errorf("schema %d is not a version of %s: omit the subject to list its subjects", id, subject)
 		}
 	}
 	return newSchemaDetails(id, schema, all...), nil

@@ -17,9 +17,11 @@ import (
 // allCommands covers every kind of registry request.
 var allCommands = []string{
 	"subject list", "subject delete a --permanent --yes",
-	"schema list", "schema list a", "schema get a", "schema get --id 1", "schema get a -s order.avsc", "schema references a", "schema delete a -v 1 --yes",
+	"schema list", "schema list a", "schema get a", "schema get --id 1", "schema get a -s order.avsc",
+	"schema references a", "schema delete a -v 1 --yes",
 	"schema create a -s order.avsc", "schema create a -s order.avsc --dry-run", "schema check a -s order.avsc",
-	"compat get a", "compat set --level FULL", "compat reset a", "mode get", "mode set a --mode READONLY", "mode reset --global",
+	"compat get a", "compat set --level FULL", "compat reset a", "mode get", "mode set a --mode READONLY",
+	"mode reset --global",
 	"context list", "context delete .a --yes",
 }
 
@@ -63,23 +65,29 @@ func TestCommandsFailSafelyOnBrokenRegistry(t *testing.T) {
 				_, err = w.Write(chunk)
 			}
 		}, "", "exceeds 4 MiB"},
-		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "", "no response from the registry"},
+		"hangs up": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "",
+			"no response from the registry"},
 		"redirect": {func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 		}, "", "a redirect"},
-		"HTML page":                   {fixedResponse(http.StatusOK, "<html>"), "", "invalid schema registry response"},
-		"proxy echoes credentials":    {fixedResponse(http.StatusBadGateway, "you said "+secret), "", "502: Bad Gateway"},
-		"unauthorized":                {fixedResponse(http.StatusUnauthorized, ""), "", "authenticate with"},
-		"registry echoes credentials": {fixedResponse(http.StatusUnauthorized, `{"error_code": 401, "message": "who is `+secret+`?"}`), "", "401: who is ***?"},
-		"many rules":                  {fixedResponse(http.StatusOK, `{"ruleSet": {"domainRules": [`+strings.Repeat("{},", 300_000)+`{}]}}`), "", "more than 262144 values"},
-		"oversized message":           {fixedResponse(http.StatusInternalServerError, `{"error_code": 50001, "message": "\u001b[2J`+strings.Repeat("a", 1<<16)+`"}`), "", `500: \x1b[2Jaaa`},
+		"HTML page": {fixedResponse(http.StatusOK, "<html>"), "", "invalid schema registry response"},
+		"proxy echoes credentials": {fixedResponse(http.StatusBadGateway, "you said "+secret), "",
+			"502: Bad Gateway"},
+		"unauthorized": {fixedResponse(http.StatusUnauthorized, ""), "", "authenticate with"},
+		"registry echoes credentials": {fixedResponse(http.StatusUnauthorized,
+			`{"error_code": 401, "message": "who is `+secret+`?"}`), "", "401: who is ***?"},
+		"many rules": {fixedResponse(http.StatusOK,
+			`{"ruleSet": {"domainRules": [`+strings.Repeat("{},", 300_000)+`{}]}}`), "", "more than 262144 values"},
+		"oversized message": {fixedResponse(http.StatusInternalServerError,
+			`{"error_code": 50001, "message": "\u001b[2J`+strings.Repeat("a", 1<<16)+`"}`), "", `500: \x1b[2Jaaa`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := shellWithHandler(t, c.handler)
 			s.url = strings.Replace(s.url, "//", "//"+secret+":"+secret+"@", 1)
 			for _, line := range allCommands {
 				out, errs, code := s.run("", strings.Fields(line+" "+c.flags)...)
-				if all := out + errs; code != 1 || !strings.Contains(errs, c.want) || strings.Contains(all, secret) || hasControlChars(all) || len(all) > 2000 {
+				if all := out + errs; code != 1 || !strings.Contains(errs, c.want) || strings.Contains(all, secret) ||
+					hasControlChars(all) || len(all) > 2000 {
 					t.Errorf("%s: %d %.300q %.300q, want 1 and %q", line, code, out, errs, c.want)
 				}
 			}
@@ -124,16 +132,22 @@ func TestUntrustedNamesAreEscaped(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	const evil = `\u001b]0;x\u0007\u009b2J\nb`
 	stubResponse(fake, "GET /subjects ", http.StatusOK, `["a`+evil+`", "orders"]`)
-	stubResponse(fake, "GET /subjects/a/", http.StatusOK, `{"subject": "`+evil+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+evil+`": "`+evil+`"}}}`)
-	stubResponse(fake, "POST /compatibility", http.StatusOK, `{"messages": [`+strings.Repeat(`"`+evil+`",`, 1000)+`""]}`)
+	stubResponse(fake, "GET /subjects/a/", http.StatusOK,
+		`{"subject": "`+evil+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+evil+`": "`+evil+`"}}}`)
+	stubResponse(fake, "POST /compatibility",
+		http.StatusOK, `{"messages": [`+strings.Repeat(`"`+evil+`",`, 1000)+`""]}`)
 	stubResponse(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+evil+`"}`)
-	for _, line := range []string{"subject list", "schema get a", "schema get a --print-metadata", "schema check a -s order.avsc", "compat get", "compat reset a --dry-run", "context list"} {
+	for _, line := range []string{
+		"subject list", "schema get a", "schema get a --print-metadata", "schema check a -s order.avsc", "compat get",
+		"compat reset a --dry-run", "context list",
+	} {
 		out, errs, _ := s.run("", strings.Fields(line)...)
 		if all := out + errs; hasControlChars(all) || !strings.Contains(all, `\x1b]0;x`) || len(all) > 2000 {
 			t.Errorf("%s: %.500q", line, all)
 		}
 	}
-	if out, _, _ := (shell{t, ""}).run("", "__complete", "schema", "get", "-R", s.url, ""); hasControlChars(out) || !strings.HasPrefix(out, "orders\n") {
+	if out, _, _ := (shell{t, ""}).run("", "__complete", "schema", "get", "-R", s.url, ""); hasControlChars(out) ||
+		!strings.HasPrefix(out, "orders\n") {
 		t.Errorf("got completions %q, want only the safe name", out)
 	}
 }
@@ -161,7 +175,8 @@ func TestLoginsAndTLS(t *testing.T) {
 		server := httptest.NewTLSServer(srfake.NewRegistry(srfake.WithAuth(header)).Handler())
 		t.Cleanup(server.Close)
 		s := newShell(t, server.URL)
-		if err := os.WriteFile("ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		if err := os.WriteFile("ca.pem",
+			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		s.runAndCheck(

@@ -28,7 +28,9 @@ const (
 func Command(t *cli.Tool) *cobra.Command {
 	r := &registry{tool: t}
 	c := &cobra.Command{
-		Use: "registry", Aliases: []string{"sr"}, Short: "Manage subjects, schemas and compatibility in a schema registry",
+		Use:     "registry",
+		Aliases: []string{"sr"},
+		Short:   "Manage subjects, schemas and compatibility in a schema registry",
 		Long: `Manage an external Confluent-compatible schema registry; Troupe does not include one. Specify it with --registry URL
 or schema.registry.url. For authentication and TLS settings, see troupe profile --help.
 
@@ -45,7 +47,8 @@ by ID. If the registry supports contexts, select one with --context NAME.`,
 	f.Lookup("timeout").Usage = "total timeout for all registry requests"
 	f.StringVarP(&r.url, "registry", "R", "", "schema registry URL (overrides schema.registry.url)")
 	f.StringVar(&r.context, "context", "", "registry context, such as .staging")
-	c.AddCommand(r.subjectCommand(), r.schemaCommand(), r.settingCommand(compatibilitySetting), r.settingCommand(modeSetting), r.contextCommand())
+	c.AddCommand(r.subjectCommand(), r.schemaCommand(), r.settingCommand(compatibilitySetting),
+		r.settingCommand(modeSetting), r.contextCommand())
 	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(flagAliases[name], name))
 	})
@@ -74,7 +77,9 @@ type session struct {
 // withSession returns a cobra RunE function that calls do with a registry session and the --timeout
 // deadline. do must wrap client errors with requestFailure, or a broken connection would be
 // mistaken for a closed output pipe.
-func (r *registry) withSession(do func(ctx context.Context, s *session, args []string) error) func(*cobra.Command, []string) error {
+func (r *registry) withSession(
+	do func(ctx context.Context, s *session, args []string) error,
+) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		format, err := cli.OutputFormat(c)
 		if err != nil {
@@ -107,7 +112,8 @@ func (r *registry) validateFlags(c *cobra.Command) error {
 	return nil
 }
 
-var errResultTooLarge = fmt.Errorf("the listing exceeds the size limit (%d MiB): specify fewer subjects", maxResultBytes>>20)
+var errResultTooLarge = fmt.Errorf("the listing exceeds the size limit (%d MiB): specify fewer subjects",
+	maxResultBytes>>20)
 
 // reserveRows charges rows against maxResultBytes. Call it before allocating them.
 func (s *session) reserveRows(rows int, subject string) error {

@@ -35,8 +35,10 @@ func newShell(t *testing.T, url string) shell {
 	t.Chdir(dir)
 	t.Setenv("TROUPE_PROFILES", filepath.Join(dir, "profiles.yaml"))
 	for name, text := range map[string]string{
-		"order.avsc": order, "order2.avsc": order2, "money.proto": money, "bill.proto": bill, "empty.avsc": "\n", "order.txt": order,
-		"refs.txt": "\nmoney.proto\tmoney 1\n", "refs.yaml": "- {name: money.proto, subject: money, version: 1}", "short.txt": "money.proto money",
+		"order.avsc": order, "order2.avsc": order2, "money.proto": money, "bill.proto": bill, "empty.avsc": "\n",
+		"order.txt": order,
+		"refs.txt":  "\nmoney.proto\tmoney 1\n", "refs.yaml": "- {name: money.proto, subject: money, version: 1}",
+		"short.txt": "money.proto money",
 		"refs.json": `[{"name": "money.proto", "subject": "money", "version": 1}]`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -87,7 +89,8 @@ func (s shell) runAndCheck(all ...expect) {
 	s.t.Helper()
 	for _, e := range all {
 		out, errs, code := s.run(e.in, strings.Fields(e.line)...)
-		if out = strings.Join(strings.Fields(out), " "); out != e.out || code != e.code || !strings.Contains(errs, e.err) || e.err == "" && errs != "" {
+		if out = strings.Join(strings.Fields(out), " "); out != e.out || code != e.code ||
+			!strings.Contains(errs, e.err) || e.err == "" && errs != "" {
 			s.t.Errorf("%s:\n got %d %.500q %.500q\nwant %d %q %q", e.line, code, out, errs, e.code, e.out, e.err)
 		}
 	}
@@ -114,8 +117,16 @@ func TestSchemasAreRegisteredAndFound(t *testing.T) {
 		expect{line: "schema create a/b -s - -t avro -o awk", in: order2, out: "a/b 1 2 AVRO"},
 		expect{line: "schema create money -s money.proto -o awk", out: "money 1 3 PROTOBUF"},
 		expect{line: "subject ls", out: "SUBJECT a/b money orders"},
-		expect{line: "schema ls", out: schemaHeader + "a/b 1 2 AVRO money 1 3 PROTOBUF orders 1 1 AVRO orders 2 2 AVRO"},
-		expect{line: "schema list money nothing -o awk", out: "money 1 3 PROTOBUF", err: "nothing: the registry returned HTTP 404", code: 1},
+		expect{
+			line: "schema ls",
+			out:  schemaHeader + "a/b 1 2 AVRO money 1 3 PROTOBUF orders 1 1 AVRO orders 2 2 AVRO",
+		},
+		expect{
+			line: "schema list money nothing -o awk",
+			out:  "money 1 3 PROTOBUF",
+			err:  "nothing: the registry returned HTTP 404",
+			code: 1,
+		},
 		expect{line: "schema list nothing -o json", out: "[]", err: "`troupe registry subject list`", code: 1},
 		expect{line: "schema get orders -o awk", out: "orders 2 2 AVRO"},
 		expect{line: "schema get orders --version 1 --print-schema", out: order},
@@ -127,7 +138,10 @@ func TestSchemasAreRegisteredAndFound(t *testing.T) {
 		expect{line: "schema get orders --schema order.avsc -o awk", out: "orders 1 1 AVRO"},
 		expect{line: "schema get a/b --schema order.avsc", err: "the registry returned HTTP 404", code: 1},
 		expect{line: "schema create n -s - -t avro -o awk", in: `"long"`, out: "n 1 4 AVRO"},
-		expect{line: "schema get n -o json", out: `{ "id": 4, "type": "AVRO", "versions": [ { "subject": "n", "version": 1 } ], "schema": "\"long\"", "references": [] }`},
+		expect{
+			line: "schema get n -o json",
+			out:  `{ "id": 4, "type": "AVRO", "versions": [ { "subject": "n", "version": 1 } ], "schema": "\"long\"", "references": [] }`,
+		},
 	)
 	if out, _, _ := s.run("", "schema", "get", "money", "--print-schema"); out != money {
 		t.Errorf("got schema text %q, want %q", out, money)
@@ -163,7 +177,12 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		s.runAndCheck(expect{line: line, err: want, code: 2})
 	}
-	s.runAndCheck(expect{line: "schema create a -s - -t json", in: strings.Repeat("1", maxFileBytes+1), err: "exceeds 2 MiB", code: 2})
+	s.runAndCheck(expect{
+		line: "schema create a -s - -t json",
+		in:   strings.Repeat("1", maxFileBytes+1),
+		err:  "exceeds 2 MiB",
+		code: 2,
+	})
 	if _, errs, code := s.run("", "mode", "set", "", "--mode", "READONLY"); code != 2 {
 		t.Errorf("empty subject: got exit code %d, want 2: %s", code, errs)
 	}
@@ -173,9 +192,17 @@ func TestUsageErrors(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "..", ":", ":.:"} {
-		s.runAndCheck(expect{line: "subject delete orders --permanent --yes --context=" + name, err: "invalid --context", code: 2})
+		s.runAndCheck(expect{
+			line: "subject delete orders --permanent --yes --context=" + name,
+			err:  "invalid --context",
+			code: 2,
+		})
 	}
-	shell{t, ""}.runAndCheck(expect{line: "subject delete orders --yes --registry= -X schema.registry.url=" + s.url, err: "--registry is empty", code: 2})
+	shell{t, ""}.runAndCheck(expect{
+		line: "subject delete orders --yes --registry= -X schema.registry.url=" + s.url,
+		err:  "--registry is empty",
+		code: 2,
+	})
 	shell{t, ""}.runAndCheck(expect{line: "subject list", err: "--registry URL", code: 2})
 }
 
@@ -186,7 +213,10 @@ func TestReferences(t *testing.T) {
 		expect{line: "schema references money -o json", out: "[]"},
 	)
 	for _, how := range []string{"money.proto:money:1", "refs.txt", "refs.yaml", "refs.json"} {
-		s.runAndCheck(expect{line: "schema create bills -s bill.proto -o awk --references " + how, out: "bills 1 4 PROTOBUF"})
+		s.runAndCheck(expect{
+			line: "schema create bills -s bill.proto -o awk --references " + how,
+			out:  "bills 1 4 PROTOBUF",
+		})
 	}
 	s.runAndCheck(
 		expect{line: "schema references money -v 1", out: schemaHeader + "bills 1 4 PROTOBUF"},
@@ -202,11 +232,27 @@ func TestReferences(t *testing.T) {
 func TestDeleteRequiresYes(t *testing.T) {
 	s, _ := newOrdersRegistry(t)
 	s.runAndCheck(
-		expect{line: "subject delete orders -o awk", out: "orders would be deleted, with 2 versions", err: "rerun with --yes", code: 1},
-		expect{line: "subject rm orders --permanent --dry-run -o awk", out: "orders would be deleted permanently, with 2 versions"},
+		expect{
+			line: "subject delete orders -o awk",
+			out:  "orders would be deleted, with 2 versions",
+			err:  "rerun with --yes",
+			code: 1,
+		},
+		expect{
+			line: "subject rm orders --permanent --dry-run -o awk",
+			out:  "orders would be deleted permanently, with 2 versions",
+		},
 		expect{line: "subject rm nothing --dry-run", err: "nothing: the registry returned HTTP 404", code: 1},
-		expect{line: "schema delete orders -v latest -o awk", out: "orders version 2 (id 2) would be deleted", err: "rerun with --yes", code: 1},
-		expect{line: "schema rm orders -v 1 --permanent --yes --dry-run -o awk", out: "orders version 1 (id 1) would be deleted permanently"},
+		expect{
+			line: "schema delete orders -v latest -o awk",
+			out:  "orders version 2 (id 2) would be deleted",
+			err:  "rerun with --yes",
+			code: 1,
+		},
+		expect{
+			line: "schema rm orders -v 1 --permanent --yes --dry-run -o awk",
+			out:  "orders version 1 (id 1) would be deleted permanently",
+		},
 		expect{line: "schema list -o awk", out: "orders 1 1 AVRO orders 2 2 AVRO"},
 
 		expect{line: "schema delete orders -v latest --yes -o awk", out: "orders version 2 (id 2) deleted"},
@@ -214,14 +260,25 @@ func TestDeleteRequiresYes(t *testing.T) {
 		expect{line: "schema list --deleted -o awk", out: "orders 1 1 AVRO orders 2 2 AVRO"},
 		expect{line: "schema get --id 2 -o awk", err: "no subject uses it"},
 		expect{line: "schema get --id 2 --deleted -o awk", out: "orders 2 2 AVRO"},
-		expect{line: "schema delete orders -v 2 --permanent --yes -o awk", out: "orders version 2 (id 2) deleted permanently"},
+		expect{
+			line: "schema delete orders -v 2 --permanent --yes -o awk",
+			out:  "orders version 2 (id 2) deleted permanently",
+		},
 		expect{line: "schema list --deleted -o awk", out: "orders 1 1 AVRO"},
 
-		expect{line: "subject delete nothing orders --yes -o awk", out: "nothing failed orders deleted, with 1 version", err: "nothing: the registry returned HTTP 404", code: 1},
+		expect{
+			line: "subject delete nothing orders --yes -o awk",
+			out:  "nothing failed orders deleted, with 1 version",
+			err:  "nothing: the registry returned HTTP 404",
+			code: 1,
+		},
 		expect{line: "subject list -o json", out: "[]"},
 		expect{line: "subject list --show-deleted -o awk", out: "orders"},
 		expect{line: "schema create money -s money.proto -o awk", out: "money 1 3 PROTOBUF"},
-		expect{line: "subject delete money orders --permanent --yes -o awk", out: "money deleted permanently, with 1 version orders deleted permanently, with 1 version"},
+		expect{
+			line: "subject delete money orders --permanent --yes -o awk",
+			out:  "money deleted permanently, with 1 version orders deleted permanently, with 1 version",
+		},
 		expect{line: "subject list --deleted -o json", out: "[]"},
 	)
 }
@@ -229,12 +286,24 @@ func TestDeleteRequiresYes(t *testing.T) {
 func TestPermanentDeleteReportsPartialFailure(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	stubResponse(fake, "DELETE /subjects/orders?permanent=true", http.StatusForbidden, "")
-	s.runAndCheck(expect{line: "subject delete orders --permanent --yes", err: "soft-deleted, but permanent deletion failed: the registry returned HTTP 403", code: 1})
+	s.runAndCheck(expect{
+		line: "subject delete orders --permanent --yes",
+		err:  "soft-deleted, but permanent deletion failed: the registry returned HTTP 403",
+		code: 1,
+	})
 	stubResponse(fake, "DELETE /subjects/orders/versions/1 ", http.StatusNotFound, `{"error_code": 40406}`)
 	stubResponse(fake, "DELETE /subjects/orders/versions/", http.StatusMethodNotAllowed, "")
 	s.runAndCheck(
-		expect{line: "schema delete orders -v 1 --permanent --yes", err: "orders: soft-deleted, but permanent deletion failed", code: 1},
-		expect{line: "schema delete orders -v 2 --permanent --yes", err: "orders: the registry returned HTTP 405", code: 1},
+		expect{
+			line: "schema delete orders -v 1 --permanent --yes",
+			err:  "orders: soft-deleted, but permanent deletion failed",
+			code: 1,
+		},
+		expect{
+			line: "schema delete orders -v 2 --permanent --yes",
+			err:  "orders: the registry returned HTTP 405",
+			code: 1,
+		},
 	)
 }
 
@@ -242,15 +311,30 @@ func TestCompatibility(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	const other = `"string"`
 	s.runAndCheck(
-		expect{line: "schema check-compatibility orders -s order2.avsc", out: "SUBJECT VERSION COMPATIBLE orders latest yes"},
-		expect{line: "schema create orders -s order.avsc --dry-run -o awk", out: "orders schema already registered as version 1"},
-		expect{line: "schema create new -s order.avsc --dry-run -o awk", out: "new would be created with this schema as its first version"},
-		expect{line: "schema create orders -s - -t avro --dry-run -o awk", in: other, out: "orders schema would be registered as a new version"},
+		expect{
+			line: "schema check-compatibility orders -s order2.avsc",
+			out:  "SUBJECT VERSION COMPATIBLE orders latest yes",
+		},
+		expect{
+			line: "schema create orders -s order.avsc --dry-run -o awk",
+			out:  "orders schema already registered as version 1",
+		},
+		expect{
+			line: "schema create new -s order.avsc --dry-run -o awk",
+			out:  "new would be created with this schema as its first version",
+		},
+		expect{
+			line: "schema create orders -s - -t avro --dry-run -o awk",
+			in:   other,
+			out:  "orders schema would be registered as a new version",
+		},
 		expect{line: "schema list -o awk", out: "orders 1 1 AVRO orders 2 2 AVRO"},
 	)
 	const at = "POST /compatibility/subjects/orders/versions"
-	stubResponse(fake, at+"/1?normalize=true&verbose=true", http.StatusOK, `{"is_compatible": false, "messages": ["total is gone"]}`)
-	stubResponse(fake, at+"/latest?verbose=true", http.StatusOK, `{"is_compatible": false, "messages": ["it is no record"]}`)
+	stubResponse(fake, at+"/1?normalize=true&verbose=true", http.StatusOK,
+		`{"is_compatible": false, "messages": ["total is gone"]}`)
+	stubResponse(fake, at+"/latest?verbose=true", http.StatusOK,
+		`{"is_compatible": false, "messages": ["it is no record"]}`)
 	stubResponse(fake, at+"?", http.StatusNotFound, "")
 	s.runAndCheck(
 		expect{line: "schema check orders -s order.avsc -v 1 --normalize -o json", err: "\n  total is gone", code: 1,
@@ -265,14 +349,24 @@ func TestLevelsAndModes(t *testing.T) {
 	s.runAndCheck(
 		expect{line: "compatibility-level get", out: "SUBJECT VALUE (global) BACKWARD"},
 		expect{line: "compat get orders -o awk", out: "orders BACKWARD", err: "orders has no level override"},
-		expect{line: "compat get nothing --global -o awk", out: "(global) BACKWARD", err: "nothing: the registry returned HTTP 404", code: 1},
+		expect{
+			line: "compat get nothing --global -o awk",
+			out:  "(global) BACKWARD",
+			err:  "nothing: the registry returned HTTP 404",
+			code: 1,
+		},
 		expect{line: "compat set orders --level full --dry-run -o awk", out: "orders is BACKWARD, would be FULL"},
 		expect{line: "compat reset orders -o awk", out: "orders has no override"},
 		expect{line: "compat set orders later --level full -o awk", out: "later is FULL orders is FULL"},
 		expect{line: "compat set --level NONE -o awk", out: "(global) is NONE"},
 		expect{line: "compat reset orders --dry-run -o awk", out: "orders is FULL, would be reset"},
 		expect{line: "compat get orders later --global -o awk", out: "(global) NONE orders FULL later FULL"},
-		expect{line: "compat reset orders nothing -o awk", out: "nothing failed orders reset, was FULL", err: "nothing: the registry returned HTTP 404", code: 1},
+		expect{
+			line: "compat reset orders nothing -o awk",
+			out:  "nothing failed orders reset, was FULL",
+			err:  "nothing: the registry returned HTTP 404",
+			code: 1,
+		},
 		expect{line: "compat get orders -o awk", out: "orders NONE", err: "no level override"},
 
 		expect{line: "mode set orders --mode readonly -o awk", out: "orders is READONLY"},
@@ -286,10 +380,15 @@ func TestLevelsAndModes(t *testing.T) {
 		expect{line: "mode reset --global -o awk", out: "(global) reset, was IMPORT"},
 		expect{line: "mode get -o awk", out: "(global) READWRITE"},
 	)
-	stubResponse(fake, "PUT /mode ", http.StatusUnprocessableEntity, `{"error_code": 42205, "message": "there are subjects"}`)
+	stubResponse(fake, "PUT /mode ",
+		http.StatusUnprocessableEntity, `{"error_code": 42205, "message": "there are subjects"}`)
 	stubResponse(fake, "GET /mode?", http.StatusOK, `{"mode": "FORWARD"}`)
 	s.runAndCheck(
-		expect{line: "mode set --mode IMPORT --yes", err: "(global): the registry returned HTTP 422: there are subjects", code: 1},
+		expect{
+			line: "mode set --mode IMPORT --yes",
+			err:  "(global): the registry returned HTTP 422: there are subjects",
+			code: 1,
+		},
 		expect{line: "mode set --mode IMPORT --force --yes -o awk", out: "(global) is IMPORT"},
 		expect{line: "mode get -o awk", out: "(global) FORWARD"},
 	)
@@ -298,7 +397,8 @@ func TestLevelsAndModes(t *testing.T) {
 func TestResetWithRelatedConfigRequiresYes(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	s.runAndCheck(expect{line: "compat set a b orders --level FULL -o awk", out: "a is FULL b is FULL orders is FULL"})
-	stubResponse(fake, "GET /config/orders ", http.StatusOK, `{"compatibilityLevel": "FULL", "normalize": true, "defaultRuleSet": {}}`)
+	stubResponse(fake, "GET /config/orders ",
+		http.StatusOK, `{"compatibilityLevel": "FULL", "normalize": true, "defaultRuleSet": {}}`)
 	stubResponse(fake, "GET /config/b ", http.StatusOK, `{"compatibilityLevel": "FULL", "alias": null}`)
 	stubResponse(fake, "GET /config/c ", http.StatusOK, `{"alias": "orders"}`)
 	s.runAndCheck(
@@ -306,7 +406,10 @@ func TestResetWithRelatedConfigRequiresYes(t *testing.T) {
 			out: "a is FULL, would be reset orders is FULL, would be reset, and lose defaultRuleSet, normalize"},
 		expect{line: "compat reset c --dry-run -o awk", out: "c is not set, would be reset, and lose alias"},
 		expect{line: "compat reset a b -o awk", out: "a reset, was FULL b reset, was FULL"},
-		expect{line: "compat reset orders --yes -o awk", out: "orders reset, was FULL, also removed defaultRuleSet, normalize"},
+		expect{
+			line: "compat reset orders --yes -o awk",
+			out:  "orders reset, was FULL, also removed defaultRuleSet, normalize",
+		},
 	)
 }
 
@@ -321,22 +424,38 @@ func TestCreateWithExplicitID(t *testing.T) {
 		fake.SeedSchema("money", sent.Version, sent.ID, sent.Schema)
 		return json.NewEncoder(w).Encode(sent) == nil
 	})
-	s.runAndCheck(expect{line: "schema create money -s money.proto --id 42 --schema-version 3 -o awk", out: "money 3 42 PROTOBUF"})
+	s.runAndCheck(expect{
+		line: "schema create money -s money.proto --id 42 --schema-version 3 -o awk",
+		out:  "money 3 42 PROTOBUF",
+	})
 }
 
 // Registries may report success while ignoring unsupported options.
 func TestIgnoredOptionsAreReported(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	s.runAndCheck(
-		expect{line: `schema create money -s money.proto -p owner=a=b -p {"team":"shop"} -o awk`, out: "money 1 3 PROTOBUF"},
+		expect{
+			line: `schema create money -s money.proto -p owner=a=b -p {"team":"shop"} -o awk`,
+			out:  "money 1 3 PROTOBUF",
+		},
 		expect{line: "schema get money --print-metadata", out: "NAME VALUE owner a=b team shop"},
 	)
 	stubResponse(fake, "POST /subjects/orders", http.StatusOK, `{"id": 2, "version": 2}`)
 	stubResponse(fake, "PUT /config", http.StatusOK, `{"compatibility": "NONE"}`)
 	stubResponse(fake, "GET /subjects/orders/versions/1", http.StatusOK, `{"id": 2, "version": 2}`)
 	s.runAndCheck(
-		expect{line: "schema create orders -s order2.avsc -p owner=a -o awk", out: "orders 2 2 AVRO", err: "without its properties", code: 1},
-		expect{line: "schema create orders -s order2.avsc --id 7 -o awk", out: "orders 2 2 AVRO", err: "the registry ignored the requested ID", code: 1},
+		expect{
+			line: "schema create orders -s order2.avsc -p owner=a -o awk",
+			out:  "orders 2 2 AVRO",
+			err:  "without its properties",
+			code: 1,
+		},
+		expect{
+			line: "schema create orders -s order2.avsc --id 7 -o awk",
+			out:  "orders 2 2 AVRO",
+			err:  "the registry ignored the requested ID",
+			code: 1,
+		},
 		expect{line: "compat set --level FULL", err: "the registry set it to NONE", code: 1},
 		expect{line: "schema delete orders -v 1 --yes", err: "invalid schema registry response", code: 1},
 	)
@@ -352,9 +471,22 @@ func TestContexts(t *testing.T) {
 		expect{line: "compat set --level FULL --context .staging -o awk", out: "(global) is FULL"},
 		expect{line: "context list", out: "CONTEXT LEVEL MODE . BACKWARD READWRITE .staging FULL READWRITE"},
 		expect{line: "context delete .staging --yes", err: "delete its subjects first", code: 1},
-		expect{line: "subject delete orders --context .staging --permanent --yes -o awk", out: "orders deleted permanently, with 1 version"},
-		expect{line: "context delete staging -o awk", out: ".staging would be deleted", err: "rerun with --yes", code: 1},
-		expect{line: "context rm . .staging .other --yes -o awk", out: ". failed .other failed .staging deleted", err: "context not found", code: 1},
+		expect{
+			line: "subject delete orders --context .staging --permanent --yes -o awk",
+			out:  "orders deleted permanently, with 1 version",
+		},
+		expect{
+			line: "context delete staging -o awk",
+			out:  ".staging would be deleted",
+			err:  "rerun with --yes",
+			code: 1,
+		},
+		expect{
+			line: "context rm . .staging .other --yes -o awk",
+			out:  ". failed .other failed .staging deleted",
+			err:  "context not found",
+			code: 1,
+		},
 		expect{line: "context ls -o awk", out: ". BACKWARD READWRITE"},
 		expect{line: "schema list -o awk", out: "orders 1 1 AVRO orders 2 2 AVRO"},
 	)
@@ -365,14 +497,25 @@ func TestLookupIgnoresOtherContexts(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
 	s.runAndCheck(
 		expect{line: "schema create :.staging:money -s money.proto -o awk", out: ":.staging:money 1 1 PROTOBUF"},
-		expect{line: "schema create money -s money.proto --dry-run -o awk", out: "money would be created with this schema as its first version"},
+		expect{
+			line: "schema create money -s money.proto --dry-run -o awk",
+			out:  "money would be created with this schema as its first version",
+		},
 		expect{line: "schema delete money -v 1 --dry-run", err: "`troupe registry subject list`", code: 1},
 		expect{line: "schema references money", err: "404", code: 1},
 		expect{line: "schema get money", err: "404", code: 1},
 		expect{line: "schema get money --context staging -o awk", out: ":.staging:money 1 1 PROTOBUF"},
 
-		expect{line: "schema create :.staging:orders -s - -t avro -o awk", in: `"long"`, out: ":.staging:orders 1 2 AVRO"},
-		expect{line: "schema create orders -s - -t avro --dry-run -o awk", in: `"long"`, out: "orders schema would be registered as a new version"},
+		expect{
+			line: "schema create :.staging:orders -s - -t avro -o awk",
+			in:   `"long"`,
+			out:  ":.staging:orders 1 2 AVRO",
+		},
+		expect{
+			line: "schema create orders -s - -t avro --dry-run -o awk",
+			in:   `"long"`,
+			out:  "orders schema would be registered as a new version",
+		},
 	)
 	stubResponse(fake, "GET /schemas/ids/1/versions", http.StatusOK, `[{"subject": ":.staging:money", "version": 1}]`)
 	s.runAndCheck(expect{line: "schema get money --id 1", err: "not a version of money", code: 1})

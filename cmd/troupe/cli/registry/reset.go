@@ -17,7 +17,10 @@ func (r *registry) settingResetCommand(k setting) *cobra.Command {
 	var includeGlobal bool
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "reset SUBJECT…", Short: "Reset subjects to the global " + k.flag, Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		Use:               "reset SUBJECT…",
+		Short:             "Reset subjects to the global " + k.flag,
+		Args:              subjectArgs(cobra.ArbitraryArgs),
+		ValidArgsFunction: r.completeSubjects,
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			if len(args) == 0 && !includeGlobal {
 				return cli.Usagef("specify a SUBJECT or --global")
@@ -70,9 +73,11 @@ func (k setting) applyReset(ctx context.Context, s *session, item resetPlan, pla
 		_, err := s.SubjectVersions(ctx, item.subject)
 		return newResult(name, "has no override", err)
 	case planOnly:
-		return newResult(name, "is "+item.value+", would be reset"+cli.IfElse(item.otherFields != "", ", and lose "+item.otherFields, ""), err)
+		return newResult(name, "is "+item.value+", would be reset"+
+			cli.IfElse(item.otherFields != "", ", and lose "+item.otherFields, ""), err)
 	case err == nil:
 		err = s.Do(ctx, http.MethodDelete, k.pathFor(item.subject), nil, nil)
 	}
-	return newResult(name, "reset, was "+item.value+cli.IfElse(item.otherFields != "", ", also removed "+item.otherFields, ""), err)
+	return newResult(name,
+		"reset, was "+item.value+cli.IfElse(item.otherFields != "", ", also removed "+item.otherFields, ""), err)
 }

@@ -14,8 +14,13 @@ import (
 )
 
 func (r *registry) schemaCommand() *cobra.Command {
-	c := &cobra.Command{Use: "schema", Aliases: []string{"schemas"}, Short: "List, get, check, register and delete schema versions"}
-	c.AddCommand(r.schemaListCommand(), r.schemaGetCommand(), r.schemaCreateCommand(), r.schemaCheckCommand(), r.schemaReferencesCommand(), r.schemaDeleteCommand())
+	c := &cobra.Command{
+		Use:     "schema",
+		Aliases: []string{"schemas"},
+		Short:   "List, get, check, register and delete schema versions",
+	}
+	c.AddCommand(r.schemaListCommand(), r.schemaGetCommand(), r.schemaCreateCommand(), r.schemaCheckCommand(),
+		r.schemaReferencesCommand(), r.schemaDeleteCommand())
 	return c
 }
 
@@ -30,7 +35,11 @@ type schemaRow struct {
 func (r *registry) schemaListCommand() *cobra.Command {
 	var deleted bool
 	c := &cobra.Command{
-		Use: "list [SUBJECT…]", Aliases: []string{"ls"}, Short: "List subject versions and their schema IDs", Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		Use:               "list [SUBJECT…]",
+		Aliases:           []string{"ls"},
+		Short:             "List subject versions and their schema IDs",
+		Args:              subjectArgs(cobra.ArbitraryArgs),
+		ValidArgsFunction: r.completeSubjects,
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			ctx = withDeleted(ctx, deleted)
 			all, missing, err := s.listVersions(ctx, args)
@@ -47,7 +56,9 @@ func (r *registry) schemaListCommand() *cobra.Command {
 // listVersions returns the versions of the requested subjects, or of all subjects if none are
 // given, and any per-subject failures. It avoids the bulk schema endpoint, which registries
 // truncate silently.
-func (s *session) listVersions(ctx context.Context, requested []string) (_ []sr.SubjectVersion, missing []cli.Result, err error) {
+func (s *session) listVersions(
+	ctx context.Context, requested []string,
+) (_ []sr.SubjectVersion, missing []cli.Result, err error) {
 	subjects := requested
 	if len(requested) == 0 {
 		if subjects, err = s.allSubjects(ctx); err != nil {
@@ -101,7 +112,11 @@ func (r *registry) schemaReferencesCommand() *cobra.Command {
 	var deleted bool
 	v := latestVersion
 	c := &cobra.Command{
-		Use: "references SUBJECT", Aliases: []string{"refs"}, Short: "List the schemas that reference a subject version", Args: subjectArgs(cobra.ExactArgs(1)), ValidArgsFunction: r.completeSubjects,
+		Use:               "references SUBJECT",
+		Aliases:           []string{"refs"},
+		Short:             "List the schemas that reference a subject version",
+		Args:              subjectArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: r.completeSubjects,
 		Long: "A referenced version cannot be deleted. To see a schema's own references, run " +
 			"`troupe registry schema get --format json`.",
 		Example: "  troupe registry schema references money --schema-version 1",

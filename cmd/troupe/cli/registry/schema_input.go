@@ -33,19 +33,25 @@ type schemaInput struct {
 
 // schemaTypes maps type names and file extensions to schema types.
 var schemaTypes = map[string]sr.SchemaType{
-	"avro": sr.TypeAvro, "avsc": sr.TypeAvro, "protobuf": sr.TypeProtobuf, "proto": sr.TypeProtobuf, "json": sr.TypeJSON,
+	"avro": sr.TypeAvro, "avsc": sr.TypeAvro, "protobuf": sr.TypeProtobuf, "proto": sr.TypeProtobuf,
+	"json": sr.TypeJSON,
 }
 
 func (d *schemaInput) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVarP(&d.file, "schema", "s", "", "schema file, or - for standard input")
-	f.StringVarP(&d.kind, "type", "t", "", "schema type: avro, protobuf or json (default: inferred from the extension .avsc, "+
-		".avro, .proto or .json)")
-	f.StringSliceVarP(&d.references, "references", "r", nil, "schema references as NAME:SUBJECT:VERSION, or a file with these three fields per "+
-		"line or as a .json or .yaml list")
-	f.StringArrayVarP(&d.properties, "metadata-properties", "p", nil, "schema metadata, such as its owner, as name=value or a JSON object")
-	f.BoolVar(&d.normalize, "normalize", false, "normalize the schema so that formatting and property order are ignored")
-	_ = c.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"avro", "protobuf", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	f.StringVarP(&d.kind,
+		"type", "t", "", "schema type: avro, protobuf or json (default: inferred from the extension .avsc, "+
+			".avro, .proto or .json)")
+	f.StringSliceVarP(&d.references, "references", "r", nil,
+		"schema references as NAME:SUBJECT:VERSION, or a file with these three fields per "+
+			"line or as a .json or .yaml list")
+	f.StringArrayVarP(&d.properties, "metadata-properties", "p", nil,
+		"schema metadata, such as its owner, as name=value or a JSON object")
+	f.BoolVar(&d.normalize, "normalize", false,
+		"normalize the schema so that formatting and property order are ignored")
+	_ = c.RegisterFlagCompletionFunc("type",
+		cobra.FixedCompletions([]string{"avro", "protobuf", "json"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // loadSchema reads the schema. It runs before the request timeout starts because the input may be

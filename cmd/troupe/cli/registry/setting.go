@@ -31,19 +31,28 @@ type setting struct {
 }
 
 var compatibilitySetting = setting{
-	command: "compatibility-level", aliases: []string{"compatibility", "compat"}, short: "Manage schema compatibility levels",
+	command: "compatibility-level",
+	aliases: []string{"compatibility", "compat"},
+	short:   "Manage schema compatibility levels",
 	long: `BACKWARD   the new schema can read data written with the previous schema; upgrade consumers first
 FORWARD    the previous schema can read data written with the new schema; upgrade producers first
 FULL       both BACKWARD and FORWARD
 NONE       no compatibility check
 
 Append _TRANSITIVE to BACKWARD, FORWARD or FULL to check against all previous versions instead of only the latest.`,
-	flag: "level", values: []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}, example: "FULL",
-	path: "/config", field: "compatibility", relatedConfig: "an alias, normalize, metadata, rule sets",
+	flag: "level",
+	values: []string{
+		"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE",
+	},
+	example:       "FULL",
+	path:          "/config",
+	field:         "compatibility",
+	relatedConfig: "an alias, normalize, metadata, rule sets",
 }
 
 var modeSetting = setting{
-	command: "mode", short: "Manage read-write, read-only and import modes",
+	command: "mode",
+	short:   "Manage read-write, read-only and import modes",
 	long: `READWRITE          allow registering and deleting schemas
 READONLY           reject changes
 READONLY_OVERRIDE  as the global mode, reject changes regardless of subject modes
@@ -51,8 +60,13 @@ IMPORT             allow registering schemas with explicit IDs and versions (sch
 
 Switching to IMPORT requires --yes, because Confluent's registry permanently purges soft-deleted schemas.
 Records that use their IDs can become unreadable.`,
-	flag: "mode", values: []string{"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"}, example: "READONLY",
-	path: "/mode", field: "mode", forceHelp: "switch to IMPORT even if schemas exist, which risks ID conflicts", purgeValue: "IMPORT",
+	flag:       "mode",
+	values:     []string{"READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"},
+	example:    "READONLY",
+	path:       "/mode",
+	field:      "mode",
+	forceHelp:  "switch to IMPORT even if schemas exist, which risks ID conflicts",
+	purgeValue: "IMPORT",
 }
 
 // globalSubject selects the global value, which applies to subjects without an override.
@@ -80,7 +94,9 @@ type settingEntry struct {
 
 // requestEntry sends a request and decodes the entry itself, because the sr client rejects unknown
 // values and interprets a missing value as IMPORT.
-func (k setting) requestEntry(ctx context.Context, s *session, method, subject string, body any) (e settingEntry, err error) {
+func (k setting) requestEntry(
+	ctx context.Context, s *session, method, subject string, body any,
+) (e settingEntry, err error) {
 	var resp map[string]json.RawMessage
 	if err := s.Do(ctx, method, k.pathFor(subject), body, &resp); err != nil {
 		return e, err
@@ -133,7 +149,10 @@ type settingRow struct {
 func (r *registry) settingGetCommand(k setting) *cobra.Command {
 	var includeGlobal bool
 	c := &cobra.Command{
-		Use: "get [SUBJECT…]", Short: "Show the effective " + k.flag + " of subjects, or the global value", Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
+		Use:               "get [SUBJECT…]",
+		Short:             "Show the effective " + k.flag + " of subjects, or the global value",
+		Args:              subjectArgs(cobra.ArbitraryArgs),
+		ValidArgsFunction: r.completeSubjects,
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			var rows []settingRow
 			var failed []cli.Result
@@ -178,9 +197,13 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 	var includeGlobal, force bool
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: fmt.Sprintf("set [SUBJECT…] --%s %s", k.flag, strings.ToUpper(k.flag)), Short: "Set the " + k.flag + " of subjects, or the global value",
-		Args: subjectArgs(cobra.ArbitraryArgs), ValidArgsFunction: r.completeSubjects,
-		Long:    fmt.Sprintf("Omit the subject to set the global %s. `troupe registry %s --help` describes the values.", k.flag, k.command),
+		Use:               fmt.Sprintf("set [SUBJECT…] --%s %s", k.flag, strings.ToUpper(k.flag)),
+		Short:             "Set the " + k.flag + " of subjects, or the global value",
+		Args:              subjectArgs(cobra.ArbitraryArgs),
+		ValidArgsFunction: r.completeSubjects,
+		Long: fmt.Sprintf(
+			"Omit the subject to set the global %s. `troupe registry %s --help` describes the values.",
+			k.flag, k.command),
 		Example: fmt.Sprintf("  troupe registry %s set orders-value --%s %s", k.command, k.flag, k.example),
 		RunE: r.withSession(func(ctx context.Context, s *session, args []string) error {
 			if value = strings.ToUpper(value); !slices.Contains(k.values, value) {

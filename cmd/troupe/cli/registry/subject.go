@@ -61,5 +61,6 @@ func (r *registry) completeSubjects(c *cobra.Command, _ []string, _ string) ([]s
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return cli.Sanitize(name) != name }), cobra.ShellCompDirectiveNoFileComp
+	return slices.DeleteFunc(names, func(name string) bool { return cli.Sanitize(name) != name }),
+		cobra.ShellCompDirectiveNoFileComp
 }

@@ -94,5 +94,9 @@ func (s *session) notFoundError(ctx context.Context, subject string, missing *sr
 	if _, err := s.SubjectVersions(ctx, subject); err != nil {
 		return err
 	}
-	return &sr.ResponseError{StatusCode: http.StatusNotFound, ErrorCode: missing.Code, Message: "found only under a subject of the same name in another context"}
+	return &sr.ResponseError{
+		StatusCode: http.StatusNotFound,
+		ErrorCode:  missing.Code,
+		Message:    "found only under a subject of the same name in another context",
+	}
 }

@@ -40,7 +40,10 @@ type aclRow struct {
 }
 
 func newACLRow(a acls.ACL, err error) aclRow {
-	row := aclRow{a.Principal, a.Host, lowerName(a.Kind), a.Name, lowerName(a.Pattern), lowerName(a.Operation), lowerName(a.Permission), ""}
+	row := aclRow{
+		a.Principal, a.Host, lowerName(a.Kind), a.Name, lowerName(a.Pattern), lowerName(a.Operation),
+		lowerName(a.Permission), "",
+	}
 	if err != nil {
 		row.Error = err.Error()
 	}
@@ -63,10 +66,12 @@ type aclFlags struct {
 
 func (r *aclFlags) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringSliceVar(&r.allow, "allow", nil, "allowed principals; alice is short for User:alice, and * matches all users")
+	f.StringSliceVar(&r.allow, "allow", nil,
+		"allowed principals; alice is short for User:alice, and * matches all users")
 	f.StringSliceVar(&r.deny, "deny", nil, "denied principals; deny takes precedence over allow")
 	f.StringSliceVar(&r.hosts, "host", nil, "client IP addresses (default: any)")
-	f.StringSliceVar(&r.operations, "operation", nil, "all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
+	f.StringSliceVar(&r.operations, "operation", nil,
+		"all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
 	f.StringSliceVar(&r.topics, "topic", nil, "topic names; * matches all topics")
 	f.StringSliceVar(&r.groups, "group", nil, "consumer group IDs")
 	f.StringSliceVar(&r.txns, "transactional-id", nil, "transactional IDs")
@@ -115,7 +120,8 @@ func (r *aclFlags) toSet() (s acls.Set, err error) {
 // principalNames adds the "User:" prefix to names without a known principal type.
 func principalNames(names []string) (all []string) {
 	for _, name := range names {
-		if !strings.HasPrefix(name, "User:") && !strings.HasPrefix(name, "Group:") && !strings.HasPrefix(name, "RedpandaRole:") {
+		if !strings.HasPrefix(name, "User:") && !strings.HasPrefix(name, "Group:") &&
+			!strings.HasPrefix(name, "RedpandaRole:") {
 			name = "User:" + name
 		}
 		all = append(all, name)
@@ -165,7 +171,10 @@ func findACLRows(ctx context.Context, s *cli.Session, r *aclFlags) (rows []aclRo
 func aclListCommand(t *cli.Tool) *cobra.Command {
 	r := &aclFlags{}
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List ACLs that match the given filters", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls", "describe"},
+		Short:   "List ACLs that match the given filters",
+		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := findACLRows(ctx, s, r)
 			if err != nil {
@@ -181,7 +190,9 @@ func aclListCommand(t *cli.Tool) *cobra.Command {
 func aclCreateCommand(t *cli.Tool) *cobra.Command {
 	r := &aclFlags{}
 	c := &cobra.Command{
-		Use: "create", Short: "Create an ACL for each combination of principal, host, resource and operation", Args: cobra.NoArgs,
+		Use:     "create",
+		Short:   "Create an ACL for each combination of principal, host, resource and operation",
+		Args:    cobra.NoArgs,
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := r.aclsToCreate()

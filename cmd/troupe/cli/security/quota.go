@@ -74,7 +74,9 @@ func quotaListCommand(t *cli.Tool) *cobra.Command {
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			var filter []kadm.DescribeClientQuotaComponent
 			for _, p := range e.components() {
-				f := kadm.DescribeClientQuotaComponent{Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact}
+				f := kadm.DescribeClientQuotaComponent{
+					Type: p.Type, MatchName: p.Name, MatchType: kmsg.QuotasMatchTypeExact,
+				}
 				if p.Name == nil {
 					f.MatchType = kmsg.QuotasMatchTypeDefault
 				}
@@ -114,7 +116,8 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			if len(entry.Entity) == 0 || len(changes) == 0 {
-				return cli.Usagef("specify an entity (--user, --client-id or --ip) and a change (--set name=value or --unset name)")
+				return cli.Usagef(
+					"specify an entity (--user, --client-id or --ip) and a change (--set name=value or --unset name)")
 			}
 			for _, c := range changes {
 				op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Value == nil}
@@ -135,7 +138,8 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 			}
 			var results []cli.Result
 			for _, a := range all {
-				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"), cli.IfElse(f.DryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
+				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"),
+					cli.IfElse(f.DryRun, "would be altered", "altered"), a.Err, a.ErrMessage))
 			}
 			return s.PrintResults(results)
 		}),

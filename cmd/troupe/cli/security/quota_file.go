@@ -31,7 +31,9 @@ type quota struct {
 
 // sortedEntity returns e with the user before the client ID. Brokers and files use either order.
 func sortedEntity(e kadm.ClientQuotaEntity) kadm.ClientQuotaEntity {
-	return slices.SortedFunc(slices.Values(e), func(a, b kadm.ClientQuotaEntityComponent) int { return cmp.Compare(b.Type, a.Type) })
+	return slices.SortedFunc(slices.Values(e), func(a, b kadm.ClientQuotaEntityComponent) int {
+		return cmp.Compare(b.Type, a.Type)
+	})
 }
 
 // entityKey returns a unique key for e. entityName is ambiguous because names can contain any
@@ -174,7 +176,9 @@ func (all quotaSet) add(w fileEntry) error {
 }
 
 func (w fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
-	if len(w.Entity) == 0 || slices.ContainsFunc(w.Entity, func(p fileComponent) bool { return p.Type == "" || p.Name == "" }) {
+	if len(w.Entity) == 0 || slices.ContainsFunc(w.Entity, func(p fileComponent) bool {
+		return p.Type == "" || p.Name == ""
+	}) {
 		return nil, errors.New("entity must have a type and a name, as in user=alice or client-id=" + defaultEntityName)
 	}
 	for _, p := range w.Entity {

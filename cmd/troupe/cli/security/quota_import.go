@@ -36,7 +36,8 @@ Use rpk's format if an entity name contains ",user=", ",client-id=" or ",ip=".`,
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			// Read the input before the request timeout starts, because a pipe may be slow.
 			if im.wanted, err = readQuotas(args[0], c.InOrStdin()); err != nil {
-				return cli.Usagef("%s: %s", cli.IfElse(args[0] == "-", "standard input", args[0]), cli.Sanitize(err.Error()))
+				return cli.Usagef("%s: %s",
+					cli.IfElse(args[0] == "-", "standard input", args[0]), cli.Sanitize(err.Error()))
 			}
 			return t.WithSession(im.run)(c, args)
 		},
@@ -111,7 +112,9 @@ func diffQuotas(current, wanted quotaSet, replace bool) (all []quotaChange) {
 	}
 	for key, q := range current {
 		if _, retained := wanted[key]; replace && !retained {
-			all = append(all, quotaChange{Entity: entityName(q.entity), Quota: key.name, Old: &q.value, components: q.entity})
+			all = append(all, quotaChange{
+				Entity: entityName(q.entity), Quota: key.name, Old: &q.value, components: q.entity,
+			})
 		}
 	}
 	slices.SortFunc(all, func(a, b quotaChange) int {
@@ -127,7 +130,9 @@ func alterEntries(changes []quotaChange) (all []kadm.AlterClientQuotaEntry) {
 			all = append(all, kadm.AlterClientQuotaEntry{Entity: c.components})
 		}
 		last := &all[len(all)-1]
-		last.Ops = append(last.Ops, kadm.AlterClientQuotaOp{Key: c.Quota, Value: *cmp.Or(c.New, new(0.0)), Remove: c.New == nil})
+		last.Ops = append(last.Ops, kadm.AlterClientQuotaOp{
+			Key: c.Quota, Value: *cmp.Or(c.New, new(0.0)), Remove: c.New == nil,
+		})
 	}
 	return all
 }

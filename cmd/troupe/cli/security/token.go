@@ -52,7 +52,15 @@ type secretRow struct {
 func formatPrincipal(p kadm.Principal) string { return p.Type + ":" + p.Name }
 
 func newTokenRow(d kadm.DelegationToken) tokenRow {
-	row := tokenRow{ID: d.TokenID, Owner: formatPrincipal(d.Owner), Requester: formatPrincipal(d.TokenRequesterPrincipal), Renewers: []string{}, Issued: d.IssueTimestamp, Expires: d.ExpiryTimestamp, MaxExpiry: d.MaxTimestamp}
+	row := tokenRow{
+		ID:        d.TokenID,
+		Owner:     formatPrincipal(d.Owner),
+		Requester: formatPrincipal(d.TokenRequesterPrincipal),
+		Renewers:  []string{},
+		Issued:    d.IssueTimestamp,
+		Expires:   d.ExpiryTimestamp,
+		MaxExpiry: d.MaxTimestamp,
+	}
 	for _, r := range d.Renewers {
 		row.Renewers = append(row.Renewers, formatPrincipal(r))
 	}
@@ -86,12 +94,18 @@ func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.PrintRows([]secretRow{{token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), formatPrincipal(token.Owner), token.ExpiryTimestamp, token.MaxTimestamp}})
+			return s.PrintRows([]secretRow{
+				{token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), formatPrincipal(token.Owner),
+					token.ExpiryTimestamp, token.MaxTimestamp},
+			})
 		}),
 	}
-	c.Flags().StringVar(&owner, "owner", "", "token owner (default: you); another owner requires create_tokens on that user")
-	c.Flags().StringSliceVar(&renewers, "renewer", nil, "principals that may renew and expire the token in addition to its owner")
-	c.Flags().DurationVar(&lifetime, "max-lifetime", 0, "maximum token lifetime, including renewals (default: the cluster setting)")
+	c.Flags().StringVar(&owner,
+		"owner", "", "token owner (default: you); another owner requires create_tokens on that user")
+	c.Flags().StringSliceVar(&renewers, "renewer", nil,
+		"principals that may renew and expire the token in addition to its owner")
+	c.Flags().DurationVar(&lifetime, "max-lifetime", 0,
+		"maximum token lifetime, including renewals (default: the cluster setting)")
 	return c
 }
 
@@ -99,7 +113,10 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 	var owners []string
 	var secrets bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls", "describe"}, Short: "List the delegation tokens that you own or may describe", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls", "describe"},
+		Short:   "List the delegation tokens that you own or may describe",
+		Args:    cobra.NoArgs,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			all, err := s.Admin.DescribeDelegationTokens(ctx, parsePrincipals(owners)...)
 			if err != nil {
@@ -109,7 +126,10 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 			var secretRows []secretRow
 			for _, d := range all {
 				rows = append(rows, newTokenRow(d))
-				secretRows = append(secretRows, secretRow{d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), formatPrincipal(d.Owner), d.ExpiryTimestamp, d.MaxTimestamp})
+				secretRows = append(secretRows, secretRow{
+					d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), formatPrincipal(d.Owner), d.ExpiryTimestamp,
+					d.MaxTimestamp,
+				})
 			}
 			if secrets {
 				return s.PrintRows(secretRows)
@@ -123,7 +143,9 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 }
 
 // applyToTokens calls do for each token ID and collects the results.
-func applyToTokens(ctx context.Context, s *cli.Session, ids []string, do func(kadm.DelegationToken) (string, error)) ([]cli.Result, error) {
+func applyToTokens(
+	ctx context.Context, s *cli.Session, ids []string, do func(kadm.DelegationToken) (string, error),
+) ([]cli.Result, error) {
 	all, err := s.Admin.DescribeDelegationTokens(ctx)
 	if err != nil {
 		return nil, err
@@ -136,7 +158,10 @@ func applyToTokens(ctx context.Context, s *cli.Session, ids []string, do func(ka
 	for _, id := range ids {
 		d, ok := known[id]
 		if !ok {
-			results = append(results, cli.Result{Name: id, Error: "token not found or not accessible: run `troupe token list` to list your tokens"})
+			results = append(results, cli.Result{
+				Name:  id,
+				Error: "token not found or not accessible: run `troupe token list` to list your tokens",
+			})
 			continue
 		}
 		action, err := do(d)
@@ -168,7 +193,9 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var owners []string
 	c := &cobra.Command{
-		Use: "expire [ID…]", Aliases: []string{"rm", "delete"}, Short: "Expire delegation tokens immediately and close their connections",
+		Use:     "expire [ID…]",
+		Aliases: []string{"rm", "delete"},
+		Short:   "Expire delegation tokens immediately and close their connections",
 		Long: "Expire tokens that you own or may renew. Other tokens require alter on the cluster " +
 			"and describe_tokens on their owner.",
 		Args: func(_ *cobra.Command, ids []string) error {
@@ -180,7 +207,9 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, ids []string) (err error) {
 			var results []cli.Result
 			if len(ids) > 0 {
-				results, err = applyToTokens(ctx, s, ids, func(d kadm.DelegationToken) (string, error) { return expireToken(ctx, s, &a, d) })
+				results, err = applyToTokens(ctx, s, ids, func(d kadm.DelegationToken) (string, error) {
+					return expireToken(ctx, s, &a, d)
+				})
 			} else {
 				results, err = expireUserTokens(ctx, s, &a, parsePrincipals(owners))
 			}
@@ -209,7 +238,9 @@ func expireToken(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.De
 
 // expireUserTokens expires the tokens that users own or created, since a creator also knows the
 // secret. Tokens that they can only renew belong to another user and only cause a warning.
-func expireUserTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal) ([]cli.Result, error) {
+func expireUserTokens(
+	ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal,
+) ([]cli.Result, error) {
 	all, err := s.Admin.DescribeDelegationTokens(ctx, users...)
 	var results []cli.Result
 	for _, d := range all {

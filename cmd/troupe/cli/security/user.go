@@ -49,7 +49,8 @@ func userListCommand(t *cli.Tool) *cobra.Command {
 			for _, u := range all.Sorted() {
 				row := userRow{User: u.User, Mechanisms: []string{}, Iterations: []int32{}}
 				for _, c := range u.CredInfos {
-					row.Mechanisms, row.Iterations = append(row.Mechanisms, c.Mechanism.String()), append(row.Iterations, c.Iterations)
+					row.Mechanisms, row.Iterations =
+						append(row.Mechanisms, c.Mechanism.String()), append(row.Iterations, c.Iterations)
 				}
 				rows = append(rows, row)
 			}
@@ -66,7 +67,10 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 	var mechanism string
 	var iterations int32
 	c := &cobra.Command{
-		Use: "create NAME", Aliases: []string{"set-password"}, Short: "Create a user or change a user's password", Args: cobra.ExactArgs(1),
+		Use:     "create NAME",
+		Aliases: []string{"set-password"},
+		Short:   "Create a user or change a user's password",
+		Args:    cobra.ExactArgs(1),
 		Long: "Create a user or change a password. The password is read from the first line of " +
 			"standard input and is never sent to the\n" +
 			"cluster. It applies to SCRAM-SHA-512 and all of the user's existing mechanisms, " +
@@ -78,7 +82,8 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 				return fmt.Errorf("--mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512, got %q", mechanism)
 			}
 			if iterations < sasl.MinIterations || iterations > sasl.MaxIterations {
-				return fmt.Errorf("--iterations must be %d to %d, got %d", sasl.MinIterations, sasl.MaxIterations, iterations)
+				return fmt.Errorf("--iterations must be %d to %d, got %d",
+					sasl.MinIterations, sasl.MaxIterations, iterations)
 			}
 			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr())
 			if err != nil {
@@ -90,8 +95,11 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 			})(c, args)
 		},
 	}
-	c.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
-	c.Flags().Int32Var(&iterations, "iterations", defaultIterations, fmt.Sprintf("SCRAM iteration count, %d to %d; if omitted, a higher existing count is preserved", sasl.MinIterations, sasl.MaxIterations))
+	c.Flags().StringVar(&mechanism,
+		"mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
+	c.Flags().Int32Var(&iterations, "iterations", defaultIterations,
+		fmt.Sprintf("SCRAM iteration count, %d to %d; if omitted, a higher existing count is preserved",
+			sasl.MinIterations, sasl.MaxIterations))
 	return c
 }
 
@@ -125,7 +133,10 @@ func readPassword(in io.Reader, prompt io.Writer) (string, error) {
 func userDeleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	c := &cobra.Command{
-		Use: "delete NAME…", Aliases: []string{"rm"}, Short: "Delete users with all their passwords and delegation tokens", Args: cobra.MinimumNArgs(1),
+		Use:     "delete NAME…",
+		Aliases: []string{"rm"},
+		Short:   "Delete users with all their passwords and delegation tokens",
+		Args:    cobra.MinimumNArgs(1),
 		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
 			"or created. Only tokens that you may\n" +
 			"describe (describe_tokens) are expired.",
@@ -156,7 +167,9 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 
 // expireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
 // deleted users.
-func expireDeletedUserTokens(ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result) ([]cli.Result, error) {
+func expireDeletedUserTokens(
+	ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result,
+) ([]cli.Result, error) {
 	var deleted []kadm.Principal
 	for _, u := range users {
 		if u.Error == "" {

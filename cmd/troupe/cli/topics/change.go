@@ -66,11 +66,14 @@ func createCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(all)
 		}),
 	}
-	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (default: the cluster's num.partitions)")
-	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replication factor (default: the cluster's default.replication.factor)")
+	c.Flags().Int32VarP(&partitions, "partitions", "p", -1,
+		"number of partitions (default: the cluster's num.partitions)")
+	c.Flags().Int16VarP(&replicas, "replicas", "r", -1,
+		"replication factor (default: the cluster's default.replication.factor)")
 	c.Flags().StringArrayVarP(&set, "set", "c", nil, "topic setting, as name=value")
-	c.Flags().StringVar(&like, "like", "", "copy the partition count, replication factor and settings of this topic (not its "+
-		"records); other flags take precedence")
+	c.Flags().StringVar(&like,
+		"like", "", "copy the partition count, replication factor and settings of this topic (not its "+
+			"records); other flags take precedence")
 	c.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without creating topics")
 	return c
@@ -116,7 +119,10 @@ func createResult(m kadm.CreateTopicResponse, ifNotExists, dryRun bool) cli.Resu
 	case dryRun:
 		return cli.NewResult(m.Topic, "would be created", m.Err, m.ErrMessage)
 	case m.Err == nil && m.NumPartitions > 0:
-		return cli.Result{Name: m.Topic, Result: fmt.Sprintf("created, partitions: %d, replicas: %d", m.NumPartitions, m.ReplicationFactor)}
+		return cli.Result{
+			Name:   m.Topic,
+			Result: fmt.Sprintf("created, partitions: %d, replicas: %d", m.NumPartitions, m.ReplicationFactor),
+		}
 	}
 	return cli.NewResult(m.Topic, "created", m.Err, m.ErrMessage)
 }
@@ -124,8 +130,11 @@ func createResult(m kadm.CreateTopicResponse, ifNotExists, dryRun bool) cli.Resu
 func alterCommand(t *cli.Tool) *cobra.Command {
 	var f ConfigFlags
 	c := &cobra.Command{
-		Use: "alter TOPIC…", Short: "Update the specified topic settings", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes",
+		Use:               "alter TOPIC…",
+		Short:             "Update the specified topic settings",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return alterConfigs(ctx, s, f, args, s.Admin.AlterTopicConfigs, s.Admin.ValidateAlterTopicConfigs)
 		}),
@@ -138,7 +147,10 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 	var add, to int
 	var dryRun bool
 	c := &cobra.Command{
-		Use: "add-partitions TOPIC…", Short: "Add partitions to topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "add-partitions TOPIC…",
+		Short:             "Add partitions to topics",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: "Add partitions to topics. This is irreversible and changes the key-to-partition mapping.\n" +
 			"Consumers that rely on per-key ordering must finish processing existing records first.",
 		Example: "  troupe topic add-partitions orders --to 12",
@@ -161,7 +173,8 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 			}
 			var all []cli.Result
 			for _, r := range changed.Sorted() {
-				all = append(all, cli.NewResult(r.Topic, cli.IfElse(dryRun, "partitions would be added", "partitions added"), r.Err, r.ErrMessage))
+				all = append(all, cli.NewResult(r.Topic,
+					cli.IfElse(dryRun, "partitions would be added", "partitions added"), r.Err, r.ErrMessage))
 			}
 			return s.PrintResults(all)
 		}),
@@ -176,8 +189,12 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var regex bool
 	c := &cobra.Command{
-		Use: "delete TOPIC…", Aliases: []string{"rm"}, Short: "Delete topics with all their records", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic delete orders          # preview the deletion\n  troupe topic delete orders --yes",
+		Use:               "delete TOPIC…",
+		Aliases:           []string{"rm"},
+		Short:             "Delete topics with all their records",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic delete orders          # preview the deletion\n  troupe topic delete orders --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
@@ -213,11 +230,13 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 	for _, d := range details.Sorted() {
 		offsets := int64(0)
 		for p := range d.Partitions {
-			if start, end := cli.LookupOffset(starts, d.Topic, p), cli.LookupOffset(ends, d.Topic, p); start != nil && end != nil {
+			if start, end := cli.LookupOffset(starts, d.Topic, p), cli.LookupOffset(ends, d.Topic, p); start != nil &&
+				end != nil {
 				offsets += *end - *start
 			}
 		}
-		all = append(all, cli.NewResult(d.Topic, fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets), d.Err, ""))
+		all = append(all, cli.NewResult(d.Topic,
+			fmt.Sprintf("would be deleted, partitions: %d, offsets: %d", len(d.Partitions), offsets), d.Err, ""))
 	}
 	return errors.Join(s.PrintResults(all), a.FinishPlan())
 }

@@ -54,7 +54,9 @@ func configRows(all []kadm.Config, defaults bool) []configRow {
 		if !defaults && c.Source == kmsg.ConfigSourceDefaultConfig {
 			continue
 		}
-		rows = append(rows, configRow{c.Key, c.Value, strings.ToLower(strings.TrimSuffix(c.Source.String(), "_CONFIG"))})
+		rows = append(rows, configRow{
+			c.Key, c.Value, strings.ToLower(strings.TrimSuffix(c.Source.String(), "_CONFIG")),
+		})
 	}
 	slices.SortFunc(rows, func(a, b configRow) int { return cmp.Compare(a.Name, b.Name) })
 	return rows
@@ -87,7 +89,9 @@ type resourceConfigs struct {
 func configDescribeCommand(t *cli.Tool) *cobra.Command {
 	var defaults bool
 	c := &cobra.Command{
-		Use: "describe topic|broker|group|client-metrics NAME…", Aliases: []string{"get", "list", "ls"}, Short: "Show explicitly configured settings, or all settings with --defaults",
+		Use:     "describe topic|broker|group|client-metrics NAME…",
+		Aliases: []string{"get", "list", "ls"},
+		Short:   "Show explicitly configured settings, or all settings with --defaults",
 		Long: "Show the settings of the named resources. For client-metrics, omit the name to list " +
 			"all subscriptions.",
 		Args: func(c *cobra.Command, args []string) error {
@@ -113,7 +117,8 @@ func configDescribeCommand(t *cli.Tool) *cobra.Command {
 					all = append(all, resourceConfigs{name, configRows(r.Configs, defaults)})
 				}
 			}
-			return errors.Join(printConfigs(s, all, len(all) > 1 || wantsAllSubscriptions(args)), cli.JoinFailures(failed))
+			return errors.Join(printConfigs(s, all, len(all) > 1 || wantsAllSubscriptions(args)),
+				cli.JoinFailures(failed))
 		}),
 	}
 	c.Flags().BoolVar(&defaults, "defaults", false, "include settings that use their default value")
@@ -163,9 +168,12 @@ func describeConfigs(ctx context.Context, s *cli.Session, kind string, names []s
 func configAlterCommand(t *cli.Tool) *cobra.Command {
 	var f ConfigFlags
 	c := &cobra.Command{
-		Use: "alter topic|broker|group|client-metrics NAME…", Aliases: []string{"set"}, Short: "Update the specified settings of a resource",
-		Args: cobra.MinimumNArgs(2), ValidArgs: resourceTypeNames,
-		Example: "  troupe config alter topic orders --set retention.ms=3600000\n  troupe config alter broker all --unset log.retention.ms",
+		Use:       "alter topic|broker|group|client-metrics NAME…",
+		Aliases:   []string{"set"},
+		Short:     "Update the specified settings of a resource",
+		Args:      cobra.MinimumNArgs(2),
+		ValidArgs: resourceTypeNames,
+		Example:   "  troupe config alter topic orders --set retention.ms=3600000\n  troupe config alter broker all --unset log.retention.ms",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			switch args[0] {
 			case "topic":
@@ -178,7 +186,8 @@ func configAlterCommand(t *cli.Tool) *cobra.Command {
 				return alterConfigs(ctx, s, f, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
 			}
 			if resourceType, known := namedResourceTypes[args[0]]; known {
-				return alterConfigs(ctx, s, f, args[1:], newAlterFunc(s, resourceType, false), newAlterFunc(s, resourceType, true))
+				return alterConfigs(ctx, s, f, args[1:], newAlterFunc(s, resourceType, false),
+					newAlterFunc(s, resourceType, true))
 			}
 			return unknownResourceTypeError(args[0])
 		}),
@@ -195,7 +204,8 @@ type ConfigFlags struct {
 
 // AddFlags adds --set, --unset and --dry-run to c.
 func (f *ConfigFlags) AddFlags(c *cobra.Command) {
-	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil, "setting to change, as name=value; name+=value and name-=value add or remove a list item")
+	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil,
+		"setting to change, as name=value; name+=value and name-=value add or remove a list item")
 	c.Flags().StringArrayVar(&f.Unset, "unset", nil, "setting to reset to its default")
 	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "validate the changes without applying them")
 }
@@ -226,7 +236,9 @@ type alterFunc[N any] func(context.Context, []kadm.AlterConfig, ...N) (kadm.Alte
 
 // alterConfigs applies changes incrementally, preserving all other settings, and prints the
 // results.
-func alterConfigs[N any](ctx context.Context, s *cli.Session, changes ConfigFlags, names []N, alter, validate alterFunc[N]) error {
+func alterConfigs[N any](
+	ctx context.Context, s *cli.Session, changes ConfigFlags, names []N, alter, validate alterFunc[N],
+) error {
 	all, err := ParseConfigChanges(changes.Set, changes.Unset)
 	if err != nil {
 		return err
@@ -243,7 +255,8 @@ func alterConfigs[N any](ctx context.Context, s *cli.Session, changes ConfigFlag
 	}
 	var results []cli.Result
 	for _, r := range altered {
-		results = append(results, cli.NewResult(cmp.Or(r.Name, "all"), cli.IfElse(changes.DryRun, "would be altered", "altered"), r.Err, r.ErrMessage))
+		results = append(results, cli.NewResult(cmp.Or(r.Name, "all"),
+			cli.IfElse(changes.DryRun, "would be altered", "altered"), r.Err, r.ErrMessage))
 	}
 	return s.PrintResults(results)
 }

@@ -15,7 +15,10 @@ import (
 // This file handles group and client metrics configuration. kadm supports only topics and brokers.
 
 // namedResourceTypes maps command-line names to config resource types.
-var namedResourceTypes = map[string]kmsg.ConfigResourceType{"group": kmsg.ConfigResourceTypeGroupConfig, "client-metrics": kmsg.ConfigResourceTypeClientMetrics}
+var namedResourceTypes = map[string]kmsg.ConfigResourceType{
+	"group":          kmsg.ConfigResourceTypeGroupConfig,
+	"client-metrics": kmsg.ConfigResourceTypeClientMetrics,
+}
 
 // GroupConfigs returns the settings of the given groups.
 func GroupConfigs(ctx context.Context, s *cli.Session, groups ...string) (kadm.ResourceConfigs, error) {
@@ -43,7 +46,9 @@ func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceCo
 }
 
 // describeNamedConfigs returns the settings of the named resources of one type.
-func describeNamedConfigs(ctx context.Context, s *cli.Session, kind kmsg.ConfigResourceType, names ...string) (kadm.ResourceConfigs, error) {
+func describeNamedConfigs(
+	ctx context.Context, s *cli.Session, kind kmsg.ConfigResourceType, names ...string,
+) (kadm.ResourceConfigs, error) {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		resource := kmsg.NewDescribeConfigsRequestResource()
@@ -56,9 +61,15 @@ func describeNamedConfigs(ctx context.Context, s *cli.Session, kind kmsg.ConfigR
 	}
 	var all kadm.ResourceConfigs
 	for _, resource := range resp.Resources {
-		config := kadm.ResourceConfig{Name: resource.ResourceName, Err: kerr.ErrorForCode(resource.ErrorCode), ErrMessage: stringOrEmpty(resource.ErrorMessage)}
+		config := kadm.ResourceConfig{
+			Name:       resource.ResourceName,
+			Err:        kerr.ErrorForCode(resource.ErrorCode),
+			ErrMessage: stringOrEmpty(resource.ErrorMessage),
+		}
 		for _, c := range resource.Configs {
-			config.Configs = append(config.Configs, kadm.Config{Key: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: c.Source})
+			config.Configs = append(config.Configs, kadm.Config{
+				Key: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: c.Source,
+			})
 		}
 		all = append(all, config)
 	}
@@ -68,7 +79,8 @@ func describeNamedConfigs(ctx context.Context, s *cli.Session, kind kmsg.ConfigR
 // newAlterFunc returns an alterFunc for one resource type. If validate is true, it only validates
 // the changes.
 func newAlterFunc(s *cli.Session, kind kmsg.ConfigResourceType, validate bool) alterFunc[string] {
-	return func(ctx context.Context, changes []kadm.AlterConfig, names ...string) (all kadm.AlterConfigsResponses, err error) {
+	return func(ctx context.Context, changes []kadm.AlterConfig,
+		names ...string) (all kadm.AlterConfigsResponses, err error) {
 		r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		r.ValidateOnly = validate
 		for _, name := range names {
@@ -86,7 +98,11 @@ func newAlterFunc(s *cli.Session, kind kmsg.ConfigResourceType, validate bool) a
 			return nil, err
 		}
 		for _, resource := range resp.Resources {
-			all = append(all, kadm.AlterConfigsResponse{Name: resource.ResourceName, Err: kerr.ErrorForCode(resource.ErrorCode), ErrMessage: stringOrEmpty(resource.ErrorMessage)})
+			all = append(all, kadm.AlterConfigsResponse{
+				Name:       resource.ResourceName,
+				Err:        kerr.ErrorForCode(resource.ErrorCode),
+				ErrMessage: stringOrEmpty(resource.ErrorMessage),
+			})
 		}
 		return all, nil
 	}

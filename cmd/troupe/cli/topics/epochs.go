@@ -25,11 +25,14 @@ func epochCommand(t *cli.Tool) *cobra.Command {
 	var epoch int32
 	var partitions []int32
 	c := &cobra.Command{
-		Use: "epoch TOPIC…", Aliases: []string{"offset-for-leader-epoch"}, Short: "Show the end offset of a leader epoch",
+		Use:     "epoch TOPIC…",
+		Aliases: []string{"offset-for-leader-epoch"},
+		Short:   "Show the end offset of a leader epoch",
 		Long: `Query partition leaders for the end offset of a leader epoch. Records from that epoch at or after this offset were truncated.
 EPOCH is the latest epoch in the log that does not exceed the requested epoch, or a dash if the leader has none.`,
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic epoch orders\n  troupe topic epoch orders --partition 0 --epoch 3",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic epoch orders\n  troupe topic epoch orders --partition 0 --epoch 3",
 	}
 	c.RunE = t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 		if epoch < 0 {
@@ -56,7 +59,9 @@ EPOCH is the latest epoch in the log that does not exceed the requested epoch, o
 
 // currentEpochs returns the current leader epochs of the given partitions, or of all partitions if
 // only is nil.
-func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetForLeaderEpochRequest, failed []cli.Result) {
+func currentEpochs(
+	topics kadm.TopicDetails, only []int32,
+) (epochs kadm.OffsetForLeaderEpochRequest, failed []cli.Result) {
 	for _, d := range topics.Sorted() {
 		if d.Err != nil {
 			failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
@@ -70,7 +75,10 @@ func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetFo
 			if p, ok := d.Partitions[n]; ok {
 				epochs.Add(d.Topic, n, p.LeaderEpoch)
 			} else {
-				failed = append(failed, cli.Result{Name: cli.PartitionName(d.Topic, n), Error: "partition not found (run `troupe topic describe` to list partitions)"})
+				failed = append(failed, cli.Result{
+					Name:  cli.PartitionName(d.Topic, n),
+					Error: "partition not found (run `troupe topic describe` to list partitions)",
+				})
 			}
 		}
 	}
@@ -79,7 +87,9 @@ func currentEpochs(topics kadm.TopicDetails, only []int32) (epochs kadm.OffsetFo
 
 // printEpochEndOffsets queries and prints epoch end offsets. The returned error includes the
 // earlier failures in failed.
-func printEpochEndOffsets(ctx context.Context, s *cli.Session, request kadm.OffsetForLeaderEpochRequest, failed []cli.Result) error {
+func printEpochEndOffsets(
+	ctx context.Context, s *cli.Session, request kadm.OffsetForLeaderEpochRequest, failed []cli.Result,
+) error {
 	if len(request) == 0 {
 		return cli.JoinFailures(failed)
 	}

@@ -24,16 +24,22 @@ type moveOptions struct {
 func moveCommand(t *cli.Tool) *cobra.Command {
 	o := &moveOptions{}
 	c := &cobra.Command{
-		Use: "move TOPIC…", Short: "Reassign partition replicas or change the replication factor", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "move TOPIC…",
+		Short:             "Reassign partition replicas or change the replication factor",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: "Reassign partition replicas. The old replicas remain until the new replicas have caught up.\n" +
 			"Check progress with `troupe topic moves`. Use --cancel to restore the previous assignment.",
 		Example: `  troupe topic move orders --replicas 3           # use three replicas, placed by rack and load
   troupe topic move orders --partition 0 --to 2,3,1   # broker 2 becomes the preferred leader
   troupe topic move orders --cancel`,
-		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error { return o.run(ctx, s, args) }),
+		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
+			return o.run(ctx, s, args)
+		}),
 	}
 	c.Flags().Int32SliceVar(&o.to, "to", nil, "target broker IDs, starting with the preferred leader")
-	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0, "new replication factor; existing replicas are retained where possible")
+	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0,
+		"new replication factor; existing replicas are retained where possible")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to reassign (default: all)")
 	c.Flags().BoolVar(&o.cancel, "cancel", false, "cancel reassignments in progress")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
@@ -50,7 +56,8 @@ type moveRow struct {
 }
 
 func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) error {
-	if modes := []bool{o.to != nil, o.replicas > 0, o.cancel}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+	if modes := []bool{o.to != nil, o.replicas > 0,
+		o.cancel}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
 		return cli.Usagef("specify exactly one of --to ID,ID…, --replicas N or --cancel")
 	}
 	rows, err := o.planMoves(ctx, s, names)
@@ -103,7 +110,8 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 		}
 		for _, n := range o.partitions {
 			if _, ok := d.Partitions[n]; !ok {
-				return nil, cli.Usagef("%s has no partition %d (partition count: %d)", cli.Sanitize(d.Topic), n, len(d.Partitions))
+				return nil, cli.Usagef("%s has no partition %d (partition count: %d)",
+					cli.Sanitize(d.Topic), n, len(d.Partitions))
 			}
 		}
 		for _, p := range d.Partitions.Sorted() {
@@ -132,9 +140,11 @@ func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) erro
 	for _, r := range rows {
 		for _, id := range r.To {
 			if id < 0 {
-				return cli.Failf("%s cannot have %d replicas: the cluster has %d brokers", cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(resp.Brokers))
+				return cli.Failf("%s cannot have %d replicas: the cluster has %d brokers",
+					cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(resp.Brokers))
 			}
-			if !slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+			if !slices.ContainsFunc(resp.Brokers,
+				func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
 				return cli.Failf("broker %d not found (run `troupe broker list` to list brokers)", id)
 			}
 		}
@@ -165,7 +175,9 @@ func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replica
 func (b *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 	to := cloneNonNil(p.Replicas)
 	for len(to) > n {
-		out := slices.MinFunc(to, func(x, y int32) int { return cmp.Compare(retainPriority(p, x), retainPriority(p, y)) })
+		out := slices.MinFunc(to, func(x, y int32) int {
+			return cmp.Compare(retainPriority(p, x), retainPriority(p, y))
+		})
 		to = slices.DeleteFunc(to, func(id int32) bool { return id == out })
 		b.load[out]--
 	}
@@ -183,7 +195,8 @@ func (b *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 			return append(to, -1) // The cluster rejects the invalid ID with an explanation.
 		}
 		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
-			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]), cmp.Compare(b.load[x.NodeID], b.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
+			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
+				cmp.Compare(b.load[x.NodeID], b.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
 		})
 		to = append(to, best.NodeID)
 		b.load[best.NodeID]++
@@ -233,7 +246,10 @@ func movesCommand(t *cli.Tool) *cobra.Command {
 			}
 			var rows []reassignmentRow
 			for _, r := range all.Sorted() {
-				rows = append(rows, reassignmentRow{r.Topic, r.Partition, cloneNonNil(r.Replicas), cloneNonNil(r.AddingReplicas), cloneNonNil(r.RemovingReplicas)})
+				rows = append(rows, reassignmentRow{
+					r.Topic, r.Partition, cloneNonNil(r.Replicas), cloneNonNil(r.AddingReplicas),
+					cloneNonNil(r.RemovingReplicas),
+				})
 			}
 			return s.PrintRows(rows)
 		}),
@@ -243,7 +259,10 @@ func movesCommand(t *cli.Tool) *cobra.Command {
 func electCommand(t *cli.Tool) *cobra.Command {
 	var partitions []int32
 	c := &cobra.Command{
-		Use: "elect TOPIC…", Short: "Trigger a preferred leader election", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "elect TOPIC…",
+		Short:             "Trigger a preferred leader election",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: "Transfer the leadership of each partition to its preferred (first) replica. Clusters " +
 			"also do this automatically after a delay.",
 		Example: "  troupe topic elect orders",

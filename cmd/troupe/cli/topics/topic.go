@@ -21,7 +21,9 @@ func TopicCommand(t *cli.Tool) *cobra.Command {
   troupe topic list
   troupe topic describe orders`,
 	}
-	c.AddCommand(listCommand(t), createCommand(t), describeCommand(t), alterCommand(t), addPartitionsCommand(t), trimCommand(t), moveCommand(t), movesCommand(t), electCommand(t), epochCommand(t), records.AnalyzeCommand(t), records.BatchesCommand(t), deleteCommand(t))
+	c.AddCommand(listCommand(t), createCommand(t), describeCommand(t), alterCommand(t), addPartitionsCommand(t),
+		trimCommand(t), moveCommand(t), movesCommand(t), electCommand(t), epochCommand(t), records.AnalyzeCommand(t),
+		records.BatchesCommand(t), deleteCommand(t))
 	return c
 }
 
@@ -86,7 +88,8 @@ func listCommand(t *cli.Tool) *cobra.Command {
 }
 
 func addRegexFlag(c *cobra.Command, regex *bool) {
-	c.Flags().BoolVar(regex, "regex", false, "treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
+	c.Flags().BoolVar(regex, "regex", false,
+		"treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
 }
 
 // resolveTopicNames expands args as patterns if regex is set, and returns them unchanged otherwise.
@@ -121,9 +124,12 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 	var section string
 	var defaults, regex bool
 	c := &cobra.Command{
-		Use: "describe TOPIC…", Aliases: []string{"get"}, Short: "Show a topic's partitions, replicas, offsets and non-default settings",
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic describe orders\n  troupe topic describe orders --section configs --defaults",
+		Use:               "describe TOPIC…",
+		Aliases:           []string{"get"},
+		Short:             "Show a topic's partitions, replicas, offsets and non-default settings",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic describe orders\n  troupe topic describe orders --section configs --defaults",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			args, err := resolveTopicNames(ctx, s, regex, args)
 			if err != nil {
@@ -140,7 +146,9 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 				if i > 0 {
 					fmt.Fprintln(s.Out)
 				}
-				if err := s.PrintSections(d, section, cli.Section{Name: "summary", Rows: []topicDescription{d}}, cli.Section{Name: "partitions", Rows: d.Partitions}, cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
+				if err := s.PrintSections(d, section, cli.Section{Name: "summary", Rows: []topicDescription{d}},
+					cli.Section{Name: "partitions", Rows: d.Partitions},
+					cli.Section{Name: "configs", Rows: d.Configs}); err != nil {
 					return errors.Join(err, cli.JoinFailures(failed))
 				}
 			}
@@ -153,7 +161,9 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-func describeTopics(ctx context.Context, s *cli.Session, names []string, defaults bool) (all []topicDescription, failed []cli.Result, err error) {
+func describeTopics(
+	ctx context.Context, s *cli.Session, names []string, defaults bool,
+) (all []topicDescription, failed []cli.Result, err error) {
 	details, err := s.DescribeTopics(ctx, names...)
 	if err != nil {
 		return nil, nil, err
@@ -178,9 +188,16 @@ func describeTopics(ctx context.Context, s *cli.Session, names []string, default
 	}
 	for _, name := range existing {
 		d := details[name]
-		desc := topicDescription{Topic: name, ID: base64.RawURLEncoding.EncodeToString(d.ID[:]), Internal: d.IsInternal, Partitions: []partitionRow{}, Configs: []configRow{}}
+		desc := topicDescription{
+			Topic:      name,
+			ID:         base64.RawURLEncoding.EncodeToString(d.ID[:]),
+			Internal:   d.IsInternal,
+			Partitions: []partitionRow{},
+			Configs:    []configRow{},
+		}
 		for _, p := range d.Partitions.Sorted() {
-			desc.Partitions = append(desc.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch, cloneNonNil(p.Replicas), cloneNonNil(p.ISR), cloneNonNil(p.OfflineReplicas),
+			desc.Partitions = append(desc.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch,
+				cloneNonNil(p.Replicas), cloneNonNil(p.ISR), cloneNonNil(p.OfflineReplicas),
 				cli.LookupOffset(starts, name, p.Partition), cli.LookupOffset(ends, name, p.Partition)})
 		}
 		if r, err := configs.On(name, nil); err == nil && r.Err == nil {

@@ -28,10 +28,14 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 	var to string
 	var partitions []int32
 	c := &cobra.Command{
-		Use: "trim TOPIC… --to POSITION", Aliases: []string{"trim-prefix"}, Short: "Delete the oldest records of topics",
-		Long: "Permanently delete all records before a position.\n\n--to accepts " + records.PositionHelp + ".",
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
-		Example: "  troupe topic trim orders --to @2026-01-31\n  troupe topic trim orders --to end --yes    # delete all records",
+		Use:     "trim TOPIC… --to POSITION",
+		Aliases: []string{"trim-prefix"},
+		Short:   "Delete the oldest records of topics",
+		Long: "Permanently delete all records before a position.\n\n--to accepts " +
+			records.PositionHelp + ".",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
+		Example:           "  troupe topic trim orders --to @2026-01-31\n  troupe topic trim orders --to end --yes    # delete all records",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			if to == "" {
 				return cli.Usagef("--to is required: use --to end, --to @2026-01-31 or --to OFFSET")
@@ -80,7 +84,13 @@ func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b records.Bound
 func trimRows(targets kadm.Offsets, b records.Bounds) (rows []trimRow) {
 	for _, o := range targets.Sorted() {
 		start, _ := b.Starts.Lookup(o.Topic, o.Partition)
-		rows = append(rows, trimRow{Topic: o.Topic, Partition: o.Partition, Start: start.Offset, NewStart: o.At, Records: o.At - start.Offset})
+		rows = append(rows, trimRow{
+			Topic:     o.Topic,
+			Partition: o.Partition,
+			Start:     start.Offset,
+			NewStart:  o.At,
+			Records:   o.At - start.Offset,
+		})
 	}
 	return rows
 }

@@ -15,7 +15,10 @@ func hangingCommand(t *cli.Tool) *cobra.Command {
 	var a cli.Approval
 	var abort bool
 	c := &cobra.Command{
-		Use: "hanging TOPIC…", Short: "Find or abort hanging transactions", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "hanging TOPIC…",
+		Short:             "Find or abort hanging transactions",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		Long: "A hanging transaction is open in a partition but unknown to its coordinator, so it " +
 			"blocks read_committed consumers\n" +
 			"indefinitely. It can result from a forced recovery that lost coordinator state, or " +
@@ -81,7 +84,8 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 func stillOpen(before, now []producerRow) []producerRow {
 	return slices.DeleteFunc(before, func(p producerRow) bool {
 		return !slices.ContainsFunc(now, func(q producerRow) bool {
-			return q.Topic == p.Topic && q.Partition == p.Partition && q.Producer == p.Producer && q.Epoch == p.Epoch && *q.TxnStartOffset == *p.TxnStartOffset
+			return q.Topic == p.Topic && q.Partition == p.Partition && q.Producer == p.Producer && q.Epoch == p.Epoch &&
+				*q.TxnStartOffset == *p.TxnStartOffset
 		})
 	})
 }
@@ -104,7 +108,12 @@ func abortHanging(ctx context.Context, s *cli.Session, all []producerRow) error 
 	for _, p := range all {
 		partitions := kadm.TopicsSet{}
 		partitions.Add(p.Topic, p.Partition)
-		responses, err := s.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.Producer, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: partitions})
+		responses, err := s.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+			ProducerID:       p.Producer,
+			ProducerEpoch:    p.Epoch,
+			CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
+			Topics:           partitions,
+		})
 		responses.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, r.Err) })
 		results = append(results, cli.NewResult(cli.PartitionName(p.Topic, p.Partition), "aborted", err, ""))
 	}

@@ -64,13 +64,20 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
-	c.Flags().StringSliceVar(&states, "state", nil, "filter by state: Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
+	c.Flags().StringSliceVar(&states, "state", nil,
+		"filter by state: Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
 	return c
 }
 
 func newTxnRow(d kadm.DescribedTransaction) txnRow {
-	row := txnRow{ID: d.TxnID, State: d.State, Producer: d.ProducerID, Epoch: &d.ProducerEpoch, Coordinator: d.Coordinator,
-		Timeout: (time.Duration(d.TimeoutMillis) * time.Millisecond).String()}
+	row := txnRow{
+		ID:          d.TxnID,
+		State:       d.State,
+		Producer:    d.ProducerID,
+		Epoch:       &d.ProducerEpoch,
+		Coordinator: d.Coordinator,
+		Timeout:     (time.Duration(d.TimeoutMillis) * time.Millisecond).String(),
+	}
 	if d.StartTimestamp > 0 {
 		row.Started = time.UnixMilli(d.StartTimestamp).UTC().Format(time.RFC3339)
 	}
@@ -84,7 +91,10 @@ func newTxnRow(d kadm.DescribedTransaction) txnRow {
 
 func describeCommand(t *cli.Tool) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe ID…", Aliases: []string{"get"}, Short: "Show a transaction's state, start time, timeout and partitions", Args: cobra.MinimumNArgs(1),
+		Use:     "describe ID…",
+		Aliases: []string{"get"},
+		Short:   "Show a transaction's state, start time, timeout and partitions",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			all, err := s.Admin.DescribeTransactions(ctx, args...)
 			if err != nil && len(all) == 0 {
@@ -120,7 +130,11 @@ type producerRow struct {
 func producersCommand(t *cli.Tool) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
-		Use: "producers TOPIC…", Aliases: []string{"describe-producers"}, Short: "List producers with open transactions in the given topics", Args: cobra.MinimumNArgs(1), ValidArgsFunction: t.CompleteTopics,
+		Use:               "producers TOPIC…",
+		Aliases:           []string{"describe-producers"},
+		Short:             "List producers with open transactions in the given topics",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: t.CompleteTopics,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			rows, err := ListProducers(ctx, s, all, args...)
 			if err != nil {
@@ -145,8 +159,14 @@ func ListProducers(ctx context.Context, s *cli.Session, all bool, topics ...stri
 		return nil, err
 	}
 	for _, p := range found.SortedProducers() {
-		row := producerRow{Topic: p.Topic, Partition: p.Partition, Producer: p.ProducerID, Epoch: p.ProducerEpoch, LastWrite: time.UnixMilli(p.LastTimestamp).UTC(),
-			CoordinatorEpoch: p.CoordinatorEpoch}
+		row := producerRow{
+			Topic:            p.Topic,
+			Partition:        p.Partition,
+			Producer:         p.ProducerID,
+			Epoch:            p.ProducerEpoch,
+			LastWrite:        time.UnixMilli(p.LastTimestamp).UTC(),
+			CoordinatorEpoch: p.CoordinatorEpoch,
+		}
 		if p.CurrentTxnStartOffset >= 0 {
 			row.TxnStartOffset = &p.CurrentTxnStartOffset
 		}

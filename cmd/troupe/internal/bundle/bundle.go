@@ -19,7 +19,9 @@ func Write(to io.Writer, dir string, files []File, modTime time.Time) error {
 	compressed := gzip.NewWriter(to)
 	t := tar.NewWriter(compressed)
 	for _, f := range files {
-		if err := t.WriteHeader(&tar.Header{Name: dir + "/" + f.Name, Mode: 0o600, Size: int64(len(f.Text)), ModTime: modTime}); err != nil {
+		if err := t.WriteHeader(&tar.Header{
+			Name: dir + "/" + f.Name, Mode: 0o600, Size: int64(len(f.Text)), ModTime: modTime,
+		}); err != nil {
 			return err
 		}
 		if _, err := t.Write(f.Text); err != nil {

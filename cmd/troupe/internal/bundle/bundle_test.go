@@ -13,7 +13,8 @@ lag{group="bill \"ing\"",topic="orders.eu",partition="0"} 1
 used{user="alice",client_id="shop",ip=""} 2
 internal{topic="__meta",partition="0"} 0
 `)},
-		{"status", []byte(`{"kafka": "b1.example.com:9092", "problems": [{"partition": "orders-12", "reason": "node 2 at b1.example.com has no replica of orders-12; 10.1.2.3:9095 is unreachable, 127.0.0.1 is not"}]}`)},
+		{"status", []byte(
+			`{"kafka": "b1.example.com:9092", "problems": [{"partition": "orders-12", "reason": "node 2 at b1.example.com has no replica of orders-12; 10.1.2.3:9095 is unreachable, 127.0.0.1 is not"}]}`)},
 	}
 	Redact(files)
 	all := string(files[0].Text) + string(files[1].Text)
@@ -22,7 +23,10 @@ internal{topic="__meta",partition="0"} 0
 			t.Errorf("%s was not redacted:\n%s", name, all)
 		}
 	}
-	for _, want := range []string{`topic="topic1",partition="3"`, `"partition": "topic1-12"`, "replica of topic1-12", `"kafka": "host1:9092"`, "at host1 has", `__meta`, "127.0.0.1"} {
+	for _, want := range []string{
+		`topic="topic1",partition="3"`, `"partition": "topic1-12"`, "replica of topic1-12", `"kafka": "host1:9092"`,
+		"at host1 has", `__meta`, "127.0.0.1",
+	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("output does not contain %s:\n%s", want, all)
 		}
@@ -32,7 +36,8 @@ internal{topic="__meta",partition="0"} 0
 // Redact also removes the host and user names in the node configuration.
 func TestRedactConfig(t *testing.T) {
 	files := []File{
-		{"status.json", []byte(`{"reason": "b3 and 2001:db8::7 are unreachable since 14:27:18, as boss reported", "Rack": "cellar"}`)},
+		{"status.json",
+			[]byte(`{"reason": "b3 and 2001:db8::7 are unreachable since 14:27:18, as boss reported", "Rack": "cellar"}`)},
 		{"config.yaml", []byte(`advertised.listeners: "PLAINTEXT://127.0.0.1:9092,SASL://b1.shop.corp:9093"
 join: "b2.shop.corp:9093,b3:9093"
 control.listen: "[2001:db8::7]:9093"
@@ -47,7 +52,10 @@ super.users: "User:boss;User:CN=chief,O=Corp"
 			t.Errorf("%s was not redacted:\n%s", name, all)
 		}
 	}
-	for _, want := range []string{`"PLAINTEXT://127.0.0.1:9092,SASL://host`, `:9093"`, "14:27:18", "/keys", `super.users: "user1;user2"`, "as user1 reported"} {
+	for _, want := range []string{
+		`"PLAINTEXT://127.0.0.1:9092,SASL://host`, `:9093"`, "14:27:18", "/keys", `super.users: "user1;user2"`,
+		"as user1 reported",
+	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("output does not contain %s:\n%s", want, all)
 		}

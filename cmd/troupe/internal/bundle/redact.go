@@ -14,10 +14,18 @@ type Redactor struct {
 }
 
 // labeledName matches a metric label or JSON field that contains a sensitive name.
-var labeledName = regexp.MustCompile(`\b(topic|group|client_id|user|ip|rack|partition|kafka|certificate|Topic|Partition|Rack)"?\s*[=:]\s*"((?:[^"\\]|\\.)*)"`)
+var labeledName = regexp.MustCompile(
+	`\b(topic|group|client_id|user|ip|rack|partition|kafka|certificate|Topic|Partition|Rack)"?\s*[=:]\s*"((?:[^"\\]|\\.)*)"`)
 
 // pseudonymPrefixes maps labels to pseudonym prefixes. The default prefix is the label itself.
-var pseudonymPrefixes = map[string]string{"client_id": "client", "Topic": "topic", "Partition": "topic", "Rack": "rack", "partition": "topic", "kafka": "host"}
+var pseudonymPrefixes = map[string]string{
+	"client_id": "client",
+	"Topic":     "topic",
+	"Partition": "topic",
+	"Rack":      "rack",
+	"partition": "topic",
+	"kafka":     "host",
+}
 
 // partitionSuffix matches the partition number in a name such as "orders-12".
 var partitionSuffix = regexp.MustCompile(`-\d+$`)
@@ -49,7 +57,8 @@ func (n *Redactor) pseudonymFor(label, name string) string {
 		rest = name[max(strings.LastIndexByte(name, ':'), 0):]
 	}
 	name = strings.TrimSuffix(name, rest)
-	if name == "" || strings.HasPrefix(name, "__") || strings.Trim(name, "0123456789") == "" || isLocalHost(strings.Trim(name, "[]")) {
+	if name == "" || strings.HasPrefix(name, "__") || strings.Trim(name, "0123456789") == "" ||
+		isLocalHost(strings.Trim(name, "[]")) {
 		return name + rest // Internal, numeric and local names are not sensitive.
 	}
 	if n.pseudonyms == nil {

@@ -14,9 +14,11 @@ func TestMachineMemory(t *testing.T) {
 		files map[string]string
 		want  int64
 	}{
-		"no limit":               {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 4 << 20},
-		"no cgroup files":        {nil, 4 << 20},
-		"a container, version 2": {map[string]string{"sys/fs/cgroup/memory.max": "1048576\n", "proc/self/cgroup": "0::/\n"}, 1 << 20},
+		"no limit":        {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 4 << 20},
+		"no cgroup files": {nil, 4 << 20},
+		"a container, version 2": {map[string]string{
+			"sys/fs/cgroup/memory.max": "1048576\n", "proc/self/cgroup": "0::/\n",
+		}, 1 << 20},
 		"a systemd unit": {map[string]string{
 			"proc/self/cgroup": "0::/system.slice/troupe.service\n", "sys/fs/cgroup/system.slice/memory.max": "max\n",
 			"sys/fs/cgroup/system.slice/troupe.service/memory.max": "2097152\n",
@@ -30,8 +32,9 @@ func TestMachineMemory(t *testing.T) {
 			"sys/fs/cgroup/a.slice/troupe.service/memory.max": "2097152\n",
 		}, 1 << 20},
 		"version 1": {map[string]string{
-			"proc/self/cgroup": "5:cpu,cpuacct:/x\n4:memory:/docker/ab\n", "sys/fs/cgroup/memory/docker/ab/memory.limit_in_bytes": "1048576\n",
-			"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"proc/self/cgroup": "5:cpu,cpuacct:/x\n4:memory:/docker/ab\n",
+			"sys/fs/cgroup/memory/docker/ab/memory.limit_in_bytes": "1048576\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes":           "9223372036854771712\n",
 		}, 1 << 20},
 		"a container, version 1": {map[string]string{
 			"proc/self/cgroup": "4:memory:/docker/ab\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "1048576\n",

@@ -135,7 +135,12 @@ func (r *resolver) resolve() *Config {
 	if c.Memory, _ = parseMemory(v["memory"]); v["memory"] == "" {
 		c.Memory, _ = MemoryPerNode("", 1)
 	}
-	c.Telemetry = Telemetry{AllowAnonymous: v["metrics.allow.anonymous"] == "true", Partitions: v["metrics.partitions"], Endpoint: strings.TrimSuffix(v["otlp.endpoint"], "/"), OTLPProtocol: v["otlp.protocol"]}
+	c.Telemetry = Telemetry{
+		AllowAnonymous: v["metrics.allow.anonymous"] == "true",
+		Partitions:     v["metrics.partitions"],
+		Endpoint:       strings.TrimSuffix(v["otlp.endpoint"], "/"),
+		OTLPProtocol:   v["otlp.protocol"],
+	}
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
 	c.Telemetry.MetricsInterval, _ = time.ParseDuration(v["otlp.metrics.interval"])
 	r.resolvePeers(c)

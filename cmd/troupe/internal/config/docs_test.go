@@ -47,21 +47,27 @@ func renderReference() string {
 	var unused []string
 	b.WriteString(`# Configuration
 
-Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configdef`" + `) by ` + "`go test ./cmd/troupe/internal/config -update`" + `.
+Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configdef`" + `) by ` +
+		"`go test ./cmd/troupe/internal/config -update`" + `.
 
 You can specify each setting as a troupe.yaml key (dotted or nested), a flag of the same name, or an environment variable. The order of precedence is flag, environment variable, file, default.
 ` + "`troupe server --check-config`" + ` reports all configuration errors, or prints the effective configuration.
 Unknown TROUPE_* variables are ignored with a warning, because Kubernetes injects variables for every Service.
 See [config-values.md](config-values.md) for value syntax and for loading secrets with config providers.
 
-You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings apply unchanged, ` + "`log.dirs`" + ` becomes ` + "`data.dir`" + `,
-` + "`controller.quorum.voters`" + ` becomes ` + "`peers`" + ` (if you only have ` + "`controller.quorum.bootstrap.servers`" + `, you must set ` + "`peers`" + ` to provide the node IDs), and controller listeners are removed. A warning lists all ignored settings.
+You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings apply unchanged, ` + "`log.dirs`" +
+		` becomes ` + "`data.dir`" + `,
+` + "`controller.quorum.voters`" + ` becomes ` + "`peers`" + ` (if you only have ` +
+		"`controller.quorum.bootstrap.servers`" + `, you must set ` + "`peers`" +
+		` to provide the node IDs), and controller listeners are removed. A warning lists all ignored settings.
 `)
 	for _, group := range groups {
-		fmt.Fprintf(&b, "\n## %s\n| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n", group)
+		fmt.Fprintf(&b, "\n## %s\n| Setting | Environment variable | Default | Description |\n|---|---|---|---|\n",
+			group)
 		for _, s := range config.Settings {
 			if s.Group == group {
-				fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", s.Name, s.Env(), inlineCode(defaultOf(s)), escapeCell(s.Doc))
+				fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n",
+					s.Name, s.Env(), inlineCode(defaultOf(s)), escapeCell(s.Doc))
 			}
 		}
 	}
@@ -78,7 +84,8 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc))
 		}
 	}
-	fmt.Fprintf(&b, "\nThe following settings are accepted for Kafka compatibility but have no effect: %s.\n", strings.Join(unused, ", "))
+	fmt.Fprintf(&b, "\nThe following settings are accepted for Kafka compatibility but have no effect: %s.\n",
+		strings.Join(unused, ", "))
 	b.WriteString("\n" +
 		"## Topics\n" +
 		"Configure topics with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`). " +
@@ -86,7 +93,8 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 		"| Setting | Default | Description | Broker setting |\n" +
 		"|---|---|---|---|\n")
 	for _, c := range configdef.TopicSettings {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc), inlineCode(c.Broker))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
+			c.Name, inlineCode(c.Default), escapeCell(c.Doc), inlineCode(c.Broker))
 	}
 	return b.String()
 }

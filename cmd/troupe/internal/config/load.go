@@ -188,7 +188,14 @@ func flatten(out map[string]string, prefix string, v any) {
 // namespace has a Service named troupe.
 func (r *resolver) loadEnviron(environ []string) {
 	// These variables configure CLI commands and are not node settings.
-	names := map[string]string{"TROUPE_CONFIG": "", "TROUPE_BROKERS": "", "TROUPE_PROFILE": "", "TROUPE_PROFILES": "", "TROUPE_ADMIN_ADDRESS": "", "TROUPE_ADMIN_CA": ""}
+	names := map[string]string{
+		"TROUPE_CONFIG":        "",
+		"TROUPE_BROKERS":       "",
+		"TROUPE_PROFILE":       "",
+		"TROUPE_PROFILES":      "",
+		"TROUPE_ADMIN_ADDRESS": "",
+		"TROUPE_ADMIN_CA":      "",
+	}
 	for _, s := range Settings {
 		names[s.Env()] = s.Name
 	}

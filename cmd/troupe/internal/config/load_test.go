@@ -14,9 +14,12 @@ var nonDefaultValues = map[string]string{
 	"node.id": "7", "data.dir": "/d", "log.level": "warn", "log.format": "json", "shutdown.timeout": "3s",
 	"listeners": "A://127.0.0.1:7000", "peers": "1@127.0.0.1:5,7@127.0.0.1:9",
 	"advertised.listeners": "PLAINTEXT://h:1",
-	"memory":               "1GiB", "disk.free.min.bytes": "1", "disk.free.min.percent": "2.5", "disk.ballast.bytes": "0", "disk.slow.sync.threshold": "2s",
-	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m", "disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
-	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317", "otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
+	"memory":               "1GiB", "disk.free.min.bytes": "1", "disk.free.min.percent": "2.5",
+	"disk.ballast.bytes": "0", "disk.slow.sync.threshold": "2s",
+	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m",
+	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
+	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
+	"otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }
 
 func testValue(s Setting) string {
@@ -42,7 +45,11 @@ func TestLoadSourcePrecedence(t *testing.T) {
 			"variable":           {Environ: []string{s.Env() + "=" + want}},
 			"flag":               {Flags: map[string]string{s.Flag(): want}},
 			"variable over file": {File: bad, Environ: []string{s.Env() + "=" + want}},
-			"flag over both":     {File: bad, Environ: []string{s.Env() + "=loser"}, Flags: map[string]string{s.Flag(): want}},
+			"flag over both": {
+				File:    bad,
+				Environ: []string{s.Env() + "=loser"},
+				Flags:   map[string]string{s.Flag(): want},
+			},
 		} {
 			c, err := Load(from)
 			if err != nil {
@@ -69,11 +76,16 @@ func TestLoadAcceptsDeprecatedNames(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s from %s: %v", old, source, err)
 			}
-			if got := c.effective[current]; got != want || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "use "+current) {
-				t.Errorf("%s from %s: got %q and warnings %q, want %q and a deprecation warning", old, source, got, c.Warnings, want)
+			if got := c.effective[current]; got != want || len(c.Warnings) != 1 ||
+				!strings.Contains(c.Warnings[0], "use "+current) {
+				t.Errorf("%s from %s: got %q and warnings %q, want %q and a deprecation warning",
+					old, source, got, c.Warnings, want)
 			}
 		}
-		c, err := Load(Sources{File: writeConfig(t, "a.yaml", old+": overridden"), Flags: map[string]string{current: want}})
+		c, err := Load(Sources{
+			File:  writeConfig(t, "a.yaml", old+": overridden"),
+			Flags: map[string]string{current: want},
+		})
 		if err != nil || c.effective[current] != want {
 			t.Errorf("--%s did not override %s in the file: %v", current, old, err)
 		}
@@ -88,7 +100,9 @@ func TestLoadReportsAllErrors(t *testing.T) {
 	if err == nil {
 		t.Fatal("Load accepted an invalid configuration")
 	}
-	for _, want := range []string{"TROUPE_NODE_ID", `did you mean "log.level"?`, `"x@h:1"`, `"2@:3"`, `"9092"`, "data.dir"} {
+	for _, want := range []string{
+		"TROUPE_NODE_ID", `did you mean "log.level"?`, `"x@h:1"`, `"2@:3"`, `"9092"`, "data.dir",
+	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not contain %s:\n%v", want, err)
 		}
@@ -120,7 +134,10 @@ func TestLoadRejectsInvalidKafkaSetting(t *testing.T) {
 	} {
 		from.Catalog, from.Set = testCatalog, append(from.Set, "no.such=1", "nothing")
 		_, err := Load(from)
-		for _, want := range []string{source + `: log.retention.ms = "7": must be 1`, `flag --set: unknown setting "no.such"`, `flag --set: "nothing" is not name=value`} {
+		for _, want := range []string{
+			source + `: log.retention.ms = "7": must be 1`, `flag --set: unknown setting "no.such"`,
+			`flag --set: "nothing" is not name=value`,
+		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("error does not contain %s:\n%v", want, err)
 			}
@@ -129,7 +146,8 @@ func TestLoadRejectsInvalidKafkaSetting(t *testing.T) {
 			t.Errorf("known setting reported as unknown:\n%v", err)
 		}
 	}
-	if c, err := Load(Sources{Set: []string{"log.retention.ms=1"}, Catalog: testCatalog}); err != nil || c.Kafka["log.retention.ms"] != "1" {
+	if c, err := Load(Sources{Set: []string{"log.retention.ms=1"}, Catalog: testCatalog}); err != nil ||
+		c.Kafka["log.retention.ms"] != "1" {
 		t.Errorf("valid value not applied: %v", err)
 	}
 }
@@ -151,7 +169,8 @@ func TestBrokerIDAliasesNodeID(t *testing.T) {
 // Secrets appear in neither the printed configuration nor validation errors.
 func TestSecretsAreNotShown(t *testing.T) {
 	catalog := Catalog{
-		Known: func(name string) bool { return true }, Secret: func(name string) bool { return name == "ssl.key.password" },
+		Known:  func(name string) bool { return true },
+		Secret: func(name string) bool { return name == "ssl.key.password" },
 		Validate: func(_, value string) error {
 			if value == "wrong-hunter2" {
 				return errors.New("wrong: " + value)
@@ -159,14 +178,21 @@ func TestSecretsAreNotShown(t *testing.T) {
 			return nil
 		},
 	}
-	c, err := Load(Sources{Set: []string{"ssl.key.password=hunter2", "admin.token=hunter2", "otlp.endpoint=http://shop:hunter2@otel:4317"}, Catalog: catalog})
-	if err != nil || strings.Contains(c.String(), "hunter2") || !strings.Contains(c.String(), "# ssl.key.password is set") {
+	c, err := Load(Sources{
+		Set: []string{
+			"ssl.key.password=hunter2", "admin.token=hunter2", "otlp.endpoint=http://shop:hunter2@otel:4317",
+		},
+		Catalog: catalog,
+	})
+	if err != nil || strings.Contains(c.String(), "hunter2") ||
+		!strings.Contains(c.String(), "# ssl.key.password is set") {
 		t.Errorf("%v, %v", c, err)
 	}
 	if c.AdminToken != "hunter2" {
 		t.Errorf("got token %q, want hunter2", c.AdminToken)
 	}
-	if _, err := Load(Sources{Set: []string{"ssl.key.password=wrong-hunter2"}, Catalog: catalog}); err == nil || strings.Contains(err.Error(), "hunter2") {
+	if _, err := Load(Sources{Set: []string{"ssl.key.password=wrong-hunter2"}, Catalog: catalog}); err == nil ||
+		strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("%v", err)
 	}
 }
@@ -174,8 +200,14 @@ func TestSecretsAreNotShown(t *testing.T) {
 // Passwords in URLs are redacted even if the URL cannot be parsed.
 func TestPasswordsInURLsAreNotShown(t *testing.T) {
 	for _, name := range []string{"otlp.endpoint", "schema.registry.url", "sasl.oauthbearer.jwks.endpoint.url"} {
-		for _, at := range []string{"http://shop:hunter2@host", "http://shop:hunter2/x@host", "http://shop:hunter2 x@host", "shop:hunter2@host", "http://host/?key=hunter2"} {
-			c, err := Load(Sources{Set: []string{name + "=" + at}, Catalog: Catalog{Known: func(string) bool { return true }}})
+		for _, at := range []string{
+			"http://shop:hunter2@host", "http://shop:hunter2/x@host", "http://shop:hunter2 x@host", "shop:hunter2@host",
+			"http://host/?key=hunter2",
+		} {
+			c, err := Load(Sources{
+				Set:     []string{name + "=" + at},
+				Catalog: Catalog{Known: func(string) bool { return true }},
+			})
 			if err == nil {
 				err = errors.New(c.String())
 			}
@@ -217,11 +249,19 @@ func TestLoadRejectsInvalidPorts(t *testing.T) {
 			`bulk.listen: cannot derive a port from the first listener (port of "127.0.0.1:65537" must be 1 to 65535): set bulk.listen`,
 			`metrics.listen: cannot derive a port from the first listener (port of ":65536" must be 1 to 65535): set metrics.listen`,
 		}},
-		{map[string]string{"bulk.listen": ":0"}, []string{`flag --bulk.listen: bulk.listen: port of ":0" must be 1 to 65535`}},
-		{map[string]string{"bulk.listen": ":9093"}, []string{`control.listen: "127.0.0.1:9093" and bulk.listen ":9093" use the same port`}},
-		{map[string]string{"metrics.listen": "10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`}},
+		{map[string]string{"bulk.listen": ":0"}, []string{
+			`flag --bulk.listen: bulk.listen: port of ":0" must be 1 to 65535`,
+		}},
+		{map[string]string{"bulk.listen": ":9093"}, []string{
+			`control.listen: "127.0.0.1:9093" and bulk.listen ":9093" use the same port`,
+		}},
+		{map[string]string{"metrics.listen": "10.0.0.1:9092"}, []string{
+			`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
+		}},
 		{map[string]string{"metrics.listen": "127.0.0.2:9093"}, nil},
-		{map[string]string{"metrics.listen": "https://10.0.0.1:9092"}, []string{`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`}},
+		{map[string]string{"metrics.listen": "https://10.0.0.1:9092"}, []string{
+			`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
+		}},
 	} {
 		_, err := Load(Sources{Flags: c.flags})
 		var output []string
@@ -262,7 +302,8 @@ func TestJoinMultipleAddresses(t *testing.T) {
 	if !slices.Equal(c.Join, []string{"a:9093", "b:9103"}) {
 		t.Errorf("%q", c.Join)
 	}
-	if _, err := Load(Sources{Flags: map[string]string{"node.id": "4", "join": "a:9093,b"}}); err == nil || !strings.Contains(err.Error(), "join") {
+	if _, err := Load(Sources{Flags: map[string]string{"node.id": "4", "join": "a:9093,b"}}); err == nil ||
+		!strings.Contains(err.Error(), "join") {
 		t.Errorf("got %v, want an error for the missing port", err)
 	}
 }
@@ -274,11 +315,13 @@ func TestIPv6Listeners(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := c.Listeners[0]
-	if l.Listen != "[::1]:7000" || l.AdvertisedHost != "::1" || c.ControlListen != "[::1]:7001" || c.MetricsListen != "[::1]:7002" {
+	if l.Listen != "[::1]:7000" || l.AdvertisedHost != "::1" || c.ControlListen != "[::1]:7001" ||
+		c.MetricsListen != "[::1]:7002" {
 		t.Errorf("%+v", c)
 	}
 	for _, bad := range []string{"PLAINTEXT://::1:7000", "PLAINTEXT://[zz::1]:7000", "PLAINTEXT://[::1]"} {
-		if _, err := Load(Sources{Flags: map[string]string{"listeners": bad}}); err == nil || !strings.Contains(err.Error(), "IPv6") {
+		if _, err := Load(Sources{Flags: map[string]string{"listeners": bad}}); err == nil ||
+			!strings.Contains(err.Error(), "IPv6") {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
@@ -303,7 +346,11 @@ func TestLoadWarnsAboutUnknownVariables(t *testing.T) {
 
 // Variables for CLI commands cause no warnings in a server that shares their environment.
 func TestLoadIgnoresCLIVariables(t *testing.T) {
-	c, err := Load(Sources{Environ: []string{"TROUPE_ADMIN_ADDRESS=https://localhost:9094", "TROUPE_ADMIN_CA=ca.crt", "TROUPE_BROKERS=localhost:9092"}})
+	c, err := Load(Sources{
+		Environ: []string{
+			"TROUPE_ADMIN_ADDRESS=https://localhost:9094", "TROUPE_ADMIN_CA=ca.crt", "TROUPE_BROKERS=localhost:9092",
+		},
+	})
 	if err != nil || len(c.Warnings) > 0 {
 		t.Errorf("got error %v and warnings %q, want neither", err, c.Warnings)
 	}
@@ -311,13 +358,19 @@ func TestLoadIgnoresCLIVariables(t *testing.T) {
 
 // An https:// prefix enables TLS and is preserved in the printed configuration.
 func TestMetricsOverTLS(t *testing.T) {
-	for listen, want := range map[string]string{"https://:7000": ":7000", "https://": ":9094", "http://:7000": ":7000", ":7000": ":7000"} {
+	for listen, want := range map[string]string{
+		"https://:7000": ":7000",
+		"https://":      ":9094",
+		"http://:7000":  ":7000",
+		":7000":         ":7000",
+	} {
 		c, err := Load(Sources{Flags: map[string]string{"metrics.listen": listen}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		secure := strings.HasPrefix(listen, "https")
-		if shown := c.effective["metrics.listen"]; c.MetricsListen != want || c.HTTPS != secure || strings.HasPrefix(shown, "https://") != secure {
+		if shown := c.effective["metrics.listen"]; c.MetricsListen != want || c.HTTPS != secure ||
+			strings.HasPrefix(shown, "https://") != secure {
 			t.Errorf("%s: %s, encrypted %v, shown as %s", listen, c.MetricsListen, c.HTTPS, shown)
 		}
 	}

@@ -23,20 +23,27 @@ func (r *resolver) resolveListeners(c *Config) {
 			r.addErrorf("%s: listeners: %w", r.sourceOf("listeners"), err)
 			continue
 		}
-		l := Listener{Name: name, Listen: joinHostPort(host, port), AdvertisedHost: c.advertisedHost(host), AdvertisedPort: int32(port)}
+		l := Listener{
+			Name:           name,
+			Listen:         joinHostPort(host, port),
+			AdvertisedHost: c.advertisedHost(host),
+			AdvertisedPort: int32(port),
+		}
 		if a, ok := advertised[name]; ok {
 			l.AdvertisedHost, l.AdvertisedPort = a.AdvertisedHost, a.AdvertisedPort
 			delete(advertised, name)
 		}
 		for _, other := range c.Listeners {
 			if other.Name == name || other.Listen == l.Listen {
-				r.addErrorf("%s: listeners: %q duplicates another listener's name or address", r.sourceOf("listeners"), item)
+				r.addErrorf("%s: listeners: %q duplicates another listener's name or address",
+					r.sourceOf("listeners"), item)
 			}
 		}
 		c.Listeners = append(c.Listeners, l)
 	}
 	for name := range advertised {
-		r.addErrorf("%s: advertised.listeners: %s is not defined in listeners", r.sourceOf("advertised.listeners"), name)
+		r.addErrorf("%s: advertised.listeners: %s is not defined in listeners",
+			r.sourceOf("advertised.listeners"), name)
 	}
 	if len(splitList(r.values["listeners"])) == 0 {
 		r.addErrorf("%s: listeners: at least one listener is required", r.sourceOf("listeners"))
@@ -70,7 +77,8 @@ func (r *resolver) resolveEndpoints(c *Config) {
 	self := c.Peers[c.NodeID]
 	c.ControlListen, c.ControlAdvertised = r.resolvePeerEndpoint(c, "control", peerHost, port+1, self.Control)
 	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost, port+3, self.Bulk)
-	r.values["metrics.listen"], c.HTTPS = strings.CutPrefix(strings.TrimPrefix(r.values["metrics.listen"], "http://"), "https://")
+	r.values["metrics.listen"], c.HTTPS = strings.CutPrefix(strings.TrimPrefix(r.values["metrics.listen"], "http://"),
+		"https://")
 	c.MetricsListen, _ = r.resolveAddress("metrics.listen", joinHostPort(host, port+2))
 	if c.HTTPS {
 		r.values["metrics.listen"] = "https://" + c.MetricsListen
@@ -78,7 +86,9 @@ func (r *resolver) resolveEndpoints(c *Config) {
 	r.checkPortConflicts(c)
 }
 
-func (r *resolver) resolvePeerEndpoint(c *Config, kind, host string, port int, peer string) (listen, advertised string) {
+func (r *resolver) resolvePeerEndpoint(
+	c *Config, kind, host string, port int, peer string,
+) (listen, advertised string) {
 	if peer != "" { // By default, listen on the port that peers dial.
 		_, port, _ = splitAddress(peer)
 	}
@@ -114,14 +124,17 @@ func (r *resolver) resolveAddress(name, def string) (string, bool) {
 // checkPortConflicts records an error for each pair of settings that bind the same host and port.
 func (r *resolver) checkPortConflicts(c *Config) {
 	type binding struct{ setting, address string }
-	bindings := []binding{{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"metrics.listen", c.MetricsListen}}
+	bindings := []binding{
+		{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"metrics.listen", c.MetricsListen},
+	}
 	for _, l := range c.Listeners {
 		bindings = append(bindings, binding{"listeners", l.Listen})
 	}
 	for i, one := range bindings {
 		for _, other := range bindings[i+1:] {
 			if one.setting != other.setting && addressesConflict(one.address, other.address) {
-				r.addErrorf("%s: %s: %q and %s %q use the same port", r.sourceOf(one.setting), one.setting, one.address, other.setting, other.address)
+				r.addErrorf("%s: %s: %q and %s %q use the same port",
+					r.sourceOf(one.setting), one.setting, one.address, other.setting, other.address)
 			}
 		}
 	}

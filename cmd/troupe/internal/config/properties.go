@@ -51,7 +51,8 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	if all := splitList(dirs); len(all) > 0 && values["data.dir"] == "" {
 		values["data.dir"] = all[0]
 		if len(all) > 1 {
-			r.warnf("%s: log.dirs: only one data directory is supported; using %s and ignoring %s", path, all[0], strings.Join(all[1:], ", "))
+			r.warnf("%s: log.dirs: only one data directory is supported; using %s and ignoring %s",
+				path, all[0], strings.Join(all[1:], ", "))
 		}
 	}
 	controllers := toUpperAll(splitList(take("controller.listener.names")))
@@ -60,11 +61,13 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 			values[name] = strings.Join(withoutListeners(splitList(v), controllers), ",")
 		}
 	}
-	voters, servers, roles := take("controller.quorum.voters"), take("controller.quorum.bootstrap.servers"), take("process.roles")
+	voters, servers, roles :=
+		take("controller.quorum.voters"), take("controller.quorum.bootstrap.servers"), take("process.roles")
 	r.translateQuorumVoters(values, voters, path)
 	// Every Troupe node is both broker and controller. A broker-only role or multiple controllers
 	// therefore imply a multi-node cluster.
-	if brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller"); brokerOnly || len(splitList(servers)) > 1 {
+	if brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller"); brokerOnly ||
+		len(splitList(servers)) > 1 {
 		r.controllers = cmp.Or(servers, voters, "unspecified")
 	}
 }
@@ -83,7 +86,8 @@ func (r *resolver) translateQuorumVoters(values map[string]string, voters, path 
 // server.properties describes a multi-node cluster without identifying the initial members.
 // Existing members are exempt because they do not bootstrap.
 func (r *resolver) checkPeersConfigured(c *Config) {
-	if hasState := r.catalog.HasClusterState; r.controllers != "" && c.isSingleNode() && (hasState == nil || !hasState(c.DataDir)) {
+	if hasState := r.catalog.HasClusterState; r.controllers != "" && c.isSingleNode() &&
+		(hasState == nil || !hasState(c.DataDir)) {
 		r.addErrorf("the configuration describes a multi-node cluster (controllers: %s) but not its "+
 			"initial members: set peers=1@host:port,2@host:port,… to bootstrap a cluster, or "+
 			"join=host:port to join an existing cluster", r.controllers)

@@ -61,7 +61,8 @@ func TestPropertiesSingleNode(t *testing.T) {
 	if err != nil || !c.isSingleNode() || c.DataDir != "/d" {
 		t.Errorf("%+v, %v", c, err)
 	}
-	if _, err := loadProperties(t, "node.id=x\nlog.retention.ms=7\n"); err == nil || !strings.Contains(err.Error(), "node.id") ||
+	if _, err := loadProperties(t, "node.id=x\nlog.retention.ms=7\n"); err == nil ||
+		!strings.Contains(err.Error(), "node.id") ||
 		!strings.Contains(err.Error(), "log.retention.ms") {
 		t.Errorf("got %v, want errors for both invalid values", err)
 	}
@@ -78,20 +79,27 @@ func TestPropertiesMultiNodeRequiresPeers(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, controllers := range []string{"controller.quorum.bootstrap.servers=ctl:9093\n", "controller.quorum.voters=9@ctl:9093\n"} {
-		if _, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker\n"+controllers); err == nil || !strings.Contains(err.Error(), "ctl:9093") {
+	for _, controllers := range []string{
+		"controller.quorum.bootstrap.servers=ctl:9093\n", "controller.quorum.voters=9@ctl:9093\n",
+	} {
+		if _, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker\n"+controllers); err == nil ||
+			!strings.Contains(err.Error(), "ctl:9093") {
 			t.Errorf("broker-only role: got %v, want an error that names the controller", err)
 		}
 	}
 	path, catalog := filepath.Join(t.TempDir(), "server.properties"), testCatalog
 	catalog.HasClusterState = func(dir string) bool { return dir == "/d" }
-	if err := os.WriteFile(path, []byte("node.id=1\nlog.dir=/d\nprocess.roles=broker\ncontroller.quorum.voters=9@ctl:9093\n"), 0o600); err != nil {
+	if err := os.WriteFile(path,
+		[]byte("node.id=1\nlog.dir=/d\nprocess.roles=broker\ncontroller.quorum.voters=9@ctl:9093\n"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(Sources{File: path, Catalog: catalog}); err != nil {
 		t.Errorf("existing cluster member rejected: %v", err)
 	}
-	if c, err := loadProperties(t, "node.id=1\nlog.dir=/d\nprocess.roles=broker,controller\ncontroller.quorum.bootstrap.servers=localhost:9093\n"); err != nil || !c.isSingleNode() {
+	if c, err := loadProperties(t,
+		"node.id=1\nlog.dir=/d\nprocess.roles=broker,controller\ncontroller.quorum.bootstrap.servers=localhost:9093\n"); err != nil ||
+		!c.isSingleNode() {
 		t.Errorf("want a single-node configuration, got error %v", err)
 	}
 }
@@ -100,11 +108,14 @@ func TestPropertiesMultiNodeRequiresPeers(t *testing.T) {
 func TestPropertiesPreserveSecurityProtocolMap(t *testing.T) {
 	catalog := Catalog{Known: func(name string) bool { return name == "listener.security.protocol.map" }}
 	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte("node.id=1\nlisteners=EXTERNAL://:9092\nlistener.security.protocol.map=EXTERNAL:SASL_SSL,OTHER:SSL\n"), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		[]byte("node.id=1\nlisteners=EXTERNAL://:9092\nlistener.security.protocol.map=EXTERNAL:SASL_SSL,OTHER:SSL\n"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, err := Load(Sources{File: file, Catalog: catalog})
-	if err != nil || c.Kafka["listener.security.protocol.map"] != "EXTERNAL:SASL_SSL,OTHER:SSL" || c.Listeners[0].Name != "EXTERNAL" {
+	if err != nil || c.Kafka["listener.security.protocol.map"] != "EXTERNAL:SASL_SSL,OTHER:SSL" ||
+		c.Listeners[0].Name != "EXTERNAL" {
 		t.Errorf("%+v, %v", c, err)
 	}
 }

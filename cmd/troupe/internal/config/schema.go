@@ -28,105 +28,229 @@ func (s Setting) Flag() string { return s.Name }
 
 // Settings lists the node settings in documentation order.
 var Settings = []Setting{
-	{Name: "node.id", Group: "Node", Default: "1", Doc: "ID of this node. Must be non-negative and unique in the cluster.", validate: validateNodeID},
-	{Name: "data.dir", Group: "Node", Default: "./data", Doc: "Directory for all persistent node data. Created if it does not exist.", validate: validateNonEmpty},
-	{Name: "broker.rack", Group: "Node", Doc: "Rack or availability zone of this node. Replicas are spread across racks."},
-	{Name: "peers", Group: "Cluster", Doc: "Initial cluster members, including this node, as a comma-separated list of " +
-		"id@host:control[/bulk]. The bulk port defaults to the control port + 2. If peers and " +
-		"join are empty, the node forms a single-node cluster."},
-	{Name: "join", Group: "Cluster", Doc: "Comma-separated control addresses (host:port) of an existing cluster to join, tried " +
-		"in order. One address is sufficient. Ignored on nodes listed in peers, so all nodes " +
-		"can share one configuration. An existing member needs it only if it has lost its " +
-		"cluster metadata."},
-	{Name: "peer.tls.stage", Group: "Cluster", Default: "required", Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
-		"and plaintext, connect with plaintext), offered (accept both, connect with TLS) or " +
-		"required (TLS only). To enable TLS on a running cluster, roll out each stage to all " +
-		"nodes in that order.", validate: oneOf("required", "offered", "accepted")},
-	{Name: "peer.tls.certificate", Group: "Cluster", Doc: "PEM file with this node's certificate and private key for mutual TLS (mTLS) between " +
-		"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
-		"change. If empty, peer connections are neither encrypted nor authenticated."},
+	{
+		Name:     "node.id",
+		Group:    "Node",
+		Default:  "1",
+		Doc:      "ID of this node. Must be non-negative and unique in the cluster.",
+		validate: validateNodeID,
+	},
+	{
+		Name:     "data.dir",
+		Group:    "Node",
+		Default:  "./data",
+		Doc:      "Directory for all persistent node data. Created if it does not exist.",
+		validate: validateNonEmpty,
+	},
+	{
+		Name:  "broker.rack",
+		Group: "Node",
+		Doc:   "Rack or availability zone of this node. Replicas are spread across racks.",
+	},
+	{Name: "peers", Group: "Cluster",
+		Doc: "Initial cluster members, including this node, as a comma-separated list of " +
+			"id@host:control[/bulk]. The bulk port defaults to the control port + 2. If peers and " +
+			"join are empty, the node forms a single-node cluster."},
+	{Name: "join", Group: "Cluster",
+		Doc: "Comma-separated control addresses (host:port) of an existing cluster to join, tried " +
+			"in order. One address is sufficient. Ignored on nodes listed in peers, so all nodes " +
+			"can share one configuration. An existing member needs it only if it has lost its " +
+			"cluster metadata."},
+	{Name: "peer.tls.stage", Group: "Cluster", Default: "required",
+		Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
+			"and plaintext, connect with plaintext), offered (accept both, connect with TLS) or " +
+			"required (TLS only). To enable TLS on a running cluster, roll out each stage to all " +
+			"nodes in that order.", validate: oneOf("required", "offered", "accepted")},
+	{Name: "peer.tls.certificate", Group: "Cluster",
+		Doc: "PEM file with this node's certificate and private key for mutual TLS (mTLS) between " +
+			"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
+			"change. If empty, peer connections are neither encrypted nor authenticated."},
 	{Name: "peer.tls.ca", Group: "Cluster", Doc: "PEM file with the CA certificates used to verify other nodes."},
-	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092", Doc: "Comma-separated Kafka client listeners, each NAME://host:port. The names PLAINTEXT, " +
-		"SSL, SASL_PLAINTEXT and SASL_SSL select that security protocol. Map other names with " +
-		"listener.security.protocol.map."},
-	{Name: "security.insecure", Group: "Network", Default: "false", Doc: "Allow externally reachable listeners without authentication, including peer " +
-		"listeners that do not require TLS. If false and such a listener exists, a node with " +
-		"a new data.dir fails to start and an existing node logs a warning.", validate: oneOf("true", "false"), ignoreCase: true},
-	{Name: "advertised.listeners", Group: "Network", Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +
-		"host replaced by the machine's host name, or by localhost if the node has no remote peers."},
-	{Name: "control.listen", Group: "Network", Doc: "Listen address for Raft messages and RPCs from other nodes. Defaults to the first " +
-		"listener's host and port + 1. A single node binds 127.0.0.1 instead of a wildcard host."},
-	{Name: "control.advertised", Group: "Network", Doc: "Control address advertised to other nodes. Defaults to this node's entry in peers, " +
-		"or else to control.listen with a wildcard host replaced as for advertised.listeners."},
-	{Name: "bulk.listen", Group: "Network", Doc: "Listen address for snapshots and log transfer from other nodes. Defaults to the " +
-		"first listener's host and port + 3. A single node binds 127.0.0.1 instead of a wildcard host."},
-	{Name: "bulk.advertised", Group: "Network", Doc: "Snapshot and log transfer address advertised to other nodes. Defaults to this node's " +
-		"entry in peers, or else to bulk.listen with a wildcard host replaced as for " +
-		"advertised.listeners."},
-	{Name: "metrics.listen", Group: "Network", Doc: "HTTP listen address for /metrics, /statusz, /healthz, /readyz, the admin API and the " +
-		"console. Defaults to the first listener's host and port + 2. With an authorizer, " +
-		"/metrics and /statusz require Describe on the cluster. Expensive endpoints are " +
-		"restricted to local clients, and changes to local or authenticated clients. Use " +
-		"https://host:port to enable TLS with ssl.keystore.location or " +
-		"listener.name.https.ssl.keystore.location."},
-	{Name: "console.enabled", Group: "Network", Default: "auto", Doc: "Access to the web console at metrics.listen. auto allows local browsers and users " +
-		"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
-		"clients can connect without authentication. false disables the console.", validate: oneOf("auto", "true", "false"), ignoreCase: true},
-	{Name: "schema.registry.url", Group: "Network", Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
-		"display Avro and Protobuf records as JSON. If empty, the console displays raw bytes.", validate: httpURLValidator("http://localhost:8081")},
-	{Name: "schema.registry.basic.auth.user.info", Group: "Network", Secret: true, Doc: "HTTP basic authentication credentials for the schema registry, as name:password.", validate: validateUserInfo},
-	{Name: "admin.token", Group: "Network", Secret: true, Doc: "Bearer token that grants full access to the HTTP admin API. Pass it to the CLI with " +
-		"--token or TROUPE_ADMIN_TOKEN. Without an authorizer, changes require this token or, " +
-		"if it is empty, a local connection. On the node's machine, the CLI uses a separate " +
-		"token from data.dir if that file is readable."},
-	{Name: "audit.log", Group: "Network", Doc: "Path of the audit log, which records each denied client request as a JSON line in " +
-		"OCSF API Activity format. If empty, audit logging is disabled."},
-	{Name: "audit.allowed.operations", Group: "Network", Doc: "Comma-separated ACL operations that the audit log also records when they are " +
-		"allowed, such as Create,Delete,Alter,AlterConfigs, or all."},
-	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648", Doc: "Minimum free space on the data.dir file system, in bytes. Below this threshold, the " +
-		"node rejects writes and transfers leadership to other nodes. Below half of it, the " +
-		"node also stops replicating.", validate: validateNonNegativeInt},
-	{Name: "disk.free.min.percent", Group: "Disk", Default: "5", Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
-		"threshold and disk.free.min.bytes applies.", validate: validatePercent},
-	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864", Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
-		"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
-	{Name: "disk.slow.sync.threshold", Group: "Disk", Default: "1s", Doc: "Disk sync duration above which the node logs a slow sync warning.", validate: validatePositiveDuration},
-	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h", Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
-		"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},
-	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304", Doc: "Maximum disk read rate of the background corruption scan (scrub), in bytes per " +
-		"second. 0 means unlimited.", validate: validateNonNegativeInt},
-	{Name: "rebuild.bytes.per.second", Group: "Disk", Default: "67108864", Doc: "Maximum rate at which this node sends log data to replicas that are being rebuilt on " +
-		"other nodes, in bytes per second.", validate: validatePositiveInt},
-	{Name: "memory", Group: "Process", Doc: "Memory budget for requests, caches and the Go garbage collector, such as 2GiB or " +
-		"512MiB. GOMEMLIMIT overrides the garbage collector limit. Memory-mapped files are " +
-		"not counted. Defaults to one third of the machine or container memory.", validate: validateMemory},
-	{Name: "log.level", Group: "Process", Default: "info", Doc: "Minimum log level: debug, info, warn or error.", validate: oneOf("debug", "info", "warn", "error")},
-	{Name: "log.format", Group: "Process", Default: "auto", Doc: "Log format: text, json or auto (text on a terminal, otherwise json).", validate: oneOf("auto", "text", "json")},
-	{Name: "shutdown.timeout", Group: "Process", Default: "10s", Doc: "Maximum duration of a graceful shutdown, from SIGTERM to process exit.", validate: validatePositiveDuration},
-	{Name: "metrics.allow.anonymous", Group: "Telemetry", Default: "false", Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
-		"access requires Describe on the cluster. Metrics expose topic, group and user names.", validate: oneOf("true", "false"), ignoreCase: true},
-	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto", Doc: "Granularity of partition metrics: partitions, topics, off (one series per node) or " +
-		"auto (partitions for up to 1,000 replicas on the node, otherwise off).", validate: oneOf("auto", "partitions", "topics", "off")},
-	{Name: "otlp.endpoint", Group: "Telemetry", Doc: "URL of the OpenTelemetry collector that receives metrics and traces, such as " +
-		"http://localhost:4317. If empty, export is disabled. The standard variables for " +
-		"headers and certificates, such as OTEL_EXPORTER_OTLP_HEADERS, are supported.", validate: httpURLValidator("http://localhost:4317 or https://collector:4317")},
-	{Name: "otlp.protocol", Group: "Telemetry", Default: "grpc", Doc: "OTLP export protocol: grpc or http (protobuf).", validate: oneOf("grpc", "http")},
-	{Name: "otlp.metrics.interval", Group: "Telemetry", Default: "15s", Doc: "Interval between OTLP metric exports.", validate: validatePositiveDuration},
-	{Name: "trace.ratio", Group: "Telemetry", Default: "0", Doc: "Fraction of record batches without a trace context to sample for tracing, from 0 to " +
-		"1. A traceparent header in the first record of a batch always takes precedence. " +
-		"Requires otlp.endpoint.", validate: validateRatio},
-	{Name: "auto.create.topics.enable", Group: "Kafka", Kafka: true, Doc: "Automatically create a topic when a client requests a topic that does not exist."},
+	{Name: "listeners", Group: "Network", Default: "PLAINTEXT://:9092",
+		Doc: "Comma-separated Kafka client listeners, each NAME://host:port. The names PLAINTEXT, " +
+			"SSL, SASL_PLAINTEXT and SASL_SSL select that security protocol. Map other names with " +
+			"listener.security.protocol.map."},
+	{Name: "security.insecure", Group: "Network", Default: "false",
+		Doc: "Allow externally reachable listeners without authentication, including peer " +
+			"listeners that do not require TLS. If false and such a listener exists, a node with " +
+			"a new data.dir fails to start and an existing node logs a warning.", validate: oneOf("true", "false"),
+		ignoreCase: true},
+	{Name: "advertised.listeners", Group: "Network",
+		Doc: "Listener addresses advertised to clients. Defaults to listeners, with a wildcard " +
+			"host replaced by the machine's host name, or by localhost if the node has no remote peers."},
+	{Name: "control.listen", Group: "Network",
+		Doc: "Listen address for Raft messages and RPCs from other nodes. Defaults to the first " +
+			"listener's host and port + 1. A single node binds 127.0.0.1 instead of a wildcard host."},
+	{Name: "control.advertised", Group: "Network",
+		Doc: "Control address advertised to other nodes. Defaults to this node's entry in peers, " +
+			"or else to control.listen with a wildcard host replaced as for advertised.listeners."},
+	{Name: "bulk.listen", Group: "Network",
+		Doc: "Listen address for snapshots and log transfer from other nodes. Defaults to the " +
+			"first listener's host and port + 3. A single node binds 127.0.0.1 instead of a wildcard host."},
+	{Name: "bulk.advertised", Group: "Network",
+		Doc: "Snapshot and log transfer address advertised to other nodes. Defaults to this node's " +
+			"entry in peers, or else to bulk.listen with a wildcard host replaced as for " +
+			"advertised.listeners."},
+	{Name: "metrics.listen", Group: "Network",
+		Doc: "HTTP listen address for /metrics, /statusz, /healthz, /readyz, the admin API and the " +
+			"console. Defaults to the first listener's host and port + 2. With an authorizer, " +
+			"/metrics and /statusz require Describe on the cluster. Expensive endpoints are " +
+			"restricted to local clients, and changes to local or authenticated clients. Use " +
+			"https://host:port to enable TLS with ssl.keystore.location or " +
+			"listener.name.https.ssl.keystore.location."},
+	{Name: "console.enabled", Group: "Network", Default: "auto",
+		Doc: "Access to the web console at metrics.listen. auto allows local browsers and users " +
+			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
+			"clients can connect without authentication. false disables the console.",
+		validate: oneOf("auto", "true", "false"), ignoreCase: true},
+	{Name: "schema.registry.url", Group: "Network",
+		Doc: "Schema registry URL, such as http://localhost:8081. Used only by the console, to " +
+			"display Avro and Protobuf records as JSON. If empty, the console displays raw bytes.",
+		validate: httpURLValidator("http://localhost:8081")},
+	{
+		Name:     "schema.registry.basic.auth.user.info",
+		Group:    "Network",
+		Secret:   true,
+		Doc:      "HTTP basic authentication credentials for the schema registry, as name:password.",
+		validate: validateUserInfo,
+	},
+	{Name: "admin.token", Group: "Network", Secret: true,
+		Doc: "Bearer token that grants full access to the HTTP admin API. Pass it to the CLI with " +
+			"--token or TROUPE_ADMIN_TOKEN. Without an authorizer, changes require this token or, " +
+			"if it is empty, a local connection. On the node's machine, the CLI uses a separate " +
+			"token from data.dir if that file is readable."},
+	{Name: "audit.log", Group: "Network",
+		Doc: "Path of the audit log, which records each denied client request as a JSON line in " +
+			"OCSF API Activity format. If empty, audit logging is disabled."},
+	{Name: "audit.allowed.operations", Group: "Network",
+		Doc: "Comma-separated ACL operations that the audit log also records when they are " +
+			"allowed, such as Create,Delete,Alter,AlterConfigs, or all."},
+	{Name: "disk.free.min.bytes", Group: "Disk", Default: "2147483648",
+		Doc: "Minimum free space on the data.dir file system, in bytes. Below this threshold, the " +
+			"node rejects writes and transfers leadership to other nodes. Below half of it, the " +
+			"node also stops replicating.", validate: validateNonNegativeInt},
+	{Name: "disk.free.min.percent", Group: "Disk", Default: "5",
+		Doc: "Minimum free space as a percentage of the data.dir file system. The larger of this " +
+			"threshold and disk.free.min.bytes applies.", validate: validatePercent},
+	{Name: "disk.ballast.bytes", Group: "Disk", Default: "67108864",
+		Doc: "Size in bytes of a ballast file that reserves disk space. The file is deleted if the " +
+			"disk is too full for the node to start. 0 disables it.", validate: validateNonNegativeInt},
+	{
+		Name:     "disk.slow.sync.threshold",
+		Group:    "Disk",
+		Default:  "1s",
+		Doc:      "Disk sync duration above which the node logs a slow sync warning.",
+		validate: validatePositiveDuration,
+	},
+	{Name: "disk.scrub.interval", Group: "Disk", Default: "1h",
+		Doc: "Interval between scrub passes, which read all stored data to detect corruption while " +
+			"other replicas can still repair it. 0s disables scrubbing.", validate: validateNonNegativeDuration},
+	{Name: "disk.scrub.bytes.per.second", Group: "Disk", Default: "4194304",
+		Doc: "Maximum disk read rate of the background corruption scan (scrub), in bytes per " +
+			"second. 0 means unlimited.", validate: validateNonNegativeInt},
+	{Name: "rebuild.bytes.per.second", Group: "Disk", Default: "67108864",
+		Doc: "Maximum rate at which this node sends log data to replicas that are being rebuilt on " +
+			"other nodes, in bytes per second.", validate: validatePositiveInt},
+	{Name: "memory", Group: "Process",
+		Doc: "Memory budget for requests, caches and the Go garbage collector, such as 2GiB or " +
+			"512MiB. GOMEMLIMIT overrides the garbage collector limit. Memory-mapped files are " +
+			"not counted. Defaults to one third of the machine or container memory.", validate: validateMemory},
+	{
+		Name:     "log.level",
+		Group:    "Process",
+		Default:  "info",
+		Doc:      "Minimum log level: debug, info, warn or error.",
+		validate: oneOf("debug", "info", "warn", "error"),
+	},
+	{
+		Name:     "log.format",
+		Group:    "Process",
+		Default:  "auto",
+		Doc:      "Log format: text, json or auto (text on a terminal, otherwise json).",
+		validate: oneOf("auto", "text", "json"),
+	},
+	{
+		Name:     "shutdown.timeout",
+		Group:    "Process",
+		Default:  "10s",
+		Doc:      "Maximum duration of a graceful shutdown, from SIGTERM to process exit.",
+		validate: validatePositiveDuration,
+	},
+	{Name: "metrics.allow.anonymous", Group: "Telemetry", Default: "false",
+		Doc: "Allow anonymous access to /metrics when an authorizer is configured. If false, " +
+			"access requires Describe on the cluster. Metrics expose topic, group and user names.",
+		validate: oneOf("true", "false"), ignoreCase: true},
+	{Name: "metrics.partitions", Group: "Telemetry", Default: "auto",
+		Doc: "Granularity of partition metrics: partitions, topics, off (one series per node) or " +
+			"auto (partitions for up to 1,000 replicas on the node, otherwise off).",
+		validate: oneOf("auto", "partitions", "topics", "off")},
+	{Name: "otlp.endpoint", Group: "Telemetry",
+		Doc: "URL of the OpenTelemetry collector that receives metrics and traces, such as " +
+			"http://localhost:4317. If empty, export is disabled. The standard variables for " +
+			"headers and certificates, such as OTEL_EXPORTER_OTLP_HEADERS, are supported.",
+		validate: httpURLValidator("http://localhost:4317 or https://collector:4317")},
+	{
+		Name:     "otlp.protocol",
+		Group:    "Telemetry",
+		Default:  "grpc",
+		Doc:      "OTLP export protocol: grpc or http (protobuf).",
+		validate: oneOf("grpc", "http"),
+	},
+	{
+		Name:     "otlp.metrics.interval",
+		Group:    "Telemetry",
+		Default:  "15s",
+		Doc:      "Interval between OTLP metric exports.",
+		validate: validatePositiveDuration,
+	},
+	{Name: "trace.ratio", Group: "Telemetry", Default: "0",
+		Doc: "Fraction of record batches without a trace context to sample for tracing, from 0 to " +
+			"1. A traceparent header in the first record of a batch always takes precedence. " +
+			"Requires otlp.endpoint.", validate: validateRatio},
+	{
+		Name:  "auto.create.topics.enable",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Automatically create a topic when a client requests a topic that does not exist.",
+	},
 	{Name: "num.partitions", Group: "Kafka", Kafka: true, Doc: "Default number of partitions for new topics."},
-	{Name: "default.replication.factor", Group: "Kafka", Kafka: true, Doc: "Default replication factor for new topics."},
-	{Name: "offsets.topic.num.partitions", Group: "Kafka", Kafka: true, Doc: "Number of partitions in the __consumer_offsets topic."},
-	{Name: "group.initial.rebalance.delay.ms", Group: "Kafka", Kafka: true, Doc: "Time in milliseconds that a new consumer group waits for more members before its first rebalance."},
-	{Name: "message.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum record batch size in bytes. Must not exceed 33554408."},
+	{
+		Name:  "default.replication.factor",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Default replication factor for new topics.",
+	},
+	{
+		Name:  "offsets.topic.num.partitions",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Number of partitions in the __consumer_offsets topic.",
+	},
+	{
+		Name:  "group.initial.rebalance.delay.ms",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Time in milliseconds that a new consumer group waits for more members before its first rebalance.",
+	},
+	{
+		Name:  "message.max.bytes",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Maximum record batch size in bytes. Must not exceed 33554408.",
+	},
 	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
-	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true, Doc: "Set to org.apache.kafka.metadata.authorizer.StandardAuthorizer to enforce ACLs. If " +
-		"empty, all operations are allowed. Must be the same on every node."},
-	{Name: "super.users", Group: "Kafka", Kafka: true, Doc: "Semicolon-separated principals that bypass ACL checks, such as " +
-		"User:admin;User:CN=ops,O=acme. Applies only with an authorizer."},
-	{Name: "allow.everyone.if.no.acl.found", Group: "Kafka", Kafka: true, Doc: "Allow all operations on a resource that has no matching ACL. Applies only with an authorizer."},
+	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true,
+		Doc: "Set to org.apache.kafka.metadata.authorizer.StandardAuthorizer to enforce ACLs. If " +
+			"empty, all operations are allowed. Must be the same on every node."},
+	{Name: "super.users", Group: "Kafka", Kafka: true,
+		Doc: "Semicolon-separated principals that bypass ACL checks, such as " +
+			"User:admin;User:CN=ops,O=acme. Applies only with an authorizer."},
+	{
+		Name:  "allow.everyone.if.no.acl.found",
+		Group: "Kafka",
+		Kafka: true,
+		Doc:   "Allow all operations on a resource that has no matching ACL. Applies only with an authorizer.",
+	},
 }
 
 // DeprecatedNames maps former setting names to their replacements. The former names are still

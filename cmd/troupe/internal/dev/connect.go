@@ -19,7 +19,12 @@ type SecureEndpoint struct {
 
 // endpoint returns the connection details for the given secure listener addresses.
 func (s *Credentials) endpoint(addresses []string) SecureEndpoint {
-	d := SecureEndpoint{Bootstrap: strings.Join(addresses, ","), Protocol: s.options.Protocol(), Java: s.path(javaFile), Librdkafka: s.path(rdkafkaFile)}
+	d := SecureEndpoint{
+		Bootstrap:  strings.Join(addresses, ","),
+		Protocol:   s.options.Protocol(),
+		Java:       s.path(javaFile),
+		Librdkafka: s.path(rdkafkaFile),
+	}
 	if s.options.TLS {
 		d.CAFile = s.path(caFile)
 	}
@@ -52,7 +57,9 @@ func (d SecureEndpoint) clientConfigs() (java, rdkafka string) {
 		rdkafka += fmt.Sprintf("ssl.ca.location=%s\n", d.CAFile)
 	}
 	if d.User != "" {
-		java += fmt.Sprintf("sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";\n", d.User, d.Password)
+		java += fmt.Sprintf(
+			"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=\"%s\" password=\"%s\";\n",
+			d.User, d.Password)
 		// Before 2.6.1, as in Debian's kcat, librdkafka repeats its nonce and cannot log in by SCRAM.
 		rdkafka += fmt.Sprintf("sasl.mechanism=PLAIN\nsasl.username=%s\nsasl.password=%s\n", d.User, d.Password)
 	}
@@ -73,7 +80,8 @@ func (s *Credentials) connectionHelp(d SecureEndpoint) string {
 		franz += fmt.Sprintf(", // pool: %s\n              kgo.DialTLSConfig(&tls.Config{RootCAs: pool})", d.CAFile)
 	}
 	if s.options.SASL {
-		franz += fmt.Sprintf(",\n              kgo.SASL(scram.Auth{User: %q, Pass: password}.AsSha512Mechanism())", d.User)
+		franz += fmt.Sprintf(",\n              kgo.SASL(scram.Auth{User: %q, Pass: password}.AsSha512Mechanism())",
+			d.User)
 	}
 	text := fmt.Sprintf(`
 Connect with %s at %s (each node's port +%d%s):
@@ -83,7 +91,8 @@ Connect with %s at %s (each node's port +%d%s):
   franz-go:   %[7]s
 `, with, d.Bootstrap, securePortOffset, users, d.Java, d.Librdkafka, franz)
 	if s.options.ACLs {
-		text += fmt.Sprintf(`The plaintext listeners accept only local connections and have full access. To restrict a resource to a user, create an ACL:
+		text += fmt.Sprintf(
+			`The plaintext listeners accept only local connections and have full access. To restrict a resource to a user, create an ACL:
   troupe acl create --allow %s --operation all --topic greetings
 `, d.User)
 	}

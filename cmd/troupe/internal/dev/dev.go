@@ -67,7 +67,8 @@ const (
 func (n Node) ServerArgs() []string {
 	listener := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", n.Port)
 	args := []string{
-		"dev", "node", fmt.Sprintf("--node.id=%d", n.ID), "--listeners=" + listener, "--advertised.listeners=" + listener,
+		"dev", "node", fmt.Sprintf("--node.id=%d", n.ID), "--listeners=" + listener,
+		"--advertised.listeners=" + listener,
 		"--data.dir=" + n.Dir, "--log.format=text",
 	}
 	if n.Peers != "" {
@@ -91,7 +92,8 @@ func (n Node) ServerArgs() []string {
 // devDefaults replace production defaults that are inconvenient in development. Options.Set and
 // environment variables override them.
 var devDefaults = []string{
-	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0", "replication.factor.clamp.enable=true",
+	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
+	"replication.factor.clamp.enable=true",
 	// The default of 5% would reserve tens of gigabytes on a laptop.
 	"disk.free.min.percent=0",
 }
@@ -110,7 +112,14 @@ func (o *Options) nodeConfigs() []Node {
 	all := make([]Node, o.Nodes)
 	for i := range all {
 		port := o.BasePort + portStride*i
-		all[i] = Node{ID: i + 1, Port: port, Dir: filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1)), Set: o.Set, Memory: o.Memory, Release: o.Release}
+		all[i] = Node{
+			ID:      i + 1,
+			Port:    port,
+			Dir:     filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1)),
+			Set:     o.Set,
+			Memory:  o.Memory,
+			Release: o.Release,
+		}
 		if o.Secure != nil {
 			all[i].Set = append(o.Secure.nodeSettings(port), o.Set...)
 		}
@@ -133,7 +142,9 @@ const (
 func checkPortRange(nodes []Node) error {
 	for _, n := range nodes {
 		if last := n.Port + portsPerNode - 1; n.Port < 1 || last > 65535 {
-			return fmt.Errorf("node %d requires ports %d to %d, outside the range 1 to 65535; choose a different --base-port", n.ID, n.Port, last)
+			return fmt.Errorf(
+				"node %d requires ports %d to %d, outside the range 1 to 65535; choose a different --base-port",
+				n.ID, n.Port, last)
 		}
 	}
 	return nil
@@ -171,7 +182,8 @@ func awaitReady(ctx context.Context, nodes []Node) error {
 }
 
 func isReady(ctx context.Context, n Node) bool {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/readyz", n.Port+httpPortOffset), nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d/readyz", n.Port+httpPortOffset), nil)
 	if err != nil {
 		return false
 	}

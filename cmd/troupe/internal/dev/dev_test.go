@@ -9,9 +9,14 @@ import (
 
 // Invalid ports are reported with a remedy before any node starts.
 func TestRunRejectsOutOfRangePorts(t *testing.T) {
-	for base, want := range map[int]string{0: "node 1 requires ports 0 to 5", 65523: "node 2 requires ports 65533 to 65538", 70000: "70000"} {
+	for base, want := range map[int]string{
+		0:     "node 1 requires ports 0 to 5",
+		65523: "node 2 requires ports 65533 to 65538",
+		70000: "70000",
+	} {
 		err := Run(t.Context(), Options{Nodes: 3, BasePort: base}, nil)
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "--base-port") || strings.Contains(err.Error(), "unavailable") {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "--base-port") ||
+			strings.Contains(err.Error(), "unavailable") {
 			t.Errorf("--base-port %d: %v", base, err)
 		}
 	}
@@ -64,7 +69,8 @@ func TestParseTopics(t *testing.T) {
 // User settings override the development defaults.
 func TestDevDefaultsCanBeOverridden(t *testing.T) {
 	args := Node{Set: []string{"group.initial.rebalance.delay.ms=7"}}.ServerArgs()
-	defaultIndex, overrideIndex := slices.Index(args, "--set=group.initial.rebalance.delay.ms=0"), slices.Index(args, "--set=group.initial.rebalance.delay.ms=7")
+	defaultIndex, overrideIndex := slices.Index(args, "--set=group.initial.rebalance.delay.ms=0"),
+		slices.Index(args, "--set=group.initial.rebalance.delay.ms=7")
 	if defaultIndex < 0 || overrideIndex < defaultIndex {
 		t.Errorf("%q", args)
 	}

@@ -213,7 +213,8 @@ func forwardFault(name string) func(*cluster, Node, url.Values) error {
 
 // postFault sends a fault injection request to the node.
 func (n Node) postFault(ctx context.Context, name string, q url.Values) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("http://127.0.0.1:%d/dev/%s?%s", n.Port+httpPortOffset, name, q.Encode()), nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		fmt.Sprintf("http://127.0.0.1:%d/dev/%s?%s", n.Port+httpPortOffset, name, q.Encode()), nil)
 	if err != nil {
 		return err
 	}

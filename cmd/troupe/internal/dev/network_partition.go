@@ -52,7 +52,10 @@ func (c *cluster) partitionNode(n Node, q url.Values) error {
 
 // setBlocked blocks or unblocks traffic between n and peers, and notifies all nodes.
 func (c *cluster) setBlocked(n Node, peers []Node, blocked bool) error {
-	if err := c.runOnEventLoop(func() error { c.blocked.set(n, peers, blocked); return nil }); err != nil {
+	if err := c.runOnEventLoop(func() error {
+		c.blocked.set(n, peers, blocked)
+		return nil
+	}); err != nil {
 		return err
 	}
 	return c.pushBlockedPeers(c.nodes...)

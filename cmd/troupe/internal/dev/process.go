@@ -80,7 +80,8 @@ func (c *nodeProcess) exitStatus() string {
 func (c *nodeProcess) exitError() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return fmt.Errorf("node %d exited unexpectedly (%s); last output:\n%s", c.node.ID, c.exitStatus(), strings.Join(c.recentLines, "\n"))
+	return fmt.Errorf("node %d exited unexpectedly (%s); last output:\n%s",
+		c.node.ID, c.exitStatus(), strings.Join(c.recentLines, "\n"))
 }
 
 // hasExited reports whether the process has exited.
@@ -109,7 +110,8 @@ func (c *nodeProcess) setPaused(paused bool) error {
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(pauseTimeout); c.paused.Load() && isRunning(c.cmd.Process.Pid) && time.Now().Before(end); {
+	for end := time.Now().Add(pauseTimeout); c.paused.Load() && isRunning(c.cmd.Process.Pid) &&
+		time.Now().Before(end); {
 		<-tick.C
 	}
 	return nil

@@ -27,7 +27,10 @@ type NodeInfo struct {
 func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 	for _, n := range nodes {
 		l.Brokers = append(l.Brokers, n.kafkaAddress())
-		l.Nodes = append(l.Nodes, NodeInfo{n.ID, n.kafkaAddress(), fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset), c.children[n.ID].cmd.Process.Pid})
+		l.Nodes = append(l.Nodes, NodeInfo{
+			n.ID, n.kafkaAddress(), fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset),
+			c.children[n.ID].cmd.Process.Pid,
+		})
 	}
 	l.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
@@ -57,7 +60,8 @@ func (c *cluster) announceReady(nodes []Node, elapsed time.Duration) error {
 func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 	var table []string
 	for _, n := range l.Nodes {
-		table = append(table, fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
+		table = append(table,
+			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
 	first, quickStart := l.Brokers[0], ""
 	if c.options.FirstMessage != nil {

@@ -67,9 +67,18 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 		return err
 	}
 	c := &cluster{
-		options: o, nodes: nodes, blocked: blockedPeers{}, out: &logMux{w: o.Out, color: o.Color},
-		died: make(chan *nodeProcess, len(nodes)), restartDue: make(chan Node, len(nodes)), children: map[int]*nodeProcess{}, backoffs: map[int]restartBackoff{},
-		down: map[int]bool{}, context: ctx, requests: make(chan func()), done: make(chan struct{}),
+		options:    o,
+		nodes:      nodes,
+		blocked:    blockedPeers{},
+		out:        &logMux{w: o.Out, color: o.Color},
+		died:       make(chan *nodeProcess, len(nodes)),
+		restartDue: make(chan Node, len(nodes)),
+		children:   map[int]*nodeProcess{},
+		backoffs:   map[int]restartBackoff{},
+		down:       map[int]bool{},
+		context:    ctx,
+		requests:   make(chan func()),
+		done:       make(chan struct{}),
 	}
 	defer c.killAll()
 	defer close(c.done)

@@ -20,7 +20,8 @@ func TestPauseWaitsForProcessToStop(t *testing.T) {
 		if err := c.setPaused(true); err != nil {
 			t.Fatal(err)
 		}
-		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.cmd.Process.Pid)); !bytes.Contains(stat, []byte(") T ")) {
+		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.cmd.Process.Pid)); !bytes.Contains(stat,
+			[]byte(") T ")) {
 			t.Fatalf("round %d: process is still running: %.20s, %v", round, stat, err)
 		}
 		if err := c.setPaused(false); err != nil {

@@ -82,7 +82,9 @@ func (s *Credentials) generate() error {
 	if err != nil {
 		return err
 	}
-	certificate, key, err := authority.Issue(certs.Request{Name: "broker", Hosts: []string{"localhost", "127.0.0.1", "::1"}})
+	certificate, key, err := authority.Issue(certs.Request{
+		Name: "broker", Hosts: []string{"localhost", "127.0.0.1", "::1"},
+	})
 	if err != nil {
 		return err
 	}
@@ -109,13 +111,15 @@ func (s *Credentials) generate() error {
 
 // nodeSettings returns the name=value security settings for the node with the given Kafka port.
 func (s *Credentials) nodeSettings(port int) []string {
-	listeners := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,%s://127.0.0.1:%d", port, s.options.Protocol(), port+securePortOffset)
+	listeners := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,%s://127.0.0.1:%d", port, s.options.Protocol(),
+		port+securePortOffset)
 	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
 	if s.options.TLS {
 		all = append(all, "ssl.keystore.location="+s.path(nodeFile))
 	}
 	if s.options.SASL {
-		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN", "sasl.scram.first.users.file="+s.path(usersFile))
+		all = append(all, "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
+			"sasl.scram.first.users.file="+s.path(usersFile))
 	}
 	if s.options.ACLs {
 		all = append(all, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

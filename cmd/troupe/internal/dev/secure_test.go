@@ -24,7 +24,9 @@ func TestCredentialsPersistedAndPrivate(t *testing.T) {
 		name, value, _ := strings.Cut(set, "=")
 		settings[name] = value
 	}
-	if _, err := authn.New(authn.Options{Listeners: []string{"PLAINTEXT", "SASL_SSL"}, Settings: settings}); err != nil {
+	if _, err := authn.New(authn.Options{
+		Listeners: []string{"PLAINTEXT", "SASL_SSL"}, Settings: settings,
+	}); err != nil {
 		t.Error(err)
 	}
 	help, err := s.WriteClientConfigs(9092)
@@ -52,7 +54,8 @@ func TestClientConfigMatchesSecurityOptions(t *testing.T) {
 	}{
 		{SecurityOptions{TLS: true}, "SSL", []string{"ssl.ca.location"}, []string{"sasl", "password"}},
 		{SecurityOptions{SASL: true}, "SASL_PLAINTEXT", []string{"sasl.username"}, []string{"ssl", "TLS"}},
-		{SecurityOptions{TLS: true, SASL: true}, "SASL_SSL", []string{"sasl.username", "ssl.ca.location"}, []string{"ACL"}},
+		{SecurityOptions{TLS: true, SASL: true}, "SASL_SSL", []string{"sasl.username", "ssl.ca.location"},
+			[]string{"ACL"}},
 	} {
 		s, err := LoadOrCreateCredentials(dir, c.options)
 		if err != nil {

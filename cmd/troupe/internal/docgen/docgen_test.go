@@ -13,7 +13,12 @@ import (
 func newTestRoot() *cobra.Command {
 	root := &cobra.Command{Use: "troupe", Short: "A broker"}
 	topic := &cobra.Command{Use: "topic", Short: "Topics"}
-	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List them", Run: func(*cobra.Command, []string) {}}
+	list := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List them",
+		Run:     func(*cobra.Command, []string) {},
+	}
 	list.Flags().IntP("count", "n", 7, "number of topics")
 	secret := &cobra.Command{Use: "secret", Hidden: true, Run: func(*cobra.Command, []string) {}}
 	topic.AddCommand(list, secret)
@@ -38,7 +43,8 @@ func TestTree(t *testing.T) {
 		if noun.Name != "topic" {
 			continue
 		}
-		if len(noun.Commands) != 1 || noun.Commands[0].Aliases[0] != "ls" || noun.Commands[0].Flags[0] != (flagInfo{"count", "n", "int", "7", "number of topics"}) {
+		if len(noun.Commands) != 1 || noun.Commands[0].Aliases[0] != "ls" ||
+			noun.Commands[0].Flags[0] != (flagInfo{"count", "n", "int", "7", "number of topics"}) {
 			t.Errorf("%+v", noun)
 		}
 		return

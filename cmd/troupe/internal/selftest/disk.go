@@ -45,7 +45,8 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	}
 	var latencies []time.Duration
 	small := make([]byte, syncBytes)
-	for end := time.Now().Add(maxDiskTestDuration); len(latencies) < maxSyncs && time.Now().Before(end) && ctx.Err() == nil; {
+	for end := time.Now().Add(maxDiskTestDuration); len(latencies) < maxSyncs && time.Now().Before(end) &&
+		ctx.Err() == nil; {
 		begin := time.Now()
 		if _, err = f.Write(small); err == nil {
 			err = f.Sync()
@@ -60,8 +61,9 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	}
 	sync := latencyResult("disk-sync", dir, latencies, maxMedianSyncLatency)
 	if latencies[len(latencies)/2] < minPlausibleSyncLatency {
-		sync.Result, sync.Measured = "slow", sync.Measured+"; the storage appears to be in memory or to ignore fsync, so a power failure would "+
-			"lose acknowledged writes"
+		sync.Result, sync.Measured =
+			"slow", sync.Measured+"; the storage appears to be in memory or to ignore fsync, so a power failure would "+
+				"lose acknowledged writes"
 	}
 	return []Result{sync, measureWriteThroughput(ctx, f, dir)}
 }
@@ -77,7 +79,10 @@ func hasSpaceForTest(r storage.DiskSpace) bool {
 
 func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result {
 	if !hasSpaceForTest(files.DiskSpace(dir)) {
-		return Result{"disk-write", dir, "not tested", "insufficient free space: the test could cause a node on this disk to reject writes"}
+		return Result{
+			"disk-write", dir, "not tested",
+			"insufficient free space: the test could cause a node on this disk to reject writes",
+		}
 	}
 	large, written, begin := make([]byte, bulkWrite), 0, time.Now()
 	for written < bulkBytes && time.Since(begin) < maxDiskTestDuration && ctx.Err() == nil {

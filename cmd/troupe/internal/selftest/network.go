@@ -28,10 +28,11 @@ func CheckNetwork(ctx context.Context, client *kgo.Client) (all []Result) {
 		return []Result{failedResult("network", "cluster", err)}
 	}
 	for _, b := range brokers {
-		all = append(all, measureRTT(ctx, fmt.Sprintf("broker %d at %s:%d", b.NodeID, b.Host, b.Port), func(ctx context.Context) error {
-			_, err := client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
-			return err
-		}))
+		all = append(all, measureRTT(ctx, fmt.Sprintf("broker %d at %s:%d", b.NodeID, b.Host, b.Port),
+			func(ctx context.Context) error {
+				_, err := client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+				return err
+			}))
 	}
 	return all
 }
@@ -44,7 +45,8 @@ func measureRTT(ctx context.Context, name string, probe func(context.Context) er
 	for i := range numProbes + 1 {
 		begin := time.Now()
 		if err := probe(ctx); ctx.Err() != nil {
-			return failedResult("network", name, fmt.Errorf("received only %d of %d responses within %v", i, numProbes+1, brokerTimeout))
+			return failedResult("network", name,
+				fmt.Errorf("received only %d of %d responses within %v", i, numProbes+1, brokerTimeout))
 		} else if err != nil {
 			return failedResult("network", name, err)
 		}

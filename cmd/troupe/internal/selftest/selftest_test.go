@@ -14,7 +14,13 @@ import (
 // The reported clock skew is a lower bound.
 func TestClock(t *testing.T) {
 	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
-	for skew, want := range map[time.Duration]string{0: "good", 900 * time.Millisecond: "good", time.Second: "good", 4 * time.Second: "failed", -4 * time.Second: "failed"} {
+	for skew, want := range map[time.Duration]string{
+		0:                      "good",
+		900 * time.Millisecond: "good",
+		time.Second:            "good",
+		4 * time.Second:        "failed",
+		-4 * time.Second:       "failed",
+	} {
 		header := http.Header{"Date": {now.Add(skew).Format(http.TimeFormat)}}
 		if got := CheckClock("n", now, now.Add(10*time.Millisecond), header); got.Result != want {
 			t.Errorf("skew %v: got %+v, want %s", skew, got, want)

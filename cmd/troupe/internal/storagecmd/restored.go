@@ -21,7 +21,11 @@ func MarkRestored(dir string, out io.Writer) error {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
 	var fatalErr error
-	s, err := wal.Open(badger.Options{Dir: storeDir, Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatalErr = err }})
+	s, err := wal.Open(badger.Options{
+		Dir:    storeDir,
+		Logger: slog.New(slog.DiscardHandler),
+		Fatal:  func(err error) { fatalErr = err },
+	})
 	if err != nil {
 		return err
 	}
@@ -29,6 +33,7 @@ func MarkRestored(dir string, out io.Writer) error {
 	if err := errors.Join(err, fatalErr, s.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Marked %s as restored for node %d. Mark every node's data directory before you start any node.\n", dir, n.NodeID)
+	fmt.Fprintf(out, "Marked %s as restored for node %d. Mark every node's data directory before you start any node.\n",
+		dir, n.NodeID)
 	return nil
 }

@@ -34,7 +34,8 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
 	for _, e := range badger.ListQuarantined(storeDir) {
-		fmt.Fprintf(r.Out, "unused store quarantined on %s: %s, %s: %s\n", e.At.UTC().Format(time.DateTime), e.Dir, formatBytes(e.Bytes), e.Cause)
+		fmt.Fprintf(r.Out, "unused store quarantined on %s: %s, %s: %s\n",
+			e.At.UTC().Format(time.DateTime), e.Dir, formatBytes(e.Bytes), e.Cause)
 	}
 	s, err := wal.Inspect(storeDir)
 	if u := (*store.UnreadableError)(nil); errors.As(err, &u) {
@@ -115,7 +116,8 @@ func (r *Report) printReplica(p *store.ReplicaReport) {
 	case p.IsIntact() && p.Last < p.First:
 		fmt.Fprintf(r.Out, "%s: empty log after entry %d, checkpoint at %d: OK\n", name, p.Last, p.Checkpoint)
 	case p.IsIntact():
-		fmt.Fprintf(r.Out, "%s: entries %d to %d, %s, checkpoint at %d: OK\n", name, p.First, p.Last, formatBytes(p.Bytes), p.Checkpoint)
+		fmt.Fprintf(r.Out, "%s: entries %d to %d, %s, checkpoint at %d: OK\n",
+			name, p.First, p.Last, formatBytes(p.Bytes), p.Checkpoint)
 	default:
 		r.corrupt++
 		fmt.Fprintf(r.Out, "%s: CORRUPT\n", name)
@@ -130,9 +132,11 @@ func (r *Report) printSummary(e httpapi.StoreVersions) error {
 	if e.Floor == 0 {
 		floor = fmt.Sprintf("minimum expected store transaction unknown, current %d", e.Durable)
 	}
-	fmt.Fprintf(r.Out, "%d replicas, %d entries, %s read and checked for length and checksum errors; %s\n", r.replicas, r.entries, formatBytes(r.bytes), floor)
+	fmt.Fprintf(r.Out, "%d replicas, %d entries, %s read and checked for length and checksum errors; %s\n",
+		r.replicas, r.entries, formatBytes(r.bytes), floor)
 	if r.corrupt > 0 {
-		return fmt.Errorf("%w: %d of %d replicas are corrupt and remain offline until they are replaced", ErrCorrupt, r.corrupt, r.replicas)
+		return fmt.Errorf("%w: %d of %d replicas are corrupt and remain offline until they are replaced",
+			ErrCorrupt, r.corrupt, r.replicas)
 	}
 	return nil
 }

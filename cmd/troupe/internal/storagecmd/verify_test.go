@@ -25,7 +25,13 @@ func testAppends() []store.Append {
 	for r := store.ReplicaID(1); r <= 2; r++ {
 		start := store.Position{Index: 10, Term: 5}
 		a := store.Append{
-			State:      store.State{RaftGroup: 7, Replica: r, Term: 5, Start: start, Last: store.Position{Index: 60, Term: 5}},
+			State: store.State{
+				RaftGroup: 7,
+				Replica:   r,
+				Term:      5,
+				Start:     start,
+				Last:      store.Position{Index: 60, Term: 5},
+			},
 			Checkpoint: &store.Checkpoint{Position: start, Conf: &raftpb.ConfState{Voters: []uint64{1}}},
 		}
 		for i := uint64(11); i <= 60; i++ {
@@ -87,10 +93,12 @@ func TestVerifyOfflineReportsCorruption(t *testing.T) {
 	}
 	var out bytes.Buffer
 	err = VerifyOffline(t.Context(), dir, &Report{Out: &out, Progress: &out})
-	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "replica 2") || !strings.Contains(out.String(), "CORRUPT") {
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "replica 2") ||
+		!strings.Contains(out.String(), "CORRUPT") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	if err := VerifyOffline(t.Context(), t.TempDir(), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrCorrupt) {
+	if err := VerifyOffline(t.Context(), t.TempDir(), &Report{Out: &out, Progress: &out}); err == nil ||
+		errors.Is(err, ErrCorrupt) {
 		t.Fatalf("empty directory: got %v, want an error other than ErrCorrupt", err)
 	}
 }
@@ -113,11 +121,13 @@ func TestVerifyOnline(t *testing.T) {
 	s.CorruptEntry(1, 33)
 	out.Reset()
 	err := ReadOnlineResults(response(), &Report{Out: &out, Progress: &out})
-	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "entry 20 ") || !strings.Contains(out.String(), "entry 33 ") ||
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(out.String(), "entry 20 ") ||
+		!strings.Contains(out.String(), "entry 33 ") ||
 		!strings.Contains(out.String(), "replica 2 of Raft group 7: entries 11 to 60") {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	if err := ReadOnlineResults(io.LimitReader(response(), 100), &Report{Out: &out, Progress: &out}); err == nil || errors.Is(err, ErrCorrupt) {
+	if err := ReadOnlineResults(io.LimitReader(response(), 100), &Report{Out: &out, Progress: &out}); err == nil ||
+		errors.Is(err, ErrCorrupt) {
 		t.Fatalf("truncated response: got %v, want an error other than ErrCorrupt", err)
 	}
 }
@@ -135,8 +145,12 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	s := open()
 	initialMembers := map[store.NodeID]uint64{1: 10, 2: 20}
 	abandoned := store.Node{
-		NodeID: 2, Incarnation: 21, RetiredIncarnation: 20, RetiredBootstrapMembers: initialMembers, Run: store.Run{Incarnation: 21, Number: 3},
-		Peers: map[store.NodeID]store.Run{1: {Incarnation: 10, Number: 7, DurableVersion: 99}},
+		NodeID:                  2,
+		Incarnation:             21,
+		RetiredIncarnation:      20,
+		RetiredBootstrapMembers: initialMembers,
+		Run:                     store.Run{Incarnation: 21, Number: 3},
+		Peers:                   map[store.NodeID]store.Run{1: {Incarnation: 10, Number: 7, DurableVersion: 99}},
 	}
 	if err := errors.Join(s.WriteNode(abandoned), s.Close()); err != nil {
 		t.Fatal(err)
@@ -160,7 +174,8 @@ func TestMarkRestoredRecoversIncarnation(t *testing.T) {
 	if !n.Rewound || len(states) != 2 {
 		t.Errorf("got %d replicas and rewound=%v, want 2 and true", len(states), n.Rewound)
 	}
-	if n.Incarnation != 20 || n.RetiredIncarnation != 0 || !maps.Equal(n.BootstrapMembers, initialMembers) || len(n.Peers)+len(n.RetiredBootstrapMembers) > 0 {
+	if n.Incarnation != 20 || n.RetiredIncarnation != 0 || !maps.Equal(n.BootstrapMembers, initialMembers) ||
+		len(n.Peers)+len(n.RetiredBootstrapMembers) > 0 {
 		t.Errorf("unexpected node record: %+v", n)
 	}
 	if err := MarkRestored(t.TempDir(), &out); err == nil {

@@ -31,8 +31,9 @@ type Client struct {
 // AddFlags registers the common connection flags.
 func (s *Client) AddFlags(f *pflag.FlagSet) {
 	s.flags = f
-	f.StringVar(&s.Servers, "bootstrap-server", "", "comma-separated broker host:port addresses (default: the bootstrap.servers property, "+
-		"then the profile or TROUPE_BROKERS)")
+	f.StringVar(&s.Servers,
+		"bootstrap-server", "", "comma-separated broker host:port addresses (default: the bootstrap.servers property, "+
+			"then the profile or TROUPE_BROKERS)")
 	f.StringVar(&s.File, "command-config", "", "Java client properties file; certificates must be in PEM format")
 	f.StringArrayVar(&s.property, "command-property", nil, "client property as name=value; overrides --command-config")
 }
@@ -67,7 +68,8 @@ var renamedProperties = map[string]string{
 
 // connectionProperties lists the connection properties that are passed through unchanged.
 var connectionProperties = []string{
-	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token", "client.id",
+	"security.protocol", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.tokenauth", "sasl.oauthbearer.token",
+	"client.id",
 	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "enable.ssl.certificate.verification",
 }
 
@@ -124,7 +126,9 @@ func (s *Client) rejectEmptyConnectionFlags() (err error) {
 		return nil
 	}
 	s.flags.Visit(func(f *pflag.Flag) {
-		selectsCluster := slices.Contains([]string{"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config"}, f.Name)
+		selectsCluster := slices.Contains([]string{
+			"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config",
+		}, f.Name)
 		if selectsCluster && f.Value.String() == "" {
 			err = cli.Usagef("--%s is empty: check for an unset shell variable", f.Name)
 		}
@@ -160,8 +164,9 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 			set = append(set, credentials...)
 		case renamedProperties[name] != "":
 			if kind := strings.ToUpper(java[strings.TrimSuffix(name, "location")+"type"]); kind != "" && kind != "PEM" {
-				return nil, fmt.Errorf("%s is an unsupported %s store: convert it to PEM (keytool -exportcert -rfc, or "+
-					"openssl pkcs12) and set %s", name, kind, renamedProperties[name])
+				return nil, fmt.Errorf(
+					"%s is an unsupported %s store: convert it to PEM (keytool -exportcert -rfc, or "+
+						"openssl pkcs12) and set %s", name, kind, renamedProperties[name])
 			}
 			set = append(set, renamedProperties[name]+"="+value)
 		case name == "ssl.endpoint.identification.algorithm" && value == "":
@@ -186,7 +191,8 @@ func credentialsFromJAAS(text string) ([]string, error) {
 		found = modules[0].Options
 	}
 	if found["username"] == "" {
-		return nil, fmt.Errorf("sasl.jaas.config has no username: only login modules with username and password are supported")
+		return nil, fmt.Errorf(
+			"sasl.jaas.config has no username: only login modules with username and password are supported")
 	}
 	set := []string{"sasl.username=" + found["username"], "sasl.password=" + found["password"]}
 	if token := found["tokenauth"]; token != "" {

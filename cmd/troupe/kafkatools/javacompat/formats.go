@@ -41,7 +41,8 @@ func ConvertISODuration(iso string) (string, error) {
 		seconds += n * unit.Seconds()
 	}
 	if seconds > maxDays*24*time.Hour.Seconds() {
-		return "", fmt.Errorf("--by-duration must not exceed P%dD, got %q; use --to-earliest for the oldest record", maxDays, iso)
+		return "", fmt.Errorf("--by-duration must not exceed P%dD, got %q; use --to-earliest for the oldest record",
+			maxDays, iso)
 	}
 	return (time.Duration(seconds) * time.Second).String(), nil
 }
@@ -89,6 +90,14 @@ func dateNumber(t time.Time, field string) (n int, ok bool) {
 	if field == "yy" {
 		return t.Year() % 100, true
 	}
-	n, ok = map[byte]int{'y': t.Year(), 'M': int(t.Month()), 'd': t.Day(), 'H': t.Hour(), 'm': t.Minute(), 's': t.Second(), 'S': t.Nanosecond() / 1e6}[field[0]]
+	n, ok = map[byte]int{
+		'y': t.Year(),
+		'M': int(t.Month()),
+		'd': t.Day(),
+		'H': t.Hour(),
+		'm': t.Minute(),
+		's': t.Second(),
+		'S': t.Nanosecond() / 1e6,
+	}[field[0]]
 	return n, ok && !strings.HasPrefix(field, "MMM") // the month's name
 }

@@ -84,7 +84,8 @@ func enumSetting[T any](o *Options, name, defaultValue string, all map[string]T)
 			return meant
 		}
 	}
-	o.err = errors.Join(o.err, fmt.Errorf("%s must be one of %s, got %q", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "), text))
+	o.err = errors.Join(o.err,
+		fmt.Errorf("%s must be one of %s, got %q", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "), text))
 	return all[defaultValue]
 }
 
@@ -95,7 +96,8 @@ func (o *Options) Check(notes io.Writer) error {
 		return cli.UsageError(o.err)
 	}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
-		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") ||
+			strings.HasPrefix(name, "sasl.")
 	})
 	if unread = append(unread, o.overridden...); len(unread) > 0 {
 		fmt.Fprintf(notes, "ignored properties: %s\n", cli.Sanitize(strings.Join(unread, ", ")))
@@ -142,22 +144,31 @@ var codecs = map[string]kgo.CompressionCodec{
 
 // ackOpts returns the acknowledgement, retry, idempotence and transaction options.
 func (o *Options) ackOpts() []kgo.Opt {
-	acks := enumSetting(o, "acks", "all", map[string]kgo.Acks{"all": kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck()})
+	acks := enumSetting(o, "acks", "all", map[string]kgo.Acks{
+		"all": kgo.AllISRAcks(),
+		"-1":  kgo.AllISRAcks(),
+		"1":   kgo.LeaderAck(),
+		"0":   kgo.NoAck(),
+	})
 	retries := o.intSetting("retries", math.MaxInt32, 0, math.MaxInt32)
 	canBeIdempotent := acks == kgo.AllISRAcks() && retries > 0
-	idempotent := enumSetting(o, "enable.idempotence", strconv.FormatBool(canBeIdempotent), map[string]bool{"true": true, "false": false})
+	idempotent := enumSetting(o, "enable.idempotence", strconv.FormatBool(canBeIdempotent),
+		map[string]bool{"true": true, "false": false})
 	id := o.Get("transactional.id")
 	all := []kgo.Opt{kgo.RequiredAcks(acks), kgo.RecordRetries(retries)}
 	switch {
 	case idempotent && !canBeIdempotent, id != "" && !idempotent:
-		o.err = errors.Join(o.err, errors.New("transactions require enable.idempotence, which requires acks=all and retries > 0"))
+		o.err = errors.Join(o.err,
+			errors.New("transactions require enable.idempotence, which requires acks=all and retries > 0"))
 	case id != "":
-		all = append(all, kgo.TransactionalID(id), kgo.TransactionTimeout(o.durationSetting("transaction.timeout.ms", 60_000, 1, math.MaxInt32)))
+		all = append(all, kgo.TransactionalID(id),
+			kgo.TransactionTimeout(o.durationSetting("transaction.timeout.ms", 60_000, 1, math.MaxInt32)))
 	case idempotent:
 		// otherwise the client can block indefinitely
 		all = append(all, kgo.AllowIdempotentProduceCancellation())
 	default:
-		all = append(all, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.intSetting("max.in.flight.requests.per.connection", 5, 1, 1000)))
+		all = append(all, kgo.DisableIdempotentWrite(),
+			kgo.MaxProduceRequestsInflightPerBroker(o.intSetting("max.in.flight.requests.per.connection", 5, 1, 1000)))
 	}
 	return all
 }
@@ -169,29 +180,38 @@ func (o *Options) ConsumerOpts() []kgo.Opt {
 		kgo.FetchMaxBytes(int32(o.intSetting("fetch.max.bytes", 50<<20, 1, MaxBytes))),
 		kgo.FetchMaxPartitionBytes(int32(o.intSetting("max.partition.fetch.bytes", 1<<20, 1, MaxBytes))),
 		kgo.FetchMaxWait(max(o.durationSetting("fetch.max.wait.ms", 500, 0, math.MaxInt32), 10*time.Millisecond)),
-		kgo.FetchIsolationLevel(enumSetting(o, "isolation.level", "read_uncommitted", map[string]kgo.IsolationLevel{"read_uncommitted": kgo.ReadUncommitted(), "read_committed": kgo.ReadCommitted()})),
+		kgo.FetchIsolationLevel(enumSetting(o, "isolation.level", "read_uncommitted", map[string]kgo.IsolationLevel{
+			"read_uncommitted": kgo.ReadUncommitted(), "read_committed": kgo.ReadCommitted(),
+		})),
 		kgo.Rack(o.Get("client.rack")),
 	}
 }
 
 // GroupOpts returns the options for a consumer group member.
 func (o *Options) GroupOpts(group string) []kgo.Opt {
-	all := append(o.ConsumerOpts(), kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(enumSetting(o, "auto.offset.reset", "latest", map[string]kgo.Offset{
-		"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(), "none": kgo.NewOffset().AtCommitted(),
-	})))
+	all := append(o.ConsumerOpts(), kgo.ConsumerGroup(group),
+		kgo.ConsumeResetOffset(enumSetting(o, "auto.offset.reset", "latest", map[string]kgo.Offset{
+			"earliest": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(),
+			"none": kgo.NewOffset().AtCommitted(),
+		})))
 	if id := o.Get("group.instance.id"); id != "" {
 		all = append(all, kgo.InstanceID(id))
 	}
 	if enumSetting(o, "group.protocol", "classic", map[string]bool{"classic": false, "consumer": true}) {
-		return append(all, kgo.ServerSideBalancer(), kgo.Balancers(enumSetting(o, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{
-			"uniform": kgo.StickyBalancer(), "range": kgo.RangeBalancer(),
-		})))
+		return append(all, kgo.ServerSideBalancer(),
+			kgo.Balancers(enumSetting(o, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{
+				"uniform": kgo.StickyBalancer(), "range": kgo.RangeBalancer(),
+			})))
 	}
 	const classPrefix = "org.apache.kafka.clients.consumer."
 	session := o.durationSetting("session.timeout.ms", 45_000, 100, math.MaxInt32)
-	return append(all, kgo.SessionTimeout(session), kgo.HeartbeatInterval(min(o.durationSetting("heartbeat.interval.ms", 3000, 1, math.MaxInt32), session)),
-		kgo.Balancers(enumSetting(o, "partition.assignment.strategy", classPrefix+"RangeAssignor", map[string]kgo.GroupBalancer{
-			classPrefix + "RangeAssignor": kgo.RangeBalancer(), classPrefix + "RoundRobinAssignor": kgo.RoundRobinBalancer(),
-			classPrefix + "StickyAssignor": kgo.StickyBalancer(), classPrefix + "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
-		})))
+	return append(all, kgo.SessionTimeout(session),
+		kgo.HeartbeatInterval(min(o.durationSetting("heartbeat.interval.ms", 3000, 1, math.MaxInt32), session)),
+		kgo.Balancers(enumSetting(o, "partition.assignment.strategy", classPrefix+"RangeAssignor",
+			map[string]kgo.GroupBalancer{
+				classPrefix + "RangeAssignor":             kgo.RangeBalancer(),
+				classPrefix + "RoundRobinAssignor":        kgo.RoundRobinBalancer(),
+				classPrefix + "StickyAssignor":            kgo.StickyBalancer(),
+				classPrefix + "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
+			})))
 }

@@ -30,14 +30,16 @@ type consumer struct {
 func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 	o := &consumer{consumerBase: consumerBase{Client: j}}
 	c := &cobra.Command{
-		Use: "kafka-consumer-perf-test", Short: "Measure consumer throughput (compatible with kafka-consumer-perf-test.sh)",
+		Use:     "kafka-consumer-perf-test",
+		Short:   "Measure consumer throughput (compatible with kafka-consumer-perf-test.sh)",
 		Example: "  troupe kafka-consumer-perf-test --topic load --num-records 1000000",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
 	o.addFlags(c)
 	c.Flags().StringVar(&o.include, "include", "", "consume all topics matching this regular expression")
 	c.Flags().StringVar(&o.group, "group", "", "consumer group ID (default: a random ID)")
-	c.Flags().BoolVar(&o.latest, "from-latest", false, "start at the latest offset if the group has no committed offset")
+	c.Flags().BoolVar(&o.latest, "from-latest", false,
+		"start at the latest offset if the group has no committed offset")
 	c.MarkFlagsOneRequired("topic", "include")
 	c.MarkFlagsMutuallyExclusive("topic", "include")
 	return c
@@ -49,10 +51,13 @@ func (o *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	set.Override("auto.offset.reset", cli.IfElse(o.latest, "latest", "earliest"), cli.IfElse(o.latest, "--from-latest", "the lack of --from-latest"))
+	set.Override("auto.offset.reset", cli.IfElse(o.latest, "latest", "earliest"),
+		cli.IfElse(o.latest, "--from-latest", "the lack of --from-latest"))
 	set.Override("max.partition.fetch.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
-	all := append(set.GroupOpts(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))), kgo.DisableFetchCRCValidation(),
-		kgo.ClientID(cmp.Or(set.Get("client.id"), "perf-consumer-client")), kgo.OnPartitionsAssigned(o.rebalances.onAssigned), kgo.OnPartitionsRevoked(o.rebalances.onRevoked))
+	all := append(set.GroupOpts(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
+		kgo.DisableFetchCRCValidation(),
+		kgo.ClientID(cmp.Or(set.Get("client.id"), "perf-consumer-client")),
+		kgo.OnPartitionsAssigned(o.rebalances.onAssigned), kgo.OnPartitionsRevoked(o.rebalances.onRevoked))
 	if o.include == "" {
 		return append(all, kgo.ConsumeTopics(o.topic)), set.Check(c.ErrOrStderr())
 	}
@@ -74,8 +79,11 @@ func (o *consumer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
-	o.printHeader(cli.IfElse(o.detailed, "time, threadId", "start.time, end.time") + ", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
-	all, err := o.consume(ctx, k, start, func(all, window throughputCounter, now time.Time) { o.printStats(o.date(now)+", 0", all, window, now) })
+	o.printHeader(cli.IfElse(o.detailed, "time, threadId", "start.time, end.time") +
+		", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
+	all, err := o.consume(ctx, k, start, func(all, window throughputCounter, now time.Time) {
+		o.printStats(o.date(now)+", 0", all, window, now)
+	})
 	if err != nil {
 		return cli.CommandError(err)
 	}
@@ -94,7 +102,8 @@ func (o *consumer) printStats(when string, all, window throughputCounter, now ti
 	joining := min(o.rebalances.readAndReset(), elapsed)
 	mb, records := window.rates(elapsed)
 	fetchedMB, fetched := window.rates(elapsed - joining)
-	fmt.Fprintf(o.out, "%s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", when, all.mb(), mb, all.records, records, joining.Milliseconds(), (elapsed - joining).Milliseconds(), fetchedMB, fetched)
+	fmt.Fprintf(o.out, "%s, %.4f, %.4f, %d, %.4f, %d, %d, %.4f, %.4f\n", when, all.mb(), mb, all.records, records,
+		joining.Milliseconds(), (elapsed - joining).Milliseconds(), fetchedMB, fetched)
 }
 
 // rebalanceTimer accumulates the time spent waiting for partition assignments. It is safe for

@@ -36,7 +36,8 @@ func (r *consumerBase) addFlags(c *cobra.Command) {
 	f.Int64Var(&r.idleMS, "timeout", 10_000, "exit with code 1 if no record arrives for this many milliseconds")
 	f.BoolVar(&r.detailed, "show-detailed-stats", false, "print statistics for each --reporting-interval")
 	f.Int64Var(&r.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
-	f.StringVar(&r.dateFormat, "date-format", "yyyy-MM-dd HH:mm:ss:SSS", "timestamp format, as a Java SimpleDateFormat pattern")
+	f.StringVar(&r.dateFormat, "date-format", "yyyy-MM-dd HH:mm:ss:SSS",
+		"timestamp format, as a Java SimpleDateFormat pattern")
 	f.BoolVar(&r.hideHeader, "hide-header", false, "omit the column header")
 	f.StringVar(&r.File, "consumer.config", "", "alias for --command-config")
 }
@@ -48,8 +49,10 @@ func (r *consumerBase) options(c *cobra.Command) (o *javacompat.Options, err err
 		return nil, cli.Usagef("--date-format: %w", err)
 	}
 	o, err = r.Options()
-	return o, cmp.Or(err, checkFlagRange("num-records", r.records, 1, maxRecords), checkFlagRange("fetch-size", r.fetch, 1, javacompat.MaxBytes),
-		checkFlagRange("timeout", r.idleMS, 1, maxMillis), checkFlagRange("reporting-interval", r.reportingMS, 1, maxMillis))
+	return o, cmp.Or(err, checkFlagRange("num-records", r.records, 1, maxRecords),
+		checkFlagRange("fetch-size", r.fetch, 1, javacompat.MaxBytes),
+		checkFlagRange("timeout", r.idleMS, 1, maxMillis),
+		checkFlagRange("reporting-interval", r.reportingMS, 1, maxMillis))
 }
 
 func (r *consumerBase) printHeader(columns string) {
@@ -63,7 +66,9 @@ const maxPollRecords = 10_000
 
 // consume polls until the shared record target is reached, the idle timeout expires or ctx is done.
 // With detailed statistics, it calls report with the cumulative and interval counts.
-func (r *consumerBase) consume(ctx context.Context, k *kgo.Client, start time.Time, report func(all, window throughputCounter, now time.Time)) (all throughputCounter, err error) {
+func (r *consumerBase) consume(
+	ctx context.Context, k *kgo.Client, start time.Time, report func(all, window throughputCounter, now time.Time),
+) (all throughputCounter, err error) {
 	all = throughputCounter{start: start}
 	window := all
 	for remaining := r.records - r.read.Load(); remaining > 0; remaining = r.records - r.read.Load() {
@@ -95,7 +100,9 @@ func (r *consumerBase) checkRecordCount(ctx context.Context) error {
 		return nil
 	}
 	if ctx.Err() == nil {
-		fmt.Fprintf(r.out, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n", r.idleMS)
+		fmt.Fprintf(r.out,
+			"WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n",
+			r.idleMS)
 	}
 	return cli.Failf("%d of %d records were read", r.read.Load(), r.records)
 }

@@ -74,8 +74,11 @@ func (l *latencyTest) options(c *cobra.Command) (writer, reader []kgo.Opt, err e
 		return nil, nil, cli.Usagef("--topic is required, and --producer-acks must be 1 or all")
 	}
 	o, err := l.Options()
-	if err := cmp.Or(err, checkFlagRange("num-records", l.records, 1, maxRecords), checkFlagRange("record-size", l.size, 0, javacompat.MaxBytes), checkFlagRange("record-key-size", l.key, 0, javacompat.MaxBytes),
-		checkFlagRange("num-headers", l.headers, 0, 1000), checkFlagRange("record-header-key-size", l.headerKey, 0, 1<<20), checkFlagRange("record-header-size", l.headerValue, -1, 1<<20)); err != nil {
+	if err := cmp.Or(err, checkFlagRange("num-records", l.records, 1, maxRecords),
+		checkFlagRange("record-size", l.size, 0, javacompat.MaxBytes),
+		checkFlagRange("record-key-size", l.key, 0, javacompat.MaxBytes),
+		checkFlagRange("num-headers", l.headers, 0, 1000), checkFlagRange("record-header-key-size", l.headerKey, 0,
+			1<<20), checkFlagRange("record-header-size", l.headerValue, -1, 1<<20)); err != nil {
 		return nil, nil, err
 	}
 	o.Override("acks", l.acks, "--producer-acks")
@@ -101,7 +104,8 @@ func (l *latencyTest) run(c *cobra.Command) error {
 		return err
 	}
 	defer reader.Close()
-	if err := l.consumeFromEnd(ctx, c.OutOrStdout(), &cli.Session{Client: reader, Admin: adminclient.New(reader)}); err != nil {
+	if err := l.consumeFromEnd(ctx, c.OutOrStdout(),
+		&cli.Session{Client: reader, Admin: adminclient.New(reader)}); err != nil {
 		return cli.CommandError(err)
 	}
 	all := newLatencyHistogram(time.Now())
@@ -111,10 +115,12 @@ func (l *latencyTest) run(c *cobra.Command) error {
 			return cli.Failf("%s: after %d records: %s", cli.Sanitize(l.topic), n, err)
 		}
 		if all.add(0, elapsed); n%1000 == 0 {
-			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n, javacompat.FormatDouble(float64(elapsed)/float64(time.Millisecond)))
+			fmt.Fprintf(c.OutOrStdout(), "%d\t%s\n", n,
+				javacompat.FormatDouble(float64(elapsed)/float64(time.Millisecond)))
 		}
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Avg latency: %.4f ms\nPercentiles: 50th = %d, 99th = %d, 99.9th = %d\n", all.mean(), all.percentile(500), all.percentile(990), all.percentile(999))
+	fmt.Fprintf(c.OutOrStdout(), "Avg latency: %.4f ms\nPercentiles: 50th = %d, 99th = %d, 99.9th = %d\n",
+		all.mean(), all.percentile(500), all.percentile(990), all.percentile(999))
 	return nil
 }
 
@@ -124,7 +130,8 @@ func (l *latencyTest) consumeFromEnd(ctx context.Context, out io.Writer, s *cli.
 	defer cancel()
 	topics, err := s.DescribeTopics(ctx, l.topic)
 	if err = cmp.Or(err, topics[l.topic].Err); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		fmt.Fprintf(out, "Topic %q does not exist. Will create topic with 1 partition(s) and replication factor = 1\n", l.topic)
+		fmt.Fprintf(out, "Topic %q does not exist. Will create topic with 1 partition(s) and replication factor = 1\n",
+			l.topic)
 		if _, err = s.Admin.CreateTopic(ctx, 1, 1, nil, l.topic); err == nil {
 			s.AwaitTopicLeaders(ctx, []string{l.topic})
 		}
@@ -161,7 +168,9 @@ func measureRoundTrip(ctx context.Context, writer, reader *kgo.Client, sent *kgo
 	for len(read) == 0 {
 		fetched := reader.PollFetches(ctx)
 		if err := fetched.Err(); errors.Is(err, context.DeadlineExceeded) {
-			return 0, fmt.Errorf("acknowledged record was not received within %v; diagnose the partition with `troupe explain stuck`", receiveTimeout)
+			return 0, fmt.Errorf(
+				"acknowledged record was not received within %v; diagnose the partition with `troupe explain stuck`",
+				receiveTimeout)
 		} else if err != nil {
 			return 0, errors.New(cli.DescribeError(err, ""))
 		}
@@ -175,6 +184,9 @@ func measureRoundTrip(ctx context.Context, writer, reader *kgo.Client, sent *kgo
 }
 
 func recordsEqual(a, b *kgo.Record) bool {
-	return a.Partition == b.Partition && a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) &&
-		slices.EqualFunc(a.Headers, b.Headers, func(a, b kgo.RecordHeader) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
+	return a.Partition == b.Partition && a.Offset == b.Offset && bytes.Equal(a.Key, b.Key) &&
+		bytes.Equal(a.Value, b.Value) &&
+		slices.EqualFunc(a.Headers, b.Headers, func(a, b kgo.RecordHeader) bool {
+			return a.Key == b.Key && bytes.Equal(a.Value, b.Value)
+		})
 }

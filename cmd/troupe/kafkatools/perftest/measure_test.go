@@ -13,7 +13,8 @@ func TestPercentiles(t *testing.T) {
 		l.add(1<<20, millis(999-ms))
 	}
 	mb, records := l.rates(2 * time.Second)
-	if l.percentile(500) != 500 || l.percentile(999) != 999 || l.maxMS != 999 || int(l.mean()) != 499 || mb != 500 || records != 500 {
+	if l.percentile(500) != 500 || l.percentile(999) != 999 || l.maxMS != 999 || int(l.mean()) != 499 || mb != 500 ||
+		records != 500 {
 		t.Error(l.percentile(500), l.percentile(999), l.maxMS, l.mean(), mb, records)
 	}
 }

@@ -42,7 +42,8 @@ func (p *payloadGenerator) addFlags(c *cobra.Command) {
 	c.MarkFlagsOneRequired("record-size", "payload-file", "payload-monotonic")
 	c.MarkFlagsMutuallyExclusive("record-size", "payload-file", "payload-monotonic")
 	f.StringVar(&p.delimiter, "payload-delimiter", `\n`, "regular expression that separates values in --payload-file")
-	f.StringVar(&p.distribution, "key-distribution", "none", "distribution of numeric keys: none, range (round-robin) or random")
+	f.StringVar(&p.distribution,
+		"key-distribution", "none", "distribution of numeric keys: none, range (round-robin) or random")
 	f.Int64Var(&p.keys, "record-key-range", 0, "number of distinct keys")
 	f.Int64Var(&p.seed, "random-seed", 0, "seed for random keys and values")
 }

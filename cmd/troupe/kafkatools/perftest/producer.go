@@ -33,7 +33,8 @@ type producer struct {
 func NewProducerCommand(j *javacompat.Client) *cobra.Command {
 	p := &producer{Client: j}
 	c := &cobra.Command{
-		Use: "kafka-producer-perf-test", Short: "Measure producer throughput (compatible with kafka-producer-perf-test.sh)",
+		Use:   "kafka-producer-perf-test",
+		Short: "Measure producer throughput (compatible with kafka-producer-perf-test.sh)",
 		Long: `Measure producer throughput and latency. Properties such as acks, batch.size, linger.ms, compression.type,
 buffer.memory and enable.idempotence use Java's defaults. Ignored properties are reported.
 The command exits with code 1 at the first failed record.`,
@@ -41,7 +42,8 @@ The command exits with code 1 at the first failed record.`,
 		RunE:    func(c *cobra.Command, _ []string) error { return p.run(c) },
 		Args: func(c *cobra.Command, words []string) error { // these two flags take many values
 			for _, word := range words {
-				if !strings.Contains(word, "=") || !c.Flags().Changed("producer-props") && !c.Flags().Changed("command-property") {
+				if !strings.Contains(word, "=") ||
+					!c.Flags().Changed("producer-props") && !c.Flags().Changed("command-property") {
 					return cli.Usagef("unexpected argument %q", word)
 				}
 			}
@@ -57,8 +59,10 @@ The command exits with code 1 at the first failed record.`,
 	f.Int64Var(&p.warmup, "warmup-records", 0, "number of initial records to exclude from the steady-state summary")
 	f.Int64Var(&p.reportingMS, "reporting-interval", 5000, "interval between progress reports, in milliseconds")
 	f.StringVar(&p.transactional, "transactional-id", "", "produce in transactions with this transactional ID")
-	f.Int64Var(&p.transactionMS, "transaction-duration-ms", 3000, "produce in transactions of this duration, in milliseconds")
-	f.StringArrayVar(&j.LegacyProperties, "producer-props", nil, "alias for --command-property; both accept space-separated name=value pairs")
+	f.Int64Var(&p.transactionMS, "transaction-duration-ms", 3000,
+		"produce in transactions of this duration, in milliseconds")
+	f.StringArrayVar(&j.LegacyProperties, "producer-props", nil,
+		"alias for --command-property; both accept space-separated name=value pairs")
 	f.StringVar(&j.File, "producer.config", "", "alias for --command-config")
 	return c
 }
@@ -68,8 +72,10 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 		return nil, cli.Usagef("--topic is needed")
 	}
 	o, err := p.Options()
-	if err := cmp.Or(err, checkFlagRange("num-records", p.records, 1, maxRecords), checkFlagRange("warmup-records", p.warmup, 0, p.records-1), p.throttle.Check(),
-		checkFlagRange("reporting-interval", p.reportingMS, 1, maxMillis), checkFlagRange("transaction-duration-ms", p.transactionMS, 1, maxMillis)); err != nil {
+	if err := cmp.Or(err, checkFlagRange("num-records", p.records, 1, maxRecords),
+		checkFlagRange("warmup-records", p.warmup, 0, p.records-1), p.throttle.Check(),
+		checkFlagRange("reporting-interval", p.reportingMS, 1, maxMillis),
+		checkFlagRange("transaction-duration-ms", p.transactionMS, 1, maxMillis)); err != nil {
 		return nil, err
 	}
 	if err := p.prepare(c.OutOrStdout()); err != nil {
@@ -81,7 +87,8 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	}
 	o.Override("transactional.id", p.transactional, "--transactional-id")
 	p.deliveryTimeout, p.maxBlockTime = o.DeliveryTimeout(), o.MaxBlockTime()
-	all := append(o.ProducerOpts(p.maxValueBytes), kgo.DefaultProduceTopic(p.topic), kgo.ClientID(cmp.Or(o.Get("client.id"), "perf-producer-client")))
+	all := append(o.ProducerOpts(p.maxValueBytes), kgo.DefaultProduceTopic(p.topic),
+		kgo.ClientID(cmp.Or(o.Get("client.id"), "perf-producer-client")))
 	return all, o.Check(c.ErrOrStderr())
 }
 
@@ -105,7 +112,8 @@ func (p *producer) run(c *cobra.Command) error {
 		err = p.produceTransactionally(ctx, k)
 	}
 	if written := p.progress.printSummary(); err != nil || written < p.records {
-		return cli.Failf("%s: after %d records: %s", cli.Sanitize(p.topic), written, describeProduceError(cmp.Or(context.Cause(ctx), err)))
+		return cli.Failf("%s: after %d records: %s",
+			cli.Sanitize(p.topic), written, describeProduceError(cmp.Or(context.Cause(ctx), err)))
 	}
 	return nil
 }

@@ -26,10 +26,19 @@ type progressReporter struct {
 
 func newProgress(out io.Writer, interval time.Duration, warmup int64, fail func(error)) *progressReporter {
 	if warmup > 0 {
-		fmt.Fprintf(out, "Warmup first %d records. Steady state results will print after the complete test summary.\n", warmup)
+		fmt.Fprintf(out, "Warmup first %d records. Steady state results will print after the complete test summary.\n",
+			warmup)
 	}
 	now := time.Now()
-	return &progressReporter{out: out, start: now, interval: interval, warmup: warmup, fail: fail, all: newLatencyHistogram(now), window: newLatencyHistogram(now)}
+	return &progressReporter{
+		out:      out,
+		start:    now,
+		interval: interval,
+		warmup:   warmup,
+		fail:     fail,
+		all:      newLatencyHistogram(now),
+		window:   newLatencyHistogram(now),
+	}
 }
 
 // newAckCallback starts timing the record with the given index and returns its produce callback.
@@ -64,7 +73,9 @@ func (p *progressReporter) recordAck(bytes int, sent, now time.Time, steady bool
 			p.steadyAnnounced = true
 		}
 		mb, records := w.rates(now.Sub(w.start))
-		fmt.Fprintf(p.out, "%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n", w.records, records, mb, w.mean(), float64(w.maxMS))
+		fmt.Fprintf(p.out,
+			"%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n",
+			w.records, records, mb, w.mean(), float64(w.maxMS))
 		p.window = newLatencyHistogram(now)
 	}
 }
@@ -83,6 +94,8 @@ func (p *progressReporter) printSummary() int64 {
 
 func (p *progressReporter) printTotals(l *latencyHistogram, which string) {
 	mb, records := l.rates(time.Since(l.start))
-	fmt.Fprintf(p.out, "%d%s records sent, %f records/sec (%.2f MB/sec), %.2f ms avg latency, %.2f ms max latency, %d ms 50th, %d ms 95th, %d ms 99th, %d ms 99.9th.\n",
-		l.records, which, records, mb, l.mean(), float64(l.maxMS), l.percentile(500), l.percentile(950), l.percentile(990), l.percentile(999))
+	fmt.Fprintf(p.out,
+		"%d%s records sent, %f records/sec (%.2f MB/sec), %.2f ms avg latency, %.2f ms max latency, %d ms 50th, %d ms 95th, %d ms 99th, %d ms 99.9th.\n",
+		l.records, which, records, mb, l.mean(), float64(l.maxMS), l.percentile(500), l.percentile(950),
+		l.percentile(990), l.percentile(999))
 }

@@ -36,7 +36,8 @@ type shareMember struct {
 func NewShareConsumerCommand(j *javacompat.Client) *cobra.Command {
 	o := &shareConsumer{consumerBase: consumerBase{Client: j}}
 	c := &cobra.Command{
-		Use: "kafka-share-consumer-perf-test", Short: "Measure share group throughput (compatible with kafka-share-consumer-perf-test.sh)",
+		Use:     "kafka-share-consumer-perf-test",
+		Short:   "Measure share group throughput (compatible with kafka-share-consumer-perf-test.sh)",
 		Example: "  troupe config alter group perf-share-consumer --set share.auto.offset.reset=earliest\n  troupe kafka-share-consumer-perf-test --topic load --num-records 1000000 --threads 4",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
@@ -56,7 +57,8 @@ func (o *shareConsumer) run(c *cobra.Command) error {
 		return err
 	}
 	set.Override("fetch.max.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
-	options := append(set.ConsumerOpts(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic), kgo.DisableFetchCRCValidation())
+	options := append(set.ConsumerOpts(), kgo.ShareGroup(o.group), kgo.ConsumeTopics(o.topic),
+		kgo.DisableFetchCRCValidation())
 	if err := set.Check(c.ErrOrStderr()); err != nil {
 		return err
 	}
@@ -64,7 +66,8 @@ func (o *shareConsumer) run(c *cobra.Command) error {
 	members := make([]shareMember, o.threads)
 	for i := range members {
 		m := &members[i]
-		m.id = cmp.Or(set.Get("client.id"), "perf-share-consumer-client") + cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
+		m.id = cmp.Or(set.Get("client.id"), "perf-share-consumer-client") +
+			cli.IfElse(o.threads > 1, fmt.Sprint("-", i+1), "")
 		if m.Client, err = o.Connect(ctx, append(options, kgo.ClientID(m.id))...); err != nil {
 			return err
 		}
@@ -103,7 +106,8 @@ func (o *shareConsumer) finishRun(ctx context.Context, members []shareMember, st
 	defer cancel()
 	for i, m := range members {
 		if o.perMemberStats {
-			fmt.Fprintf(o.out, "Share consumer %d having client id %s consumption metrics- %s\n", i+1, m.id, o.formatStats(m.read, m.read, now))
+			fmt.Fprintf(o.out, "Share consumer %d having client id %s consumption metrics- %s\n",
+				i+1, m.id, o.formatStats(m.read, m.read, now))
 		}
 		all.records, all.bytes = all.records+m.read.records, all.bytes+m.read.bytes
 		m.MarkAcks(kgo.AckAccept)
@@ -120,5 +124,6 @@ func (o *shareConsumer) finishRun(ctx context.Context, members []shareMember, st
 // formatStats formats the cumulative totals and the rates for window.
 func (o *shareConsumer) formatStats(all, window throughputCounter, now time.Time) string {
 	mb, records := window.rates(now.Sub(window.start))
-	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", o.date(window.start), o.date(now), all.mb(), mb, records, all.records, now.Sub(window.start).Milliseconds())
+	return fmt.Sprintf("%s, %s, %.4f, %.4f, %.4f, %d, %d", o.date(window.start), o.date(now), all.mb(), mb, records,
+		all.records, now.Sub(window.start).Milliseconds())
 }

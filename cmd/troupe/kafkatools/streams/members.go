@@ -19,18 +19,21 @@ func (r *resetter) describeGroup(ctx context.Context, listed bool) (*groups.Grou
 	g, err := groups.DescribeGroup(ctx, r.Session, r.id)
 	switch {
 	case errors.Is(err, groups.ErrGroupNotFound) && listed:
-		return nil, cli.Failf("group %s exists, but its coordinator could not describe it: try again", cli.Sanitize(r.id))
+		return nil, cli.Failf("group %s exists, but its coordinator could not describe it: try again",
+			cli.Sanitize(r.id))
 	case errors.Is(err, groups.ErrGroupNotFound):
 		return &groups.GroupDescription{Group: r.id}, nil
 	case err == nil && g.Type == "share":
-		return nil, cli.Failf("%s is a share group, not a Kafka Streams application: use `troupe group reset`", cli.Sanitize(r.id))
+		return nil, cli.Failf("%s is a share group, not a Kafka Streams application: use `troupe group reset`",
+			cli.Sanitize(r.id))
 	}
 	return g, err
 }
 
 // activeGroupError returns the error for a group that still has members.
 func (r *resetter) activeGroupError(g *groups.GroupDescription) error {
-	return cli.Failf("Consumer group '%s' is still active and has following members: %s. Stop all instances of the application; --force removes members that have stopped without leaving",
+	return cli.Failf(
+		"Consumer group '%s' is still active and has following members: %s. Stop all instances of the application; --force removes members that have stopped without leaving",
 		cli.Sanitize(r.id), strings.Join(groups.MemberLabels(g), ", "))
 }
 
@@ -48,7 +51,8 @@ func (r *resetter) removeMembers(ctx context.Context, g *groups.GroupDescription
 		leave = r.leaveStreams
 	}
 	for _, m := range g.Members {
-		if err := leave(ctx, r.Client.Broker(int(g.Coordinator)), m.Member); err != nil && !errors.Is(err, kerr.UnknownMemberID) {
+		if err := leave(ctx, r.Client.Broker(int(g.Coordinator)), m.Member); err != nil &&
+			!errors.Is(err, kerr.UnknownMemberID) {
 			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.Member), cli.DescribeError(err, ""))
 		}
 	}

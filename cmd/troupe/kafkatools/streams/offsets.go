@@ -37,7 +37,8 @@ func (s *resetScenario) addFlags(c *cobra.Command) {
 	f.StringVar(&s.duration, "by-duration", "", "reset to an ISO 8601 duration before now, such as PT1H30M")
 	f.Int64Var(&s.shift, "shift-by", 0, "shift committed offsets by this positive or negative amount")
 	f.StringVar(&s.file, "from-file", "", "reset to the offsets in a file of topic,partition,offset lines")
-	c.MarkFlagsMutuallyExclusive("to-earliest", "to-latest", "to-offset", "to-datetime", "by-duration", "shift-by", "from-file")
+	c.MarkFlagsMutuallyExclusive("to-earliest", "to-latest", "to-offset", "to-datetime", "by-duration", "shift-by",
+		"from-file")
 }
 
 // parseFlags validates the scenario flags and loads --from-file.
@@ -63,7 +64,9 @@ func (s *resetScenario) parseFlags(c *cobra.Command) (err error) {
 
 // planOffsets computes the new offsets for existing input and intermediate topics and prints them
 // in Kafka's format.
-func (r *resetter) planOffsets(ctx context.Context, out io.Writer, inputs, intermediate []string, committed kadm.OffsetResponses) (kadm.Offsets, error) {
+func (r *resetter) planOffsets(
+	ctx context.Context, out io.Writer, inputs, intermediate []string, committed kadm.OffsetResponses,
+) (kadm.Offsets, error) {
 	b, err := records.ListBounds(ctx, r.Session, false, slices.Concat(inputs, intermediate)...)
 	if err != nil {
 		return nil, err
@@ -74,7 +77,8 @@ func (r *resetter) planOffsets(ctx context.Context, out io.Writer, inputs, inter
 	}
 	to := kadm.Offsets{}
 	if len(inputs) > 0 {
-		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
+		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n",
+			cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range places.Sorted() {
 		if slices.Contains(inputs, o.Topic) {
@@ -89,7 +93,8 @@ func (r *resetter) planOffsets(ctx context.Context, out io.Writer, inputs, inter
 		fmt.Fprintf(out, "Topic: %s Partition: %d Offset: %d\n", cli.EscapeNonPrintable(o.Topic), o.Partition, o.At)
 	}
 	if len(intermediate) > 0 {
-		fmt.Fprintf(out, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n", cli.EscapeNonPrintable(r.id))
+		fmt.Fprintf(out, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n",
+			cli.EscapeNonPrintable(r.id))
 	}
 	for _, o := range b.Ends.Offsets().Sorted() {
 		if slices.Contains(intermediate, o.Topic) {
@@ -102,7 +107,9 @@ func (r *resetter) planOffsets(ctx context.Context, out io.Writer, inputs, inter
 
 // targetOffset returns a partition's new offset, clamped to its log bounds. o is the offset
 // resolved from s.position.
-func (s *resetScenario) targetOffset(out io.Writer, o kadm.Offset, b records.Bounds, committed kadm.OffsetResponses) (int64, error) {
+func (s *resetScenario) targetOffset(
+	out io.Writer, o kadm.Offset, b records.Bounds, committed kadm.OffsetResponses,
+) (int64, error) {
 	start, end := b.Starts[o.Topic][o.Partition].Offset, b.Ends[o.Topic][o.Partition].Offset
 	at, err := s.explicitOffset(o, committed)
 	switch {
@@ -110,7 +117,9 @@ func (s *resetScenario) targetOffset(out io.Writer, o kadm.Offset, b records.Bou
 		return 0, err
 	case at == nil:
 		if s.position.From == 't' && o.At >= end {
-			fmt.Fprintf(out, "Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n", o.Partition, cli.EscapeNonPrintable(o.Topic))
+			fmt.Fprintf(out,
+				"Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n",
+				o.Partition, cli.EscapeNonPrintable(o.Topic))
 		}
 		return o.At, nil
 	case *at >= end:

@@ -44,7 +44,8 @@ const (
 
 var (
 	// internalName matches the name and type that follow "ID-" in an internal topic name.
-	internalName = regexp.MustCompile(`^(?:(.+)-(changelog|repartition|subscription-(?:registration|response)-topic)|((?:.+-)?KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d+)-topic)$`)
+	internalName = regexp.MustCompile(
+		`^(?:(.+)-(changelog|repartition|subscription-(?:registration|response)-topic)|((?:.+-)?KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-\d+)-topic)$`)
 	// generatedName matches the names that Kafka Streams assigns to unnamed operators and stores.
 	generatedName = regexp.MustCompile(`^(?:KSTREAM|KTABLE|COGROUPKSTREAM)-[A-Z-]+\d{10}`)
 )
@@ -79,7 +80,8 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 // competingGroup returns the longest other group ID that could own topic by name, or "".
 func (e *ownershipEvidence) competingGroup(topic string) (longest string) {
 	for _, id := range e.otherGroups {
-		if rest, begins := strings.CutPrefix(topic, id+"-"); begins && internalName.MatchString(rest) && len(id) > len(longest) {
+		if rest, begins := strings.CutPrefix(topic, id+"-"); begins && internalName.MatchString(rest) &&
+			len(id) > len(longest) {
 			longest = id
 		}
 	}

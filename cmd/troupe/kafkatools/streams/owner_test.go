@@ -3,9 +3,17 @@ package streams
 import "testing"
 
 func TestClassifyTopic(t *testing.T) {
-	alone, withOthers := ownershipEvidence{id: "shop"}, ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu", "sho"}}
+	alone, withOthers :=
+		ownershipEvidence{id: "shop"}, ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu", "sho"}}
 	longer := ownershipEvidence{id: "shop-eu", otherGroups: []string{"shop"}}
-	conflicting := ownershipEvidence{id: "shop", otherGroups: []string{"shop-daily"}, committedTopics: []string{"shop-daily-totals-repartition", "shop-daily-join-subscription-response-topic", "shop-daily-users-changelog"}}
+	conflicting := ownershipEvidence{
+		id:          "shop",
+		otherGroups: []string{"shop-daily"},
+		committedTopics: []string{
+			"shop-daily-totals-repartition", "shop-daily-join-subscription-response-topic",
+			"shop-daily-users-changelog",
+		},
+	}
 	for _, c := range []struct {
 		ownershipEvidence
 		topic string
@@ -19,7 +27,8 @@ func TestClassifyTopic(t *testing.T) {
 		{alone, "shopping-totals-changelog", unrelated},
 		{alone, "shop-changelog", unrelated},
 		{ownershipEvidence{id: "shop", inputs: []string{"shop-users-changelog"}}, "shop-users-changelog", unrelated},
-		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-users-changelog"}}, "shop-users-changelog", foreign},
+		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-users-changelog"}},
+			"shop-users-changelog", foreign},
 
 		{withOthers, "shop-eu-totals-changelog", foreign},
 		{withOthers, "shop-eu-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog", foreign},
@@ -39,9 +48,15 @@ func TestClassifyTopic(t *testing.T) {
 		{alone, "shop-eu-totals-changelog", ambiguous},
 		{alone, "shop-EU-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog", ambiguous},
 		{alone, "shop-eu-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000014-topic", ambiguous},
-		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-by-user-repartition"}}, "shop-by-user-repartition", owned},
-		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-by-user-repartition"}}, "shop-by-user-changelog", owned},
-		{ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu"}, internal: []string{"shop-eu-totals-changelog"}}, "shop-eu-totals-changelog", owned},
+		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-by-user-repartition"}},
+			"shop-by-user-repartition", owned},
+		{ownershipEvidence{id: "shop", committedTopics: []string{"shop-by-user-repartition"}},
+			"shop-by-user-changelog", owned},
+		{ownershipEvidence{
+			id:          "shop",
+			otherGroups: []string{"shop-eu"},
+			internal:    []string{"shop-eu-totals-changelog"},
+		}, "shop-eu-totals-changelog", owned},
 	} {
 		if got, _ := c.classifyTopic(c.topic); got != c.want {
 			t.Errorf("%s with evidence %+v: got %d, want %d", c.topic, c.ownershipEvidence, got, c.want)

@@ -37,7 +37,8 @@ const resetTimeout = 2 * time.Minute
 func NewResetCommand(j *javacompat.Client) *cobra.Command {
 	r := &resetter{}
 	c := &cobra.Command{
-		Use: "kafka-streams-application-reset", Short: "Reset a Kafka Streams application (compatible with kafka-streams-application-reset.sh)",
+		Use:   "kafka-streams-application-reset",
+		Short: "Reset a Kafka Streams application (compatible with kafka-streams-application-reset.sh)",
 		Long: `Reset a stopped application's input offsets and delete its internal topics. Output topics and local state
 are not deleted; use KafkaStreams#cleanUp() to delete local state.
 
@@ -60,13 +61,19 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 			return err
 		}
 		defer k.Close()
-		r.Session = &cli.Session{Printer: cli.NewPrinter(c, "text"), Tool: &cli.Tool{Timeout: resetTimeout}, Client: k, Admin: adminclient.New(k)}
+		r.Session = &cli.Session{
+			Printer: cli.NewPrinter(c, "text"),
+			Tool:    &cli.Tool{Timeout: resetTimeout},
+			Client:  k,
+			Admin:   adminclient.New(k),
+		}
 		return cli.CommandError(r.run(ctx))
 	}
 	f := c.Flags()
 	f.StringVar(&r.id, "application-id", "", "application.id of the application to reset")
 	f.StringSliceVar(&r.inputs, "input-topics", nil, "input topics whose offsets are reset")
-	f.StringSliceVar(&r.intermediate, "intermediate-topics", nil, "topics that the application both produces and consumes; reset to the latest offset")
+	f.StringSliceVar(&r.intermediate, "intermediate-topics", nil,
+		"topics that the application both produces and consumes; reset to the latest offset")
 	f.StringSliceVar(&r.internal, "internal-topics", nil, "internal topics to delete (default: all)")
 	r.addFlags(c)
 	f.BoolVar(&r.force, "force", false, "remove members that have stopped without leaving the group")
@@ -78,7 +85,11 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 // checkTopicFlags rejects empty topic lists and names, which usually result from an unset shell
 // variable.
 func (r *resetter) checkTopicFlags(c *cobra.Command) error {
-	for flag, topics := range map[string][]string{"input-topics": r.inputs, "intermediate-topics": r.intermediate, "internal-topics": r.internal} {
+	for flag, topics := range map[string][]string{
+		"input-topics":        r.inputs,
+		"intermediate-topics": r.intermediate,
+		"internal-topics":     r.internal,
+	} {
 		if c.Flags().Changed(flag) && (len(topics) == 0 || slices.Contains(topics, "")) {
 			return fmt.Errorf("--%s contains an empty topic name: check for an unset shell variable", flag)
 		}
@@ -104,7 +115,8 @@ func (r *resetter) run(ctx context.Context) error {
 		return err
 	}
 	if r.dryRun {
-		fmt.Fprintln(r.Out, "----Dry run displays the actions which will be performed when running Streams Reset Tool----")
+		fmt.Fprintln(r.Out,
+			"----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
 	fmt.Fprint(r.Out, p.report.String())
 	if len(p.offsets) > 0 {
@@ -118,7 +130,8 @@ func (r *resetter) run(ctx context.Context) error {
 	}
 	fmt.Fprintln(r.Out, "Done.")
 	if len(p.missing) > 0 {
-		return cli.Failf("topic not found: %s; run `troupe topic list` to see existing topics", cli.Sanitize(strings.Join(p.missing, ", ")))
+		return cli.Failf("topic not found: %s; run `troupe topic list` to see existing topics",
+			cli.Sanitize(strings.Join(p.missing, ", ")))
 	}
 	return nil
 }
@@ -145,14 +158,20 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &ownershipEvidence{id: r.id, otherGroups: listed.Groups(), inputs: slices.Concat(r.inputs, r.intermediate), committedTopics: slices.Collect(maps.Keys(committed))}
+	e := &ownershipEvidence{
+		id:              r.id,
+		otherGroups:     listed.Groups(),
+		inputs:          slices.Concat(r.inputs, r.intermediate),
+		committedTopics: slices.Collect(maps.Keys(committed)),
+	}
 	e.addTopology(p.group.Topology)
 	if p.toDelete, err = r.topicsToDelete(e, topics.Names()); err != nil {
 		return nil, err
 	}
 	r.printTopics(&p.report)
 	inputs := p.filterExisting(r.inputs, topics, "input", "Topic: ")
-	intermediate := slices.DeleteFunc(p.filterExisting(r.intermediate, topics, "intermediate", "Topic:"), func(t string) bool { return slices.Contains(inputs, t) })
+	intermediate := slices.DeleteFunc(p.filterExisting(r.intermediate, topics, "intermediate", "Topic:"),
+		func(t string) bool { return slices.Contains(inputs, t) })
 	p.offsets, err = r.planOffsets(ctx, &p.report, inputs, intermediate, committed)
 	return p, err
 }

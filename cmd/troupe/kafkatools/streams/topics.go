@@ -31,7 +31,8 @@ func (r *resetter) topicsToDelete(e *ownershipEvidence, all []string) ([]string,
 		return nil, cli.Failf("nothing was changed: these topics may belong to %s or to an application with a "+
 			"longer or shorter id: %s\n"+
 			"specify the topics to delete; to delete all, use --internal-topics %s", cli.Sanitize(r.id),
-			cli.EscapeNonPrintable(strings.Join(unsure, ", ")), cli.EscapeNonPrintable(strings.Join(append(sure, unsure...), ",")))
+			cli.EscapeNonPrintable(strings.Join(unsure, ", ")),
+			cli.EscapeNonPrintable(strings.Join(append(sure, unsure...), ",")))
 	}
 	return sure, nil
 }
@@ -44,7 +45,8 @@ func (r *resetter) checkDeletable(e *ownershipEvidence, all []string) error {
 			return cli.Failf("nothing was changed: %s is not an internal topic of %s; to list them, use --dry-run "+
 				"without --internal-topics", cli.Sanitize(topic), cli.Sanitize(r.id))
 		case v == foreign:
-			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)", cli.Sanitize(topic), cli.Sanitize(reason))
+			return cli.Failf("nothing was changed: %s is not deleted: %s (`troupe topic delete` deletes any topic)",
+				cli.Sanitize(topic), cli.Sanitize(reason))
 		}
 	}
 	return nil
@@ -52,7 +54,8 @@ func (r *resetter) checkDeletable(e *ownershipEvidence, all []string) error {
 
 // deleteTopics deletes topics after checking again that the group has no members.
 func (r *resetter) deleteTopics(ctx context.Context, topics []string) error {
-	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n", cli.IfElse(len(r.internal) > 0, "specified", "inferred"), formatJavaList(topics))
+	fmt.Fprintf(r.Out, "Deleting %s internal topics %s\n",
+		cli.IfElse(len(r.internal) > 0, "specified", "inferred"), formatJavaList(topics))
 	if r.dryRun || len(topics) == 0 {
 		return nil
 	}

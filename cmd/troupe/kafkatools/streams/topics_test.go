@@ -15,7 +15,8 @@ func TestTopicNamesAreEscaped(t *testing.T) {
 	c := &cobra.Command{}
 	c.SetErr(&notes)
 	r := &resetter{id: "shop", Session: &cli.Session{Printer: cli.NewPrinter(c, "text")}}
-	_, err := r.topicsToDelete(&ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu"}}, []string{"shop-eu-\x1bc-changelog", "shop-us-\x1bc-changelog", "shop-\x1bc-changelog"})
+	_, err := r.topicsToDelete(&ownershipEvidence{id: "shop", otherGroups: []string{"shop-eu"}},
+		[]string{"shop-eu-\x1bc-changelog", "shop-us-\x1bc-changelog", "shop-\x1bc-changelog"})
 	if err == nil {
 		t.Fatal("got nil, want an ambiguous ownership error")
 	}

@@ -30,18 +30,22 @@ type consumer struct {
 // settingFlags maps flags to consumer properties.
 var settingFlags = []struct{ flag, setting, defaultValue, usage string }{
 	{"group-protocol", "group.protocol", "classic", "group protocol: classic or consumer"},
-	{"group-remote-assignor", "group.remote.assignor", "", "server-side assignor for the consumer protocol: uniform or range"},
-	{"assignment-strategy", "partition.assignment.strategy", "", "Kafka assignor class for the classic protocol (default: RangeAssignor)"},
+	{"group-remote-assignor", "group.remote.assignor", "",
+		"server-side assignor for the consumer protocol: uniform or range"},
+	{"assignment-strategy", "partition.assignment.strategy", "",
+		"Kafka assignor class for the classic protocol (default: RangeAssignor)"},
 	{"session-timeout", "session.timeout.ms", "", "session timeout for the classic protocol, in milliseconds"},
 	{"group-instance-id", "group.instance.id", "", "instance ID for static membership"},
-	{"reset-policy", "auto.offset.reset", "earliest", "start position without a committed offset: earliest, latest or none"},
+	{"reset-policy", "auto.offset.reset", "earliest",
+		"start position without a committed offset: earliest, latest or none"},
 }
 
 // NewConsumerCommand returns the kafka-verifiable-consumer command.
 func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 	o := &consumer{Client: j}
 	c := &cobra.Command{
-		Use: "kafka-verifiable-consumer", Short: "Consume records and print JSON events (compatible with kafka-verifiable-consumer.sh)",
+		Use:     "kafka-verifiable-consumer",
+		Short:   "Consume records and print JSON events (compatible with kafka-verifiable-consumer.sh)",
 		Example: "  troupe kafka-verifiable-consumer --topic numbers --group-id check --max-messages 1000 --verbose",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
@@ -128,7 +132,8 @@ func (o *consumer) pollLoop(ctx context.Context, k *kgo.Client) error {
 		}
 		for _, e := range fetched.Errors() {
 			// Rejoin after losing the group session; fault injection tests depend on this.
-			if _, lost := errors.AsType[*kgo.ErrGroupSession](e.Err); ctx.Err() == nil && !(lost && isRecoverableByRejoin(e.Err)) {
+			if _, lost := errors.AsType[*kgo.ErrGroupSession](e.Err); ctx.Err() == nil &&
+				!(lost && isRecoverableByRejoin(e.Err)) {
 				return e.Err
 			}
 		}
@@ -139,7 +144,10 @@ func (o *consumer) pollLoop(ctx context.Context, k *kgo.Client) error {
 // isRecoverableByRejoin reports whether rejoining the group may resolve err.
 func isRecoverableByRejoin(err error) bool {
 	coded, is := errors.AsType[*kerr.Error](err)
-	return !is || coded.Retriable || slices.Contains([]*kerr.Error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.FencedMemberEpoch, kerr.StaleMemberEpoch}, coded)
+	return !is || coded.Retriable || slices.Contains([]*kerr.Error{
+		kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.FencedMemberEpoch,
+		kerr.StaleMemberEpoch,
+	}, coded)
 }
 
 // reportAndCommit emits events for fetched records and commits them unless auto-commit is enabled.
@@ -150,12 +158,24 @@ func (o *consumer) reportAndCommit(ctx context.Context, k *kgo.Client, fetched k
 			return
 		}
 		last := p.Records[len(p.Records)-1].Offset
-		summaries = append(summaries, fields{"topic": p.Topic, "partition": p.Partition, "count": len(p.Records), "minOffset": p.Records[0].Offset, "maxOffset": last})
+		summaries = append(summaries, fields{
+			"topic":     p.Topic,
+			"partition": p.Partition,
+			"count":     len(p.Records),
+			"minOffset": p.Records[0].Offset,
+			"maxOffset": last,
+		})
 		offsets = append(offsets, fields{"topic": p.Topic, "partition": p.Partition, "offset": last + 1})
 	})
 	if o.verbose {
 		fetched.EachRecord(func(r *kgo.Record) {
-			o.emitEvent("record_data", fields{"key": stringOrNil(r.Key), "value": stringOrNil(r.Value), "topic": r.Topic, "partition": r.Partition, "offset": r.Offset})
+			o.emitEvent("record_data", fields{
+				"key":       stringOrNil(r.Key),
+				"value":     stringOrNil(r.Value),
+				"topic":     r.Topic,
+				"partition": r.Partition,
+				"offset":    r.Offset,
+			})
 		})
 	}
 	o.emitEvent("records_consumed", fields{"count": fetched.NumRecords(), "partitions": summaries})

@@ -30,7 +30,8 @@ func (e *eventWriter) emitEvent(name string, more fields) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name, cli.SanitizeJSON(rest)); err != nil {
+	if _, err := fmt.Fprintf(e.out, `{"timestamp":%d,"name":%q%s`+"\n", time.Now().UnixMilli(), name,
+		cli.SanitizeJSON(rest)); err != nil {
 		e.fail(outputError{err})
 	}
 }

@@ -35,7 +35,8 @@ type producer struct {
 func NewProducerCommand(j *javacompat.Client) *cobra.Command {
 	p := &producer{Client: j}
 	c := &cobra.Command{
-		Use: "kafka-verifiable-producer", Short: "Produce numbered records and print JSON events (compatible with kafka-verifiable-producer.sh)",
+		Use:     "kafka-verifiable-producer",
+		Short:   "Produce numbered records and print JSON events (compatible with kafka-verifiable-producer.sh)",
 		Example: "  troupe kafka-verifiable-producer --topic numbers --max-messages 1000 --throughput 100",
 		RunE:    func(c *cobra.Command, _ []string) error { return p.run(c) },
 	}
@@ -83,7 +84,8 @@ func (p *producer) run(c *cobra.Command) error {
 	javacompat.AwaitTopic(ctx, k, p.topic, p.maxBlockTime)
 	var inFlight sync.WaitGroup
 	start, sent := time.Now(), int64(0)
-	for ; (p.maxMessages < 0 || sent < p.maxMessages) && javacompat.Throttle(p.throughput).Wait(ctx, start, sent); sent++ {
+	for ; (p.maxMessages < 0 || sent < p.maxMessages) &&
+		javacompat.Throttle(p.throughput).Wait(ctx, start, sent); sent++ {
 		inFlight.Add(1)
 		// Report each record's result within delivery.timeout.ms, even after Ctrl-C.
 		k.Produce(context.WithoutCancel(ctx), p.newRecord(sent, start), func(r *kgo.Record, err error) {
@@ -94,7 +96,12 @@ func (p *producer) run(c *cobra.Command) error {
 	inFlight.Wait()
 	acknowledged := p.acknowledged.Load()
 	p.emitEvent("shutdown_complete", nil)
-	p.emitEvent("tool_data", fields{"sent": sent, "acked": acknowledged, "target_throughput": p.throughput, "avg_throughput": float64(acknowledged) / max(time.Since(start), time.Millisecond).Seconds()})
+	p.emitEvent("tool_data", fields{
+		"sent":              sent,
+		"acked":             acknowledged,
+		"target_throughput": p.throughput,
+		"avg_throughput":    float64(acknowledged) / max(time.Since(start), time.Millisecond).Seconds(),
+	})
 	if acknowledged < sent {
 		return cli.Failf("%d of %d records were not acknowledged", sent-acknowledged, sent)
 	}

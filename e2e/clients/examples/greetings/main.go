@@ -14,7 +14,8 @@ import (
 )
 
 func main() {
-	client, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), kgo.ConsumeTopics("greetings"), kgo.AllowAutoTopicCreation())
+	client, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), kgo.ConsumeTopics("greetings"),
+		kgo.AllowAutoTopicCreation())
 	if err != nil {
 		panic(err)
 	}

@@ -67,7 +67,13 @@ func createTopic(brokers []string, topic string) error {
 }
 
 func produce(brokers []string, topic, codec string) error {
-	w := &kafka.Writer{Addr: kafka.TCP(brokers...), Topic: topic, Balancer: &kafka.Hash{}, RequiredAcks: kafka.RequireAll, BatchTimeout: 5 * time.Millisecond}
+	w := &kafka.Writer{
+		Addr:         kafka.TCP(brokers...),
+		Topic:        topic,
+		Balancer:     &kafka.Hash{},
+		RequiredAcks: kafka.RequireAll,
+		BatchTimeout: 5 * time.Millisecond,
+	}
 	if codec != "none" {
 		if err := w.Compression.UnmarshalText([]byte(codec)); err != nil {
 			return err
@@ -86,7 +92,9 @@ func consume(brokers []string, topic, group string) error {
 	defer stop()
 	r := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: brokers, GroupID: group, Topic: topic, StartOffset: kafka.FirstOffset, MaxWait: 500 * time.Millisecond,
-		ErrorLogger: kafka.LoggerFunc(func(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }),
+		ErrorLogger: kafka.LoggerFunc(func(format string, args ...any) {
+			fmt.Fprintf(os.Stderr, format+"\n", args...)
+		}),
 	})
 	for {
 		m, err := r.FetchMessage(ctx)

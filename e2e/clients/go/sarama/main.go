@@ -72,7 +72,9 @@ func produce(config *sarama.Config, brokers []string, topic, codec string) error
 	var messages []*sarama.ProducerMessage
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), "\t")
-		messages = append(messages, &sarama.ProducerMessage{Topic: topic, Key: sarama.StringEncoder(key), Value: sarama.StringEncoder(value)})
+		messages = append(messages, &sarama.ProducerMessage{
+			Topic: topic, Key: sarama.StringEncoder(key), Value: sarama.StringEncoder(value),
+		})
 	}
 	return errors.Join(producer.SendMessages(messages), producer.Close())
 }

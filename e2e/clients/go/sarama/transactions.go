@@ -37,7 +37,9 @@ func runTransaction(producer sarama.SyncProducer, topic, group string, i int) er
 	}
 	var messages []*sarama.ProducerMessage
 	for p := range int32(3) {
-		messages = append(messages, &sarama.ProducerMessage{Topic: topic, Partition: p, Value: sarama.StringEncoder(strconv.Itoa(i))})
+		messages = append(messages, &sarama.ProducerMessage{
+			Topic: topic, Partition: p, Value: sarama.StringEncoder(strconv.Itoa(i)),
+		})
 	}
 	offsets := map[string][]*sarama.PartitionOffsetMetadata{topic: {{Partition: 0, Offset: int64(i + 1)}}}
 	if err := errors.Join(producer.SendMessages(messages), producer.AddOffsetsToTxn(offsets, group)); err != nil {

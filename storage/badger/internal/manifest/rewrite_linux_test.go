@@ -39,8 +39,9 @@ func rewriteChildMain(dir string) {
 	}
 	w, err := New(dir, exitOnError)
 	exitOnError(err)
-	db, err := badger.OpenManaged(badger.DefaultOptions(dir).WithLogger(nil).WithCompression(options.None).WithNumLevelZeroTables(1).
-		WithMemTableSize(1 << 20).WithValueThreshold(1 << 10))
+	db, err := badger.OpenManaged(
+		badger.DefaultOptions(dir).WithLogger(nil).WithCompression(options.None).WithNumLevelZeroTables(1).
+			WithMemTableSize(1 << 20).WithValueThreshold(1 << 10))
 	exitOnError(err)
 	compat.SetManifestRewriteThreshold(db, 0)
 	for ts := uint64(1); ts <= 900; ts++ {

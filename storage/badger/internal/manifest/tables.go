@@ -77,7 +77,9 @@ func (o *tableReader) openTable(path string) (*table.Table, error) {
 		return nil, err
 	}
 	o.files = append(o.files, file)
-	t, err := table.OpenTable(file, table.Options{ReadOnly: true, ChkMode: options.NoVerification, Compression: options.None})
+	t, err := table.OpenTable(file, table.Options{
+		ReadOnly: true, ChkMode: options.NoVerification, Compression: options.None,
+	})
 	if err == nil {
 		o.counts = append(o.counts, uint64(t.KeyCount()))
 	}

@@ -123,7 +123,8 @@ func verifyChange(dir string, before, now tableSet, allWritten func(outputs *tab
 	}
 	defer func() { err = errors.Join(err, inputs.close()) }()
 	if key := firstMissingKey(inputs.keys, outputs.keys); key != nil {
-		return fmt.Errorf("%w: %d input tables contain keys missing from the %d output tables, starting at key %x", errDataLoss, len(inputs.files), len(outputs.files), key)
+		return fmt.Errorf("%w: %d input tables contain keys missing from the %d output tables, starting at key %x",
+			errDataLoss, len(inputs.files), len(outputs.files), key)
 	}
 	return nil
 }

@@ -197,7 +197,8 @@ func TestManifestIgnoresTruncatedRecord(t *testing.T) {
 	if err := manifest.Truncate(info.Size() - 1); err != nil {
 		t.Fatal(err)
 	}
-	if before, now, err := readManifest(manifest); err != nil || len(before) > 0 || now[1].GetLevel() != 3 || now[2] != nil {
+	if before, now, err := readManifest(manifest); err != nil || len(before) > 0 || now[1].GetLevel() != 3 ||
+		now[2] != nil {
 		t.Errorf("after truncation: read %v, then %v: %v", before, now, err)
 	}
 }
