@@ -64,7 +64,7 @@ func TestParseHeaderRejectsTruncatedFrames(t *testing.T) {
 	header := len(frame) - len(r.AppendTo(nil))
 	for n := range header {
 		if _, _, _, err := ParseHeader(frame[:n]); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%d of %d bytes: %v", n, header, err)
+			t.Errorf("header truncated to %d of %d bytes: got error %v", n, header, err)
 		}
 	}
 }

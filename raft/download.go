@@ -20,10 +20,10 @@ type logDownload struct {
 	target   storage.Position
 
 	lastReceived  storage.Position // last accepted entry
-	received      []*Chunk         // since the last Ready
+	received      []*Chunk         // chunks received since the last Ready
 	pendingWrites int              // chunks submitted but not yet durable
 	stream        uint64
-	seq           uint64 // of the next chunk
+	seq           uint64 // sequence number of the next chunk
 	grantedCredit uint64 // credit in this stream's last request
 	requestDue    bool   // send a request even without new credit
 

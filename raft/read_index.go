@@ -8,7 +8,7 @@ import (
 
 // ReadState is the response to a ReadIndex request.
 type ReadState struct {
-	ID    uint64 // of the request
+	ID    uint64 // request ID
 	Index uint64 // at least the index of every entry that was committed before the request
 }
 

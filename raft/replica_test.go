@@ -93,13 +93,13 @@ func TestCommitRequiresDurableQuorum(t *testing.T) {
 		w.deliver(false)
 	}
 	if s := leader.replica.Status(); s.Commit >= s.Last {
-		t.Fatalf("committed without a sync anywhere: %+v", s)
+		t.Fatalf("entry committed before any replica synced it: %+v", s)
 	}
 	w.sync(w.members[1])
 	w.processReady(w.members[1])
 	w.deliver(false)
 	if s := leader.replica.Status(); s.Commit >= s.Last {
-		t.Fatalf("committed with one sync of three: %+v", s)
+		t.Fatalf("entry committed after only one of three replicas synced it: %+v", s)
 	}
 	w.sync(leader)
 	w.processReady(leader)

@@ -212,7 +212,7 @@ type DiskSpace struct{ Free, Total int64 }
 // Usage holds a store's disk usage, in bytes.
 type Usage struct {
 	Disk int64 // on disk
-	Free int64 // left on the file system, 0 if unknown
+	Free int64 // free bytes on the file system, 0 if unknown
 	// Live is the size of live entry and checkpoint data, accurate to about 1/30 of each log.
 	Live int64
 	// Reclaimed is the space freed by garbage collection since the store was opened.

@@ -26,7 +26,7 @@ func TestDecompressIsBounded(t *testing.T) {
 			t.Errorf("codec %d: %d bytes, %v", codec, len(out), err)
 		}
 		if out, err := Decompress(codec, bomb, limit); err == nil {
-			t.Errorf("codec %d: %d bytes passed a limit of %d", codec, len(out), limit)
+			t.Errorf("codec %d: decompressed %d bytes despite a limit of %d", codec, len(out), limit)
 		}
 	}
 }

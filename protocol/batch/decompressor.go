@@ -42,7 +42,7 @@ func newZstd() *zstd.Decoder {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
-		panic(err) // the options are wrong
+		panic(err) // fails only for invalid options
 	}
 	return d
 }

@@ -55,7 +55,7 @@ func TestFilterRetainsSelectedRecords(t *testing.T) {
 			got.LastSequence() != b.LastSequence() ||
 			got.ProducerID() != 4711 || got.ProducerEpoch() != 3 || got.LeaderEpoch() != 7 ||
 			got.BaseTimestamp() != b.BaseTimestamp() {
-			t.Fatalf("header %x of %x", got[:HeaderBytes], b[:HeaderBytes])
+			t.Fatalf("unexpected filtered header %x, original is %x", got[:HeaderBytes], b[:HeaderBytes])
 		}
 		maxTimestamp := int64(-1)
 		for _, r := range want {

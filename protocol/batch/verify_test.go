@@ -53,35 +53,35 @@ var malformedRecords = map[string]struct {
 	count int
 	plain []byte
 }{
-	"empty payload":              {1, nil},
-	"one too few":                {3, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
-	"one too many":               {1, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
-	"maximum count":              {math.MaxInt32, encodeRawRecord(0, 1, 1, 0)},
-	"a byte follows":             {1, append(encodeRawRecord(0, 1, 1, 0), 0)},
-	"offsets begin at 1":         {1, encodeRawRecord(1, 1, 1, 0)},
-	"an offset twice":            {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(0, 1, 1, 0)...)},
-	"an offset is left out":      {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(2, 1, 1, 0)...)},
-	"a negative offset":          {1, encodeRawRecord(-1, 1, 1, 0)},
-	"an offset of 40 bits":       {1, encodeRawRecord(1<<40, 1, 1, 0)},
-	"a record of -1 bytes":       {1, []byte{1}},
-	"a record of 0 bytes":        {1, []byte{0}},
-	"a record of 2 GiB":          {1, binary.AppendVarint(nil, math.MaxInt32)},
-	"a record is truncated":      {1, encodeRawRecord(0, 1, 1, 0)[:4]},
-	"a record ends early":        {1, encodeRawRecord(0, 1, 1, 0, 0)},
-	"a record ends late":         {1, encodeRawRecord(0, 1, 1)},
-	"unterminated varint":        {1, bytes.Repeat([]byte{0xff}, 12)},
-	"overlong varint":            {1, []byte{0x8e, 0x80, 0x80, 0x80, 0x80, 0x00, 0, 0, 0, 1, 1, 0}},
-	"a key of -2 bytes":          {1, encodeRawRecord(0, 3, 1, 0)},
-	"a key longer than the rest": {1, encodeRawRecord(0, 126, 1, 0)},
-	"oversized value length":     {1, encodeRawRecord(0, 1, 126, 0)},
-	"-1 headers":                 {1, encodeRawRecord(0, 1, 1, 1)},
-	"missing headers":            {1, encodeRawRecord(0, 1, 1, 2)},
+	"empty payload":                  {1, nil},
+	"fewer records than the count":   {3, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
+	"more records than the count":    {1, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(1, 1, 1, 0)...)},
+	"maximum count":                  {math.MaxInt32, encodeRawRecord(0, 1, 1, 0)},
+	"trailing byte":                  {1, append(encodeRawRecord(0, 1, 1, 0), 0)},
+	"offsets begin at 1":             {1, encodeRawRecord(1, 1, 1, 0)},
+	"duplicate offset":               {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(0, 1, 1, 0)...)},
+	"skipped offset":                 {2, append(encodeRawRecord(0, 1, 1, 0), encodeRawRecord(2, 1, 1, 0)...)},
+	"a negative offset":              {1, encodeRawRecord(-1, 1, 1, 0)},
+	"an offset of 40 bits":           {1, encodeRawRecord(1<<40, 1, 1, 0)},
+	"a record of -1 bytes":           {1, []byte{1}},
+	"a record of 0 bytes":            {1, []byte{0}},
+	"a record of 2 GiB":              {1, binary.AppendVarint(nil, math.MaxInt32)},
+	"a record is truncated":          {1, encodeRawRecord(0, 1, 1, 0)[:4]},
+	"record shorter than its length": {1, encodeRawRecord(0, 1, 1, 0, 0)},
+	"record longer than its length":  {1, encodeRawRecord(0, 1, 1)},
+	"unterminated varint":            {1, bytes.Repeat([]byte{0xff}, 12)},
+	"overlong varint":                {1, []byte{0x8e, 0x80, 0x80, 0x80, 0x80, 0x00, 0, 0, 0, 1, 1, 0}},
+	"a key of -2 bytes":              {1, encodeRawRecord(0, 3, 1, 0)},
+	"key length exceeds the record":  {1, encodeRawRecord(0, 126, 1, 0)},
+	"oversized value length":         {1, encodeRawRecord(0, 1, 126, 0)},
+	"-1 headers":                     {1, encodeRawRecord(0, 1, 1, 1)},
+	"missing headers":                {1, encodeRawRecord(0, 1, 1, 2)},
 	"60 million headers": {1,
 		encodeRawRecord(0, append([]byte{1, 1}, binary.AppendVarint(nil, 60_000_000)...)...)},
 	"a header without a key":      {1, encodeRawRecord(0, 1, 1, 2, 1, 0)},
 	"oversized header key length": {1, encodeRawRecord(0, 1, 1, 2, 100, 0)},
 	"a header value of -2 bytes":  {1, encodeRawRecord(0, 1, 1, 2, 0, 3)},
-	"no records but zeros":        {9, make([]byte, 4096)},
+	"all-zero payload":            {9, make([]byte, 4096)},
 }
 
 // Malformed records are detected with every codec, even if the CRC is valid.
@@ -132,7 +132,7 @@ func undecodablePayloads() map[string]struct {
 		payload []byte
 	}{
 		"gzip: garbage":           {1, []byte("no gzip")},
-		"gzip: nothing":           {1, nil},
+		"gzip: empty payload":     {1, nil},
 		"gzip: truncated":         {1, one(1)[:20]},
 		"gzip: no checksum":       {1, one(1)[:len(one(1))-8]},
 		"gzip: bytes follow":      {1, append(one(1), "rubbish"...)},
@@ -215,11 +215,11 @@ func TestVerifyAcceptsClientCompressionFormats(t *testing.T) {
 		"zstd with a checksum":   {4, must(zstd.NewWriter(nil, zstd.WithEncoderCRC(true))).EncodeAll(plain, nil)},
 		"zstd, a window of 8 MiB": {4,
 			must(zstd.NewWriter(nil, zstd.WithWindowSize(8<<20), zstd.WithSingleSegment(false))).EncodeAll(plain, nil)},
-		"gzip in two members":      {1, append(must(compress(1, plain[:5])), must(compress(1, plain[5:]))...)},
-		"uncompressed":             {0, plain},
-		"zstd in two frames":       {4, append(must(compress(4, plain[:5])), must(compress(4, plain[5:]))...)},
-		"gzip":                     {1, must(compress(1, plain))},
-		"zstd, skipped at the end": {4, append(must(compress(4, plain)), 0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 'x')},
+		"gzip in two members":                  {1, append(must(compress(1, plain[:5])), must(compress(1, plain[5:]))...)},
+		"uncompressed":                         {0, plain},
+		"zstd in two frames":                   {4, append(must(compress(4, plain[:5])), must(compress(4, plain[5:]))...)},
+		"gzip":                                 {1, must(compress(1, plain))},
+		"zstd with a trailing skippable frame": {4, append(must(compress(4, plain)), 0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 'x')},
 	} {
 		if _, err := batchFromPayload(2, sent.codec, sent.payload).Verify(permissiveOptions); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -327,7 +327,7 @@ func TestDecompressionBombMemoryIsBounded(t *testing.T) {
 		}
 		for name, f := range read {
 			if got := measureAllocation(t, f); got > 12<<20 {
-				t.Errorf("%s of %s: %d MiB for a batch of %d KiB", name, codecNames[codec], got>>20, len(b)>>10)
+				t.Errorf("%s with %s: allocated %d MiB for a batch of %d KiB", name, codecNames[codec], got>>20, len(b)>>10)
 			}
 		}
 	}
@@ -341,10 +341,10 @@ func TestDecompressionBombMemoryIsBounded(t *testing.T) {
 		"a key of 2 GiB": batchFromPayload(1, 1,
 			must(compress(1, append(binary.AppendVarint(nil, math.MaxInt32),
 				append([]byte{0, 0, 0}, binary.AppendVarint(nil, math.MaxInt32-20)...)...)))),
-		"lz4 that has 8 EiB": batchFromPayload(1, 3, []byte{
+		"lz4 content size of 8 EiB": batchFromPayload(1, 3, []byte{
 			0x04, 0x22, 0x4d, 0x18, 0x68, 0x40, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0x00, 0, 0, 0, 0,
 		}),
-		"a record of 2 GiB less": batchFromRecordBytes(t, 1, 3, binary.AppendVarint(nil, math.MaxInt32)),
+		"record length near 2 GiB": batchFromRecordBytes(t, 1, 3, binary.AppendVarint(nil, math.MaxInt32)),
 	} {
 		got := measureAllocation(t, func() error {
 			if _, err := claim.Verify(permissiveOptions); err == nil {
@@ -353,7 +353,7 @@ func TestDecompressionBombMemoryIsBounded(t *testing.T) {
 			return nil
 		})
 		if got > 16<<20 {
-			t.Errorf("%s: %d MiB for a batch of %d bytes", name, got>>20, len(claim))
+			t.Errorf("%s: allocated %d MiB for a batch of %d bytes", name, got>>20, len(claim))
 		}
 	}
 }

@@ -14,16 +14,16 @@ func TestScramRejectsOversizedFirstMessage(t *testing.T) {
 		first    string
 		accepted bool
 	}{
-		"a usual message":    {"n,,n=alice,r=" + padding[:32], true},
+		"typical message":    {"n,,n=alice,r=" + padding[:32], true},
 		"a delegation token": {"n,,n=id,r=" + padding[:32] + ",tokenauth=true", true},
 		"maximum field lengths": {"n,a=" + name + ",n=" + name + ",r=" + padding[:512] + ",trace=" + padding[:1024],
 			true},
-		"a name that is escaped":  {"n,,n=" + strings.Repeat("=2C", MaxUserNameBytes) + ",r=" + padding[:512], true},
-		"nonce above limit":       {"n,,n=alice,r=" + padding[:513], false},
-		"bulk in the nonce":       {"n,,n=alice,r=" + padding, false},
-		"bulk in an extension":    {"n,,n=alice,r=abc,trace=" + padding, false},
-		"bulk in many extensions": {"n,,n=alice,r=abc" + strings.Repeat(",a=b", 100_000), false},
-		"bulk in the identity":    {"n,a=" + padding + ",n=alice,r=abc", false},
+		"a name that is escaped":           {"n,,n=" + strings.Repeat("=2C", MaxUserNameBytes) + ",r=" + padding[:512], true},
+		"nonce above limit":                {"n,,n=alice,r=" + padding[:513], false},
+		"oversized nonce":                  {"n,,n=alice,r=" + padding, false},
+		"oversized extension":              {"n,,n=alice,r=abc,trace=" + padding, false},
+		"bulk in many extensions":          {"n,,n=alice,r=abc" + strings.Repeat(",a=b", 100_000), false},
+		"oversized authorization identity": {"n,a=" + padding + ",n=alice,r=abc", false},
 	} {
 		looked := false
 		e, err := NewScram(ScramSHA256, func(string, bool) Credential {

@@ -32,7 +32,7 @@ func TestDecoysMatchUserDistribution(t *testing.T) {
 		mechanism, _ := d.Plain(name)
 		plain[mechanism]++
 		if same := again.Scram(ScramSHA512, name); !bytes.Equal(same.Salt, c.Salt) || same.Iterations != c.Iterations {
-			t.Fatalf("%s has the salt %x and then %x", name, c.Salt, same.Salt)
+			t.Fatalf("decoy salt of %s changed from %x to %x", name, c.Salt, same.Salt)
 		}
 		if bytes.Equal(other.Scram(ScramSHA512, name).Salt, c.Salt) {
 			t.Fatal("decoys do not depend on the secret")

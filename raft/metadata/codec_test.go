@@ -21,7 +21,7 @@ func TestMachineRejectsNewerFormats(t *testing.T) {
 	}
 	if err := h.m.Restore(append([]byte{snapshotVersion + 1}, before[1:]...)); err == nil ||
 		!strings.Contains(err.Error(), "upgrade this node") {
-		t.Errorf("a newer snapshot: %v", err)
+		t.Errorf("restore snapshot with a newer version: got error %v", err)
 	}
 	if after := string(h.m.Snapshot()); after != before {
 		t.Errorf("the metadata changed from %s to %s", before, after)

@@ -184,7 +184,7 @@ type RemoveNode struct {
 type Result struct {
 	// Err is set if the command was rejected, in which case only Image.Index changes.
 	Err             *protocol.Error `json:"Err"`
-	Index           uint64          `json:"Index"`           // of the command's entry
+	Index           uint64          `json:"Index"`           // Raft log index of the command
 	FirstProducerID int64           `json:"FirstProducerID"` // set by AllocateProducerIDs
 	TopicID         TopicID         `json:"TopicID"`         // set by CreateTopic
 }

@@ -99,8 +99,8 @@ type Node struct {
 	Incarnation uint64     `json:"Incarnation"`
 	Rack        string     `json:"Rack"`
 	Listeners   []Listener `json:"Listeners"` // advertised, the first is the default
-	Control     string     `json:"Control"`   // host:port of the control remote
-	Bulk        string     `json:"Bulk"`      // host:port of the bulk remote
+	Control     string     `json:"Control"`   // host:port for control traffic from peers
+	Bulk        string     `json:"Bulk"`      // host:port for bulk traffic from peers
 	Version     string     `json:"Version"`   // build version
 
 	// Features lists the supported levels. nil means baseFeatures.

@@ -34,8 +34,8 @@ type Quota struct {
 
 // Quota limits, which bound memory use on every node.
 const (
-	MaxQuotas          = 20_000  // entities in the cluster
-	maxQuotaNamesBytes = 4 << 10 // of the names in one entity
+	MaxQuotas          = 20_000  // maximum number of quota entities in the cluster
+	maxQuotaNamesBytes = 4 << 10 // maximum total size of the names in one entity
 )
 
 // Quotas is the immutable quota set of an image.

@@ -13,7 +13,7 @@ import (
 type Replica struct {
 	ID          storage.ReplicaID `json:"ID"`
 	Node        NodeID            `json:"Node"`
-	Incarnation uint64            `json:"Incarnation"` // of the node when the replica was placed
+	Incarnation uint64            `json:"Incarnation"` // node's incarnation when the replica was placed
 	// Bootstrap replicas start with the partition's initial membership. Other replicas start empty
 	// and join through a membership change.
 	Bootstrap bool `json:"Founding,omitempty"`

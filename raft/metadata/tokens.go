@@ -29,7 +29,7 @@ type Token struct {
 const (
 	MaxTokens             = 10_000
 	maxTokensPerRequester = 2_000
-	maxTokenBytes         = 4 << 10 // of the names in one token
+	maxTokenBytes         = 4 << 10 // maximum total size of the names in one token
 	maxTokenIDBytes       = 64
 )
 

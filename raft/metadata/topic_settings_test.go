@@ -84,7 +84,7 @@ func TestTopicSettingsPrecedence(t *testing.T) {
 	}
 	restored := NewMachineForNode(m.image.local)
 	if err := restored.Restore(m.Snapshot()); err != nil || !restored.Image().Equal(m.Image()) {
-		t.Errorf("a snapshot restores other settings (%v)", err)
+		t.Errorf("settings differ after snapshot restore (error %v)", err)
 	}
 }
 

@@ -13,7 +13,7 @@ type batchSpec struct {
 	epoch    int16
 	seq      int32
 	records  int   // 1 if 0
-	time     int64 // of all records
+	time     int64 // timestamp of every record
 	value    string
 	padding  int
 	// transactional marks a transactional batch. A non-nil marker produces a control batch instead.

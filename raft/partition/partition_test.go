@@ -126,7 +126,7 @@ func TestApplyRejectsUnappendedEntries(t *testing.T) {
 	}
 	s.apply()
 	if _, err := s.p.Apply(2, 1, nil); err == nil {
-		t.Error("an entry that is not in the log is applied")
+		t.Error("Apply accepted an entry that is not in the log")
 	}
 }
 
@@ -208,7 +208,7 @@ func TestEpochsExcludeEmptyTerms(t *testing.T) {
 	}
 	s.trim(4)
 	if want := []Epoch{{4, 4}, {6, 7}}; !reflect.DeepEqual(s.p.Epochs(), want) {
-		t.Fatalf("%v after the trim, want %v", s.p.Epochs(), want)
+		t.Fatalf("got epochs %v after trim, want %v", s.p.Epochs(), want)
 	}
 	s.trim(-1)
 	if want := []Epoch{{6, 8}}; !reflect.DeepEqual(s.p.Epochs(), want) {

@@ -16,9 +16,9 @@ func TestProducerSequences(t *testing.T) {
 		want        *kerr.Error
 		duplicateOf int64 // offset of the original batch; 0 if new
 	}{
-		"an unknown producer begins anywhere": {nil, batchSpec{producer: id, seq: 41}, nil, 0},
-		"next sequence":                       {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 3}, nil, 0},
-		"a gap": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 4},
+		"unknown producer may start at any sequence": {nil, batchSpec{producer: id, seq: 41}, nil, 0},
+		"next sequence": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 3}, nil, 0},
+		"sequence gap": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 4},
 			kerr.OutOfOrderSequenceNumber, 0},
 		"suffix of last batch": {[]batchSpec{{seq: 0, records: 3}}, batchSpec{seq: 2},
 			kerr.OutOfOrderSequenceNumber, 0},

@@ -41,7 +41,7 @@ func TestTrimMovesTheStartForwardOnly(t *testing.T) {
 		}
 	}
 	if start, _, err := s.p.StageTrim(-1); start != 10 || err != nil {
-		t.Fatalf("trim to the high watermark: %d %v", start, err)
+		t.Fatalf("trim to the high watermark: got start %d, error %v", start, err)
 	}
 }
 

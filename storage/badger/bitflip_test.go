@@ -300,7 +300,7 @@ func TestMinimalManifestBitFlips(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := checkManifest(dir, b); !errors.Is(err, storage.ErrCorrupt) && !slices.Equal(got, want) {
-			t.Errorf("bit %d of byte %d of %d: tables %v, %v", bit%8, bit/8, len(original), got, err)
+			t.Errorf("bit %d of byte %d of %d flipped: got tables %v, error %v", bit%8, bit/8, len(original), got, err)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 		t.Fatalf("Replicas = %+v, want 1 and 3", states)
 	}
 	if _, err := s.Entries(2, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
-		t.Fatalf("entries of a suspect replica: %v", err)
+		t.Fatalf("Entries of a suspect replica: got error %v", err)
 	}
 	for range 2 { // the status survives reopening
 		mustClose(t, s)
@@ -150,12 +150,12 @@ func checkOnlyReplica2Suspect(t *testing.T, dir, reason string) {
 	}
 	reclaimAll(t, s)
 	if n := countEntryKeys(t, s, 2); n != 0 {
-		t.Fatalf("%d entries are left of the removed replica", n)
+		t.Fatalf("removed replica has %d entries, want 0", n)
 	}
 	mustClose(t, s)
 	s = mustOpen(t, dir)
 	if len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
+		t.Fatalf("got suspect replicas %v after removal, want none", s.SuspectReplicas())
 	}
 	mustClose(t, s)
 }
@@ -307,7 +307,7 @@ func TestFlippedByte(t *testing.T) {
 		t.Errorf("read intact entry next to the corrupt entry: %v", err)
 	}
 	if _, err := s.Entries(1, 19, 22, 1<<62); !errors.Is(err, storage.ErrCorrupt) {
-		t.Errorf("a corrupt entry: %v, want ErrCorrupt", err)
+		t.Errorf("read corrupt entry: got %v, want ErrCorrupt", err)
 	}
 }
 

@@ -146,7 +146,7 @@ func runAndKillWriter(t *testing.T, dir string, after time.Duration) (acked uint
 func checkAcked(t *testing.T, s *Store, acked uint64) {
 	t.Helper()
 	if bad := s.SuspectReplicas(); len(bad) > 0 {
-		t.Fatalf("suspect after a kill: %v", bad)
+		t.Fatalf("got suspect replicas %v after kill, want none", bad)
 	}
 	states, err := s.Replicas()
 	if err != nil || len(states) != crashReplicas {

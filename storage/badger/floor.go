@@ -34,7 +34,7 @@ import (
 //
 // With a WAL, both the WAL writer and the flush goroutine advance the floor.
 type floorFile struct {
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	file    *os.File
 	number  uint64
 	dirty   bool

@@ -95,7 +95,7 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	runAndKillWriter(t, dir, 0)
 	f, recorded, err := openFloor(dir)
 	if err := errors.Join(err, f.file.Close()); err != nil || recorded.closed {
-		t.Fatalf("after a kill: %+v, %v", recorded, err)
+		t.Fatalf("floor after kill: got %+v, error %v", recorded, err)
 	}
 	log, err := os.Open(files.Newest(dir, "*.mem"))
 	if err != nil {
@@ -127,7 +127,7 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	mustClose(t, s)
 	_, recorded, _ = openFloor(dir)
 	if !recorded.closed {
-		t.Errorf("after it was closed: %+v", recorded)
+		t.Errorf("unexpected floor after Close: %+v", recorded)
 	}
 }
 

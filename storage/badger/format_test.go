@@ -30,7 +30,7 @@ func TestOpenRejectsNewerFormat(t *testing.T) {
 	for range 2 {
 		if _, err := Open(testOptions(t, dir)); err == nil ||
 			!strings.Contains(err.Error(), "has format 3, written by a newer build") {
-			t.Fatalf("a store of format %d: %v", maxFormat+1, err)
+			t.Fatalf("open store with unsupported format %d: got error %v", maxFormat+1, err)
 		}
 	}
 	set(maxFormat)

@@ -38,7 +38,7 @@ func TestLargeEntriesReadIntoCallerBuffers(t *testing.T) {
 	end := l.state.Last.Index + 1
 	entries, err := s.EntriesWithAlloc(1, 11, end, 1<<62, alloc)
 	if err != nil || len(entries) != len(sizes) {
-		t.Fatalf("%d entries of %d: %v", len(entries), len(sizes), err)
+		t.Fatalf("got %d entries, want %d (error %v)", len(entries), len(sizes), err)
 	}
 	large := 0
 	for i, n := range sizes {

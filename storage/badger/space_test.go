@@ -40,11 +40,11 @@ func TestBallast(t *testing.T) {
 	mustClose(t, s)
 	mustClose(t, start(3<<20+1))
 	if size() != 3<<20+1 {
-		t.Fatalf("%d bytes after a restart with space", size())
+		t.Fatalf("unexpected ballast size %d after restart with free space", size())
 	}
 	s = start(1 << 60) // simulates free space below the ballast size
 	if size() != -1 {
-		t.Fatalf("%d bytes after a restart without space", size())
+		t.Fatalf("unexpected ballast size %d after restart without free space", size())
 	}
 	if err := s.RestoreBallast(); err != nil || size() != -1 {
 		t.Fatalf("ballast was recreated despite insufficient space: %d bytes, %v", size(), err)

@@ -35,7 +35,7 @@ func (l Level) String() string {
 // value disables the check.
 type Watermarks struct {
 	FreeBytes   int64
-	FreePercent float64 // of the file system
+	FreePercent float64 // percentage of the file system size
 }
 
 // LowThreshold returns the free bytes below which a file system of total bytes is Low.

@@ -141,14 +141,14 @@ func TestInjectedCorruption(t *testing.T) {
 func checkSuspectUnavailable(t *testing.T, s *Store, state storage.State) {
 	t.Helper()
 	if all, _ := s.Replicas(); len(all) != 0 {
-		t.Fatalf("a suspect replica is among %v", all)
+		t.Fatalf("replica list %v includes a suspect replica", all)
 	}
 	if err := s.Write([]storage.Append{appendN(state, 1)}); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("a write to a suspect replica: %v, want ErrCorrupt", err)
 	}
 	mustWrite(t, s, storage.Append{State: state, Remove: true})
 	if len(s.SuspectReplicas()) != 0 {
-		t.Fatalf("suspect after it was removed: %v", s.SuspectReplicas())
+		t.Fatalf("got suspect replicas %v after removal, want none", s.SuspectReplicas())
 	}
 }
 

@@ -16,11 +16,11 @@ func testInvalidAppends(t *testing.T, open Opener) {
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
 	for name, change := range map[string]func(*storage.Append){
-		"no Raft group":        func(c *storage.Append) { c.State.RaftGroup = 0 },
-		"no replica":           func(c *storage.Append) { c.State.Replica = 0 },
-		"different Raft group": func(c *storage.Append) { c.State.RaftGroup++ },
-		"a hole":               func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
-		"a hole inside": func(c *storage.Append) {
+		"no Raft group":          func(c *storage.Append) { c.State.RaftGroup = 0 },
+		"zero replica ID":        func(c *storage.Append) { c.State.Replica = 0 },
+		"different Raft group":   func(c *storage.Append) { c.State.RaftGroup++ },
+		"gap before the entries": func(c *storage.Append) { *c = appendAfter(b.State, makeEntries(32, 34, 5, 1)...) },
+		"gap between entries": func(c *storage.Append) {
 			c.Entries = append(makeEntries(31, 33, 5, 1), makeEntries(34, 35, 5, 1)...)
 		},
 		"another end":              func(c *storage.Append) { c.State.Last.Index++ },
@@ -41,7 +41,7 @@ func testInvalidAppends(t *testing.T, open Opener) {
 			*c = storage.Append{State: b.State}
 			c.State.Last = storage.Position{Index: 15, Term: 5}
 		},
-		"a generation without a beginning": func(c *storage.Append) { c.State.Generation = 1 },
+		"switch to an unstaged generation": func(c *storage.Append) { c.State.Generation = 1 },
 	} {
 		c := appendAfter(b.State, makeEntries(31, 34, 5, 1)...)
 		change(&c)

@@ -100,17 +100,17 @@ func testInvalidNextGeneration(t *testing.T, open Opener) {
 	f.write(a, log, one)
 	at := func(index, term uint64) storage.Position { return storage.Position{Index: index, Term: term} }
 	for name, c := range map[string]storage.Append{
-		"a hole":                         stageAppend(one.State, start, makeEntries(41, 45, 5, 10)...),
-		"another beginning":              stageAppend(one.State, at(22, 4), makeEntries(40, 45, 5, 10)...),
-		"not from the beginning":         stageAppend(one.State, at(22, 4), makeEntries(24, 45, 5, 10)...),
-		"below its start":                stageAppend(one.State, start, makeEntries(20, 45, 5, 10)...),
-		"extended without entries":       {State: stageAppend(one.State, start, makeEntries(40, 45, 5, 10)...).State},
-		"current beyond its end":         activateAppend(one.State, start, at(45, 5)),
-		"current from before its start":  activateAppend(one.State, at(19, 4), at(39, 5)),
-		"current with another last term": activateAppend(one.State, start, at(39, 6)),
+		"gap in staged entries":               stageAppend(one.State, start, makeEntries(41, 45, 5, 10)...),
+		"another beginning":                   stageAppend(one.State, at(22, 4), makeEntries(40, 45, 5, 10)...),
+		"first staged entry missing":          stageAppend(one.State, at(22, 4), makeEntries(24, 45, 5, 10)...),
+		"entries staged before the log start": stageAppend(one.State, start, makeEntries(20, 45, 5, 10)...),
+		"extended without entries":            {State: stageAppend(one.State, start, makeEntries(40, 45, 5, 10)...).State},
+		"activation past the staged end":      activateAppend(one.State, start, at(45, 5)),
+		"activation before the staged start":  activateAppend(one.State, at(19, 4), at(39, 5)),
+		"current with another last term":      activateAppend(one.State, start, at(39, 6)),
 		"current two generations on": activateAppend(activateAppend(one.State, start, at(39, 5)).State,
 			at(20, 4), at(39, 5)),
-		"filled while it becomes current": func() storage.Append {
+		"staging and activation in one append": func() storage.Append {
 			c := activateAppend(one.State, start, at(39, 5))
 			c.State.Next, c.NextEntries = one.State.Next, one.NextEntries
 			return c

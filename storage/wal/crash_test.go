@@ -151,7 +151,7 @@ func TestAcknowledgedWritesSurviveCrash(t *testing.T) {
 		want := slices.Repeat([]uint64{10 + uint64(writes)}, replicas)
 		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 3000); !slices.Equal(lastIndexes, want) ||
 			suspect > 0 {
-			t.Errorf("%d writes: the logs end at %v, want %v; %d are suspect", writes, lastIndexes, want, suspect)
+			t.Errorf("%d writes: got last indexes %v, want %v; %d suspect replicas", writes, lastIndexes, want, suspect)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestRoutingBySize(t *testing.T) {
 		want := []uint64{states[0].Last.Index, 10, 10}
 		if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), c.size); !slices.Equal(lastIndexes, want) ||
 			suspect > 0 {
-			t.Errorf("%+v: the logs end at %v, want %v; %d are suspect", c, lastIndexes, want, suspect)
+			t.Errorf("%+v: got last indexes %v, want %v; %d suspect replicas", c, lastIndexes, want, suspect)
 		}
 	}
 }
@@ -213,7 +213,7 @@ func TestReplayTwoFullSegments(t *testing.T) {
 	copyWAL(t, s, unflushedDir)
 	want := []uint64{states[0].Last.Index, 10, 10}
 	if lastIndexes, suspect := openAndVerify(t, unflushedDir, 20); !slices.Equal(lastIndexes, want) || suspect > 0 {
-		t.Errorf("the logs end at %v, want %v; %d are suspect", lastIndexes, want, suspect)
+		t.Errorf("got last indexes %v, want %v; %d suspect replicas", lastIndexes, want, suspect)
 	}
 }
 
@@ -244,7 +244,7 @@ func TestReplayTwoAppendsToOneReplica(t *testing.T) {
 	}
 	if lastIndexes, suspect := openAndVerify(t, crashImage(t, s), 50); !slices.Equal(lastIndexes,
 		[]uint64{12, 10, 10}) || suspect > 0 {
-		t.Errorf("the logs end at %v; %d are suspect", lastIndexes, suspect)
+		t.Errorf("got last indexes %v and %d suspect replicas", lastIndexes, suspect)
 	}
 }
 
@@ -278,7 +278,7 @@ func TestTornRecordIsAtomic(t *testing.T) {
 			want = slices.Repeat([]uint64{12}, replicas)
 		}
 		if lastIndexes, suspect := openAndVerify(t, dir, size); !slices.Equal(lastIndexes, want) || suspect > 0 {
-			t.Errorf("block at %d: the logs end at %v, want %v; %d are suspect", block, lastIndexes, want, suspect)
+			t.Errorf("block at %d: got last indexes %v, want %v; %d suspect replicas", block, lastIndexes, want, suspect)
 		}
 	}
 }
@@ -313,7 +313,7 @@ func TestWALBitFlipIsDetectedOrHarmless(t *testing.T) {
 		case suspect == 0 && slices.Equal(lastIndexes, []uint64{14, 14, 14}):
 			intact++
 		default:
-			t.Errorf("bit at %d: the logs end at %v, %d are suspect", at, lastIndexes, suspect)
+			t.Errorf("bit flip at %d: got last indexes %v and %d suspect replicas", at, lastIndexes, suspect)
 		}
 	}
 	if lost == 0 || intact == 0 {
@@ -368,7 +368,7 @@ func TestStoreWorksWithoutWAL(t *testing.T) {
 		t.Error(err)
 	}
 	if lastIndexes, _ := openAndVerify(t, dir, 100); !slices.Equal(lastIndexes, []uint64{11, 11, 11}) {
-		t.Errorf("the logs end at %v", lastIndexes)
+		t.Errorf("unexpected last indexes %v", lastIndexes)
 	}
 }
 

@@ -118,6 +118,6 @@ func TestWritesRejectedAfterWALFailure(t *testing.T) {
 		t.Errorf("NODE = %.200q, %v; want format 3 while the WAL has unflushed writes", identity, err)
 	}
 	if ends, suspect := openAndVerify(t, dirOf(s), 100); !slices.Equal(ends, []uint64{11, 11, 11}) || suspect > 0 {
-		t.Errorf("the logs end at %v, %d are suspect", ends, suspect)
+		t.Errorf("got last indexes %v and %d suspect replicas", ends, suspect)
 	}
 }

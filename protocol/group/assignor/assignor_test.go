@@ -43,7 +43,7 @@ func TestAssignorResults(t *testing.T) {
 			Range, Group{[]int32{1}, []Member{{Topics: []int{0}}, {Topics: []int{0}}}},
 			[][]Partition{partitions(0, 0), nil},
 		},
-		"uniform balances the sum": {
+		"uniform balances total partition counts": {
 			Uniform, Group{[]int32{3, 3}, []Member{{Topics: both}, {Topics: both}}},
 			[][]Partition{partitions(0, 0, 1, 2), partitions(1, 0, 1, 2)},
 		},
