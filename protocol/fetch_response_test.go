@@ -11,7 +11,7 @@ import (
 
 // randomFetchResponse returns a response with random values in every field that a broker sets.
 func randomFetchResponse(r *rand.Rand, version int16) *FetchResponse {
-	maybe := func() bool { return r.IntN(2) == 0 }
+	randomBool := func() bool { return r.IntN(2) == 0 }
 	f := &FetchResponse{FetchResponse: kmsg.NewPtrFetchResponse()}
 	f.Version, f.ThrottleMillis, f.ErrorCode, f.SessionID = version, r.Int32(), int16(r.IntN(100)-1), r.Int32()
 	for range r.IntN(4) {
@@ -19,13 +19,13 @@ func randomFetchResponse(r *rand.Rand, version int16) *FetchResponse {
 		t.Topic, t.TopicID = string(make([]byte, r.IntN(300))), [16]byte{byte(r.Int())}
 		at := f.AddTopic(t)
 		for range r.IntN(4) {
-			f.AddPartition(at, randomPartition(r, maybe), randomChunks(r))
+			f.AddPartition(at, randomPartition(r, randomBool), randomChunks(r))
 		}
 	}
 	for i := 0; version >= 16 && i < r.IntN(3); i++ {
 		b := kmsg.NewFetchResponseBroker()
 		b.NodeID, b.Host, b.Port = r.Int32(), "host", 9092
-		if maybe() {
+		if randomBool() {
 			b.Rack = kmsg.StringPtr("rack")
 		}
 		f.Brokers = append(f.Brokers, b)
@@ -33,21 +33,21 @@ func randomFetchResponse(r *rand.Rand, version int16) *FetchResponse {
 	return f
 }
 
-func randomPartition(r *rand.Rand, maybe func() bool) kmsg.FetchResponseTopicPartition {
+func randomPartition(r *rand.Rand, randomBool func() bool) kmsg.FetchResponseTopicPartition {
 	p := kmsg.NewFetchResponseTopicPartition()
 	p.Partition, p.ErrorCode, p.PreferredReadReplica = r.Int32(), int16(r.IntN(100)-1), int32(r.IntN(5)-1)
 	p.HighWatermark, p.LastStableOffset, p.LogStartOffset = r.Int64(), r.Int64(), -1
-	if maybe() {
+	if randomBool() {
 		p.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 		for range r.IntN(3) {
 			p.AbortedTransactions = append(p.AbortedTransactions,
 				kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: r.Int64(), FirstOffset: r.Int64()})
 		}
 	}
-	if maybe() {
+	if randomBool() {
 		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.Int32(), r.Int64()
 	}
-	if maybe() {
+	if randomBool() {
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = r.Int32(), r.Int32()
 	}
 	return p

@@ -46,10 +46,10 @@ func TestMaxDecodedBytesIsUpperBound(t *testing.T) {
 }
 
 // measureDecodeAllocation returns the bytes allocated while decoding body.
-func measureDecodeAllocation(t *testing.T, like kmsg.Request, body []byte) uint64 {
+func measureDecodeAllocation(t *testing.T, prototype kmsg.Request, body []byte) uint64 {
 	t.Helper()
-	r := kmsg.RequestForKey(like.Key())
-	r.SetVersion(like.GetVersion())
+	r := kmsg.RequestForKey(prototype.Key())
+	r.SetVersion(prototype.GetVersion())
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if err := r.ReadFrom(body); err != nil {

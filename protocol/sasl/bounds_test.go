@@ -25,16 +25,16 @@ func TestScramRejectsOversizedFirstMessage(t *testing.T) {
 		"bulk in many extensions":          {"n,,n=alice,r=abc" + strings.Repeat(",a=b", 100_000), false},
 		"oversized authorization identity": {"n,a=" + padding + ",n=alice,r=abc", false},
 	} {
-		looked := false
+		lookupCalled := false
 		e, err := NewScram(ScramSHA256, func(string, bool) Credential {
-			looked = true
+			lookupCalled = true
 			return Credential{Salt: []byte("s"), Iterations: MinIterations}
 		}, func() string { return "n" })
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := step(t, e, c.first); (err == nil) != c.accepted || looked != c.accepted {
-			t.Errorf("%s: %v; looked up: %t", caseName, err, looked)
+		if _, _, err := step(t, e, c.first); (err == nil) != c.accepted || lookupCalled != c.accepted {
+			t.Errorf("%s: %v; looked up: %t", caseName, err, lookupCalled)
 		}
 	}
 }

@@ -121,8 +121,8 @@ func (d *Decoys) pickParams(from []weightedParams, user string) (params Credenti
 	for _, l := range from {
 		label := binary.BigEndian.AppendUint64(nil,
 			uint64(l.Mechanism)<<56|uint64(l.Iterations)<<24|uint64(l.SaltBytes))
-		drawn := float64(binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))>>11|1) / (1 << 53)
-		if at := -math.Log(drawn) / float64(l.count); at < minScore {
+		uniformSample := float64(binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))>>11|1) / (1 << 53)
+		if at := -math.Log(uniformSample) / float64(l.count); at < minScore {
 			minScore, params = at, l.CredentialParams
 		}
 	}

@@ -168,13 +168,13 @@ func TestHostileSchemas(t *testing.T) {
 		return strings.Join(fields, ",")
 	}
 	// Each level nests ten records of the previous level, and all encode to zero bytes.
-	tower := `{"type":"record","name":"r0","fields":[` + nulls(10) + `]}`
+	nestedSchema := `{"type":"record","name":"r0","fields":[` + nulls(10) + `]}`
 	for i := 1; i < 12; i++ {
-		fields := []string{`{"name":"f0","type":` + tower + `}`}
+		fields := []string{`{"name":"f0","type":` + nestedSchema + `}`}
 		for j := 1; j < 10; j++ {
 			fields = append(fields, `{"name":"f`+jsonNumber(j)+`","type":"r`+jsonNumber(i-1)+`"}`)
 		}
-		tower = `{"type":"record","name":"r` + jsonNumber(i) + `","fields":[` + strings.Join(fields, ",") + `]}`
+		nestedSchema = `{"type":"record","name":"r` + jsonNumber(i) + `","fields":[` + strings.Join(fields, ",") + `]}`
 	}
 	long := strings.Repeat("n", 300<<10)
 	array := "\xfe\xff\x03" + strings.Repeat("\x00", 32767) + "\x00" // 32,767 elements of a byte
@@ -203,7 +203,7 @@ func TestHostileSchemas(t *testing.T) {
 		data    string
 		wantErr string
 	}{
-		"nested zero-size records": {sr.Schema{Schema: tower}, "", "MiB"},
+		"nested zero-size records": {sr.Schema{Schema: nestedSchema}, "", "MiB"},
 		"array of null records": {sr.Schema{
 			Schema: `{"type":"array","items":{"type":"record","name":"r","fields":[{"name":"b","type":"boolean"},` +
 				nulls(5000) + `]}}`,
@@ -300,8 +300,8 @@ func TestCompilePublicAndCyclicImports(t *testing.T) {
 	}, parts); err != nil {
 		t.Error(err)
 	}
-	around := []referencedSchema{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
-	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "a";`}, around); err == nil {
+	cyclicImports := []referencedSchema{{"a", `syntax="proto3"; import "b";`}, {"b", `syntax="proto3"; import "a";`}}
+	if _, err := compile(sr.Schema{Type: sr.TypeProtobuf, Schema: `syntax="proto3"; import "a";`}, cyclicImports); err == nil {
 		t.Error("import cycle was accepted")
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // clientTxnState is the state of a transactional client.
 type clientTxnState struct {
-	version int8 // transaction version; 0 if non-transactional
-	epoch   int16
-	ending  *request // in-flight marker, or nil
+	version       int8 // transaction version; 0 if non-transactional
+	epoch         int16
+	pendingMarker *request // in-flight marker, or nil
 }
 
 func (c *client) unacknowledged() (n int) {
@@ -27,14 +27,14 @@ func (c *client) unacknowledged() (n int) {
 // endTransaction randomly ends a fully acknowledged transaction and reports whether a marker is in
 // flight. As in Kafka, the next transaction must wait for the marker.
 func (w *simGroup) endTransaction(c *client) (busy bool) {
-	if c.ending != nil && c.ending.acked {
-		if c.ending = nil; c.version == txnVersion2 {
+	if c.pendingMarker != nil && c.pendingMarker.acked {
+		if c.pendingMarker = nil; c.version == txnVersion2 {
 			c.epoch, c.next = c.epoch+1, 0
 		}
 	}
 	began := len(c.sent) > 0 && c.sent[len(c.sent)-1].sent.marker == nil
-	if c.version == 0 || c.ending != nil || !began || c.unacknowledged() > 0 || w.drawInt(3, "end") > 0 && !w.healing {
-		return c.ending != nil
+	if c.version == 0 || c.pendingMarker != nil || !began || c.unacknowledged() > 0 || w.drawInt(3, "end") > 0 && !w.healing {
+		return c.pendingMarker != nil
 	}
 	m := &batch.Marker{
 		ProducerID:       c.id,
@@ -45,8 +45,8 @@ func (w *simGroup) endTransaction(c *client) (busy bool) {
 	if c.version == txnVersion2 {
 		m.ProducerEpoch++
 	}
-	c.ending = &request{sent: batchSpec{producer: c.id, marker: m, time: int64(len(c.sent))}}
-	c.sent = append(c.sent, c.ending)
+	c.pendingMarker = &request{sent: batchSpec{producer: c.id, marker: m, time: int64(len(c.sent))}}
+	c.sent = append(c.sent, c.pendingMarker)
 	return true
 }
 
