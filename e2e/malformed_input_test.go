@@ -163,19 +163,19 @@ func TestMalformedBatchesRejected(t *testing.T) {
 		wantLog string
 	}{
 		"null": {nil, kerr.InvalidRecord, "no records were sent"},
-		"a wrong checksum": {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage,
+		"invalid checksum": {changed(func(b []byte) { b[17] ^= 1 }), kerr.CorruptMessage,
 			"checksum mismatch"},
-		"a flipped value": {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage,
+		"bit flip in a record value": {changed(func(b []byte) { b[len(b)-2] ^= 1 }), kerr.CorruptMessage,
 			"checksum mismatch"},
 		"incorrect length": {changed(func(b []byte) { b[8] = 0x7f }), kerr.CorruptMessage,
 			"invalid batch length 2130706"},
-		"truncated":         {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
-		"truncated header":  {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
-		"message format 1":  {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
-		"an unknown format": {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
+		"truncated":          {good[:len(good)-3], kerr.CorruptMessage, "invalid batch length"},
+		"truncated header":   {good[:20], kerr.CorruptMessage, "header truncated: got 20 bytes"},
+		"message format 1":   {changed(func(b []byte) { b[16] = 1 }), kerr.InvalidRecord, "magic 1"},
+		"unknown magic byte": {changed(func(b []byte) { b[16] = 9 }), kerr.InvalidRecord, "magic 9"},
 		"too many records": {changed(func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) }),
 			kerr.CorruptMessage, "checksum mismatch"},
-		"a wrong count": {fixChecksum(changed(
+		"incorrect record count": {fixChecksum(changed(
 			func(b []byte) { binary.BigEndian.PutUint32(b[57:], 1<<30) })), kerr.InvalidRecord,
 			"invalid record count 1073741824"},
 		"incorrect count and last offset delta": {fixChecksum(changed(claimRecords(1 << 30))), kerr.InvalidRecord,
@@ -192,7 +192,7 @@ func TestMalformedBatchesRejected(t *testing.T) {
 		}
 	}
 	if end := c.EndOffset("refuse", 0); end != 0 {
-		t.Errorf("the log ends at %d, want 0", end)
+		t.Errorf("got log end offset %d, want 0", end)
 	}
 	if err := produceBytes(t, c.Node(1), "refuse", good); err != nil {
 		t.Errorf("produce valid batch: %v", err)

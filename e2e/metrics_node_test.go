@@ -52,7 +52,7 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 	}
 	w.checkGroupCommitMetrics(t, leader, before, batch)
 	w.checkPeerMetrics(t, follower, followerBefore, before, batch)
-	checkEqual(t, "start of the log", w.value(leader, "troupe_partition_log_start_offset"), 0)
+	checkEqual(t, "log start offset", w.value(leader, "troupe_partition_log_start_offset"), 0)
 	empty := 0.0
 	for _, n := range w.c.Nodes {
 		for _, name := range []string{"troupe_partitions_leaderless", "troupe_replicas_quarantined",
@@ -140,7 +140,7 @@ func (w *partitionMetrics) checkPeerMetrics(
 
 // checkProcessMetrics checks a node's process and cluster membership metrics.
 func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
-	w.waitEqual(n, "index of the metadata", func(m cluster.Metrics) (got, want float64) {
+	w.waitEqual(n, "metadata log index", func(m cluster.Metrics) (got, want float64) {
 		return m.Value("troupe_metadata_index"), w.scrape(w.c.Controller()).Value("troupe_metadata_index")
 	})
 	m := w.scrape(n)
@@ -157,7 +157,7 @@ func (w *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 		"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds",
 	} {
 		if m.Value(name) <= 0 {
-			t.Errorf("%s at node %d is %g", name, n.ID, m.Value(name))
+			t.Errorf("%s on node %d has unexpected value %g", name, n.ID, m.Value(name))
 		}
 	}
 	if heap, total := m.Value("troupe_process_memory_bytes", "kind", "heap"),

@@ -93,8 +93,8 @@ func TestMetricsMatchWorkload(t *testing.T) {
 	t.Run("snapshots", w.testSnapshotMetrics)
 	t.Run("storage", w.testStorageMetrics)
 	t.Run("nodes", w.testNodeMetrics)
-	t.Run("a replica is replaced", w.testReassignmentMetrics)
-	t.Run("a paused follower and an election", w.testLagAndElectionMetrics)
+	t.Run("replica reassignment", w.testReassignmentMetrics)
+	t.Run("follower lag and leader election", w.testLagAndElectionMetrics)
 	t.Run("RPC timeout", w.testRPCTimeoutMetrics)
 	t.Run("metadata by snapshot", w.testMetadataSnapshotMetrics)
 }
@@ -443,7 +443,7 @@ func TestReadiness(t *testing.T) {
 	alone.Stop()
 	close(stopped)
 	if took := time.Since(begin); took > 10*time.Second {
-		t.Errorf("stopping took %s, at most 10 s are allowed", took)
+		t.Errorf("shutdown took %s, want at most 10s", took)
 	}
 	if !<-unready {
 		t.Error("node remained ready while draining")

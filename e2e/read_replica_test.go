@@ -38,7 +38,7 @@ func TestReadReplicas(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitReplica(t, c, 4, "reader")
-	c.WaitTopic("read", "three voters and the reader", matchReplicas("[1 2 3 4]"))
+	c.WaitTopic("read", "three voters and one read replica", matchReplicas("[1 2 3 4]"))
 	checkReadReplicaServesRack(t, c)
 
 	reader := c.Node(4)

@@ -71,7 +71,7 @@ func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 		err = starts.Error()
 	}
 	if err != nil {
-		r.t.Fatalf("end of %s: %v", rejoinTopic, err)
+		r.t.Fatalf("get end offset of %s: %v", rejoinTopic, err)
 	}
 	r.load = load.Start(r.t, r.c, r.rec, load.Config{
 		Topic:      rejoinTopic,
@@ -145,7 +145,7 @@ func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	cluster.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
 		s, err := n.Status(ctx)
 		if err == nil && s.Restored < times {
-			err = fmt.Errorf("node %d: %d of %d", n.ID, s.Restored, times)
+			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.Restored, times)
 		}
 		return err
 	})

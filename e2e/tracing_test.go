@@ -94,7 +94,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 		t.Errorf("response span starts after %s, but the client waited only %s", total, took)
 	}
 	if n := receiver.TraceCount(); n != 1 {
-		t.Errorf("%d traces arrived, one was sampled", n)
+		t.Errorf("got %d traces, want only the sampled trace", n)
 	}
 	w, counted, dropped := newPartitionMetrics(t, c, "traced"), 0.0, 0.0
 	for _, n := range c.Nodes {

@@ -86,7 +86,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 // record survives a restart.
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	cluster.Eventually(t, 20*time.Second, "the partitions are led again", func(context.Context) error {
+	cluster.Eventually(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
 		// gone-0 remains leaderless.
 		if h := clusterHealth(t, survivor); h.MetaLeader != metadata.NodeID(survivor.ID) ||
 			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {

@@ -133,7 +133,7 @@ func TestOldBuildRejectsUnflushedWAL(t *testing.T) {
 	n.Kill()
 	checkOldBuildRejectsData(t, n, before)
 	if end := c.EndOffset("kept", 0); end != 1 {
-		t.Errorf("the log ends at %d, want 1", end)
+		t.Errorf("got log end offset %d, want 1", end)
 	}
 }
 

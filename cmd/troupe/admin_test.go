@@ -205,7 +205,7 @@ func TestDecommissionWait(t *testing.T) {
 		ID: 7, Drain: &supervisor.DrainStatus{Partitions: 3},
 	}, supervisor.NodeStatus{ID: 8}
 	for _, test := range []struct {
-		looks      []supervisor.NodeStatus
+		statuses   []supervisor.NodeStatus
 		wantOutput string
 		err        string
 	}{
@@ -214,7 +214,7 @@ func TestDecommissionWait(t *testing.T) {
 		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions",
 			"node 7 is no longer being decommissioned"},
 	} {
-		out, err := runAdmin(t, &fakeCluster{statuses: test.looks}, "cluster", "decommission", "07", "--wait")
+		out, err := runAdmin(t, &fakeCluster{statuses: test.statuses}, "cluster", "decommission", "07", "--wait")
 		if !strings.HasPrefix(out, test.wantOutput) || (err != nil) != (test.err != "") ||
 			err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%q, %v", out, err)

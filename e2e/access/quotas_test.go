@@ -109,10 +109,10 @@ func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 			t.Fatal("client over quota was not throttled")
 		}
 	}
-	modest, took := c.Client(kgo.ClientID("modest")), make([]time.Duration, 50)
+	lowRateClient, took := c.Client(kgo.ClientID("modest")), make([]time.Duration, 50)
 	for i := range took {
 		began := time.Now()
-		if err := modest.ProduceSync(t.Context(),
+		if err := lowRateClient.ProduceSync(t.Context(),
 			&kgo.Record{Topic: "orders", Value: []byte("hello")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}

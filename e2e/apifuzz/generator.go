@@ -21,24 +21,24 @@ func newCaseGenerator(p Plan) func() (Case, bool) {
 	shuffle(random, heavy)
 	shuffle(random, amplifying)
 	var mu sync.Mutex
-	drawn := 0
+	generated := 0
 	return func() (Case, bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if p.Cases > 0 && drawn == p.Cases {
+		if p.Cases > 0 && generated == p.Cases {
 			return Case{}, false
 		}
-		drawn++
+		generated++
 		switch {
-		case drawn%10 == 0:
+		case generated%10 == 0:
 			return Case{shape: all[random.IntN(len(all))].shape}, true
-		case drawn%40 == 1 && len(heavy) > 0:
+		case generated%40 == 1 && len(heavy) > 0:
 			return popCase(&heavy), true
-		case drawn%20 == 11 && len(amplifying) > 0:
+		case generated%20 == 11 && len(amplifying) > 0:
 			return popCase(&amplifying), true
-		case drawn%40 == 21:
+		case generated%40 == 21:
 			return RandomPairCase(random, all), true
-		case drawn%4 == 0 || len(light) == 0:
+		case generated%4 == 0 || len(light) == 0:
 			return RandomPairCase(random, quick), true
 		}
 		return popCase(&light), true

@@ -144,7 +144,7 @@ var bytesExtremes = func() []extreme {
 		blob("1 MB of zeros", make([]byte, 1<<20)), blob("100 KB of zeros", make([]byte, 100_000)),
 		blob("1 MB of ones", bytes.Repeat([]byte{255}, 1<<20)),
 		{name: "ten times", set: func(v reflect.Value) { v.SetBytes(bytes.Repeat(v.Bytes(), 10)) }},
-		{name: "half of it", set: func(v reflect.Value) { v.SetBytes(v.Bytes()[:v.Len()/2]) }},
+		{name: "truncated to half", set: func(v reflect.Value) { v.SetBytes(v.Bytes()[:v.Len()/2]) }},
 	}
 	for offset := 0; offset < len(validreq.Batch); offset += 3 {
 		all = append(all, corruptAt(offset, false), corruptAt(offset, true))

@@ -13,7 +13,7 @@ import (
 type Fault struct {
 	Kind        string
 	Nodes       []int
-	At          time.Duration // from the start of its round
+	At          time.Duration // time since the start of the round
 	Duration    time.Duration
 	Strength    float64         // severity from 0 to 1, such as the loss rate or delay
 	toggleTimes []time.Duration // for intermittent faults; relative to At

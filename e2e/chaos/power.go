@@ -44,7 +44,7 @@ func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 			r.node(n).ExpectCrash() // the disk failure may terminate it before SIGKILL
 		}
 		if r.powerOffCount[n] == 0 {
-			r.must(fmt.Sprintf("control files of node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
+			r.must(fmt.Sprintf("write control files on node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
 		}
 	}
 	r.applyNetworkFault(f, phaseBegin)
@@ -72,7 +72,7 @@ func (r *Run) restorePower(f *Fault) {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
 		lost, err := checkControlFiles(disk.Dir)
-		r.must(fmt.Sprintf("control files of node %d", n), err)
+		r.must(fmt.Sprintf("check control files on node %d", n), err)
 		r.power.losses++
 		if lost {
 			r.power.lost++

@@ -79,7 +79,7 @@ func testPerfScripts(s shell) {
 		expect{
 			line: read + "--topic load --num-records 512 --group meter --date-format | --command-property max.partition.fetch.bytes=9 --command-property auto.offset.reset=latest",
 			out:  "fetch.nMsg.sec |, |, 0.5000, ",
-			err:  "auto.offset.reset (the lack of --from-latest sets it to earliest), max.partition.fetch.bytes (--fetch-size sets it to 1048576)",
+			err:  "auto.offset.reset (omitting --from-latest sets it to earliest), max.partition.fetch.bytes (--fetch-size sets it to 1048576)",
 		},
 		expect{line: "group describe meter --section lag", out: "load 0 512"},
 		expect{

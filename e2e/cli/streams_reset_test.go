@@ -132,7 +132,7 @@ func testResetDryRunsAndErrors(s shell) {
 		expect{line: dry + " --by-duration 1h", err: "such as P1D or PT1H30M", code: 2},
 		expect{
 			line: "kafka-streams-application-reset --input-topics sales",
-			err:  "--application-id is needed",
+			err:  "--application-id is required",
 			code: 2,
 		},
 	)

@@ -205,6 +205,6 @@ func checkDeleteTopic(t *testing.T, j jvm, topic string) {
 		t.Errorf("deleted topic is still listed: %s", out)
 	}
 	if _, err := runCommand(j.toolCommand(kafkaTopics, "--describe", "--topic", topic), ""); err == nil {
-		t.Error("a deleted topic was described")
+		t.Error("describing a deleted topic succeeded, want an error")
 	}
 }

@@ -103,7 +103,7 @@ func TestStreamsProtocol(t *testing.T) {
 		"counting-words-repartition", "counting-count-changelog")
 	if err != nil || len(all["counting-words-repartition"].Partitions) != partitions ||
 		len(all["counting-count-changelog"].Partitions) != partitions {
-		t.Fatalf("the application's topics are %+v, %v", all, err)
+		t.Fatalf("unexpected application topics %+v (error: %v)", all, err)
 	}
 	update := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
 	update.Group, update.MemberID = one.group, one.id

@@ -21,7 +21,7 @@ import (
 
 // Simulated latencies, in milliseconds.
 const (
-	networkDelayMS = 1 // between a member and its coordinator
+	networkDelayMS = 1 // network delay between a member and its coordinator
 	commitMS       = 5
 )
 

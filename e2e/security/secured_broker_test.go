@@ -192,10 +192,10 @@ func TestSecuredBrokerResistsAttacks(t *testing.T) {
 	t.Parallel() // Most of the time is spent waiting for file reloads.
 	a := startSecuredBroker(t)
 	for name, attack := range map[string]func(securedBroker){
-		"guesses":              securedBroker.testPasswordGuessing,
-		"forgeries":            securedBroker.testForgedTokens,
-		"a token too large":    securedBroker.testOversizedToken,
-		"a stolen certificate": securedBroker.testRemovedCA,
+		"guesses":                       securedBroker.testPasswordGuessing,
+		"forgeries":                     securedBroker.testForgedTokens,
+		"oversized token":               securedBroker.testOversizedToken,
+		"certificate from a removed CA": securedBroker.testRemovedCA,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a.T = t

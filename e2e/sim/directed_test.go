@@ -43,7 +43,7 @@ func TestSessionTimeoutIgnoresClockJumps(t *testing.T) {
 		set(30 * time.Minute)
 		w.Run(world.Instant(40 * time.Second))
 		if w.LastAssignedAt < world.Instant(5*time.Second) {
-			t.Fatal("the group was never assigned")
+			t.Fatal("the group never received an assignment")
 		}
 		w.KillMembers = true
 		w.Run(world.Instant(41 * time.Second))
@@ -113,10 +113,10 @@ func TestDiskRollbackDoesNotCauseRestartLoop(t *testing.T) {
 		}
 		backup := m.Disk.Store.Backup()
 		w.Run(world.Instant(40 * time.Second))
-		w.Crash(m, world.KeepUnsyncedPrefix, "its disk is replaced by an older copy")
+		w.Crash(m, world.KeepUnsyncedPrefix, "restoring disk from an older copy")
 		before := m.Disk.Store.Backup()
 		m.Disk.Store.RestoreBackup(backup)
-		w.RecordStateLoss(m, before, "its disk is an older copy")
+		w.RecordStateLoss(m, before, "disk restored from an older copy")
 		m.MayExit, m.UseJoin = true, true
 		startsBefore := m.StartCount
 		w.Start(m)

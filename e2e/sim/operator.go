@@ -193,7 +193,7 @@ func (o *operator) drainAndCancel(m *world.Machine, after time.Duration) error {
 func (o *operator) replaceDisk(m *world.Machine) error {
 	o.world.Crash(m, world.LoseUnsynced, "disk failure")
 	m.MayExit = true
-	o.world.ReplaceDisk(m, "its disk was replaced")
+	o.world.ReplaceDisk(m, "disk replaced")
 	err := o.submitCommand(m.ID, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID}})
 	o.world.Start(m)
 	if err != nil {

@@ -77,7 +77,7 @@ func (w *simulation) stopGracefully(m *world.Machine, shouldRestart func() bool)
 			p.Node.Drain(ctx)
 			w.After(0, func() {
 				if p.Alive {
-					w.Crash(m, world.KeepUnsyncedPrefix, "it was shut down")
+					w.Crash(m, world.KeepUnsyncedPrefix, "shutdown")
 					if w.Healed || shouldRestart() {
 						w.After(time.Second, func() { w.Start(m) })
 					}

@@ -65,7 +65,7 @@ func restoreAll(t *testing.T, seed uint64) {
 		for m, backup := range saved {
 			before := m.Disk.Store.Backup()
 			m.Disk.Store.RestoreBackup(backup)
-			w.RecordStateLoss(m, before, "its disk is an older copy")
+			w.RecordStateLoss(m, before, "disk restored from an older copy")
 		}
 		start(30 * time.Second)
 		if n := countSuspect(); n > 0 {

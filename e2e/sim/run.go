@@ -184,7 +184,7 @@ func (w *simulation) startClients() {
 
 // heal ends every fault.
 func (w *simulation) heal() {
-	w.RecordEvent(w.Clients, "everything is healed")
+	w.RecordEvent(w.Clients, "all faults healed")
 	w.Healed = true
 	clear(w.Network.Blocked)
 	w.Network.Noise = nil

@@ -122,7 +122,7 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 			got := readCommitted(ctx, t, c, "t", partitions)
 			for i := range got {
 				if !slices.Equal(got[i], got[0]) {
-					t.Errorf("partition %d has %v, partition 0 %v", i, got[i], got[0])
+					t.Errorf("partition %d: got %v, want %v as in partition 0", i, got[i], got[0])
 				}
 			}
 			if seen := slices.DeleteFunc(got[0],

@@ -18,7 +18,7 @@ import (
 type markerCluster struct {
 	*troupetest.Cluster
 	t         *testing.T
-	partition int32 // of x in __transaction_state
+	partition int32 // __transaction_state partition for transactional ID "x"
 }
 
 func startMarkerCluster(t *testing.T, nodes int) markerCluster {

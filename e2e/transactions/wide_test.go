@@ -40,7 +40,7 @@ func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 	t.Logf("%d partitions after %s; the coordinator wrote %d times", partitions, time.Since(began), writes)
 	for partition, values := range readCommitted(ctx, t, c, "wide", partitions) {
 		if len(values) != 1 {
-			t.Errorf("partition %d has %q", partition, values)
+			t.Errorf("partition %d has unexpected values %q", partition, values)
 		}
 	}
 	if writes > partitions/4 {
@@ -80,7 +80,7 @@ func TestTransactionPartitionLimit(t *testing.T) {
 	reader := c.Client(kgo.ConsumeTopics("wide"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for partition, values := range readUntilLast(ctx, t, reader, txn.MaxPartitions) {
 		if slices.Sort(values); !slices.Equal(values, []string{"last", "version 1", "version 2"}) {
-			t.Fatalf("partition %d has %q", partition, values)
+			t.Fatalf("partition %d has unexpected values %q", partition, values)
 		}
 	}
 }

@@ -155,11 +155,11 @@ func (o *configsOptions) validate() error {
 	pair := len(o.kinds) == 2 && slices.Contains(o.kinds, "users") && slices.Contains(o.kinds, "clients")
 	switch {
 	case len(o.kinds) == 0:
-		return errors.New("--entity-type is needed")
+		return errors.New("--entity-type is required")
 	case len(o.kinds) > 1 && !pair:
 		return errors.New("--entity-type: only users and clients can be given together, each once")
 	case len(o.names) > len(o.kinds), o.alter && len(o.names) < len(o.kinds):
-		return errors.New("--entity-name or --entity-default is needed once for each --entity-type")
+		return errors.New("--entity-name or --entity-default is required once for each --entity-type")
 	case o.alter && o.add == "" && o.file == "" && len(o.remove) == 0:
 		return errors.New("--alter requires --add-config, --add-config-file or --delete-config")
 	}

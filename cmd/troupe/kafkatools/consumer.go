@@ -129,7 +129,7 @@ func (o *consumerOptions) applyClientSettings(f *pflag.FlagSet) error {
 
 func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 	if o.topic == "" && o.include == "" {
-		return nil, errors.New("--topic or --include is needed")
+		return nil, errors.New("--topic or --include is required")
 	}
 	from := kgo.NewOffset().AtEnd()
 	if o.fromBeginning || o.offset == "earliest" {

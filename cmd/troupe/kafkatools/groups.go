@@ -69,7 +69,7 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	case len(g.groups) == 0 && g.allGroups:
 		return nil
 	case len(g.groups) == 0:
-		return cli.UsageError(errors.New("--group or --all-groups is needed"))
+		return cli.UsageError(errors.New("--group or --all-groups is required"))
 	case g.describe:
 		return g.describeGroups(c)
 	case g.remove:
@@ -90,7 +90,7 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 // runDeleteOffsets deletes the groups' committed offsets for the selected topics.
 func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	if len(g.topics) == 0 {
-		return cli.UsageError(errors.New("--topic is needed"))
+		return cli.UsageError(errors.New("--topic is required"))
 	}
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	printRow(w, "TOPIC", "PARTITION", "STATUS")

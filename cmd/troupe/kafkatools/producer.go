@@ -23,7 +23,7 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 				return err
 			}
 			if topic == "" {
-				return cli.UsageError(errors.New("--topic is needed"))
+				return cli.UsageError(errors.New("--topic is required"))
 			}
 			form, err := newLineParser(set)
 			if err != nil {

@@ -152,12 +152,12 @@ func TestACLsToRemove(t *testing.T) {
 // Group, client and user names are untrusted and may contain terminal escape sequences.
 func TestOutputEscapesControlCharacters(t *testing.T) {
 	var out strings.Builder
-	evil := "a\x1b]0;b\a\nc"
+	malicious := "a\x1b]0;b\a\nc"
 	r := &session{out: &out}
-	r.print("%s\n", evil)
-	printRow(&out, evil, 1)
+	r.print("%s\n", malicious)
+	printRow(&out, malicious, 1)
 	list := aclListing{"ACLs", nil, map[string][]string{}}
-	list.add(acls.ACL{Resource: acls.Resource{Name: evil}, Subject: acls.Subject{Principal: evil, Host: evil}})
+	list.add(acls.ACL{Resource: acls.Resource{Name: malicious}, Subject: acls.Subject{Principal: malicious, Host: malicious}})
 	list.print(r)
 	if got := out.String(); strings.ContainsAny(got, "\x1b\a") || strings.Contains(got, "\nc") {
 		t.Errorf("%q", got)

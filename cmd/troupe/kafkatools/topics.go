@@ -66,7 +66,7 @@ func newTopicsCommand(s *script) *cobra.Command {
 
 func (t *topicsOptions) run(ctx context.Context, r *session) error {
 	if t.topic == "" && !t.list && !t.describe {
-		return cli.UsageError(errors.New("--topic is needed"))
+		return cli.UsageError(errors.New("--topic is required"))
 	}
 	if t.create {
 		return t.createTopic(ctx, r)

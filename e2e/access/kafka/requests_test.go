@@ -15,7 +15,7 @@ import (
 // testResources identifies the resources that requests refer to. No request may affect the response
 // to a later request.
 type testResources struct {
-	topicID     [16]byte // of the topic t
+	topicID     [16]byte // ID of topic "t"
 	unusedTopic string   // name of a topic that has never been requested
 }
 

@@ -25,7 +25,7 @@ type Client struct {
 	classic           classicMember
 	consumer          groupMember
 	share             groupMember
-	shareEpoch        int32 // of the share session
+	shareEpoch        int32 // share session epoch
 	streams           groupMember
 	producer          producer
 	offsetsGroup      string // a group without members

@@ -82,7 +82,7 @@ func (h *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
 
 const earliestTimestamp = -2 // ListOffsets sentinel
 
-// Batch is a record batch of two records.
+// Batch is a valid record batch that contains two records.
 var Batch = []byte(batch.Build([]batch.Record{
 	{Key: []byte("a"), Value: []byte("one"), Timestamp: 1}, {Key: []byte("b"), Value: []byte("two"), Timestamp: 2},
 }))

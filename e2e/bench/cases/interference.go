@@ -25,7 +25,7 @@ import (
 type targetCluster struct {
 	seeds     []string
 	topic     string // topic to produce to
-	dir       string // on the nodes' disk
+	dir       string // directory on the same disk as the nodes' data
 	tlsConfig *tls.Config
 }
 

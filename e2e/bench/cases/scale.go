@@ -80,11 +80,11 @@ func runScale(ctx context.Context, o *measure.Options, sizes []int) (*ScaleRepor
 			if err != nil {
 				return err
 			}
-			crowded, err := compare.PartitionScaleWorkload(int32(n))(ctx, b)
+			scaleSample, err := compare.PartitionScaleWorkload(int32(n))(ctx, b)
 			if err != nil {
 				return err
 			}
-			for name, v := range crowded.Metrics {
+			for name, v := range scaleSample.Metrics {
 				formed.Metrics[name] = v
 			}
 			s.Sizes = append(s.Sizes, &ScaleSample{n, formed.Metrics})

@@ -240,10 +240,10 @@ func produceAtRate(
 	var mu sync.Mutex
 	got := partitionLatencies{}
 	first := measure.FirstError{}
-	begin, happened := time.Now(), false
+	begin, triggered := time.Now(), false
 	err = measure.Pace(ctx, rate, duration, func(due time.Time) {
-		if !happened && due.Sub(begin) > killAfter {
-			happened = true
+		if !triggered && due.Sub(begin) > killAfter {
+			triggered = true
 			event()
 		}
 		cl.Produce(ctx, &kgo.Record{Value: b.Payload.Next()}, func(r *kgo.Record, err error) {

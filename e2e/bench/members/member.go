@@ -22,7 +22,7 @@ const (
 // member is a lightweight consumer group member.
 type member struct {
 	g     *Group
-	cl    *kgo.Client // with a connection to the coordinator only
+	cl    *kgo.Client // client that connects only to the group coordinator
 	id    string
 	epoch int32
 

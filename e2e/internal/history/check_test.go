@@ -8,7 +8,7 @@ import (
 
 var p0, p1 = Partition{"t", 0}, Partition{"t", 1}
 
-// acked is an idempotent producer's acknowledged record.
+// acked returns an acknowledged Send from an idempotent producer.
 func acked(producer, value string, offset int64) Send {
 	return Send{Producer: producer, Idempotent: true, Partition: p0, Value: value, Outcome: Acked, Offset: offset}
 }
@@ -59,13 +59,13 @@ func TestCheckDetectsViolations(t *testing.T) {
 			[]string{"Reused", "Lost"}},
 		{"offset read twice", History{Sends: good}, append(log, ConsumedRecord{p0, 1, "2", 0}),
 			[]string{"Reused", "Duplicated"}},
-		{"twice in the log", History{Sends: good}, append(log, ConsumedRecord{p0, 2, "1", 0}),
+		{"duplicate record in the log", History{Sends: good}, append(log, ConsumedRecord{p0, 2, "1", 0}),
 			[]string{"Duplicated", "Reordered"}},
 		{"non-idempotent duplicate", History{Sends: []Send{plain}}, []ConsumedRecord{{p0, 0, "x", 0}, {p0, 1, "x", 0}},
 			nil},
 		{"wrong order", History{Sends: []Send{acked("a", "1", 1), acked("a", "2", 0)}},
 			[]ConsumedRecord{{p0, 0, "2", 0}, {p0, 1, "1", 0}}, []string{"Reordered"}},
-		{"two producers have no order", History{Sends: []Send{acked("a", "1", 1), acked("b", "2", 0)}},
+		{"order is not enforced across producers", History{Sends: []Send{acked("a", "1", 1), acked("b", "2", 0)}},
 			[]ConsumedRecord{{p0, 0, "2", 0}, {p0, 1, "1", 0}}, nil},
 		{"rejected record present", History{Sends: append(good, rejected)}, append(log, ConsumedRecord{p0, 2, "r", 0}),
 			[]string{"Invented"}},

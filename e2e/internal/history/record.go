@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Partition names a partition.
+// Partition identifies a topic partition.
 type Partition struct {
 	Topic string
 	Index int32
 }
 
-// String is topic/index.
+// String formats the partition as "topic/index".
 func (p Partition) String() string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) }
 
 // Outcome is the result of a send as observed by the producer.

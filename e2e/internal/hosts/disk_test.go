@@ -118,7 +118,7 @@ func TestFreezeBlocksWrites(t *testing.T) {
 	go func() { written <- os.WriteFile(filepath.Join(d.Dir, "file"), []byte("x"), 0o600) }()
 	select {
 	case err := <-written:
-		t.Errorf("written to a frozen disk: %v", err)
+		t.Errorf("write to a frozen disk returned %v, want it to block", err)
 	case <-time.After(200 * time.Millisecond):
 	}
 	if err := d.Thaw(); err != nil {

@@ -23,7 +23,7 @@ type Lab struct {
 	subnet  netip.Prefix
 }
 
-// Options of a Lab.
+// Options configures a Lab.
 type Options struct {
 	Hosts int
 	Disk  int64  // disk size per host in bytes; 0 disables disks
@@ -31,7 +31,7 @@ type Options struct {
 	Dir   string // directory for disk images; defaults to os.TempDir
 }
 
-// Host is one machine.
+// Host is an emulated machine in a Lab.
 type Host struct {
 	Number int
 	Disk   *Disk // nil if disks are disabled

@@ -193,7 +193,7 @@ func TestTelemetrySubscribeAndPush(t *testing.T) {
 	}
 	if again := get(); again.ErrorCode != 0 || again.SubscriptionID == sub.SubscriptionID ||
 		strings.Join(again.RequestedMetrics, " ") != "a." {
-		t.Errorf("after a change: %+v", again)
+		t.Errorf("unexpected response after the subscription changed: %+v", again)
 	}
 }
 

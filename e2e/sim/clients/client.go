@@ -25,7 +25,7 @@ type Client struct {
 	TopicIDs map[string]metadata.TopicID
 }
 
-// Partition names a partition.
+// Partition identifies a topic partition.
 type Partition struct {
 	Topic  string
 	Number int32

@@ -65,7 +65,7 @@ func (w *Load) maybeFailNode(n metadata.NodeID) {
 		switch {
 		case w.Healed || m == nil || m.Process == nil:
 		case isolate:
-			w.RecordEvent(m.Process, "is cut off: it works on a transaction")
+			w.RecordEvent(m.Process, "isolated during a transactional request")
 			w.After(downtime, w.Isolate(n))
 		default:
 			w.Crash(m, world.CrashMode(w.RandIntN(2)), "crash during a transactional request")

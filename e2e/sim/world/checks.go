@@ -237,7 +237,7 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 		return
 	}
 	if before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch {
-		w.RecordEvent(p, "leads shard %d in epoch %d, shows up to %d", v.RaftGroup, v.Epoch, v.HighWatermark)
+		w.RecordEvent(p, "leader of Raft group %d in epoch %d, high watermark %d", v.RaftGroup, v.Epoch, v.HighWatermark)
 	}
 	if v.LogStart > k.LogStart {
 		w.Observer.OnLogTrimmed(p, v, k.LogStart)

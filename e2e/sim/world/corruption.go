@@ -37,7 +37,7 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 		} else {
 			store.CorruptEntry(s.Replica, index)
 		}
-		w.RecordEvent(w.Clients, "damage")
+		w.RecordEvent(w.Clients, "disk corruption injected")
 		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t",
 			index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
 		if remove || s.Last.Index-index < storage.TailEntries {
@@ -88,8 +88,8 @@ func (w *World) tearPendingWrite(m *Machine) {
 	}
 	for _, r := range store.CrashWithTornWrite(w.RandIntN(store.Pending())) {
 		m.MayExit = true
-		w.Checks.lostState[r] = "its last write was torn"
-		w.RecordEvent(w.Clients, "torn")
+		w.Checks.lostState[r] = "torn final write"
+		w.RecordEvent(w.Clients, "torn write injected")
 		w.Tracef(w.Clients, "the last write of replica %d on %s is torn", r, m.Name())
 	}
 }

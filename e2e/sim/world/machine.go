@@ -21,7 +21,7 @@ import (
 type Machine struct {
 	ID              metadata.NodeID
 	Disk            *Disk
-	Process         *Process // nil while it is down
+	Process         *Process // nil while the node is down
 	Peers           map[metadata.NodeID]transport.Address
 	Skew            time.Duration // wall clock offset
 	StartCount      int
@@ -55,7 +55,7 @@ func (w *World) Start(m *Machine) {
 		m.Skew = w.RandDuration(20*time.Second) - 10*time.Second
 		w.Observer.OnClockSkew(m.Skew)
 	}
-	w.RecordEvent(p, "starts, life %d", m.StartCount)
+	w.RecordEvent(p, "process started (start count %d)", m.StartCount)
 	w.RunInProcess(p, func() {
 		n, err := node.StartWithEnv(w.nodeEnv(p), w.nodeConfig(m))
 		if err != nil {
@@ -103,7 +103,7 @@ func (s simServer) Start() {
 	if s.p.Machine.Misconfigured {
 		s.p.world.ReportViolation(OneCluster, "%s accepts clients despite a mismatched peer list", s.p.Name())
 	}
-	s.p.world.RecordEvent(s.p, "serves clients")
+	s.p.world.RecordEvent(s.p, "ready to serve clients")
 }
 
 // Addresses implements node.Server.
@@ -184,7 +184,7 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 	if p == nil {
 		return
 	}
-	w.RecordEvent(p, "ends: %s", reason)
+	w.RecordEvent(p, "process exited: %s", reason)
 	m.Process = nil
 	p.Kill()
 	m.Disk.CrashOnWrite = false

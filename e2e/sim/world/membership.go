@@ -49,7 +49,7 @@ func (w *World) handleNodeRemoved(p *Process) {
 		w.ReportViolation(NoUnexpectedExit, "%s left the cluster without being decommissioned", m.Name())
 		return
 	}
-	w.Retire(m, "it was removed from the cluster")
+	w.Retire(m, "removed from the cluster")
 }
 
 // isDecommissioned reports whether an operator requested m's removal and its incarnation is retired

@@ -209,7 +209,7 @@ func (l *simTransport) callProcess(ctx context.Context, other *Process, kind str
 		if other.transport.receiver == nil {
 			return
 		}
-		w.RecordEvent(other, "asked %s by n%d", kind, me)
+		w.RecordEvent(other, "received RPC %s from n%d", kind, me)
 		other.transport.receiver.HandleRPC(me, kind, append([]byte(nil), body...), func(b []byte, err error) {
 			b = append([]byte(nil), b...)
 			w.maybeDelayResponse(func() {

@@ -130,13 +130,13 @@ func TestListingSizeLimit(t *testing.T) {
 
 func TestUntrustedNamesAreEscaped(t *testing.T) {
 	s, fake := newOrdersRegistry(t)
-	const evil = `\u001b]0;x\u0007\u009b2J\nb`
-	stubResponse(fake, "GET /subjects ", http.StatusOK, `["a`+evil+`", "orders"]`)
+	const malicious = `\u001b]0;x\u0007\u009b2J\nb`
+	stubResponse(fake, "GET /subjects ", http.StatusOK, `["a`+malicious+`", "orders"]`)
 	stubResponse(fake, "GET /subjects/a/", http.StatusOK,
-		`{"subject": "`+evil+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+evil+`": "`+evil+`"}}}`)
+		`{"subject": "`+malicious+`", "version": 1, "schema": "1", "metadata": {"properties": {"`+malicious+`": "`+malicious+`"}}}`)
 	stubResponse(fake, "POST /compatibility",
-		http.StatusOK, `{"messages": [`+strings.Repeat(`"`+evil+`",`, 1000)+`""]}`)
-	stubResponse(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+evil+`"}`)
+		http.StatusOK, `{"messages": [`+strings.Repeat(`"`+malicious+`",`, 1000)+`""]}`)
+	stubResponse(fake, "GET /config", http.StatusOK, `{"compatibilityLevel": "`+malicious+`"}`)
 	for _, line := range []string{
 		"subject list", "schema get a", "schema get a --print-metadata", "schema check a -s order.avsc", "compat get",
 		"compat reset a --dry-run", "context list",

@@ -16,14 +16,14 @@ func TestMachineMemory(t *testing.T) {
 	}{
 		"no limit":        {map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 4 << 20},
 		"no cgroup files": {nil, 4 << 20},
-		"a container, version 2": {map[string]string{
+		"container with cgroup v2": {map[string]string{
 			"sys/fs/cgroup/memory.max": "1048576\n", "proc/self/cgroup": "0::/\n",
 		}, 1 << 20},
-		"a systemd unit": {map[string]string{
+		"systemd unit": {map[string]string{
 			"proc/self/cgroup": "0::/system.slice/troupe.service\n", "sys/fs/cgroup/system.slice/memory.max": "max\n",
 			"sys/fs/cgroup/system.slice/troupe.service/memory.max": "2097152\n",
 		}, 2 << 20},
-		"a unit's MemoryHigh": {map[string]string{
+		"systemd unit with MemoryHigh": {map[string]string{
 			"proc/self/cgroup": "0::/troupe.service\n", "sys/fs/cgroup/troupe.service/memory.max": "3145728\n",
 			"sys/fs/cgroup/troupe.service/memory.high": "2097152\n",
 		}, 2 << 20},
@@ -36,7 +36,7 @@ func TestMachineMemory(t *testing.T) {
 			"sys/fs/cgroup/memory/docker/ab/memory.limit_in_bytes": "1048576\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":           "9223372036854771712\n",
 		}, 1 << 20},
-		"a container, version 1": {map[string]string{
+		"container with cgroup v1": {map[string]string{
 			"proc/self/cgroup": "4:memory:/docker/ab\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "1048576\n",
 		}, 1 << 20},
 		"limit above physical memory": {map[string]string{"sys/fs/cgroup/memory.max": "1048576000\n"}, 4 << 20},

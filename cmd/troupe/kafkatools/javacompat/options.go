@@ -79,9 +79,9 @@ func (o *Options) durationSetting(name string, defaultValue, minValue, maxValue 
 // value.
 func enumSetting[T any](o *Options, name, defaultValue string, all map[string]T) T {
 	text := cmp.Or(o.Get(name), defaultValue)
-	for word, meant := range all {
+	for word, choice := range all {
 		if strings.EqualFold(word, text) {
-			return meant
+			return choice
 		}
 	}
 	o.err = errors.Join(o.err,

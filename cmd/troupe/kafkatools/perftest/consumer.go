@@ -52,7 +52,7 @@ func (o *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
 		return nil, err
 	}
 	set.Override("auto.offset.reset", cli.IfElse(o.latest, "latest", "earliest"),
-		cli.IfElse(o.latest, "--from-latest", "the lack of --from-latest"))
+		cli.IfElse(o.latest, "--from-latest", "omitting --from-latest"))
 	set.Override("max.partition.fetch.bytes", strconv.FormatInt(o.fetch, 10), "--fetch-size")
 	all := append(set.GroupOpts(cmp.Or(o.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
 		kgo.DisableFetchCRCValidation(),

@@ -69,7 +69,7 @@ The command exits with code 1 at the first failed record.`,
 
 func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if p.topic == "" {
-		return nil, cli.Usagef("--topic is needed")
+		return nil, cli.Usagef("--topic is required")
 	}
 	o, err := p.Options()
 	if err := cmp.Or(err, checkFlagRange("num-records", p.records, 1, maxRecords),

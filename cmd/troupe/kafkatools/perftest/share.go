@@ -50,7 +50,7 @@ func NewShareConsumerCommand(j *javacompat.Client) *cobra.Command {
 
 func (o *shareConsumer) run(c *cobra.Command) error {
 	if o.topic == "" {
-		return cli.Usagef("--topic is needed")
+		return cli.Usagef("--topic is required")
 	}
 	set, err := o.options(c)
 	if err := cmp.Or(err, checkFlagRange("threads", o.threads, 1, 1000)); err != nil {

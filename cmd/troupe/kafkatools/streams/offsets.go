@@ -71,7 +71,7 @@ func (r *resetter) planOffsets(
 	if err != nil {
 		return nil, err
 	}
-	places, err := records.ResolveOffsets(ctx, r.Session, nil, r.position, b, inputs)
+	resolvedOffsets, err := records.ResolveOffsets(ctx, r.Session, nil, r.position, b, inputs)
 	if err = cmp.Or(err, b.Starts.Error(), b.Ends.Error()); err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (r *resetter) planOffsets(
 		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n",
 			cli.EscapeNonPrintable(r.id))
 	}
-	for _, o := range places.Sorted() {
+	for _, o := range resolvedOffsets.Sorted() {
 		if slices.Contains(inputs, o.Topic) {
 			at, err := r.targetOffset(out, o, b, committed)
 			if err != nil {

@@ -58,20 +58,20 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 		return unrelated, ""
 	}
 	name, kind := parts[1]+parts[3], parts[2]
-	rival, read := e.competingGroup(topic), slices.Contains(e.committedTopics, topic)
+	otherGroup, read := e.competingGroup(topic), slices.Contains(e.committedTopics, topic)
 	used := read || slices.Contains(e.committedTopics, e.id+"-"+name+"-repartition")
 	switch {
 	case slices.Contains(e.internal, topic):
 		return owned, ""
 	case read && kind == "changelog": // state is restored without commits
 		return foreign, "the application reads it as input"
-	case len(rival) > len(e.id) && used: // the name and committed offsets conflict
+	case len(otherGroup) > len(e.id) && used: // the name and committed offsets conflict
 		return ambiguous, ""
-	case len(rival) > len(e.id):
-		return foreign, "its name matches the internal topics of " + rival
+	case len(otherGroup) > len(e.id):
+		return foreign, "its name matches the internal topics of " + otherGroup
 	case used, generatedName.MatchString(name):
 		return owned, ""
-	case rival != "", strings.Contains(name, "-"): // the owner's group may have expired
+	case otherGroup != "", strings.Contains(name, "-"): // the owner's group may have expired
 		return ambiguous, ""
 	}
 	return owned, ""

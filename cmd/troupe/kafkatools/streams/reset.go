@@ -49,7 +49,7 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if r.id == "" {
-			return cli.Usagef("--application-id is needed")
+			return cli.Usagef("--application-id is required")
 		}
 		if err := cmp.Or(r.checkTopicFlags(c), r.parseFlags(c)); err != nil {
 			return cli.UsageError(err)

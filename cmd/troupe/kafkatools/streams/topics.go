@@ -14,27 +14,27 @@ func (r *resetter) topicsToDelete(e *ownershipEvidence, all []string) ([]string,
 	if len(r.internal) > 0 {
 		return r.internal, r.checkDeletable(e, all)
 	}
-	var sure, unsure []string
+	var ownedTopics, ambiguousTopics []string
 	for _, topic := range all {
 		switch v, reason := e.classifyTopic(topic); v {
 		case owned:
-			sure = append(sure, topic)
+			ownedTopics = append(ownedTopics, topic)
 		case ambiguous:
-			unsure = append(unsure, topic)
+			ambiguousTopics = append(ambiguousTopics, topic)
 		case foreign:
 			r.Notef("%s is not deleted: %s", cli.Sanitize(topic), cli.Sanitize(reason))
 		}
 	}
-	if len(unsure) > 0 {
+	if len(ambiguousTopics) > 0 {
 		// Skipping them is also unsafe: the application would reprocess input on top of its old
 		// state.
 		return nil, cli.Failf("nothing was changed: these topics may belong to %s or to an application with a "+
 			"longer or shorter id: %s\n"+
 			"specify the topics to delete; to delete all, use --internal-topics %s", cli.Sanitize(r.id),
-			cli.EscapeNonPrintable(strings.Join(unsure, ", ")),
-			cli.EscapeNonPrintable(strings.Join(append(sure, unsure...), ",")))
+			cli.EscapeNonPrintable(strings.Join(ambiguousTopics, ", ")),
+			cli.EscapeNonPrintable(strings.Join(append(ownedTopics, ambiguousTopics...), ",")))
 	}
-	return sure, nil
+	return ownedTopics, nil
 }
 
 // checkDeletable validates --internal-topics. It accepts owned and ambiguous topics.

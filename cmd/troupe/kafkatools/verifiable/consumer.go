@@ -65,7 +65,7 @@ func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 
 func (o *consumer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if o.topic == "" || o.group == "" {
-		return nil, cli.Usagef("--topic and --group-id are needed")
+		return nil, cli.Usagef("--topic and --group-id are required")
 	}
 	set, err := o.Options()
 	if err != nil {

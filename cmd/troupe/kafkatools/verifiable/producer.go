@@ -54,7 +54,7 @@ func NewProducerCommand(j *javacompat.Client) *cobra.Command {
 
 func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if p.topic == "" {
-		return nil, cli.Usagef("--topic is needed")
+		return nil, cli.Usagef("--topic is required")
 	}
 	o, err := p.Options()
 	if err := cmp.Or(err, javacompat.Throttle(p.throughput).Check()); err != nil {
