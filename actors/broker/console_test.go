@@ -116,7 +116,7 @@ func TestConsoleOverviewPages(t *testing.T) {
 	page := getPage(t, b, "/console/nodes/1") // the new topic appears immediately
 	if got, want := regexp.MustCompile(`(bills|orders)-\d`).FindAllString(page, -1),
 		[]string{"bills-0", "orders-0", "orders-1", "orders-2"}; !slices.Equal(got, want) {
-		t.Errorf("the node has %v, want %v", got, want)
+		t.Errorf("got %v on the node, want %v", got, want)
 	}
 	checkContains(t, page, " B</tr>")
 }

@@ -259,13 +259,13 @@ func TestUnavailableCoordinatorErrors(t *testing.T) {
 		}
 	}
 	if n := c.DoAll(func(int64, *group.Coordinator) {}, func(*protocol.Error) {}); n != 1 {
-		t.Errorf("%d partitions are led here, want 1", n)
+		t.Errorf("node leads %d partitions, want 1", n)
 	}
 	ref := o.ref
 	o.ref = nil
-	expectError("the partition is elsewhere", kerr.NotCoordinator)
+	expectError("partition on another node", kerr.NotCoordinator)
 	if n := c.DoAll(never, func(*protocol.Error) {}); n != 0 {
-		t.Errorf("%d partitions are led here, want none", n)
+		t.Errorf("node leads %d partitions, want 0", n)
 	}
 	o.ref = ref
 	image := o.image

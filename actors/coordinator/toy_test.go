@@ -212,7 +212,7 @@ func TestHostRunsCustomStateMachine(t *testing.T) {
 	toys.Do("a", func(now int64, c *counters) { c.setAlarm("a", now+1, func(err *kerr.Error) { fired <- err }) },
 		func(err *protocol.Error) { fired <- err.Kafka })
 	if err := <-fired; err != nil {
-		t.Errorf("the alarm: %v", err)
+		t.Errorf("alarm failed: %v", err)
 	}
 	toys.Do("a", func(now int64, c *counters) { c.setAlarm("a", now+1e9, func(err *kerr.Error) { fired <- err }) },
 		func(err *protocol.Error) { fired <- err.Kafka })

@@ -127,8 +127,8 @@ func (a *appendGenerator) append(lo, n, term uint64) storage.Append {
 	return storage.Append{State: a.state, Entries: entries}
 }
 
-// TestMergedIsOneByOne checks that merged and individual appends produce identical stores.
-func TestMergedIsOneByOne(t *testing.T) {
+// TestMergeMatchesIndividualAppends checks that merged and individual appends produce identical stores.
+func TestMergeMatchesIndividualAppends(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		generators := map[storage.ReplicaID]*appendGenerator{}
 		var writes []Write
@@ -159,7 +159,7 @@ func TestMergedIsOneByOne(t *testing.T) {
 			left = left[n:]
 		}
 		if a, b := describeStore(t, plain), describeStore(t, grouped); a != b {
-			t.Fatalf("one by one:\n%s\nmerged:\n%s", a, b)
+			t.Fatalf("stores differ; individual appends:\n%s\nmerged appends:\n%s", a, b)
 		}
 	})
 }
@@ -211,7 +211,7 @@ func TestMergeSplitsOversizedAppend(t *testing.T) {
 	}
 	for _, appends := range parts {
 		if len(appends) != 1 || !fitsTransaction(&appends[0]) {
-			t.Fatalf("a part of %d appends does not fit", len(appends))
+			t.Fatalf("part with %d appends exceeds the size limit", len(appends))
 		}
 		if err := s.Write(appends); err != nil {
 			t.Fatal(err)

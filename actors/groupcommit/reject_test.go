@@ -83,7 +83,7 @@ func TestRejectedAppendDoesNotAffectOtherGroups(t *testing.T) {
 		}
 		states, err := store.Replicas()
 		if err != nil || len(states) != 1 || states[0].Replica != 2 || states[0].Last.Index != two.Last.Index+3 {
-			t.Errorf("%s: the store holds %+v, %v", kind, states, err)
+			t.Errorf("%s: unexpected stored states %+v (error: %v)", kind, states, err)
 		}
 	}
 }

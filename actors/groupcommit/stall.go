@@ -9,7 +9,7 @@ import (
 // Stall describes a transaction that exceeded Options.StallThreshold.
 type Stall struct {
 	Writes      int
-	Bytes       int64 // of entry data
+	Bytes       int64 // total size of the entry data
 	QueuedBytes int64 // entry data waiting for later transactions
 	Elapsed     time.Duration
 	Ended       bool // false while the transaction is in flight

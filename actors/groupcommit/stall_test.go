@@ -27,7 +27,7 @@ func TestSlowDisksAreReported(t *testing.T) {
 	g.allowWrite()
 	<-done
 	if n := j.UnwrittenBytes(); n != 0 {
-		t.Fatalf("%d bytes are unwritten at the end", n)
+		t.Fatalf("got %d unwritten bytes at the end, want 0", n)
 	}
 	j.Close()
 }

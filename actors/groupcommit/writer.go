@@ -50,7 +50,7 @@ func (w Write) isBarrier() bool { return w.Append.State.Replica == 0 }
 // CommitStats describes one group commit, for metrics.
 type CommitStats struct {
 	Writes   int
-	Bytes    int64         // of entry data
+	Bytes    int64         // total size of the entry data
 	Duration time.Duration // including the sync
 }
 

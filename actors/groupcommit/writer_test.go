@@ -89,7 +89,7 @@ func TestWritesQueuedDuringSyncAreMerged(t *testing.T) {
 	}
 	write(1, bootstrapAppend(1))
 	if n := <-g.started; n != 1 { // the first write is not delayed
-		t.Fatalf("the first group has %d appends", n)
+		t.Fatalf("unexpected append count %d in the first group commit", n)
 	}
 	for r := storage.ReplicaID(2); r <= 50; r++ {
 		write(r, bootstrapAppend(r))
@@ -97,7 +97,7 @@ func TestWritesQueuedDuringSyncAreMerged(t *testing.T) {
 	write(1, appendN(bootstrapAppend(1).State, 3, []byte("abc")))
 	g.release <- nil
 	if n := g.allowWrite(); n != 50 {
-		t.Fatalf("the second group has %d appends, want those of 50 replicas", n)
+		t.Fatalf("got %d appends in the second group commit, want the appends of 50 replicas", n)
 	}
 	j.Close()
 	if len(groups) != 2 || groups[1].Writes != 50 || groups[1].Bytes != 9 || groups[1].Duration <= 0 {
@@ -125,7 +125,7 @@ func TestGroupsAreBounded(t *testing.T) {
 		a.Checkpoint = bootstrapAppend(r).Checkpoint
 		all = append(all, Write{Append: a})
 	}
-	// larger than a group
+	// exceeds the group commit size limit
 	all = append(all, Write{Append: appendN(all[9].Append.State, 1, make([]byte, 5000))})
 	j.Write(Write{Append: bootstrapAppend(99)})
 	<-g.started
@@ -137,7 +137,7 @@ func TestGroupsAreBounded(t *testing.T) {
 	}
 	j.Close()
 	if !slices.Equal(sizes, []int{2, 2, 2, 2, 2, 1}) {
-		t.Fatalf("groups of %v appends", sizes)
+		t.Fatalf("unexpected append counts per group commit: %v", sizes)
 	}
 }
 

@@ -115,8 +115,8 @@ func (n *Node) run() {
 	n.replicaMgr.Reconcile()
 }
 
-// Ready is closed once the node is a member of the cluster, knows the leader of __meta, and serves
-// clients.
+// Ready returns a channel that is closed once the node is a cluster member, knows the leader of the
+// metadata Raft group and serves clients.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Removed is closed when the running node is removed from the cluster. The caller should stop the

@@ -264,15 +264,15 @@ func TestCompactedLogReads(t *testing.T) {
 		}
 		for from := int64(0); from < 100; from++ {
 			if got := n.read(from); int64(len(got)) != min(15, 100-from) || got[0].Offset != max(from, 85) {
-				t.Fatalf("%s: %d records from offset %d on, the first %d", when, len(got), from, got[0].Offset)
+				t.Fatalf("%s: unexpected read result: %d records from offset %d, first offset %d", when, len(got), from, got[0].Offset)
 			}
 			at, found, err := n.ref.View().OffsetForTime(1000+from, nil)
 			if err != nil || !found || at.Offset != max(from, 85) {
-				t.Fatalf("%s: time %d is at %+v (%v %v)", when, 1000+from, at, found, err)
+				t.Fatalf("%s: lookup of timestamp %d returned %+v (found %v, error %v)", when, 1000+from, at, found, err)
 			}
 		}
 		if at, found, err := n.ref.View().MaxTimestamp(nil); err != nil || !found || at.Offset != 99 {
-			t.Fatalf("%s: the largest timestamp is at %+v (%v %v)", when, at, found, err)
+			t.Fatalf("%s: maximum timestamp lookup returned %+v (found %v, error %v)", when, at, found, err)
 		}
 	}
 	check("cleaned")

@@ -31,7 +31,7 @@ func TestLatencyTrackerRecordsStages(t *testing.T) {
 	setBatchStart(8100)
 	c.onApplied(9)
 	if got := s.Queue.Read(); got.Count != 1 || got.Sum != 600 {
-		t.Errorf("queue: %+v, want one of 600", got)
+		t.Errorf("got queue latency %+v, want one sample of 600", got)
 	}
 	if got := s.ProposalBytes.Read(); got.Count != 2 || got.Sum != 43 {
 		t.Errorf("bytes: %+v, want 42 and 1", got)

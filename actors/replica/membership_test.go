@@ -88,7 +88,7 @@ func checkRefreshBeforeChange(t *testing.T, newerFirst bool) {
 		w.advanceHeartbeat()
 	}
 	if g := l.ref.Membership(); g.Version != 3 || !slices.Equal(g.Conf.GetLearners(), []uint64{5}) {
-		t.Errorf("the members are %v, by version %d", g.Conf, g.Version)
+		t.Errorf("unexpected members %v at version %d", g.Conf, g.Version)
 	}
 }
 

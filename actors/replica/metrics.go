@@ -28,13 +28,14 @@ type Metrics struct {
 
 // Counters holds a replica's cumulative counters since it was opened.
 type Counters struct {
-	Commits           uint64 `json:"Commits"` // entries committed
-	ElectionsWon      uint64 `json:"Won"`
-	ElectionsLost     uint64 `json:"Lost"`        // unsuccessful campaigns
-	AppendsSent       uint64 `json:"AppendsSent"` // messages with entries or a commit index, to followers
-	AppendsReceived   uint64 `json:"AppendsReceived"`
-	AppendsRejected   uint64 `json:"AppendsRejected"` // by followers whose log did not match
-	Snapshots         uint64 `json:"Snapshots"`       // created locally
+	Commits         uint64 `json:"Commits"` // entries committed
+	ElectionsWon    uint64 `json:"Won"`
+	ElectionsLost   uint64 `json:"Lost"`        // unsuccessful campaigns
+	AppendsSent     uint64 `json:"AppendsSent"` // messages with entries or a commit index, to followers
+	AppendsReceived uint64 `json:"AppendsReceived"`
+	// appends rejected by followers because of a log mismatch
+	AppendsRejected   uint64 `json:"AppendsRejected"`
+	Snapshots         uint64 `json:"Snapshots"` // created locally
 	SnapshotsSent     uint64 `json:"SnapshotsSent"`
 	SnapshotsReceived uint64 `json:"SnapshotsReceived"`
 	Compactions       uint64 `json:"Compactions"`   // log start advances

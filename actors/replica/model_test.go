@@ -22,7 +22,7 @@ type logModel struct {
 	*rand.Rand
 	t       testing.TB
 	written []batch.Record
-	epochs  []int32 // of each record
+	epochs  []int32 // leader epoch of each record
 	latest  map[string]int64
 	now     int64
 }
@@ -190,17 +190,17 @@ func (h *logModel) checkTimes(v *View, seen []batch.Record) {
 		ms = max(ms, 0)
 		at, found, err := v.OffsetForTime(ms, nil)
 		if want := first(ms); err != nil || found != (want >= 0) || found && at.Offset != want {
-			h.t.Fatalf("time %d of [%d, %d) is at %+v (%v %v), want %d",
+			h.t.Fatalf("lookup of timestamp %d in [%d, %d) returned %+v (found %v, error %v), want %d",
 				ms, v.LogStart, v.HighWatermark, at, found, err, want)
 		}
 		if found && (at.Timestamp != h.written[at.Offset].Timestamp || at.Epoch != h.epochs[at.Offset]) {
-			h.t.Fatalf("time %d is at %+v, written was time %d in epoch %d",
+			h.t.Fatalf("lookup of timestamp %d returned %+v, want timestamp %d and epoch %d",
 				ms, at, h.written[at.Offset].Timestamp, h.epochs[at.Offset])
 		}
 	}
 	at, found, err := v.MaxTimestamp(nil)
 	if err != nil || found != (len(seen) > 0) || found && (at.Timestamp != largest || at.Offset != first(largest)) {
-		h.t.Fatalf("the largest time of [%d, %d) is at %+v (%v %v), want %d at %d",
+		h.t.Fatalf("maximum timestamp lookup in [%d, %d) returned %+v (found %v, error %v), want %d at %d",
 			v.LogStart, v.HighWatermark, at, found, err, largest, first(largest))
 	}
 }

@@ -31,7 +31,7 @@ func TestReadsAreCounted(t *testing.T) {
 	counted := func(label string, memory, store uint64) {
 		t.Helper()
 		if m, s := n.metrics.TailReads.Load(), n.metrics.StoreReads.Load(); m != memory || s != store {
-			t.Errorf("%s: %d reads of memory and %d of the store, want %d and %d", label, m, s, memory, store)
+			t.Errorf("%s: got %d memory reads and %d store reads, want %d and %d", label, m, s, memory, store)
 		}
 	}
 	read := func(offset int64) {

@@ -163,7 +163,7 @@ func TestNextTxnWaitsForMarker(t *testing.T) {
 		t.Fatal("unexpected second coordinator request")
 	}
 	n.sendBatchWithEpoch(1, 2, 0, false)
-	n.respondAsCoordinator(kerr.ConcurrentTransactions) // the marker takes long
+	n.respondAsCoordinator(kerr.ConcurrentTransactions) // the marker is delayed
 	n.expectResponses("1/0 " + kerr.NotEnoughReplicas.Message)
 }
 
@@ -401,7 +401,7 @@ func TestMarkerWithOldProducerEpochRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := n.endTxn(1, 1, true); err != nil {
-		t.Fatalf("the same marker again: %v", err)
+		t.Fatalf("duplicate marker: %v", err)
 	}
 	if err := n.endTxn(1, 0, true); err == nil || err.Kafka != kerr.InvalidProducerEpoch {
 		t.Fatalf("old epoch: got %v, want INVALID_PRODUCER_EPOCH", err)

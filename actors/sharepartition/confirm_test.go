@@ -83,6 +83,6 @@ func TestDeposedLeaderRejectsRenewal(t *testing.T) {
 		t.Errorf("accept and renew: got %v, want NOT_LEADER_OR_FOLLOWER", err)
 	}
 	if err := d.accept("a", 2, 3); err != nil { // persisted before the next leader reads the state
-		t.Errorf("a accepts: %v", err)
+		t.Errorf("accept by member a: %v", err)
 	}
 }

@@ -283,7 +283,7 @@ func TestDrainRemovesNode(t *testing.T) {
 		}
 	}
 	if voters != 3 {
-		t.Fatalf("%d nodes vote in the metadata, want 3", voters)
+		t.Fatalf("got %d metadata voters, want 3", voters)
 	}
 }
 

@@ -99,7 +99,7 @@ func TestMetadataVoterTargetFails(t *testing.T) {
 			h.mustApply(c)
 		}
 		if !h.image().Meta.IsReconfiguring() {
-			t.Fatalf("no move of __meta: %+v", out.Commands)
+			t.Fatalf("got commands %+v, want a reassignment of the metadata Raft group", out.Commands)
 		}
 		h.down[4] = true // before it is a voter
 		h.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 5, Incarnation: 55}}})

@@ -24,11 +24,11 @@ const maxCopyBytes = 1 << 10
 
 // Field tags of protoactor's messages.
 const (
-	tagBatch    = 1<<3 | byte(protowire.BytesType) // of RemoteMessage
-	tagTypeName = 1<<3 | byte(protowire.BytesType) // of MessageBatch
+	tagBatch    = 1<<3 | byte(protowire.BytesType) // RemoteMessage field
+	tagTypeName = 1<<3 | byte(protowire.BytesType) // MessageBatch field
 	tagTarget   = 2<<3 | byte(protowire.BytesType)
 	tagEnvelope = 3<<3 | byte(protowire.BytesType)
-	tagTypeID   = 1<<3 | byte(protowire.VarintType) // of MessageEnvelope
+	tagTypeID   = 1<<3 | byte(protowire.VarintType) // MessageEnvelope field
 	tagData     = 2<<3 | byte(protowire.BytesType)
 	tagTargetID = 3<<3 | byte(protowire.VarintType)
 )

@@ -81,10 +81,10 @@ func checkCodecMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte) 
 	want, got := &remote.RemoteMessage{}, &remote.RemoteMessage{}
 	failed, err := proto.Unmarshal(b, want), frameCodec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(b)}, got)
 	if err != nil && failed == nil {
-		t.Fatalf("protobuf reads %v, the codec fails: %v", want, err)
+		t.Fatalf("protobuf decoded %v, but the codec failed: %v", want, err)
 	}
 	if err == nil && failed == nil && !proto.Equal(got, want) {
-		t.Fatalf("protobuf reads %v, the codec %v", want, got)
+		t.Fatalf("protobuf decoded %v, but the codec decoded %v", want, got)
 	}
 }
 

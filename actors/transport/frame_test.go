@@ -43,7 +43,7 @@ func TestRaftFrameRoundTrip(t *testing.T) {
 		}
 		out, err := parseRaft(nil, b)
 		if err != nil || len(out) != len(in) {
-			t.Fatalf("%d messages of %d, %v", len(out), len(in), err)
+			t.Fatalf("decoded %d messages, want %d (error: %v)", len(out), len(in), err)
 		}
 		for i := range in {
 			if out[i].RaftGroup != in[i].RaftGroup || !proto.Equal(out[i].Message, in[i].Message) {
@@ -146,11 +146,11 @@ func TestMessageEncodingAliasesFrame(t *testing.T) {
 	sent := &message{frame: append(f.newBuffer(10), "body"...)}
 	wire, err := proto.Marshal(sent)
 	if err != nil || &wire[0] != &sent.frame[0] {
-		t.Fatalf("the frame was copied, or %v", err)
+		t.Fatalf("frame was copied or could not be decoded (error: %v)", err)
 	}
 	got := frameMessageType.New().Interface().(*message)
 	if err := proto.Unmarshal(wire, got); err != nil || &got.frame[0] != &wire[0] {
-		t.Fatalf("the frame was copied, or %v", err)
+		t.Fatalf("frame was copied or could not be decoded (error: %v)", err)
 	}
 	parsed, err := parseFrame(got.frame)
 	if err != nil || string(parsed.body) != "body" {

@@ -42,7 +42,7 @@ func TestCallAddressTimeoutStopsDialing(t *testing.T) {
 			t.Fatal(got)
 		}
 	}
-	waitFor(t, 5*time.Second, "a stops dialling", func() bool { return a.goroutineCount() <= before })
+	waitFor(t, 5*time.Second, "node a stops dialing", func() bool { return a.goroutineCount() <= before })
 }
 
 // A peer with one-way connectivity pings indefinitely, so its pongs must not accumulate.

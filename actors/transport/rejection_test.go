@@ -90,8 +90,8 @@ func TestUnauthenticatedClientsRejected(t *testing.T) {
 		"without a certificate": {clientTLSConfig(), "didn't provide a certificate"},
 		"with a long chain": {clientTLSConfig(withIntermediates(issueCertificate(t, ca, "here", 3), ca,
 			maxIntermediates+1)), "intermediate certificates"},
-		"of another cluster": {clientTLSConfig(*issueCertificate(t, ca, "there", 3)), "peer belongs to cluster"},
-		"of another authority": {clientTLSConfig(*issueCertificate(t, newAuthority(t), "here", 3)),
+		"certificate from another cluster": {clientTLSConfig(*issueCertificate(t, ca, "there", 3)), "peer belongs to cluster"},
+		"certificate from another CA": {clientTLSConfig(*issueCertificate(t, newAuthority(t), "here", 3)),
 			"unknown authority"},
 	} {
 		t.Run(name, func(t *testing.T) {

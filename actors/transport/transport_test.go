@@ -259,9 +259,9 @@ func TestRemovePeerStopsDialing(t *testing.T) {
 	for id := range 5 {
 		a.addPeer(&nodeProcess{t: t, id: 100 + id, address: Address{freePort(t), freePort(t)}})
 	}
-	waitFor(t, 5*time.Second, "a dials", func() bool { return routines() >= before+5 })
+	waitFor(t, 5*time.Second, "node a starts dialing", func() bool { return routines() >= before+5 })
 	for id := range 5 {
 		a.runCommand("forget %d", 100+id)
 	}
-	waitFor(t, 10*time.Second, "a stops dialling", func() bool { return routines() <= before })
+	waitFor(t, 10*time.Second, "node a stops dialing", func() bool { return routines() <= before })
 }

@@ -16,11 +16,11 @@ func TestCrossSiteRequestsRejected(t *testing.T) {
 		headers    map[string]string
 		want       int
 	}{
-		"a program":                   {"127.0.0.1:4", "127.0.0.1:9094", nil, 200},
-		"a program, by name":          {"127.0.0.1:4", "localhost:9094", nil, 200},
-		"a program, by the host name": {"127.0.0.1:4", machine + ":9094", nil, 200},
-		"a program, IPv6":             {"[::1]:4", "[::1]:9094", nil, 200},
-		"another machine":             {"192.0.2.1:4", "127.0.0.1:9094", nil, 403},
+		"non-browser client":                     {"127.0.0.1:4", "127.0.0.1:9094", nil, 200},
+		"non-browser client using localhost":     {"127.0.0.1:4", "localhost:9094", nil, 200},
+		"non-browser client using the host name": {"127.0.0.1:4", machine + ":9094", nil, 200},
+		"a program, IPv6":                        {"[::1]:4", "[::1]:9094", nil, 200},
+		"another machine":                        {"192.0.2.1:4", "127.0.0.1:9094", nil, 403},
 		"another site's form": {"127.0.0.1:4", "127.0.0.1:9094",
 			map[string]string{"Sec-Fetch-Site": "cross-site"}, 403},
 		"another port's page": {"127.0.0.1:4", "127.0.0.1:9094",
@@ -33,10 +33,10 @@ func TestCrossSiteRequestsRejected(t *testing.T) {
 			map[string]string{"Origin": "http://evil.example:9094", "Sec-Fetch-Site": "same-origin"}, 403},
 		"this node's own page": {"127.0.0.1:4", "127.0.0.1:9094",
 			map[string]string{"Origin": "http://127.0.0.1:9094", "Sec-Fetch-Site": "same-origin"}, 200},
-		"typed into a browser": {"127.0.0.1:4", "localhost:9094",
+		"direct browser navigation": {"127.0.0.1:4", "localhost:9094",
 			map[string]string{"Sec-Fetch-Site": "none"}, 200},
 		"empty Host": {"127.0.0.1:4", "", nil, 403},
-		"a page of another local port": {"127.0.0.1:4", "localhost:9094",
+		"page served from another local port": {"127.0.0.1:4", "localhost:9094",
 			map[string]string{"Origin": "http://localhost:3000"}, 403},
 	} {
 		for path, method := range map[string]string{

@@ -226,7 +226,7 @@ func TestPartitionScopeSeries(t *testing.T) {
 	}
 	if memory, store := seriesValue(t, f, "troupe_storage_reads_total", "source", "memory"),
 		seriesValue(t, f, "troupe_storage_reads_total", "source", "store"); memory != 7 || store != 0 {
-		t.Errorf("%g reads of memory and %g of the store, want 7 and 0", memory, store)
+		t.Errorf("got %g memory reads and %g store reads, want 7 and 0", memory, store)
 	}
 	h := f["troupe_request_latency_ms"].GetMetric()[0].GetHistogram()
 	if h.GetSampleCount() != 2 || h.GetSampleSum() != 3 {
@@ -243,10 +243,10 @@ func TestPartitionScopeSeries(t *testing.T) {
 func TestAggregatedScopeSeries(t *testing.T) {
 	f, _, _ := scrapeMetrics(t, Topics, newObservation(30))
 	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-001"); got != 24 {
-		t.Errorf("the largest term of the topic is %g, want 24", got)
+		t.Errorf("got maximum topic term %g, want 24", got)
 	}
 	if got := seriesValue(t, f, "troupe_raft_commit_index", "topic", "topic-001"); got != 200 {
-		t.Errorf("the commits of the topic are %g, want 200", got)
+		t.Errorf("got %g topic commits, want 200", got)
 	}
 	if f["troupe_raft_node_state"] != nil {
 		t.Error("replica roles must not be exported in topic scope")
@@ -309,16 +309,16 @@ func TestConsumerLagAggregatedAboveLimit(t *testing.T) {
 	setGroups(AutoLimit/10 + 1)
 	f, _, _ = scrapeMetrics(t, Auto, o)
 	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "group-007"); got != 45 {
-		t.Errorf("the lag of the group is %g, want 45", got)
+		t.Errorf("got group lag %g, want 45", got)
 	}
 	if got := seriesValue(t, f, "troupe_group_lag_seconds", "group", "group-007"); got != 9 {
-		t.Errorf("the lag of the group is %g s, want the largest, 9", got)
+		t.Errorf("got group lag %g s, want the maximum of 9 s", got)
 	}
 	if n := len(f["troupe_group_lag_records"].GetMetric()); n != len(o.Groups) {
-		t.Errorf("%d series of lags, want one for each of %d groups", n, len(o.Groups))
+		t.Errorf("got %d lag series, want %d (one per group)", n, len(o.Groups))
 	}
 	if got := seriesValue(t, f, "troupe_raft_current_term", "topic", "topic-002", "partition", "4"); got != 29 {
-		t.Errorf("the term is %g, want 29: partitions are shown", got)
+		t.Errorf("got term %g, want 29 from the per-partition series", got)
 	}
 }
 
@@ -335,7 +335,7 @@ func TestAutoScopeCountsUnresponsiveReplicas(t *testing.T) {
 	o.Status.Replicas, o.Groups[0].CommittedOffsets = 900, 3*AutoLimit
 	f, _, _ = scrapeMetrics(t, Auto, o)
 	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
-		t.Errorf("the lag of the group is %g, want 1", got)
+		t.Errorf("got group lag %g, want 1", got)
 	}
 }
 
@@ -351,7 +351,7 @@ func TestScrapeSizeWithManyPartitions(t *testing.T) {
 	f, bytes, took = scrapeMetrics(t, Auto, newObservation(AutoLimit))
 	t.Logf("%d partitions, each with its series: %d bytes in %s", AutoLimit, bytes, took)
 	if n := len(f["troupe_raft_current_term"].GetMetric()); n != AutoLimit {
-		t.Errorf("%d partitions are shown, want %d", n, AutoLimit)
+		t.Errorf("got series for %d partitions, want %d", n, AutoLimit)
 	}
 	if bytes > 5<<20 {
 		t.Errorf("/metrics at the limit has %d bytes, want less than 5 MB", bytes)

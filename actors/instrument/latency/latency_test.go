@@ -18,7 +18,7 @@ func TestBucketBounds(t *testing.T) {
 			t.Fatalf("value %d is in bucket %d of %d", v, b, numBuckets)
 		}
 		if hi := uint64(bucketUpperBound(b)); hi < v || hi-v > v/subBuckets {
-			t.Fatalf("value %d is in a bucket up to %d", v, hi)
+			t.Fatalf("value %d has unexpected bucket upper bound %d", v, hi)
 		}
 		if b > 0 && uint64(bucketUpperBound(b-1)) >= v {
 			t.Fatalf("value %d belongs in the previous bucket, with upper bound %d", v, bucketUpperBound(b-1))

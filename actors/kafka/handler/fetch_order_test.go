@@ -45,7 +45,7 @@ func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 			body, err := roundTrip(conn, r, epoch)
 			got := r.ResponseKind().(*kmsg.FetchResponse)
 			if err != nil || got.ReadFrom(body) != nil {
-				t.Errorf("the fetch at epoch %d: %v", epoch, err)
+				t.Errorf("fetch at epoch %d failed: %v", epoch, err)
 			}
 			response <- got
 		}()

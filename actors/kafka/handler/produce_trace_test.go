@@ -43,7 +43,7 @@ var unsampledCases = []struct {
 	{"off", nil, 0, false},
 	{"on", tracing.NewTracer(0, nil), 0, false},
 	{"1 in 100", tracing.NewTracer(0.01, func(tracing.Span) {}), 0, false},
-	{"by the parent", tracing.NewTracer(0.01, nil), 0, true},
+	{"sampled parent", tracing.NewTracer(0.01, nil), 0, true},
 	{"lz4", tracing.NewTracer(0, nil), 3, false},
 	{"zstd", tracing.NewTracer(0, nil), 4, false},
 }

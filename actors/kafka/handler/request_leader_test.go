@@ -34,7 +34,7 @@ func TestLatestKnownLeader(t *testing.T) {
 		node      metadata.NodeID
 		epoch     int32
 	}{
-		"nothing is known":             {clusterinfo.LeaderAndISR{}, nil, -1, -1},
+		"unknown leader":               {clusterinfo.LeaderAndISR{}, nil, -1, -1},
 		"reported leader only":         {two, nil, 2, 7},
 		"local view only":              {clusterinfo.LeaderAndISR{}, follows(12, 8), 2, 8},
 		"local view is newer":          {two, follows(11, 8), 1, 8},

@@ -15,7 +15,7 @@ import (
 func TestAdvertisedVersionsMatchHandlers(t *testing.T) {
 	table := NewTable(&fakeCluster{}, nil, nil, nil, slog.New(slog.DiscardHandler))
 	if len(table.versions) != len(apis) || len(table.handlers) != len(apis) {
-		t.Fatalf("%d rows, %d handlers, and %d are advertised", len(apis), len(table.handlers), len(table.versions))
+		t.Fatalf("API counts differ: %d table rows, %d handlers, %d advertised", len(apis), len(table.handlers), len(table.versions))
 	}
 	for i, a := range apis {
 		advertised := table.versions[i]
@@ -27,7 +27,7 @@ func TestAdvertisedVersionsMatchHandlers(t *testing.T) {
 			t.Errorf("API table is not sorted: %s follows %s", a.Key.Name(), apis[i-1].Key.Name())
 		case advertised.ApiKey != int16(a.Key) || advertised.MinVersion != a.MinAdvertisedVersion() ||
 			advertised.MaxVersion != a.Max:
-			t.Errorf("%s: %+v is advertised", a.Key.Name(), advertised)
+			t.Errorf("%s: unexpected advertised versions %+v", a.Key.Name(), advertised)
 		case a.Max > kmsg.RequestForKey(int16(a.Key)).MaxVersion():
 			t.Errorf("%s: version %d is not known to kmsg", a.Key.Name(), a.Max)
 		case !table.Supports(int16(a.Key), a.Min) || table.Supports(int16(a.Key), a.Min-1) ||

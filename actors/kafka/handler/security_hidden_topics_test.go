@@ -45,16 +45,16 @@ func TestStreamsStatusHidesUnauthorizedTopics(t *testing.T) {
 		subtopology topology.Subtopology
 		status      topology.Status
 	}{
-		"a source is missing": {topology.Subtopology{SourceTopics: []string{"open", "secret-merger"}},
+		"missing source topic": {topology.Subtopology{SourceTopics: []string{"open", "secret-merger"}},
 			topology.MissingSourceTopics},
-		"a changelog is missing": {topology.Subtopology{SourceTopics: []string{"t"},
+		"missing changelog topic": {topology.Subtopology{SourceTopics: []string{"t"},
 			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret-log", ReplicationFactor: 9}}},
 			topology.MissingInternalTopics},
-		"a changelog has another size": {topology.Subtopology{SourceTopics: []string{"t"},
+		"changelog partition count mismatch": {topology.Subtopology{SourceTopics: []string{"t"},
 			StateChangelogTopics: []kmsg.TopicInfo{{Topic: "secret"}}}, topology.IncorrectlyPartitioned},
 		"sources differ": {topology.Subtopology{SourceTopics: []string{"t", "secret"},
 			CopartitionGroups: copartition([]int16{0, 1}, nil)}, topology.IncorrectlyPartitioned},
-		"a repartition topic differs": {topology.Subtopology{SourceTopics: []string{"t"},
+		"repartition topic mismatch": {topology.Subtopology{SourceTopics: []string{"t"},
 			RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "secret-between", NumPartitions: 3}},
 			CopartitionGroups:       copartition([]int16{0}, []int16{0})}, topology.IncorrectlyPartitioned},
 	} {

@@ -121,7 +121,7 @@ func TestPartitionLimitsCheckedBeforePlacement(t *testing.T) {
 		if text == "" {
 			want = nil
 		}
-		assertKafkaError(t, fmt.Sprintf("t of %d", count), responseError(got.ErrorCode, got.ErrorMessage), want, text)
+		assertKafkaError(t, fmt.Sprintf("topic t with %d partitions", count), responseError(got.ErrorCode, got.ErrorMessage), want, text)
 	}
 }
 

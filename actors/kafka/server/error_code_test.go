@@ -34,9 +34,9 @@ func TestFirstErrorCode(t *testing.T) {
 		response kmsg.Response
 		want     int16
 	}{
-		{"produce, the first of several", produce, 6}, {"produce without errors", kmsg.NewPtrProduceResponse(), 0},
-		{"a fetched partition", fetch, 1}, {"a fetch session", session, 70},
-		{"a topic in a list", create, 36}, {"a partition of a topic", metadata, 5}, {"top-level code", heartbeat, 27},
+		{"first of several produce errors", produce, 6}, {"produce without errors", kmsg.NewPtrProduceResponse(), 0},
+		{"fetch partition error", fetch, 1}, {"fetch session error", session, 70},
+		{"topic-level error", create, 36}, {"partition-level error", metadata, 5}, {"top-level code", heartbeat, 27},
 		{"rejected acknowledgements", share, 121}, {"created topic with config error", described, 0},
 		{"no error", kmsg.NewPtrListGroupsResponse(), 0},
 	} {

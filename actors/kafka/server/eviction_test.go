@@ -81,7 +81,7 @@ func TestEvictionSkipsActiveConnections(t *testing.T) {
 	waits.send(request)
 	p := <-pending
 	sends.send(request[:10])
-	eventually(t, "both are busy", func() bool {
+	eventually(t, "both connections are busy", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.conns) == 2 && len(s.findIdle(latency.Now())) == 0
@@ -100,7 +100,7 @@ func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 	s, address, _ := startServer(t, Options{MaxConnections: 1, MinIdleTime: time.Nanosecond}, echo)
 	begun := dial(t, address)
 	sendPartialRequest(begun, 1<<20, 10)
-	eventually(t, "its request is being read", func() bool { return s.budget.inUse() > 0 })
+	eventually(t, "the server is reading the request", func() bool { return s.budget.inUse() > 0 })
 	if !isServed(dial(t, address)) {
 		t.Error("new connection rejected")
 	}

@@ -109,7 +109,7 @@ func TestDeclaredLengthNotReserved(t *testing.T) {
 	for range 20 {
 		dial(t, address).send([]byte{0x05, 0, 0, 0, 0, 0})
 	}
-	eventually(t, "all are connected", func() bool { return s.Connections() == 20 })
+	eventually(t, "all 20 clients are connected", func() bool { return s.Connections() == 20 })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 2))
 	c.receive()

@@ -272,9 +272,9 @@ func TestBadInputEndsItsConnectionOnly(t *testing.T) {
 			"field length 32767 exceeds the remaining 1 bytes"},
 		"an invalid array length": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff),
 			"malformed request: Metadata v8"},
-		"a topic whose name is null": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0),
+		"null topic name": {frame(0, 3, 0, 8, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0),
 			"malformed request: Metadata v8"},
-		"topics that are null": {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff,
+		"null topic array": {frame(0, 0, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0, 0, 0xff,
 			0xff, 0xff, 0xff), "non-nullable array is null (Produce v3)"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -83,11 +83,11 @@ func TestSmallRequestsOvertakePartialLargeRequest(t *testing.T) {
 		all.Go(func() {
 			for range 20 {
 				if _, err := c.Write(frame); err != nil {
-					t.Errorf("a request of %d bytes: %v", len(frame), err)
+					t.Errorf("%d-byte request failed: %v", len(frame), err)
 					return
 				}
 				if _, err := protocol.ReadFrame(c, mib, func(int) error { return nil }); err != nil {
-					t.Errorf("a request of %d bytes: %v", len(frame), err)
+					t.Errorf("%d-byte request failed: %v", len(frame), err)
 					return
 				}
 			}

@@ -73,9 +73,10 @@ type Partitions struct {
 
 // Problem is one finding of a health assessment.
 type Problem struct {
-	Kind      Kind              `json:"kind"`
-	Node      metadata.NodeID   `json:"node"`                // -1 if not specific to a node
-	Partition string            `json:"partition,omitempty"` // topic-number, __meta for the metadata
+	Kind Kind            `json:"kind"`
+	Node metadata.NodeID `json:"node"` // -1 if not specific to a node
+	// "<topic>-<partition>", or "__meta" for the metadata Raft group
+	Partition string            `json:"partition,omitempty"`
 	Replica   storage.ReplicaID `json:"replica,omitempty"`
 	MS        int64             `json:"since_ms,omitempty"`
 	Reason    string            `json:"reason"`

@@ -87,7 +87,7 @@ type OverdueTxn struct {
 	RaftGroup storage.RaftGroupID `json:"Shard"`
 	Producer  int64               `json:"Producer"`
 	Epoch     int16               `json:"Epoch"`
-	Offset    int64               `json:"Offset"` // of its first record
+	Offset    int64               `json:"Offset"` // offset of the transaction's first record
 	MS        int64               `json:"MS"`     // age in milliseconds
 }
 

@@ -22,7 +22,7 @@ type Survivor struct {
 	RaftGroup     storage.RaftGroupID `json:"Shard"`
 	Replica       storage.ReplicaID   `json:"Replica"`
 	Node          metadata.NodeID     `json:"Node"`
-	Term          uint64              `json:"Term"` // the highest it has seen
+	Term          uint64              `json:"Term"` // highest term that the replica has seen
 	LastTerm      uint64              `json:"LastTerm"`
 	Last          uint64              `json:"Last"` // index of the last entry
 	Commit        uint64              `json:"Commit"`

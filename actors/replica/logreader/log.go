@@ -90,7 +90,7 @@ type Chunk []byte
 type Limits struct {
 	MaxBytes int // may be exceeded by the first batch if MinOne is set
 	MinOne   bool
-	Upto     int64 // first offset not to return: HighWatermark or LastStable
+	Upto     int64 // exclusive end offset: HighWatermark or LastStable
 	// Blocks, if set, provides reusable buffers for store reads. Returned chunks are valid until
 	// the arena is released.
 	Blocks *bufpool.Arena

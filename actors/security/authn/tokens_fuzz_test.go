@@ -37,7 +37,7 @@ func FuzzToken(f *testing.F) {
 			t.Fatalf("token %q accepted for user %s", token, o.User)
 		}
 		if len(token) > 20 && strings.Contains(err.Error(), token) {
-			t.Errorf("an error shows the token: %v", err)
+			t.Errorf("error leaks the token: %v", err)
 		}
 	})
 }

@@ -130,7 +130,7 @@ func TestTokens(t *testing.T) {
 			_, _, err = e.Step([]byte("\x01"))
 		}
 		if err != nil && strings.Contains(err.Error(), token[len(token)/2:]) {
-			t.Errorf("an error shows the token: %v", err)
+			t.Errorf("error leaks the token: %v", err)
 		}
 		return outcome, err
 	}
@@ -183,7 +183,7 @@ func checkKeyRotation(
 	}
 	*now = now.Add(minJWKSFetchInterval)
 	if err := login(b, "b"); err != nil {
-		t.Errorf("a new key: %v", err)
+		t.Errorf("token signed with a new key: %v", err)
 	}
 	i.keys.Store(nil)
 	*now = now.Add(minJWKSFetchInterval)

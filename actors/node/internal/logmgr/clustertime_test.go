@@ -16,16 +16,16 @@ func TestMajorityTime(t *testing.T) {
 		ok     bool
 	}{
 		{"one node", []int64{7}, 1, 7, true},
-		{"two nodes: the earlier", []int64{wrong, 7}, 2, 7, true},
+		{"two nodes use the earlier clock", []int64{wrong, 7}, 2, 7, true},
 		{"two nodes, one unresponsive", []int64{7}, 2, 0, false},
 		{"three nodes", []int64{9, 7, 8}, 3, 8, true},
-		{"one ahead", []int64{wrong, 7, 8}, 3, 8, true},
+		{"one clock ahead", []int64{wrong, 7, 8}, 3, 8, true},
 		{"one in the past", []int64{-wrong, 7, 8}, 3, 7, true},
 		{"one ahead, one unresponsive", []int64{wrong, 7}, 3, 7, true},
-		{"one alone", []int64{wrong}, 3, 0, false},
-		{"two of five ahead", []int64{wrong, 7, wrong, 8, 9}, 5, 9, true},
+		{"only one of three clocks known", []int64{wrong}, 3, 0, false},
+		{"two of five clocks ahead", []int64{wrong, 7, wrong, 8, 9}, 5, 9, true},
 		{"two of five unresponsive, one is ahead", []int64{wrong, 7, 8}, 5, 8, true},
-		{"half of four", []int64{7, 8}, 4, 0, false},
+		{"only two of four clocks known", []int64{7, 8}, 4, 0, false},
 	} {
 		if got, ok := majorityTime(c.clocks, c.nodes); got != c.want || ok != c.ok {
 			t.Errorf("%s: %d %v, want %d %v", c.name, got, ok, c.want, c.ok)
@@ -46,7 +46,7 @@ func TestComputeClusterTime(t *testing.T) {
 		want       clusterTime
 	}{
 		{"alone", nil, 0, clusterTime{now, true, true}},
-		{"three that agree", []int64{now + 1, now - 1}, 2, clusterTime{now, true, true}},
+		{"three synchronized clocks", []int64{now + 1, now - 1}, 2, clusterTime{now, true, true}},
 		{"one far in the past", []int64{now - long, now + 1}, 2, clusterTime{now, true, true}},
 		{"one far in the past, one unresponsive", []int64{now - long}, 2, clusterTime{now - long, true, false}},
 		{"one far ahead, one unresponsive", []int64{now + long}, 2, clusterTime{now, true, false}},

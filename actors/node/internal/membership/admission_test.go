@@ -57,10 +57,10 @@ func TestRequestJoinTriesSeedsInOrder(t *testing.T) {
 		want    string // "in", the retry reason or the error
 	}{
 		"first accepts":                         {[]any{in, down}, 1, "in"},
-		"the first is down":                     {[]any{down, in}, 2, "in"},
+		"first address unreachable":             {[]any{down, in}, 2, "in"},
 		"first is not a member":                 {[]any{retry, in}, 2, "in"},
 		"no seed is a member":                   {[]any{retry, retry}, 2, "not formed"},
-		"all are down":                          {[]any{down, down}, 2, "connection failed"},
+		"all addresses unreachable":             {[]any{down, down}, 2, "connection failed"},
 		"first rejects":                         {[]any{rejected, in}, 1, "no"},
 		"second rejects":                        {[]any{down, rejected, in}, 2, "no"},
 		"first is not a member, second is down": {[]any{retry, down}, 2, "connection failed"},
@@ -166,7 +166,7 @@ func TestAdmissionReplacesOnlyLostMetaReplica(t *testing.T) {
 		"lost":                     {joinRequest{LostMeta: true, Lost: 12}, true},
 		"lost and replaced since":  {joinRequest{LostMeta: true, Lost: 11}, false},
 		"lost by an older version": {joinRequest{LostMeta: true}, true},
-		"nothing is lost":          {joinRequest{}, false},
+		"no data loss":             {joinRequest{}, false},
 	} {
 		c.e.Node = metadata.Node{ID: 4, Incarnation: 7}
 		commands, retry := New(nodeCtx, Options{}).admissionCommands(c.e)

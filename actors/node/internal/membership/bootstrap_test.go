@@ -72,7 +72,7 @@ func TestDecideBootstrap(t *testing.T) {
 			wantErr:   "different data directory",
 		},
 		{
-			name:      "another list of peers",
+			name:      "peer list mismatch",
 			self:      testHandshake(1),
 			responses: []handshake{otherList, testHandshake(3)},
 			wantErr:   "node 1 was started with [1,2,3], node 2 with [1,2]",

@@ -39,12 +39,12 @@ func TestCommonFeatureLevels(t *testing.T) {
 		two, three *handshake
 		want       map[string]int16
 	}{
-		"all of this build":                 {&same, &same, newest},
-		"one of the next":                   {&same, &next, newest},
-		"one of the first":                  {&same, &first, nil},
-		"two of the first":                  {&first, &first, nil},
-		"one of the first, one of the next": {&first, &next, nil},
-		"missing handshake":                 {&same, nil, nil},
+		"all peers on the current build":        {&same, &same, newest},
+		"one peer on a newer build":             {&same, &next, newest},
+		"one peer on the oldest build":          {&same, &first, nil},
+		"two peers on the oldest build":         {&first, &first, nil},
+		"peers on the oldest and a newer build": {&first, &next, nil},
+		"missing handshake":                     {&same, nil, nil},
 	} {
 		handshakes := map[metadata.NodeID]handshake{}
 		for id, h := range map[metadata.NodeID]*handshake{2: c.two, 3: c.three} {

@@ -92,7 +92,7 @@ func TestPartitionsNeedingNode(t *testing.T) {
 		{"stale ISR includes the node", 2, in{i.Meta: {1, 2, 3, 4, 5}, t0: {1, 2}, t1: {3, 4, 5}, t2: {5}},
 			[]string{"t-0"}},
 		{"only replica", 5, in{i.Meta: {1, 2, 3, 4}, t0: {1, 2, 3}, t1: {3, 4}}, []string{"t-2"}},
-		{"the metadata have no majority", 1, in{t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, []string{"__meta"}},
+		{"metadata Raft group has no quorum", 1, in{t0: {2, 3}, t1: {3, 4, 5}, t2: {5}}, []string{"__meta"}},
 	} {
 		if got := partitionsNeedingNode(i, c.node, expendableRaftGroups(c.node, c.inSync)); !slices.Equal(got,
 			c.needed) {

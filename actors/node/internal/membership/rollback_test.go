@@ -22,10 +22,10 @@ func TestDetectRollback(t *testing.T) {
 		{"the next run", runReport{storage.Run{Incarnation: 7, Number: 6, ID: 600, DurableVersion: 1001}, 1000}, false},
 		{"a later run", runReport{storage.Run{Incarnation: 7, Number: 9, ID: 900, DurableVersion: 2001}, 2000}, false},
 		{"another disk", runReport{storage.Run{Incarnation: 8, Number: 1, ID: 1, DurableVersion: 1}, 0}, false},
-		{"a copy from before the run", runReport{
+		{"disk copy predates the run", runReport{
 			storage.Run{Incarnation: 7, Number: 5, ID: 501, DurableVersion: 901}, 900,
 		}, true},
-		{"a copy from long ago", runReport{
+		{"much older disk copy", runReport{
 			storage.Run{Incarnation: 7, Number: 3, ID: 301, DurableVersion: 301}, 300,
 		}, true},
 		{"copy taken during the run", runReport{
@@ -50,7 +50,7 @@ func TestPeerRunsRetainHighestVersion(t *testing.T) {
 		return runReport{storage.Run{Incarnation: 7, Number: number, ID: id, DurableVersion: version}, opened}
 	}
 	if isNew, err := l.checkAndRecord(3, run(1, 100, 10, 0)); !isNew || err != nil {
-		t.Fatalf("the first run: %v, %v", isNew, err)
+		t.Fatalf("first run: got isNew=%v, error %v", isNew, err)
 	}
 	l.recordProgress(3, run(1, 100, 90, 0))
 	l.recordProgress(3, run(1, 100, 50, 0))   // delayed report
@@ -62,9 +62,9 @@ func TestPeerRunsRetainHighestVersion(t *testing.T) {
 		t.Fatal("rollback from version 90 to 60 was accepted")
 	}
 	if isNew, err := l.checkAndRecord(3, run(2, 200, 91, 90)); !isNew || err != nil {
-		t.Fatalf("the next run: %v, %v", isNew, err)
+		t.Fatalf("next run: got isNew=%v, error %v", isNew, err)
 	}
 	if isNew, err := l.checkAndRecord(3, run(1, 100, 90, 0)); isNew || err == nil {
-		t.Fatalf("an old run: %v, %v", isNew, err)
+		t.Fatalf("stale run: got isNew=%v, error %v", isNew, err)
 	}
 }

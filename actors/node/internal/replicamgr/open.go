@@ -52,7 +52,7 @@ func (mgr *Manager) spawner(h *localReplica) replica.Spawner {
 	}
 }
 
-// OpenMeta opens this node's replica of __meta.
+// OpenMeta opens this node's replica of the metadata Raft group.
 func (mgr *Manager) OpenMeta() error {
 	state, members, version, err := mgr.Membership.MetaState()
 	if err != nil {

@@ -92,8 +92,8 @@ func TestCorruptReplicaRetainedWhileNeeded(t *testing.T) {
 		wantCalls         int
 	}{
 		{"no leader", false, false, 0},
-		{"the leader has no majority without it", false, true, 0},
-		{"a majority is in sync without it", true, true, 1},
+		{"no quorum without the replica", false, true, 0},
+		{"in-sync quorum without the replica", true, true, 1},
 	} {
 		submitter, p := &fakeSubmitter{}, three
 		mgr := newManagerWithLoss(submitter, &p)

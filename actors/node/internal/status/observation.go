@@ -61,7 +61,7 @@ type Observation struct {
 
 // ReplicaStats describes one local replica.
 type ReplicaStats struct {
-	Topic     string // __meta for the metadata
+	Topic     string // "__meta" for the metadata Raft group
 	Partition int32
 	Wanted    int // expected ISR size: current and pending voters
 	Status    replica.Status

@@ -31,7 +31,7 @@ const (
 // pendingTxn is a decided transaction whose markers are being written.
 type pendingTxn struct {
 	*txn.PendingMarkers
-	statePartition *metadata.Partition // of __transaction_state
+	statePartition *metadata.Partition // partition of __transaction_state
 	epoch          int32               // coordinator epoch of the decision
 	remaining      int                 // uncommitted markers; guarded by markerSender.mu
 	// latest is passed to the coordinator on completion. A coordinator reloaded in the same epoch

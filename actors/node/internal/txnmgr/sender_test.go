@@ -229,7 +229,7 @@ func TestReloadedCoordinatorDoesNotDuplicateMarkers(t *testing.T) {
 	again := newPendingTxn(7, 0)
 	w.sendMarkers(again)
 	other := newPendingTxn(7, 1)
-	other.epoch++ // of the next leadership
+	other.epoch++ // next leader epoch
 	written <- true
 	if e := w.await(t); e.PendingMarkers != again.PendingMarkers {
 		t.Error("completion was not reported to the reloaded coordinator")
