@@ -192,8 +192,8 @@ func runWithFault(
 		return nil, nil, false
 	})
 	type result struct {
-		said string
-		err  error
+		output string
+		err    error
 	}
 	done := make(chan result, 1)
 	go func() {
@@ -205,10 +205,10 @@ func runWithFault(
 		begin(c, id)
 		close(injected)
 		if r := <-done; r.err != nil {
-			t.Fatalf("%v\n%s", r.err, r.said)
+			t.Fatalf("%v\n%s", r.err, r.output)
 		}
 		end(c, id)
 	case r := <-done:
-		t.Fatalf("client exited before sending the expected request: %v\n%s", r.err, r.said)
+		t.Fatalf("client exited before sending the expected request: %v\n%s", r.err, r.output)
 	}
 }
