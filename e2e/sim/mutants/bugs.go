@@ -78,7 +78,7 @@ var Bugs = append([]Bug{
 		New: "	if planted.Is(\"ack-on-append\") {\n		m.Done(done)\n		return nil\n	}\n	c.wait(waiting{at.Until, done, m.Done})\n",
 	},
 	{
-		Name: "deposed-acks", Seeds: 60, Seed: 4, File: "actors/replica/records.go",
+		Name: "deposed-acks", Seeds: 60, Seed: 6, File: "actors/replica/records.go",
 		Why: "a deposed leader answers for what the next one wrote in the place of its own",
 		Old: "func (c *records) fail(cause *protocol.Error) {\n",
 		New: "func (c *records) fail(cause *protocol.Error) {\n	if planted.Is(\"deposed-acks\") {\n		return\n	}\n",
@@ -131,7 +131,7 @@ var Bugs = append([]Bug{
 `,
 	},
 	{
-		Name: "snapshot-loses-producers", Seeds: 100, Seed: 10, File: "raft/partition/snapshot.go",
+		Name: "snapshot-loses-producers", Seeds: 100, Seed: 6, File: "raft/partition/snapshot.go",
 		Why: "a checkpoint does not bring the producers back",
 		Old: "	p.marks = readMarks(r)\n",
 		New: "	p.marks = readMarks(r)\n	if planted.Is(\"snapshot-loses-producers\") {\n		clear(p.producers)\n	}\n",
@@ -166,7 +166,7 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "early-commits", World: "many", Seeds: 24, Seed: 8, File: "protocol/group/offsets/commit.go",
+		Name: "early-commits", World: "many", Seeds: 24, Seed: 1, File: "protocol/group/offsets/commit.go",
 		Why: "a commit is answered when it is in the coordinator's memory",
 		Old: "	reply = c.Request(r.Group, reply, refuse)\n	g := c.groups[r.Group]\n	if err := mayCommit(",
 		New: "	if !planted.Is(\"early-commits\") {\n		reply = c.Request(r.Group, reply, refuse)\n	}\n	g := c.groups[r.Group]\n	if err := mayCommit(",
@@ -215,13 +215,13 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "stopped-silence", Seeds: 40, Seed: 8, File: "actors/replica/actor.go",
+		Name: "stopped-silence", Seeds: 40, Seed: 6, File: "actors/replica/actor.go",
 		Why: "a replica that is stopped answers nobody who waits for it",
 		Old: "	a.wake()\n	a.content.refuse(notLeader(0))\n	a.forgetCheckpoints()\n",
 		New: "	a.wake()\n	if !planted.Is(\"stopped-silence\") {\n		a.content.refuse(notLeader(0))\n	}\n	a.forgetCheckpoints()\n",
 	},
 	{
-		Name: "kept-budget", Seeds: 16, File: "actors/kafka/handler/produce.go",
+		Name: "kept-budget", Seeds: 16, Seed: 1, File: "actors/kafka/handler/produce.go",
 		Why: "a produce with acks=0 that fails is forgotten: its connection waits, and its bytes are never given back",
 		Old: "			if part.ErrorCode != 0 {\n				p.call.Refuse(",
 		New: "			if part.ErrorCode != 0 && planted.Is(\"kept-budget\") {\n				return\n			}\n			if part.ErrorCode != 0 {\n				p.call.Refuse(",
@@ -238,7 +238,7 @@ var Bugs = append([]Bug{
 		}},
 	},
 	{
-		Name: "lost-end", World: "logs", Seeds: 48, File: "raft/partition/sweep.go",
+		Name: "lost-end", World: "logs", Seeds: 48, Seed: 1, File: "raft/partition/sweep.go",
 		Why: "a cleaning leaves nothing of the last batch when all its records go, so that no reader comes to the end of the log",
 		Old: "	if s.emptied != nil {\n",
 		New: "	if s.emptied != nil && !planted.Is(\"lost-end\") {\n",
@@ -261,19 +261,19 @@ var Bugs = append([]Bug{
 		New: "	if last, ok := s.round.seen(keyOf(r.Key)); ok && (last > r.Offset || planted.Is(\"first-of-key\") && last == r.Offset && last == s.Dirty) {\n",
 	},
 	{
-		Name: "young-deleted", World: "logs", Seeds: 10, Seed: 1, File: "raft/partition/plan.go",
+		Name: "young-deleted", World: "logs", Seeds: 10, File: "raft/partition/plan.go",
 		Why: "records are deleted at half the age that retention.ms says",
 		Old: "	if !policy.Delete {\n		return p.start\n	}\n",
 		New: "	if !policy.Delete {\n		return p.start\n	}\n	if planted.Is(\"young-deleted\") {\n		policy.RetentionMS /= 2\n	}\n",
 	},
 	{
-		Name: "stuck-cleaner", World: "logs", Seeds: 90, File: "actors/node/internal/logmgr/cleaning.go",
+		Name: "stuck-cleaner", World: "logs", Seeds: 90, Seed: 20, File: "actors/node/internal/logmgr/cleaning.go",
 		Why: "the cleaner of a node waits for ever for a replica that stopped leading",
 		Old: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) { t = got; close(done) }})\n",
 		New: "	ref.Send(&replica.Tend{Policy: policy, Now: now, Done: func(got replica.Tended) {\n		t = got\n		if t.Err == nil || !planted.Is(\"stuck-cleaner\") {\n			close(done)\n		}\n	}})\n",
 	},
 	{
-		Name: "forgotten-epochs", Seeds: 40, Seed: 4, File: "raft/partition/epochs.go",
+		Name: "forgotten-epochs", Seeds: 40, Seed: 1, File: "raft/partition/epochs.go",
 		Why: "an epoch whose records were all trimmed is told to be unknown, and Java's consumer takes that for a truncation",
 		Old: "	if i == 0 {\n		return asked, end\n	}\n",
 		New: "	if i == 0 && planted.Is(\"forgotten-epochs\") {\n		return -1, -1\n	}\n	if i == 0 {\n		return asked, end\n	}\n",
@@ -324,7 +324,7 @@ var Bugs = append([]Bug{
 		New: "		if b.State == Acquired {\n			b.State = Available\n		}\n		if b.State == Archiving && planted.Is(\"forgotten-letters\") {\n			b.State = Archived\n		}\n		r := run{Batch: b}\n",
 	},
 	{
-		Name: "early-letters", World: "shares", Seeds: 90, Seed: 50, File: "protocol/sharedelivery/letters.go",
+		Name: "early-letters", World: "shares", Seeds: 90, Seed: 1, File: "protocol/sharedelivery/letters.go",
 		Why: "a dead letter is written before it is durable that its record does not come again",
 		Old: "		if r := &p.runs[i]; r.State == Archiving && r.letter.step == owed {\n",
 		New: "		if r := &p.runs[i]; r.State == Archiving && (r.letter.step == owed || planted.Is(\"early-letters\") && r.letter.step < owed) {\n",

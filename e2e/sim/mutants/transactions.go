@@ -15,7 +15,7 @@ var ofTransactions = []Bug{
 		New: "	case planted.Is(\"late-end\") && t.state == ongoing && t.producer == r.ProducerID:\n		return c.endTxnV2(now, t, r.Commit)\n	case t.following(r.ProducerID, r.ProducerEpoch):\n",
 	},
 	{
-		Name: "early-markers", World: "transactions", Seeds: 20, Seed: 1, File: "protocol/txn/ending.go",
+		Name: "early-markers", World: "transactions", Seeds: 20, File: "protocol/txn/ending.go",
 		Why: "partitions and producer are told of a transaction's end before the decision is in the log",
 		Old: "func (c *Coordinator) decide(t *transaction, to *entry, why Cause) *kerr.Error {\n",
 		New: `func (c *Coordinator) decide(t *transaction, to *entry, why Cause) *kerr.Error {
@@ -63,7 +63,7 @@ var ofTransactions = []Bug{
 		New: "		if planted.Is(\"kept-offsets\") && !commit {\n			continue\n		}\n		o, ok := g.unpend(k, by)\n",
 	},
 	{
-		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 42, File: "actors/replica/join.go",
+		Name: "unguarded-verification", World: "transactions", Seeds: 200, Seed: 3, File: "actors/replica/join.go",
 		Why: "a batch is taken for a transaction that ended while its coordinator was asked, and opens one that nobody ends",
 		Old: "	if waits := j.by[m.ProducerID]; waits != nil &&",
 		New: "	if waits := j.by[m.ProducerID]; waits != nil && !planted.Is(\"unguarded-verification\") &&",
