@@ -51,7 +51,7 @@ var partitionMutants = []Mutant{
 		Name:        "snapshot-loses-producers",
 		Description: "restoring a checkpoint discards producer state",
 		MaxSeeds:    100,
-		KnownSeed:   10,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "raft/partition/snapshot.go",
 			Old:  `p.segments = readSegmentIndex(r)`,
@@ -111,6 +111,7 @@ var partitionMutants = []Mutant{
 		Name:        "produce-memory-leak",
 		Description: "a failed acks=0 request blocks its connection and never releases its memory",
 		MaxSeeds:    16,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/kafka/handler/produce.go",
 			Old: `
@@ -129,6 +130,7 @@ var partitionMutants = []Mutant{
 		Description: "compaction removes an empty final batch, so consumers never reach the log end",
 		Scenario:    "compaction",
 		MaxSeeds:    48,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/partition/compactor.go",
 			Old:  `if s.emptyTail != nil {`,
@@ -171,7 +173,6 @@ var partitionMutants = []Mutant{
 		Description: "records are deleted after half of retention.ms",
 		Scenario:    "compaction",
 		MaxSeeds:    10,
-		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old: `
@@ -192,6 +193,7 @@ var partitionMutants = []Mutant{
 		Description: "log compaction waits indefinitely for a replica that lost leadership",
 		Scenario:    "compaction",
 		MaxSeeds:    90,
+		KnownSeed:   20,
 		Patches: []Patch{{
 			File: "actors/node/internal/logmgr/compaction.go",
 			Old:  `ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})`,
@@ -208,7 +210,7 @@ var partitionMutants = []Mutant{
 		Name:        "trimmed-epoch-unknown",
 		Description: "a trimmed leader epoch is reported as unknown, which Java consumers treat as truncation",
 		MaxSeeds:    40,
-		KnownSeed:   4,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "raft/partition/epochs.go",
 			Old: `

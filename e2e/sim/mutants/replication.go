@@ -135,7 +135,7 @@ var replicationMutants = []Mutant{
 		Name:        "former-leader-acks",
 		Description: "a former leader acknowledges appends that the new leader overwrote",
 		MaxSeeds:    60,
-		KnownSeed:   4,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
 			Old:  `func (c *partitionHandler) failStaged(cause *protocol.Error) {`,
@@ -217,7 +217,7 @@ var replicationMutants = []Mutant{
 		Name:        "no-response-on-stop",
 		Description: "a stopping replica does not respond to pending requests",
 		MaxSeeds:    40,
-		KnownSeed:   8,
+		KnownSeed:   6,
 		Patches: []Patch{{
 			File: "actors/replica/actor.go",
 			Old: `

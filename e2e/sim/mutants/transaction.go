@@ -37,7 +37,6 @@ var transactionMutants = []Mutant{
 		Description: "the coordinator sends markers and responds before its decision is durable",
 		Scenario:    "transactions",
 		MaxSeeds:    20,
-		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/txn/markers.go",
 			Old:  `func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause EndCause) *kerr.Error {`,
@@ -147,7 +146,7 @@ var transactionMutants = []Mutant{
 		Description: "a batch whose transaction ended during verification opens a hanging transaction",
 		Scenario:    "transactions",
 		MaxSeeds:    200,
-		KnownSeed:   42,
+		KnownSeed:   3,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
 			Old:  `if pending := j.pending[m.ProducerID]; pending != nil &&`,
