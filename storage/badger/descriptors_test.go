@@ -28,13 +28,18 @@ func TestDiskSpaceZeroWhileDescriptorsLow(t *testing.T) {
 	if r := s.DiskSpace(); r.Free == 0 || r.Total == 0 {
 		t.Fatalf("DiskSpace = %+v, want free space", r)
 	}
-	d, err := unix.Dup(0)
-	if err != nil {
-		t.Fatal(err)
+	// The reserve is at most a quarter of the limit, so the limit must not depend on the number of
+	// descriptors that other tests left open.
+	highest := 0
+	for highest < 256 {
+		if highest, err = unix.Dup(0); err != nil {
+			t.Fatal(err)
+		}
+		d := highest
+		t.Cleanup(func() { _ = unix.Close(d) })
 	}
-	_ = unix.Close(d)
 	scarce := before
-	scarce.Cur = uint64(d + 5)
+	scarce.Cur = uint64(highest + 1 + 5)
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &scarce); err != nil {
 		t.Fatal(err)
 	}
