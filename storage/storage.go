@@ -114,7 +114,7 @@ type Node struct {
 	// some disks.
 	Rewound bool `json:"Rewound,omitempty"`
 	// Extended is true once the cluster has reached a feature level that stores data unreadable by
-	// older builds (metadata.Extended). Those builds must not open the store.
+	// older builds (metadata.LevelExtended). Those builds must not open the store.
 	Extended bool `json:"Extended,omitempty"`
 }
 

@@ -80,31 +80,31 @@ type blockingTransport struct {
 	peerByAddress sync.Map // control address to metadata.NodeID
 }
 
-// Start implements transport.Links.
+// Start implements transport.Transport.
 func (l *blockingTransport) Start(r transport.Receiver) error {
 	l.receiver = r
 	l.blocklist.setTransport(l)
 	return l.Transport.Start(filteringReceiver{r, l.blocklist})
 }
 
-// Stop implements transport.Links.
+// Stop implements transport.Transport.
 func (l *blockingTransport) Stop() {
 	l.blocklist.setTransport(nil)
 	l.Transport.Stop()
 }
 
-// SetPeer implements transport.Links.
+// SetPeer implements transport.Transport.
 func (l *blockingTransport) SetPeer(n metadata.NodeID, a transport.Address) {
 	l.peerByAddress.Store(a.Control, n)
 	l.Transport.SetPeer(n, a)
 }
 
-// Up implements transport.Links.
+// Up implements transport.Transport.
 func (l *blockingTransport) Up(n metadata.NodeID) bool {
 	return !l.blocklist.isBlocked(n) && l.Transport.Up(n)
 }
 
-// Stats implements transport.Links.
+// Stats implements transport.Transport.
 func (l *blockingTransport) Stats() []transport.PeerStats {
 	all := l.Transport.Stats()
 	for i := range all {
@@ -113,7 +113,7 @@ func (l *blockingTransport) Stats() []transport.PeerStats {
 	return all
 }
 
-// Send implements transport.Links.
+// Send implements transport.Transport.
 func (l *blockingTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	if l.blocklist.isBlocked(to) {
 		l.reportUnreachable(m)
@@ -122,7 +122,7 @@ func (l *blockingTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	l.Transport.Send(to, m)
 }
 
-// SendHeartbeats implements transport.Links.
+// SendHeartbeats implements transport.Transport.
 func (l *blockingTransport) SendHeartbeats(to metadata.NodeID, heartbeats []transport.RaftMessage) {
 	if l.blocklist.isBlocked(to) {
 		l.reportUnreachable(heartbeats...)
@@ -137,26 +137,26 @@ func (l *blockingTransport) reportUnreachable(all ...transport.RaftMessage) {
 	}
 }
 
-// Notify implements transport.Links.
+// Notify implements transport.Transport.
 func (l *blockingTransport) Notify(to metadata.NodeID, kind string, body []byte) {
 	if !l.blocklist.isBlocked(to) {
 		l.Transport.Notify(to, kind, body)
 	}
 }
 
-// RequestChunks implements transport.Links.
+// RequestChunks implements transport.Transport.
 func (l *blockingTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
 	if !l.blocklist.isBlocked(to) {
 		l.Transport.RequestChunks(to, request)
 	}
 }
 
-// SendChunk implements transport.Links.
+// SendChunk implements transport.Transport.
 func (l *blockingTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	return !l.blocklist.isBlocked(to) && l.Transport.SendChunk(to, chunk)
 }
 
-// Call implements transport.Links.
+// Call implements transport.Transport.
 func (l *blockingTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
 	if l.blocklist.isBlocked(to) {
 		return nil, blockedPeerError(to)
@@ -164,7 +164,7 @@ func (l *blockingTransport) Call(ctx context.Context, to metadata.NodeID, kind s
 	return l.Transport.Call(ctx, to, kind, body)
 }
 
-// CallAddress implements transport.Links.
+// CallAddress implements transport.Transport.
 func (l *blockingTransport) CallAddress(ctx context.Context, address, kind string, body []byte) ([]byte, error) {
 	if to, known := l.peerByAddress.Load(address); known && l.blocklist.isBlocked(to.(metadata.NodeID)) {
 		return nil, blockedPeerError(to.(metadata.NodeID))

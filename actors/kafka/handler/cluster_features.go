@@ -27,7 +27,7 @@ func addFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 }
 
 // kafkaFeature is the supported level range of a feature that Kafka clients and tools check. Its
-// finalized level cannot be set. The level is max, or 0 if the feature requires metadata.Extended
+// finalized level cannot be set. The level is max, or 0 if the feature requires metadata.LevelExtended
 // and the cluster is below that level.
 type kafkaFeature struct {
 	min, max         int16

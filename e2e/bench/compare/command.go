@@ -71,7 +71,7 @@ func Command() *cobra.Command {
 		Long:         compareHelp,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
-		Example: "  task bench:kafka\n  task bench:kafka -- --only throughput,sequential --rounds 2\n  task bench:kafka -- --json docs/bench/kafka.json --plot docs/bench/kafka.svg\n" +
+		Example: "  task bench:kafka\n  task bench:kafka -- --only throughput,sequential --rounds 2\n  task bench:kafka -- --json docs/bench/kafka.json --plot kafka.svg\n" +
 			"  task bench:kafka -- --before HEAD~20 --systems Troupe,\"Troupe before\" --only throughput,sequential --rounds 4",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
