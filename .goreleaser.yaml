@@ -2,7 +2,7 @@
 version: 2
 project_name: troupe
 before:
-  hooks: [deploy/packages/texts.sh]
+  hooks: [deploy/packages/generate-docs.sh]
 builds:
   - &build
     id: troupe
@@ -39,13 +39,13 @@ nfpms:
     contents:
       - {src: deploy/packages/troupe.service, dst: /lib/systemd/system/troupe.service}
       - {src: deploy/packages/troupe.yaml, dst: /etc/troupe/troupe.yaml, type: "config|noreplace", file_info: {mode: 0640}}
-      - {src: .task/texts/man1/*, dst: /usr/share/man/man1/}
-      - {src: .task/texts/troupe.bash, dst: /usr/share/bash-completion/completions/troupe}
-      - {src: .task/texts/troupe.zsh, dst: /usr/share/zsh/vendor-completions/_troupe}
-      - {src: .task/texts/troupe.fish, dst: /usr/share/fish/vendor_completions.d/troupe.fish}
+      - {src: .task/package-docs/man1/*, dst: /usr/share/man/man1/}
+      - {src: .task/package-docs/troupe.bash, dst: /usr/share/bash-completion/completions/troupe}
+      - {src: .task/package-docs/troupe.zsh, dst: /usr/share/zsh/vendor-completions/_troupe}
+      - {src: .task/package-docs/troupe.fish, dst: /usr/share/fish/vendor_completions.d/troupe.fish}
     overrides:
       rpm: {dependencies: [shadow-utils]} # provides useradd
-    scripts: {postinstall: deploy/packages/installed.sh, preremove: deploy/packages/removing.sh}
+    scripts: {postinstall: deploy/packages/postinstall.sh, preremove: deploy/packages/preremove.sh}
 brews: # use a formula because macOS quarantines casks that are not notarized
   - repository: {owner: troupe-mq, name: homebrew-tap}
     directory: Formula

@@ -41,7 +41,7 @@ tasks:
     deps: [build, 'tools:gotestsum']
     env:
       E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
-      TROUPETEST_LEDGER: '1' # check every in-process cluster for leaked resources
+      TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
     silent: true
     cmds:
       - echo "Running the tests. This takes several minutes. Long tests are skipped; ./task test:full runs them."
@@ -87,14 +87,14 @@ tasks:
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/chaos {{.CLI_ARGS}}']
 
   fuzz:
-    desc: Run each fuzz target for one minute (FOR=2s sets the duration)
+    desc: Run each fuzz target for one minute (DURATION=2s sets the duration)
     set: [pipefail]
     cmds:
       - |
         grep -rEo '^func Fuzz[A-Za-z0-9_]*' --include='*_test.go' actors cmd protocol raft storage |
           while read -r file target; do
             echo "${file%/*}: $target"
-            go test -run '^$' -fuzz "^$target\$" -fuzztime {{.FOR | default "60s"}} -fuzzminimizetime 1s \
+            go test -run '^$' -fuzz "^$target\$" -fuzztime {{.DURATION | default "60s"}} -fuzzminimizetime 1s \
               "./${file%/*}" </dev/null || exit 1
           done
 

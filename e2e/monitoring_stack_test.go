@@ -393,10 +393,10 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 	return all
 }
 
-// screenshot saves a Chromium rendering of /statusz in the directory SHOTS, if set.
+// screenshot saves a Chromium rendering of /statusz in the directory SCREENSHOTS, if set.
 func screenshot(t *testing.T, n *cluster.Node, name string) {
 	t.Helper()
-	dir := os.Getenv("SHOTS")
+	dir := os.Getenv("SCREENSHOTS")
 	if dir == "" {
 		return
 	}

@@ -12,7 +12,7 @@ tasks:
     cmds:
       - go build -C .ci/tools -o ../../.task/bin/benchstat golang.org/x/perf/cmd/benchstat
       - >-
-        go test -run '^$' -bench . -count {{.COUNT | default "6"}} -benchtime {{.FOR | default "300ms"}}
+        go test -run '^$' -bench . -count {{.COUNT | default "6"}} -benchtime {{.DURATION | default "300ms"}}
         {{.CORE}} | tee .task/core.txt
       - .task/bin/benchstat docs/bench/core.txt .task/core.txt
       - '{{if .RECORD}}cp .task/core.txt docs/bench/core.txt{{end}}'

@@ -13,9 +13,9 @@ tasks:
       - task: site
       - task: vulncheck
       - task: test:race
-      - task: e2e:first
+      - task: e2e:examples
       - task: console:short
-      - task: bench:alive
+      - task: bench:smoke
 
   require:root:
     internal: true
@@ -39,7 +39,7 @@ tasks:
     deps: ['require:root', build, 'tools:gotestsum']
     env:
       E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
-      TROUPETEST_LEDGER: '1' # check every in-process cluster for leaked resources
+      TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
     cmds:
       - .ci/long-tests > .task/long-tests.txt
       - >-
@@ -48,7 +48,7 @@ tasks:
         ./e2e $(cut -d ' ' -f 1 .task/long-tests.txt | uniq)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
-  e2e:first:
+  e2e:examples:
     summary: Run the README and test framework examples in each language, and check the client table
     deps: [build]
     cmds:
@@ -61,17 +61,17 @@ tasks:
     deps: ['console:binary', 'console:tools']
     cmds:
       - rm -rf .task/console/shots
-      - SHOTS=.task/console/shots node e2e/console/check.mjs --short
+      - SCREENSHOTS=.task/console/shots node e2e/console/check.mjs --short
 
-  bench:alive:
+  bench:smoke:
     summary: Run the benchmarks briefly to check that they work
     deps: [build]
     cmds:
       - >-
         go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./raft ./storage/badger
         $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
-      - go run ./e2e/bench --for 1s --runs 1 --rates 1000 --only throughput,consume,sequential,rate
-      - go run ./e2e/bench endurance --for 1s --rate 500
+      - go run ./e2e/bench --duration 1s --runs 1 --rates 1000 --only throughput,consume,sequential,rate
+      - go run ./e2e/bench endurance --duration 1s --rate 500
 
   vulncheck:
     summary: Scan for known vulnerabilities using the pinned database (-- -db https://vuln.go.dev uses the latest)

@@ -25,12 +25,12 @@ tasks:
     summary: Compare the output of Kafka's topic and config tools with Apache Kafka (requires Java and Maven)
     cmds: ['go test -tags kafka -count=1 -timeout 15m -v ./e2e/topics {{.CLI_ARGS}}']
 
-  e2e:newcomer:
+  e2e:quickstart:
     summary: Run and time the README quick start in empty home directories with the latest clients
-    cmds: ['go test -tags newcomer -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
+    cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
 
   e2e:observe:
-    summary: Check dashboards, alerts and traces with Prometheus and a collector (SHOTS=dir saves screenshots)
+    summary: Check dashboards, alerts and traces with Prometheus and a collector (SCREENSHOTS=dir saves screenshots)
     deps: [build, 'observe:tools']
     cmds: ['go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e']
 
@@ -42,7 +42,7 @@ tasks:
       - .ci/wine.sh -run Windows ./cmd/troupe
 
   console:check:
-    summary: Check every console page in Chromium in all sizes and themes (SHOTS=dir saves screenshots)
+    summary: Check every console page in Chromium in all sizes and themes (SCREENSHOTS=dir saves screenshots)
     deps: ['console:binary', 'console:tools']
     cmds: ['node e2e/console/check.mjs']
 
@@ -52,14 +52,14 @@ tasks:
       - mkdir -p .task/tla
       - go test -tags with_tla -count=1 -timeout 60m -v -run 'TLA|TLC' -artifacts -outputdir .task/tla ./e2e/sim
 
-  hostile:
+  fuzz:api:
     summary: Send boundary values in every request field, singly and in pairs (-- --duration 1h, -- --api Fetch)
     deps: [build]
     cmds: ['E2E_BIN=bin/troupe go run ./e2e/cmd/apifuzz {{.CLI_ARGS}}']
 
-  failing:
+  test:syscall-faults:
     summary: Fail each storage system call and check for data loss (one hour; ONLY=fsync.*MANIFEST)
-    env: {TROUPE_FAILING: all, TROUPE_FAILING_ONLY: '{{.ONLY}}'}
+    env: {TROUPE_SYSCALL_FAULTS: all, TROUPE_SYSCALL_FAULTS_FILTER: '{{.ONLY}}'}
     cmds:
       - >-
         go test -tags long -count=1 -timeout 3h -p 1 -v -run

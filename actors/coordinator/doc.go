@@ -35,6 +35,6 @@
 //
 // # Reading order
 //
-// Start with HandleBatch in actor.go, then read load.go and append.go. toy_test.go defines the
+// Start with HandleBatch in actor.go, then read load.go and append.go. counter_machine_test.go defines the
 // minimal state machine used by the tests.
 package coordinator

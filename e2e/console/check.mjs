@@ -1,10 +1,10 @@
 // Tests the console of a real cluster in Chromium. Every template is checked at two screen sizes
-// in light and dark mode (look.mjs). Run it with `task console:check`. SHOTS=dir saves
+// in light and dark mode (page-checks.mjs). Run it with `task console:check`. SCREENSHOTS=dir saves
 // screenshots, and arguments select scenarios by name. --short runs fewer scenarios with one
 // display mode per page.
 import { readFileSync } from 'node:fs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, start } from './cluster.mjs'
-import { reportFailure, seen, Tab, unvisited } from './look.mjs'
+import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
 
 const shown = '␇␛[31m⟨202E⟩' + attack // rendered form of the hostile name

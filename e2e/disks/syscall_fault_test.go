@@ -148,7 +148,7 @@ func produceRecords(t *testing.T, c *cluster.Cluster, n *cluster.Node, from int)
 }
 
 // One system call on the data directory fails. The node may exit or continue, but must retain all
-// acknowledged records. TROUPE_FAILING=all samples every kind of call.
+// acknowledged records. TROUPE_SYSCALL_FAULTS=all samples every kind of call.
 func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 	longtest.Require(t)
 	all := []syscallFault{
@@ -156,7 +156,7 @@ func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 		{"fsync /store/MANIFEST", 1, unix.EIO},
 		{"pwrite /store/commit-N.log", 30, unix.EIO},
 	}
-	if os.Getenv("TROUPE_FAILING") == "all" {
+	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		t.Run("none", func(t *testing.T) { all = sampleFaults(syscallFault{}.checkDurability(t)) })
 	}
 	for _, r := range all {
@@ -166,7 +166,7 @@ func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 
 // sampleFaults selects exponentially spaced occurrences of each kind of call.
 func sampleFaults(counts map[string]int) (all []syscallFault) {
-	only := regexp.MustCompile(os.Getenv("TROUPE_FAILING_ONLY"))
+	only := regexp.MustCompile(os.Getenv("TROUPE_SYSCALL_FAULTS_FILTER"))
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		errno := unix.EIO
 		if strings.HasPrefix(kind, "open ") {

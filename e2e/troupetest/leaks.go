@@ -26,7 +26,7 @@ func (c *Cluster) CheckNoLeaks() {
 
 // checkInFlightOnClose enables the in-flight resource check in every Close. Troupe's own test suite
 // sets it.
-var checkInFlightOnClose = os.Getenv("TROUPETEST_LEDGER") == "1"
+var checkInFlightOnClose = os.Getenv("TROUPETEST_CHECK_LEAKS") == "1"
 
 // maybeCheckInFlight runs the in-flight check if it is enabled and the test has not failed.
 func (c *Cluster) maybeCheckInFlight() {

@@ -75,7 +75,7 @@ func TestRecoveryAfterRandomKill(t *testing.T) {
 
 // killDirEnv and killStepEnv run the test binary as the child and specify its directory and last
 // completed step.
-const killDirEnv, killStepEnv = "TROUPE_COMMITLOG_KILL_DIR", "TROUPE_COMMITLOG_KILL_STEP"
+const killDirEnv, killStepEnv = "TROUPE_WAL_KILL_DIR", "TROUPE_WAL_KILL_STEP"
 
 // runAndKillChild kills the child shortly after the given number of steps, or during startup if it
 // is 0. It returns the last acknowledged step.

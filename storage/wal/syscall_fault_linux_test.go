@@ -30,7 +30,7 @@ import (
 
 // These variables run the test binary as the fault injection child and specify its directory and
 // last step. It resumes after the step in killStepEnv.
-const failDirEnv, failUntilEnv = "TROUPE_COMMITLOG_FAIL_DIR", "TROUPE_COMMITLOG_FAIL_UNTIL"
+const failDirEnv, failUntilEnv = "TROUPE_WAL_FAIL_DIR", "TROUPE_WAL_FAIL_UNTIL"
 
 // The child runs failSteps steps and reopens the store at failReopen. The initial run is killed at
 // failKilled.
@@ -294,7 +294,7 @@ func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
 }
 
 // After any failed system call, the process must exit or continue without hanging, and all
-// acknowledged writes must survive. TROUPE_FAILING=all tests every kind of call at many points,
+// acknowledged writes must survive. TROUPE_SYSCALL_FAULTS=all tests every kind of call at many points,
 // which takes an hour.
 func TestSyscallFailureLosesNoAckedWrites(t *testing.T) {
 	if testing.Short() {
@@ -306,7 +306,7 @@ func TestSyscallFailureLosesNoAckedWrites(t *testing.T) {
 		t.Fatalf("child exited early after step %d", done)
 	}
 	all := regressionFaults
-	if os.Getenv("TROUPE_FAILING") == "all" {
+	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		all = enumerateFaults(t, killed, done)
 	}
 	for _, f := range all {
@@ -331,7 +331,7 @@ var regressionFaults = []fault{
 }
 
 // A second fault occurs while opening and closing the store left by a first fault.
-// TROUPE_FAILING=all fails every call once.
+// TROUPE_SYSCALL_FAULTS=all fails every call once.
 func TestSyscallFailureDuringOpen(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: runs a process for each injected fault")
@@ -339,14 +339,14 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 	killed := t.TempDir()
 	done := runFaultChild(t, killed, 0, failKilled, fault{}).acked
 	before := regressionFaults[:1]
-	if os.Getenv("TROUPE_FAILING") == "all" {
+	if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 		before = regressionFaults
 	}
 	for _, f := range before {
 		left := copyDir(t, killed)
 		acked := runFaultChild(t, left, done, failSteps, f).acked
 		all := []fault{{kind: "getdents N", number: 31, errno: unix.EIO}}
-		if os.Getenv("TROUPE_FAILING") == "all" {
+		if os.Getenv("TROUPE_SYSCALL_FAULTS") == "all" {
 			all = nil
 			for kind, n := range runFaultChild(t, copyDir(t, left), acked, acked, fault{}).counts {
 				for number := range n {
@@ -441,7 +441,7 @@ func TestOpenIgnoresUnreadableDisabledWAL(t *testing.T) {
 
 // enumerateFaults returns faults that sample every kind of system call in the workload.
 func enumerateFaults(t *testing.T, begin string, done uint64) (all []fault) {
-	only := regexp.MustCompile(os.Getenv("TROUPE_FAILING_ONLY"))
+	only := regexp.MustCompile(os.Getenv("TROUPE_SYSCALL_FAULTS_FILTER"))
 	counts := runFaultChild(t, copyDir(t, begin), done, failSteps, fault{}).counts
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		n := counts[kind]

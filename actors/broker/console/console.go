@@ -127,8 +127,8 @@ func (c *Console) registerRoutes() {
 		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne},
 		{"group/reset", "reset", c.resetPage, c.applyOffsetReset},
-		{"group/letters", "letters", c.deadLettersPage, c.redriveSelected},
-		{"group/redrive", "redriving", c.redriveJobPage, c.startOrStopRedriveJob},
+		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected},
+		{"group/redrive", "redrive-job", c.redriveJobPage, c.startOrStopRedriveJob},
 	} {
 		c.mux.HandleFunc("GET "+Path+form.path, c.pageHandler(form.name, form.page))
 		c.mux.HandleFunc("POST "+Path+form.path, c.formHandler(form.name, form.page, form.submit))

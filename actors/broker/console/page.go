@@ -86,9 +86,9 @@ func parsePages() map[string]*template.Template {
 	all := map[string]*template.Template{}
 	for _, f := range names {
 		name, page := strings.CutSuffix(f.Name(), ".html")
-		if page && name != "frame" && name != "parts" {
-			all[name] = template.Must(template.New("frame.html").Funcs(templateFuncs).ParseFS(files,
-				"pages/frame.html", "pages/parts.html", path.Join("pages", f.Name())))
+		if page && name != "layout" && name != "partials" {
+			all[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).ParseFS(files,
+				"pages/layout.html", "pages/partials.html", path.Join("pages", f.Name())))
 		}
 	}
 	return all

@@ -43,7 +43,7 @@ func EnduranceCommand() *cobra.Command {
 		Long:         enduranceHelp,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
-		Example:      "  task bench:endurance -- --plot hour.svg\n  task bench:endurance -- --for 5m --rate 10000",
+		Example:      "  task bench:endurance -- --plot hour.svg\n  task bench:endurance -- --duration 5m --rate 10000",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -56,7 +56,7 @@ func EnduranceCommand() *cobra.Command {
 	}
 	o.AddCommonFlags(c)
 	f := c.Flags()
-	o.Duration, f.Lookup("for").DefValue = time.Hour, time.Hour.String()
+	o.Duration, f.Lookup("duration").DefValue = time.Hour, time.Hour.String()
 	f.IntVar(&h.Plan.Rate, "rate", 2000, "records produced per second")
 	f.DurationVar(&h.Plan.Linger, "linger", 5*time.Millisecond, "producer linger time, included in latencies")
 	f.StringVar(&o.JSON, "json", "", "write per-window results to this JSON file")

@@ -23,7 +23,7 @@ import (
 const footprintHelp = `Measure the binary size and the following for new one-node and three-node clusters:
 
   ready     time from process start until /readyz succeeds on every node
-  resident  maximum node RSS after idling for --for, including the binary's pages
+  resident  maximum node RSS after idling for --duration, including the binary's pages
   used      maximum node RSS after creating a topic, producing a record and consuming it in a group
 
 Goals: 0.3 s and 45 MiB idle. The container image adds 0.2 MB of CA certificates and is stored compressed.`
@@ -43,7 +43,7 @@ func FootprintCommand() *cobra.Command {
 		Long:         footprintHelp,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
-		Example:      "  task bench:footprint\n  task bench:footprint -- --runs 1 --for 2m",
+		Example:      "  task bench:footprint\n  task bench:footprint -- --runs 1 --duration 2m",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 			defer stop()

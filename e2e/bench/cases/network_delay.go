@@ -45,7 +45,7 @@ func NetworkDelayCommand() *cobra.Command {
 		Long:         networkDelayHelp,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
-		Example: "  go run ./e2e/bench network-delay --for 4s\n" +
+		Example: "  go run ./e2e/bench network-delay --duration 4s\n" +
 			"  go run ./e2e/bench network-delay --rtt 10ms --only sequential --runs 5",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -109,7 +109,7 @@ func (o *Options) AddCommonFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.Binary, "binary", "bin/troupe", "path of the troupe binary to measure")
 	f.StringVar(&o.Dir, "dir", os.TempDir(), "parent directory for temporary data, on the disk to measure")
-	f.DurationVar(&o.Duration, "for", 6*time.Second, "duration of each run")
+	f.DurationVar(&o.Duration, "duration", 6*time.Second, "duration of each run")
 	f.Int32Var(&o.Partitions, "partitions", 16, "partitions per topic (the sequential workload always uses 1)")
 	f.IntVar(&o.RecordBytes, "record", 1024, "record value size in bytes; incompressible unless --compression is set")
 	f.Int32Var(&o.BatchBytes, "batch", 128<<10, "maximum record batch size in bytes")
@@ -136,7 +136,7 @@ func (o *Options) validate() error {
 // ValidateCommon validates the flags registered by AddCommonFlags.
 func (o *Options) ValidateCommon() error {
 	if o.Duration < time.Second || o.Partitions < 1 || o.RecordBytes < timeBytes {
-		return fmt.Errorf("--for must be at least 1s, --partitions at least 1, and --record at least %d bytes",
+		return fmt.Errorf("--duration must be at least 1s, --partitions at least 1, and --record at least %d bytes",
 			timeBytes)
 	}
 	if _, err := os.Stat(o.Binary); err != nil {

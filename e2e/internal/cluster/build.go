@@ -17,27 +17,27 @@ func Binary() (string, error) { return buildCurrent() }
 var buildCurrent = sync.OnceValues(func() (string, error) { return build("troupe") })
 
 // NextBinary returns the path of a simulated future version, which has additional node metadata.
-// E2E_BIN_TOMORROW selects a prebuilt binary.
+// E2E_BIN_NEXT selects a prebuilt binary.
 func NextBinary() (string, error) { return buildNext() }
 
 var buildNext = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("E2E_BIN_TOMORROW"); path != "" {
+	if path := os.Getenv("E2E_BIN_NEXT"); path != "" {
 		return filepath.Abs(path)
 	}
 	return build("troupe-tomorrow", "-tags", "troupe_next")
 })
 
-// PreviousBinary builds the commit in .ci/before and returns the binary's path. E2E_BEFORE selects
+// PreviousBinary builds the commit in .ci/previous-commit and returns the binary's path. E2E_BIN_PREVIOUS selects
 // a prebuilt binary.
 func PreviousBinary() (string, error) {
-	if path := os.Getenv("E2E_BEFORE"); path != "" {
+	if path := os.Getenv("E2E_BIN_PREVIOUS"); path != "" {
 		return filepath.Abs(path)
 	}
 	root, err := Root()
 	if err != nil {
 		return "", err
 	}
-	commit, err := os.ReadFile(filepath.Join(root, ".ci", "before"))
+	commit, err := os.ReadFile(filepath.Join(root, ".ci", "previous-commit"))
 	if err != nil {
 		return "", err
 	}

@@ -70,9 +70,9 @@ func (Troupe) Ready(ctx context.Context, _ *Cluster, n *Node) error {
 	return err
 }
 
-// Replica implements Flavor using /debug/replica, or using Fetch requests if E2E_SERVED=1.
+// Replica implements Flavor using /debug/replica, or using Fetch requests if E2E_COMPARE_FETCH=1.
 func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, partition int32) (r Replica, err error) {
-	if os.Getenv("E2E_SERVED") != "" {
+	if os.Getenv("E2E_COMPARE_FETCH") != "" {
 		return n.readReplica(ctx, topic, partition)
 	}
 	q := url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(partition))}}

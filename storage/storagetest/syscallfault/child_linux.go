@@ -14,7 +14,7 @@ import (
 
 // socketEnv runs the test binary as the child and specifies the socket descriptor on which to send
 // the seccomp listener.
-const socketEnv = "TROUPE_CALLS_SOCKET"
+const socketEnv = "TROUPE_SYSCALL_SOCKET"
 
 func init() {
 	socket, err := strconv.Atoi(os.Getenv(socketEnv))

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Generates man pages and shell completions for the packages in .task/texts.
+# Generates man pages and shell completions for the packages in .task/package-docs.
 set -e
-to=.task/texts
+to=.task/package-docs
 rm -rf $to
 mkdir -p $to .task/bin
 go build -o .task/bin/troupe ./cmd/troupe

@@ -24,7 +24,7 @@ export function reportFailure(where, what) {
 // unvisited returns the templates that no checked page used.
 export function unvisited() {
   const all = readdirSync('actors/broker/console/pages').filter(f => f.endsWith('.html')).map(f => f.slice(0, -'.html'.length))
-  return all.filter(name => !['frame', 'parts'].includes(name) && !seen.templates.has(name)) // shared by all pages
+  return all.filter(name => !['layout', 'partials'].includes(name) && !seen.templates.has(name)) // shared by all pages
 }
 
 // Tab wraps a browser page with assertions.
@@ -126,10 +126,10 @@ export class Tab {
   }
 
   async saveScreenshot(name) {
-    if (!process.env.SHOTS) return
-    mkdirSync(process.env.SHOTS, { recursive: true })
+    if (!process.env.SCREENSHOTS) return
+    mkdirSync(process.env.SCREENSHOTS, { recursive: true })
     const file = name.replace(/%.*(?=-\w+-\w+$)/, 'hostile').replace(/\W+/g, '-').replace(/^-(console-)?/, '')
-    await this.page.screenshot({ fullPage: true, path: `${process.env.SHOTS}/${file}.png` })
+    await this.page.screenshot({ fullPage: true, path: `${process.env.SCREENSHOTS}/${file}.png` })
   }
 }
 

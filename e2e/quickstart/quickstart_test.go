@@ -1,4 +1,4 @@
-//go:build newcomer
+//go:build quickstart
 
 package quickstart
 
