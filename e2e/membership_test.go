@@ -44,10 +44,10 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 				ids, replicas, leaders =
 					append(ids, int(n.ID)), append(replicas, n.Replicas), append(leaders, n.Leaders)
 			}
-			if len(s.Moving)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
+			if len(s.Running)+len(s.Planned) > 0 || len(ids) != len(nodes) ||
 				slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
 				return fmt.Errorf("nodes %v have %v replicas and lead %v; moving %+v, %d planned",
-					ids, replicas, leaders, s.Moving, len(s.Planned))
+					ids, replicas, leaders, s.Running, len(s.Planned))
 			}
 			return nil
 		})
@@ -117,7 +117,7 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 		if d := s.Nodes[at].Drain; d != nil && (len(left) == 0 || left[len(left)-1] != d.Partitions) {
 			left = append(left, d.Partitions)
 		}
-		return fmt.Errorf("%+v, moving %+v", s.Nodes[at].Drain, s.Moving)
+		return fmt.Errorf("%+v, moving %+v", s.Nodes[at].Drain, s.Running)
 	})
 	return left
 }

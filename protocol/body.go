@@ -29,7 +29,7 @@ func ParseBody(h Header, body []byte) (kmsg.Request, error) {
 		return nil, err
 	}
 	if err := request.ReadFrom(body); err != nil {
-		return nil, malformedErrorf("%s v%d: %v", h.Key.Name(), h.Version, err)
+		return nil, malformedErrorf("decode %s v%d request body: %v", h.Key.Name(), h.Version, err)
 	}
 	if len(body) > MaxElements && h.Key != kmsg.Produce { // each element occupies at least one byte
 		if n := countElements(reflect.ValueOf(request).Elem()); n > MaxElements {

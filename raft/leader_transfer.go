@@ -138,10 +138,10 @@ type pendingTimeoutNow struct {
 	fresh bool
 }
 
-// annotateTimeoutNow adds the leader's last index to m, so that a transferee with a longer log can
+// addLastIndexToTimeoutNow adds the leader's last index to m, so that a transferee with a longer log can
 // detect a stale message. On the first send, it derives the transfer timeout from the transferee's
 // catch-up time.
-func (r *Replica) annotateTimeoutNow(m *raftpb.Message) {
+func (r *Replica) addLastIndexToTimeoutNow(m *raftpb.Message) {
 	m.Index = new(r.last)
 	if h := &r.transfer; !h.timeoutNowSent {
 		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.lastWriteTicks, int(r.tracker.now-h.startedAt))

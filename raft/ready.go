@@ -129,7 +129,7 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 	case raftpb.MsgSnap:
 		r.pinForSnapshot(m)
 	case raftpb.MsgTimeoutNow:
-		r.annotateTimeoutNow(m)
+		r.addLastIndexToTimeoutNow(m)
 	case raftpb.MsgVote:
 		return nil // see queueVoteRequests
 	case raftpb.MsgApp:

@@ -61,7 +61,7 @@ func TestRejectedAppendDoesNotAffectOtherGroups(t *testing.T) {
 		var l outcomeRecorder
 		huge := appendN(one, 1, make([]byte, storage.MaxEntryBytes+1))
 		good := appendN(two, 1, []byte("good"))
-		hole := appendN(huge.State, 1, []byte("behind what is not there"))
+		hole := appendN(huge.State, 1, []byte("after a gap in the index"))
 		j.WriteAll([]Write{
 			l.write("good", good), l.write("huge", huge), l.write("barrier", storage.Append{}), l.write("hole", hole),
 			l.write("quarantine", storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Quarantine: true}),

@@ -184,7 +184,7 @@ func (c *partitionHandler) recycleBuffers(entries [][]byte) {
 // the log.
 func (c *partitionHandler) onProposalDropped() {
 	c.failStaged(notLeader(0))
-	c.machine.Unstage()
+	c.machine.DiscardStagedEntries()
 }
 
 func (c *partitionHandler) onApplied(e raft.Applied) {

@@ -194,7 +194,7 @@ func (a *Actor) planRound(reports []Report) {
 	out := a.planner.RunRound(in)
 	a.status.Store(&out.Status)
 	a.idleImage = nil
-	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Moving)+len(out.Status.Rejected) == 0 {
+	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Running)+len(out.Status.Rejected) == 0 {
 		a.idleImage, a.idleNodes = image, targets
 	}
 	a.node.StartTask(func() {

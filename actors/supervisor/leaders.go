@@ -110,7 +110,7 @@ func (s *planState) applyLeaderPath(from, end *planNode, reachedBy map[*planNode
 		before := s.byID[hop.p.targets[0].Node]
 		hop.p.targets[0], hop.p.targets[hop.to] = hop.p.targets[hop.to], hop.p.targets[0]
 		hop.p.markChanged(ReasonLead)
-		s.invalidateSearches(hop.p)
+		s.requeueMoveCandidate(hop.p)
 		before.addLeaders(hop.p, -1)
 		at.addLeaders(hop.p, 1)
 		at = before

@@ -328,7 +328,7 @@ func (m *model) checkUnblockedMovesDone() {
 	m.checkRedirected(out)
 	for _, v := range out.Status.Planned {
 		if p := image.RaftGroup(v.RaftGroup); !m.rejecting[v.RaftGroup] && v.Reason <= ReasonFill && !isBlocked(p) {
-			m.rt.Fatalf("move %+v did not start; running moves: %+v", v, out.Status.Moving)
+			m.rt.Fatalf("move %+v did not start; running moves: %+v", v, out.Status.Running)
 		}
 	}
 }
@@ -351,7 +351,7 @@ func (m *model) checkRedirected(out Output) {
 			if r.Pending && !r.Reinstated && r.Role == metadata.Voter && m.down[r.Node] && !rebuilt &&
 				m.hasQuorum(m.confs[p.RaftGroup].voters) && !m.rejecting[p.RaftGroup] && free(p) > 0 {
 				m.rt.Fatalf("%+v was not redirected from failed node %d; running moves: %+v",
-					p, r.Node, out.Status.Moving)
+					p, r.Node, out.Status.Running)
 			}
 		}
 	}
@@ -375,9 +375,9 @@ func (m *model) clearFaults() {
 func (m *model) checkConverged() {
 	image := m.image()
 	out := m.planner.RunRound(Input{Image: image, Usable: m.usable, Seconds: 1})
-	if len(out.Status.Moving)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
+	if len(out.Status.Running)+len(out.Status.Planned)+len(out.Commands) > 0 || image.Meta.IsReconfiguring() {
 		m.rt.Fatalf("not converged: moving %+v, planned %+v, commands %+v, metadata %+v",
-			out.Status.Moving, out.Status.Planned, out.Commands, image.Meta)
+			out.Status.Running, out.Status.Planned, out.Commands, image.Meta)
 	}
 	for id, n := range image.Nodes {
 		if n.State == metadata.Draining {

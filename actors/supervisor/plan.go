@@ -256,7 +256,7 @@ func (s *planState) moveTarget(p *planPartition, i int, to *planNode, reason Rea
 	}
 	p.targets[i].Node = to.id
 	p.markChanged(reason)
-	s.invalidateSearches(p)
+	s.requeueMoveCandidate(p)
 }
 
 // selectDestination returns the best usable node for target i, or nil. It prefers nodes not in

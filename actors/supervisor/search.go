@@ -108,8 +108,9 @@ func (s *planState) resetSearches() {
 	}
 }
 
-// invalidateSearches queues p for reevaluation after its targets change.
-func (s *planState) invalidateSearches(p *planPartition) {
+// requeueMoveCandidate makes the balancer reconsider p for replica and leader moves after its
+// planned placement changes.
+func (s *planState) requeueMoveCandidate(p *planPartition) {
 	for _, t := range p.targets {
 		if h := s.byID[t.Node]; h != nil {
 			h.changed = append(h.changed, p)

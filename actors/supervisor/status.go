@@ -12,7 +12,7 @@ import (
 // Status describes the nodes and the running and queued reassignments.
 type Status struct {
 	Nodes       []NodeStatus     `json:"Nodes"`
-	Moving      []MoveStatus     `json:"Moving"`
+	Running     []MoveStatus     `json:"Moving"`
 	Planned     []Move           `json:"Planned"`           // not started, in priority order
 	BytesLeft   int64            `json:"BytesLeft"`         // for running reassignments
 	BytesPerSec float64          `json:"BytesPerSec"`       // total catch-up rate
@@ -54,9 +54,9 @@ type MoveStatus struct {
 	To        []metadata.NodeID `json:"To"`   // nodes gaining a replica
 	From      []metadata.NodeID `json:"From"` // nodes losing a replica
 	// Done is the fraction of the log on the slowest new replica, or -1 without a leader report.
-	Done      float64 `json:"Done"`
-	BytesLeft int64   `json:"BytesLeft"`
-	Waits     string  `json:"Waits,omitempty"` // condition that the leader is waiting for
+	Done       float64 `json:"Done"`
+	BytesLeft  int64   `json:"BytesLeft"`
+	WaitReason string  `json:"Waits,omitempty"` // condition that the leader is waiting for
 	// RejectedChanges counts the configuration changes that Raft ignored and the leader retried.
 	RejectedChanges int `json:"Refused,omitempty"`
 	// Stalled is the reason that the move cannot complete, if any. Stalled moves do not count
@@ -107,7 +107,7 @@ func (s *Supervisor) buildStatus(in Input) Status {
 			}
 		}
 		if p.IsReconfiguring() {
-			out.Moving = append(out.Moving, s.moveStatus(in, p))
+			out.Running = append(out.Running, s.moveStatus(in, p))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
@@ -175,7 +175,7 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 		m.From = append(m.From, r.Node)
 	}
 	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
-		m.Done, m.Waits, m.RejectedChanges =
+		m.Done, m.WaitReason, m.RejectedChanges =
 			s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges
 	}
 	return m

@@ -36,10 +36,10 @@ func TestSnapshotTransferProgress(t *testing.T) {
 			}
 		}
 		out := s.RunRound(in)
-		if len(out.Status.Moving) != 1 {
+		if len(out.Status.Running) != 1 {
 			t.Fatalf("%+v", out.Status)
 		}
-		return out.Status.Moving[0]
+		return out.Status.Running[0]
 	}
 	if m := runRound(0); m.Done != 0 || m.BytesLeft != 1000 {
 		t.Errorf("got %+v, want no progress", m)

@@ -102,7 +102,7 @@ func (s *fakeCluster) Cluster(context.Context) (node.ClusterStatus, error) {
 		Nodes: []supervisor.NodeStatus{
 			{ID: 7, State: "draining", Drain: &supervisor.DrainStatus{Partitions: 3, Bytes: 30 << 20, Seconds: 10}},
 		},
-		Moving: []supervisor.MoveStatus{
+		Running: []supervisor.MoveStatus{
 			{
 				Topic:     "t",
 				Partition: 4,

@@ -160,11 +160,11 @@ func printMoves(out io.Writer, s supervisor.Status) {
 			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSec))
 		}
 	}
-	if len(s.Moving) > 0 {
+	if len(s.Running) > 0 {
 		fmt.Fprintln(out)
 		fmt.Fprintln(w, "PARTITION\tTO\tFROM\tPROGRESS\tREMAINING\tWAITING-FOR")
 	}
-	for _, m := range s.Moving {
+	for _, m := range s.Running {
 		done := "-"
 		if m.Done >= 0 {
 			done = fmt.Sprintf("%d %%", int(100*m.Done))
@@ -177,7 +177,7 @@ func printMoves(out io.Writer, s supervisor.Status) {
 		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.Subject, r.Reason)
 	}
 	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n",
-		len(s.Moving), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
+		len(s.Running), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.
@@ -185,5 +185,5 @@ func moveWaitReason(m supervisor.MoveStatus) string {
 	if m.Stalled != "" {
 		return "stalled: " + m.Stalled
 	}
-	return ifElse(m.Waits == "", "-", m.Waits)
+	return ifElse(m.WaitReason == "", "-", m.WaitReason)
 }

@@ -62,14 +62,14 @@ func SingleFieldCases(prefix string) (all []Case) {
 	return all
 }
 
-// AmplificationCases pairs each long string with each large array of distinct elements. A node that
+// MemoryAmplificationCases pairs each long string with each large array of distinct elements. A node that
 // copies the string per element expands a small request to hundreds of megabytes. Random sampling
 // would rarely select these pairs.
-func AmplificationCases(singles []Case) (all []Case) {
-	many := slices.DeleteFunc(slices.Clone(singles), func(c Case) bool {
+func MemoryAmplificationCases(singleFieldCases []Case) (all []Case) {
+	many := slices.DeleteFunc(slices.Clone(singleFieldCases), func(c Case) bool {
 		return c.mutations[0].value.name != manyDistinct
 	})
-	for _, long := range singles {
+	for _, long := range singleFieldCases {
 		text := long.mutations[0]
 		if text.value.name != longName && text.value.name != maxLengthString {
 			continue
@@ -86,22 +86,22 @@ func AmplificationCases(singles []Case) (all []Case) {
 
 // RandomPairCase combines two random cases for different fields of the same shape. An array's
 // mutation precedes mutations of its elements.
-func RandomPairCase(random *rand.Rand, singles []Case) Case {
+func RandomPairCase(random *rand.Rand, singleFieldCases []Case) Case {
 	for {
-		i := random.IntN(len(singles))
+		i := random.IntN(len(singleFieldCases))
 		from, to := i, i+1
-		for from > 0 && singles[from-1].hasSameShape(singles[i]) {
+		for from > 0 && singleFieldCases[from-1].hasSameShape(singleFieldCases[i]) {
 			from--
 		}
-		for to < len(singles) && singles[to].hasSameShape(singles[i]) {
+		for to < len(singleFieldCases) && singleFieldCases[to].hasSameShape(singleFieldCases[i]) {
 			to++
 		}
-		a, b := singles[i].mutations[0], singles[from+random.IntN(to-from)].mutations[0]
+		a, b := singleFieldCases[i].mutations[0], singleFieldCases[from+random.IntN(to-from)].mutations[0]
 		if len(b.field.path) < len(a.field.path) {
 			a, b = b, a
 		}
 		if a.field.path != b.field.path {
-			return Case{singles[i].shape, []mutation{a, b}}
+			return Case{singleFieldCases[i].shape, []mutation{a, b}}
 		}
 	}
 }

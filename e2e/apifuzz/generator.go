@@ -12,7 +12,7 @@ import (
 func newCaseGenerator(p Plan) func() (Case, bool) {
 	random := rand.New(rand.NewPCG(p.Seed, 1))
 	all := SingleFieldCases(p.APIPrefix)
-	amplifying := AmplificationCases(all)
+	amplifying := MemoryAmplificationCases(all)
 	p.Logf("seed %d: %d single-field cases, %d amplification cases", p.Seed, len(all), len(amplifying))
 	quick := slices.DeleteFunc(slices.Clone(all), Case.isExpensive)
 	light := slices.Clone(quick)

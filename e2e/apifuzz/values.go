@@ -115,7 +115,7 @@ func nullableExtremes(t reflect.Type) []extreme {
 	return all
 }
 
-// Names of the extremes that AmplificationCases combines.
+// Names of the extremes that MemoryAmplificationCases combines.
 const (
 	longName        = "250 letters"
 	maxLengthString = "32767 bytes"

@@ -16,7 +16,7 @@ func TestFaults(t *testing.T) {
 	hosts.Require(t)
 	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: Names()}
 	r := Start(t, Config{})
-	r.Episode(t.Context(), plan.Singles(0))
+	r.Episode(t.Context(), plan.SingleFaultRounds(0))
 	full := regexp.MustCompile("disk is (nearly )?full")
 	if !slices.ContainsFunc(r.Cluster.Nodes, func(n *cluster.Node) bool { return n.LogMatches(full) }) {
 		t.Error("no node logged the disk-full condition")

@@ -45,8 +45,8 @@ type Plan struct {
 	Kinds []string
 }
 
-// Singles returns one single-fault round per fault type. number selects the random stream.
-func (p Plan) Singles(number int) (rounds []Round) {
+// SingleFaultRounds returns one single-fault round per fault type. number selects the random stream.
+func (p Plan) SingleFaultRounds(number int) (rounds []Round) {
 	r := p.random(number)
 	for _, i := range r.Perm(len(p.Kinds)) {
 		rounds = append(rounds, Round{p.randomFault(r, p.Kinds[i], 0)})

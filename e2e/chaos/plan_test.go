@@ -8,7 +8,7 @@ import (
 
 func TestPlanIsDeterministic(t *testing.T) {
 	p := Plan{Seed: 7, Nodes: 3, Kinds: Names()}
-	format := func(p Plan) string { return fmt.Sprintf("%+v %+v", p.Singles(1), p.Mixed(2, 20, 4)) }
+	format := func(p Plan) string { return fmt.Sprintf("%+v %+v", p.SingleFaultRounds(1), p.Mixed(2, 20, 4)) }
 	if once, again := format(p), format(p); once != again {
 		t.Error("equal seeds produced different plans")
 	}
@@ -22,7 +22,7 @@ func TestPlanIsDeterministic(t *testing.T) {
 func TestSinglesHaveEveryKindOnce(t *testing.T) {
 	p := Plan{Seed: 1, Nodes: 3, Kinds: Names()}
 	var kinds []string
-	for _, r := range p.Singles(0) {
+	for _, r := range p.SingleFaultRounds(0) {
 		if len(r) != 1 {
 			t.Fatalf("got %d faults in round %s, want 1", len(r), r)
 		}

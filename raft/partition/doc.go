@@ -21,7 +21,7 @@
 // its flag marks the first entry of a compaction. The end entry's base offset is the end of the
 // scanned range, and five 8-byte integers follow its header (see compactionEnd.encode).
 //
-// Only the leader assigns offsets, in Partition.Stage, before proposing. Unstage reverts entries
+// Only the leader assigns offsets, in Partition.Stage, before proposing. DiscardStagedEntries reverts entries
 // that Raft did not accept. Start with partition.go, which describes the applied, appended and
 // staged states, then read stage.go and entry.go.
 package partition

@@ -149,9 +149,9 @@ func TestUnstageResetsToLogEnd(t *testing.T) {
 	s.stage(batchSpec{producer: 7, seq: 1})
 	s.propose() // in the log, not committed
 	s.stage(batchSpec{producer: 7, seq: 2})
-	s.p.Unstage()
+	s.p.DiscardStagedEntries()
 	if entries := s.p.TakeStagedEntries(); entries != nil {
-		t.Fatalf("got %d entries after Unstage, want 0", len(entries))
+		t.Fatalf("got %d entries after DiscardStagedEntries, want 0", len(entries))
 	}
 	if at := s.stage(batchSpec{producer: 7, seq: 2}); at.BaseOffset != 2 {
 		t.Fatalf("staged again at %d, want 2", at.BaseOffset)
@@ -170,7 +170,7 @@ func TestStageRequiresLeader(t *testing.T) {
 	if _, _, err := p.StageTrim(0); err == nil || err.Kafka != kerr.NotLeaderForPartition {
 		t.Errorf("StageTrim: %v", err)
 	}
-	p.Unstage()
+	p.DiscardStagedEntries()
 	if p.TakeStagedEntries() != nil {
 		t.Error("follower has staged entries")
 	}

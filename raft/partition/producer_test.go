@@ -134,7 +134,7 @@ func TestProducerExpiresByLeaderClock(t *testing.T) {
 	if at := s.stage(batchSpec{producer: 1, seq: 17}); at.BaseOffset != s.p.next {
 		t.Fatalf("expired producer could not restart at an arbitrary sequence: %+v", at)
 	}
-	s.p.Unstage()
+	s.p.DiscardStagedEntries()
 	if !s.advanceClock(11_126, expiration) || s.p.Producers() != 0 {
 		t.Fatalf("got %d producers after expiration, want 0", s.p.Producers())
 	}
@@ -203,7 +203,7 @@ func TestProducerLimitRejectsNewProducers(t *testing.T) {
 	if _, err := s.p.Stage(plainBatch("without an id").batch(), o); err != nil {
 		t.Fatalf("non-idempotent batch was rejected: %v", err)
 	}
-	s.p.Unstage()
+	s.p.DiscardStagedEntries()
 	s.advanceClock(1000, 100)
 	s.advanceClock(2000, 100)
 	if _, err := s.p.Stage(batchSpec{producer: 1 << 41}.batch(), o); err != nil {
@@ -222,7 +222,7 @@ func TestProducerExpirationShortensNearLimit(t *testing.T) {
 	o := StageOptions{AppendTime: -1, MaxProducers: limit}
 	now := int64(1 << 40)
 	advance := func(after int64) {
-		s.p.Unstage()
+		s.p.DiscardStagedEntries()
 		now += after
 		s.advanceClock(now, s.p.ProducerExpiration(now, day, limit))
 	}

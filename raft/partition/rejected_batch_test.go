@@ -24,7 +24,7 @@ func TestRejectedBatchBlocksLaterSequences(t *testing.T) {
 			s.stage(first)
 			s.stage(second)
 			s.p.TakeStagedEntries()
-			s.p.Unstage()
+			s.p.DiscardStagedEntries()
 		},
 		"leader change": func(s *singleReplica) {
 			s.stage(first)

@@ -95,7 +95,7 @@ func (m *segmentIndex) addEntry(index uint64, next int64, bytes int, times segme
 	m.closed = append(m.closed, m.activeSegment(next))
 	m.activeBytes = 0
 	if len(m.closed) > maxSegments {
-		m.coarsen()
+		m.mergeAdjacentSegments()
 	}
 }
 
@@ -104,8 +104,8 @@ func (m *segmentIndex) activeSegment(next int64) segment {
 	return segment{m.lastRecordsIndex, next, m.bytes, m.activeTimes}
 }
 
-// coarsen merges adjacent segments and doubles the target size.
-func (m *segmentIndex) coarsen() {
+// mergeAdjacentSegments merges adjacent segments and doubles the target size.
+func (m *segmentIndex) mergeAdjacentSegments() {
 	m.mergePairs(len(m.closed))
 	m.targetBytes *= 2
 }

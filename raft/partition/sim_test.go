@@ -169,7 +169,7 @@ func (w *simGroup) advanceCommit(l *simReplica) {
 func (w *simGroup) propose(l *simReplica, drop bool) {
 	entries := l.p.TakeStagedEntries()
 	if drop {
-		l.p.Unstage()
+		l.p.DiscardStagedEntries()
 		l.waiting = nil
 		return
 	}

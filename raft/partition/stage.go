@@ -88,12 +88,12 @@ func (p *Partition) Producers() int { return len(p.producers) }
 // entries.
 func (p *Partition) BecomeLeader(term uint64) {
 	p.staged = &stagedState{term: term}
-	p.Unstage()
+	p.DiscardStagedEntries()
 }
 
-// Unstage discards entries that Raft did not accept and resets the staged state to the log end. It
+// DiscardStagedEntries discards entries that Raft did not accept and resets the staged state to the log end. It
 // is a no-op on non-leaders.
-func (p *Partition) Unstage() {
+func (p *Partition) DiscardStagedEntries() {
 	s := p.staged
 	if s == nil {
 		return

@@ -99,21 +99,21 @@ func buildShadowDir(dir, shadow string) error {
 		return err
 	}
 	for _, f := range all {
-		if err := shadowFile(filepath.Join(from, f.Name()), filepath.Join(shadow, f.Name())); err != nil {
+		if err := linkOrCopyFile(filepath.Join(from, f.Name()), filepath.Join(shadow, f.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func shadowFile(path, dst string) error {
+func linkOrCopyFile(path, dst string) error {
 	switch filepath.Ext(path) {
 	case ".sst":
 		return os.Symlink(path, dst)
 	case ".vlog":
-		return shadowValueLog(path, dst)
+		return linkOrCopyValueLog(path, dst)
 	case ".mem":
-		return shadowMemtableLog(path, dst)
+		return copyValidMemtableLog(path, dst)
 	}
 	switch filepath.Base(path) {
 	case "MANIFEST", discardName, keyRegistryName, identityName:
@@ -126,8 +126,8 @@ func shadowFile(path, dst string) error {
 	return nil
 }
 
-// shadowValueLog symlinks a value log file, or copies it if its header needs repair.
-func shadowValueLog(path, dst string) error {
+// linkOrCopyValueLog symlinks a value log file, or copies it if its header needs repair.
+func linkOrCopyValueLog(path, dst string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -149,9 +149,9 @@ func shadowValueLog(path, dst string) error {
 	return errors.Join(files.CopySparse(to, f), to.Close())
 }
 
-// shadowMemtableLog copies a memtable log up to its last complete transaction, as Badger requires
+// copyValidMemtableLog copies a memtable log up to its last complete transaction, as Badger requires
 // in read-only mode. Logs without transactions are skipped.
-func shadowMemtableLog(path, dst string) error {
+func copyValidMemtableLog(path, dst string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err

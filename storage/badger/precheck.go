@@ -31,7 +31,7 @@ func (o *Options) checkFiles(log *failStopLogger) (repairs []string, err error) 
 		return nil, nil
 	}
 	defer unlock()
-	if repairs, err = repairFiles(o.Dir); err != nil {
+	if repairs, err = repairBadgerMetadata(o.Dir); err != nil {
 		return nil, err
 	}
 	if !o.readOnly {

@@ -15,11 +15,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// repairFiles repairs Badger metadata that contains no Troupe data: the unused encryption key
+// repairBadgerMetadata repairs Badger metadata that contains no Troupe data: the unused encryption key
 // registry, the key ID in each log header, and the advisory discard statistics. Corruption there
 // prevents Badger from opening or makes it select a nonexistent file indefinitely. It returns a
 // description of each repair.
-func repairFiles(dir string) (repairs []string, err error) {
+func repairBadgerMetadata(dir string) (repairs []string, err error) {
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, err
 	}

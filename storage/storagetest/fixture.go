@@ -25,7 +25,7 @@ func newFixture(t *testing.T, open Opener) *fixture {
 	f.start()
 	t.Cleanup(func() {
 		if err := f.Store.Close(); err != nil {
-			t.Errorf("close: %v", err)
+			t.Errorf("close store: %v", err)
 		}
 	})
 	return f
@@ -35,7 +35,7 @@ func (f *fixture) start() {
 	f.Helper()
 	s, err := f.open(f.dir)
 	if err != nil {
-		f.Fatalf("open: %v", err)
+		f.Fatalf("open store: %v", err)
 	}
 	f.Store = s
 }
@@ -44,7 +44,7 @@ func (f *fixture) start() {
 func (f *fixture) reopen() {
 	f.Helper()
 	if err := f.Store.Close(); err != nil {
-		f.Fatalf("close: %v", err)
+		f.Fatalf("close store: %v", err)
 	}
 	f.start()
 	if bad := f.SuspectReplicas(); len(bad) > 0 {
@@ -55,7 +55,7 @@ func (f *fixture) reopen() {
 func (f *fixture) write(appends ...storage.Append) {
 	f.Helper()
 	if err := f.Write(appends); err != nil {
-		f.Fatalf("write: %v", err)
+		f.Fatalf("write to store: %v", err)
 	}
 }
 
@@ -80,10 +80,10 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 	}
 	got, err := f.Entries(r, state.Start.Index+1, state.Last.Index+1, 1<<62)
 	if err != nil {
-		f.Fatalf("entries: %v", err)
+		f.Fatalf("read entries: %v", err)
 	}
 	if err := compareEntries(got, want); err != nil {
-		f.Fatalf("entries of replica %d: %v", r, err)
+		f.Fatalf("read entries of replica %d: %v", r, err)
 	}
 	alloc := func(n int) []byte { return make([]byte, n) }
 	if got, err = storage.EntriesWithAlloc(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
@@ -99,7 +99,7 @@ func (f *fixture) stateOf(r storage.ReplicaID) storage.State {
 	f.Helper()
 	all, err := f.Replicas()
 	if err != nil {
-		f.Fatalf("replicas: %v", err)
+		f.Fatalf("list replicas: %v", err)
 	}
 	for _, s := range all {
 		if s.Replica == r {

@@ -198,7 +198,7 @@ func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 			continue // trimmed meanwhile
 		}
 		if err != nil {
-			t.Errorf("entries: %v", err)
+			t.Errorf("read entries: %v", err)
 			return
 		}
 		for i, e := range got {

@@ -75,7 +75,7 @@ func testMaxBytes(t *testing.T, open Opener) {
 			t.Fatal(err)
 		}
 		if err := compareEntries(got, b.Entries[c.lo-11:][:c.want]); err != nil {
-			t.Errorf("[%d, %d) within %d bytes: %v", c.lo, c.hi, c.maxBytes, err)
+			t.Errorf("entries [%d, %d) read with a limit of %d bytes: %v", c.lo, c.hi, c.maxBytes, err)
 		}
 	}
 }

@@ -238,7 +238,7 @@ func (m *model) Reopen(t *rapid.T) {
 	}
 	m.start(t)
 	if bad := m.store.SuspectReplicas(); len(bad) > 0 {
-		t.Fatalf("suspect: %v", bad)
+		t.Fatalf("got suspect replicas %v, want none", bad)
 	}
 }
 
@@ -298,6 +298,6 @@ func (r *modelReplica) compare(t *rapid.T, s storage.Store) {
 		want = append(want, r.entries[i])
 	}
 	if err := compareEntries(got, want); err != nil {
-		t.Fatalf("replica %d: %v", id, err)
+		t.Fatalf("replica %d: stored entries differ from the model: %v", id, err)
 	}
 }

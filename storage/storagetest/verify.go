@@ -47,12 +47,12 @@ func checkReports(t *testing.T, got map[storage.ReplicaID]storage.ReplicaReport)
 	t.Helper()
 	if p := got[1]; !p.IsIntact() || p.RaftGroup != raftGroup || p.First != 21 || p.Last != 810 ||
 		p.Bytes != 790*5000 || p.Checkpoint != 400 {
-		t.Errorf("replica 1: %+v", p)
+		t.Errorf("replica 1: got verification report %+v, want intact entries 21-810 and checkpoint 400", p)
 	}
 	if p := got[2]; !p.IsIntact() || p.First != 11 || p.Last != 10 || p.Checkpoint != 10 {
-		t.Errorf("replica 2, an empty log: %+v", p)
+		t.Errorf("replica 2: got verification report %+v, want an intact empty log and checkpoint 10", p)
 	}
 	if p := got[3]; p.IsIntact() || len(p.Corruptions) != 1 {
-		t.Errorf("replica 3, quarantined: %+v", p)
+		t.Errorf("quarantined replica 3: got verification report %+v, want one corruption", p)
 	}
 }

@@ -101,7 +101,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		}
 	}
 	p.Moving, p.Planned, p.BytesLeft, p.Rate =
-		status.Moving, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
+		status.Running, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
 	if len(p.Moving) > maxMovesShown {
 		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
 	}

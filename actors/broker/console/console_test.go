@@ -99,7 +99,7 @@ func TestClusterPageGroupsProblemsByCause(t *testing.T) {
 	moving := []supervisor.MoveStatus{
 		{Topic: "orders", Partition: 2, To: []metadata.NodeID{1}, Done: .5, BytesLeft: 3 << 20, Stalled: injection},
 	}
-	c := New(Options{Node: fakeNode{health: h, status: node.ClusterStatus{Status: supervisor.Status{Moving: moving}}}})
+	c := New(Options{Node: fakeNode{health: h, status: node.ClusterStatus{Status: supervisor.Status{Running: moving}}}})
 	defer c.Close()
 	code, page := getPage(t, c, Path)
 	if code != http.StatusOK {

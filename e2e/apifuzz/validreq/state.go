@@ -15,10 +15,10 @@ func (h *Client) DescribeState() (string, error) {
 	transactions, topics := kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrMetadataRequest()
 	topics.Version = 12
 	if _, err := h.Do(transactions); err != nil {
-		return "", fmt.Errorf("transactions: %w", err)
+		return "", fmt.Errorf("read transaction state: %w", err)
 	}
 	if err := h.loadGroups(); err != nil {
-		return "", fmt.Errorf("groups: %w", err)
+		return "", fmt.Errorf("read group state: %w", err)
 	}
 	resp, err := h.Do(topics)
 	if err != nil {

@@ -143,7 +143,7 @@ func (o *options) episode(number, remaining int) []chaos.Round {
 	case o.PowerLosses > 0:
 		return o.plan().PowerLosses(number, min(remaining, powerLossesPerEpisode))
 	case number == 0:
-		return o.plan().Singles(number)
+		return o.plan().SingleFaultRounds(number)
 	default:
 		return o.plan().Mixed(number, roundsPerEpisode, o.MaxFaults)
 	}

@@ -78,8 +78,8 @@ func (t Transaction) String() string {
 	return fmt.Sprintf("the transaction of %s from %d to %d (%s)", t.Producer, t.From, t.To, t.Outcome)
 }
 
-// partitions returns the written partitions, sorted by name.
-func (t Transaction) partitions() []Partition {
+// writtenPartitions returns the written partitions, sorted by name.
+func (t Transaction) writtenPartitions() []Partition {
 	var all []Partition
 	for p := range t.Records {
 		all = append(all, p)
@@ -112,7 +112,7 @@ func (c *txnChecker) checkAtomicity() {
 		case visible > 0 && visible < total:
 			c.addViolation("Torn", "%v: %d of %d records are visible", t, visible, total)
 		}
-		for _, p := range t.partitions() {
+		for _, p := range t.writtenPartitions() {
 			for _, v := range t.Records[p] {
 				if n := len(c.finalByValue[v]); n > 1 {
 					c.addViolation("Duplicated", "%v: %s has %q %d times", t, p, v, n)
@@ -161,7 +161,7 @@ func (c *txnChecker) checkOffsetChain(offsets map[string]int64) {
 func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 	rank := make(map[string]int)
 	for _, t := range c.transactions {
-		for _, p := range t.partitions() {
+		for _, p := range t.writtenPartitions() {
 			for _, v := range t.Records[p] {
 				rank[v] = len(rank) + 1
 			}

@@ -201,11 +201,11 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	return resp, err
 }
 
-// seed sends an encoded join request to one configured node.
-type seed func(ctx context.Context, body []byte) ([]byte, error)
+// seedCallFunc sends an encoded join request to one configured node.
+type seedCallFunc func(ctx context.Context, body []byte) ([]byte, error)
 
 // seeds returns the join addresses followed by the configured peers.
-func (m *Manager) seeds() (all []seed) {
+func (m *Manager) seeds() (all []seedCallFunc) {
 	for _, addr := range m.Join {
 		all = append(all, func(ctx context.Context, body []byte) ([]byte, error) {
 			return m.nodeCtx.Transport.CallAddress(ctx, addr, joinRPC.Name, body)
@@ -219,7 +219,7 @@ func (m *Manager) seeds() (all []seed) {
 	return all
 }
 
-func (m *Manager) requestJoinFrom(send seed, req joinRequest) (joinResponse, error) {
+func (m *Manager) requestJoinFrom(send seedCallFunc, req joinRequest) (joinResponse, error) {
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout)
 	defer cancel()
 	return joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
