@@ -62,7 +62,7 @@ async function attacks(open) {
   }
 }
 
-async function minLargeValueBytes(open) {
+async function largeValue(open) {
   const tab = await open()
   await tab.go('/console/topics/scans/messages')
   await tab.expectText('1 message;', attack)
@@ -225,7 +225,7 @@ async function redrive(open) {
   await tab.expectText('2 messages', `letter ${unsafeInteger} `)
 }
 
-async function startOrStopRedriveJob(open) {
+async function redriveAll(open) {
   const tab = await open({ live: true })
   await tab.go('/console/group/redrive?name=crew&old=1&rate=1')
   await tab.press('Redrive all')
@@ -259,9 +259,9 @@ async function deadNode(open, cluster) {
 
 // The open transaction expires after 15 minutes, so it is checked first. Mutating scenarios run
 // last.
-const scenarios = [transactions, links, attacks, minLargeValueBytes, farOffsets, secondPage, limited, wrongPassword,
-  withoutScripts, liveTail, forms, reset, redrive, startOrStopRedriveJob, throttled, deadNode]
-const shortScenarios = [everyPage, attacks, minLargeValueBytes, limited]
+const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, wrongPassword,
+  withoutScripts, liveTail, forms, reset, redrive, redriveAll, throttled, deadNode]
+const shortScenarios = [everyPage, attacks, largeValue, limited]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

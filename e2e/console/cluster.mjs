@@ -37,7 +37,7 @@ class Cluster {
   // client returns a KafkaJS client for operations that the CLI does not support.
   client(clientId) {
     return new kafkajs.Kafka({
-      clientId, brokers: this.ready.brokers, logLevelHandler: kafkajs.logLevelHandler.NOTHING, connectionTimeout: timeoutMs, requestTimeout: timeoutMs, retry: { retries: 10 },
+      clientId, brokers: this.ready.brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: timeoutMs, requestTimeout: timeoutMs, retry: { retries: 10 },
     })
   }
 
@@ -59,7 +59,7 @@ class Cluster {
 }
 
 export async function fill(c) {
-  for (const part of [orders, letters, users, minLargeValueBytes, transactions, member]) await part(c)
+  for (const part of [orders, letters, users, largeValue, transactions, member]) await part(c)
 }
 
 function orders(c) {
@@ -90,7 +90,7 @@ function users(c) {
   c.troupe('', 'acl', 'create', '--topic', shelves.join(), '--allow', 'bob', '--operation', 'describe')
 }
 
-async function minLargeValueBytes(c) {
+async function largeValue(c) {
   c.troupe('', 'topic', 'create', 'scans', '--partitions', '1', '--set', `max.message.bytes=${2 * large.length}`)
   const producer = await c.producer('scanner')
   await producer.send({ topic: 'scans', messages: [{ value: large }] })
