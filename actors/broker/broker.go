@@ -3,7 +3,8 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
+	"net"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/broker/console"
@@ -207,7 +208,7 @@ func (b *Broker) Addresses() Addresses {
 	}
 	for _, l := range addrs.Listeners {
 		a.Kafka = append(a.Kafka, ListenerAddress{
-			l.Name, l.Listen, fmt.Sprintf("%s:%d", l.AdvertisedHost, l.AdvertisedPort),
+			l.Name, l.Listen, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))),
 		})
 	}
 	if b.http != nil {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -217,7 +219,7 @@ func (p Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		DiskFree: r.DiskFree,
 	}
 	if len(n.Listeners) > 0 {
-		out.Kafka = fmt.Sprintf("%s:%d", n.Listeners[0].Host, n.Listeners[0].Port)
+		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
 	}
 	problem := func(k Kind, format string, args ...any) {
 		c.Problems = append(c.Problems, Problem{Kind: k, Node: n.ID, Reason: fmt.Sprintf(format, args...)})
