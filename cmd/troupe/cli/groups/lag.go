@@ -91,7 +91,7 @@ func addTimeLag(ctx context.Context, s *cli.Session, rows []LagRow, topics []str
 	remaining := maxTimeLagPartitions
 	for i := range rows {
 		r := &rows[i]
-		if r.Lag == nil || *r.Lag == 0 || remaining == 0 {
+		if r.Lag == nil || *r.Lag == 0 || r.Start == nil || remaining == 0 {
 			if r.Lag != nil && *r.Lag == 0 {
 				r.LagSeconds = new(float64)
 			}

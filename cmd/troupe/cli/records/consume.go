@@ -79,6 +79,7 @@ On a terminal, control characters are escaped and long records are truncated. Pi
 	f.StringVar(&o.schemas.message,
 		"proto", "", "decode values as Protobuf without a registry: FILE:MESSAGE, a .proto file or "+
 			"descriptor set and a fully qualified type, such as order.proto:shop.Order")
+	c.MarkFlagsMutuallyExclusive("group", "share-group")
 	return c
 }
 
