@@ -80,6 +80,8 @@ func (s *simFlags) validate() error {
 	case s.Options.AllWorkloads && (s.Options.Scenario != "" || s.Options.Operations > 0):
 		return fmt.Errorf("--all-workloads cannot be combined with --scenario or --operations; list the add-ons "+
 			"instead, as in --scenario basic%s", sim.AllAddonsSuffix())
+	case len(s.Options.Exclude) > 0 && (s.Hours > 0 || s.Seeds > 1):
+		return fmt.Errorf("--exclude refers to the plan of one seed and cannot be combined with --hours or --seeds")
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
 	case s.Options.Operations < 0 ||

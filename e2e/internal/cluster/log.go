@@ -39,9 +39,9 @@ func (n *Node) LastLogMatch(pattern *regexp.Regexp) (found []string) {
 	return found
 }
 
-// crashPattern matches crash output from the Go runtime and the race detector.
+// crashPattern matches crash output from the Go runtime and the race detector, and logged panics.
 var crashPattern = regexp.MustCompile(
-	`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* msg="?panic)`)
+	`^(panic: |fatal error: |goroutine \d+ .*\[running|WARNING: DATA RACE|SIGSEGV|.* panicked\b|.*panic while )`)
 
 // findCrashLines returns up to five log lines that indicate a crash. It ignores output after
 // ExpectCrash, because a memory-mapped write to a removed disk raises a signal.
