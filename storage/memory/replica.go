@@ -85,6 +85,7 @@ func (m *image) clone() *image {
 
 func cloneNode(n storage.Node) storage.Node {
 	n.BootstrapMembers, n.Peers = maps.Clone(n.BootstrapMembers), maps.Clone(n.Peers)
+	n.RetiredBootstrapMembers = maps.Clone(n.RetiredBootstrapMembers)
 	return n
 }
 
