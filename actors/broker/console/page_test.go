@@ -10,8 +10,9 @@ import (
 // pageBodies maps each template name to a value of its pageData.Body type.
 var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
-	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{}, "new-message": produceForm{},
-	"new-topic": newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
+	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
+	"new-message": produceForm{},
+	"new-topic":   newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},
 	"redrive": &redriveView{}, "redrive-job": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
 }

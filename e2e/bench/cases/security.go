@@ -130,7 +130,8 @@ func SecurityCommand() *cobra.Command {
 		Long:         securityHelp,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
-		Example: "  go run ./e2e/bench security --duration 4s --runs 4\n  go run ./e2e/bench security --only TLS-nodes,Kafka-TLS\n" +
+		Example: "  go run ./e2e/bench security --duration 4s --runs 4\n" +
+			"  go run ./e2e/bench security --only TLS-nodes,Kafka-TLS\n" +
 			"  go run ./e2e/bench security --only none,handshakes,tenant --duration 1s --runs 25",
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
