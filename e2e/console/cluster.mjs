@@ -11,7 +11,7 @@ export const attack = `"'></textarea></title><script>document.title='broken in'<
 export const controls = '\u0007\u001b[31m\u202e'
 export const hostile = controls + attack // a name
 export const large = Buffer.alloc(10 << 20, attack) // a value
-// Numbers that become others on their way through a float.
+// These integers lose precision when converted to a float.
 export const unsafeInteger = '9007199254740993' // 2^53 + 1
 export const maxInt64 = '9223372036854775807'
 export const alice = { username: 'alice', password: 'wonderland' }
@@ -20,7 +20,7 @@ export const alice = { username: 'alice', password: 'wonderland' }
 // users.
 export async function start() {
   const dev = spawn(binary, ['dev', '--nodes', '3', '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
-    '--secure', '--set', 'allow.everyone.if.no.acl.reportFailure=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
+    '--secure', '--set', 'allow.everyone.if.no.acl.found=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
   for await (const line of createInterface({ input: dev.stdout })) return new Cluster(dev, JSON.parse(line))
   throw new Error('the cluster did not start')
 }
