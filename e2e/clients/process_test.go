@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// commandTimeout is the maximum duration of one command.
-const commandTimeout = 2 * time.Minute
+// commandTimeout is the maximum duration of one command, including client installation.
+const commandTimeout = 5 * time.Minute
 
 // mustRun runs cmd and returns its standard output. It fails the test on error.
 func mustRun(t *testing.T, cmd *exec.Cmd, input string) string {

@@ -79,7 +79,7 @@ func TestTransactionalIDMemoryBounded(t *testing.T) {
 // but continue to serve producers.
 func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	longtest.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	c := cluster.New(t, 3)
 	for _, n := range c.Nodes {

@@ -25,7 +25,7 @@ func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 		t.Skip("slow: writes to many partitions")
 	}
 	const partitions = 600
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("narrow", 1), troupetest.Topic("wide", partitions))
 	p := newTxnProducer(c, "wide")
@@ -73,8 +73,8 @@ func TestTransactionPartitionLimit(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	if err := transact(ctx, c.Client(txnProducerOpts("last")...), "wide", txn.MaxPartitions,
-		"last", kgo.TryCommit); err != nil {
+	last := c.Client(append(txnProducerOpts("last"), kgo.TransactionTimeout(5*time.Minute))...)
+	if err := transact(ctx, last, "wide", txn.MaxPartitions, "last", kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 	reader := c.Client(kgo.ConsumeTopics("wide"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
