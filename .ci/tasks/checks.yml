@@ -2,17 +2,18 @@
 version: '3.39'
 
 tasks:
-  # The long tests mostly wait, so the CPU-bound suites run concurrently with them.
+  # The long tests mostly wait, so the lighter suites run concurrently with them. The race detector needs all CPUs
+  # and runs afterwards: otherwise, starved nodes exceed the peer timeout.
   test:full:suites:
     internal: true
     deps: ['test:long', 'test:full:sequential']
+    cmds: [{task: 'test:race'}]
 
   test:full:sequential:
     internal: true
     cmds:
       - task: site
       - task: vulncheck
-      - task: test:race
       - task: e2e:examples
       - task: console:short
       - task: bench:smoke

@@ -79,16 +79,26 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 
 func TestCall(t *testing.T) {
 	a, b := startPair(t, 0)
+	// On an overloaded machine, a large message can delay pings for longer than peerTimeout. Callers
+	// must then retry after the peers reconnect.
+	call := func(command string) (got string) {
+		waitFor(t, time.Minute, command+" completes without a disconnect", func() bool {
+			got = a.runCommand("%s", command)
+			return !strings.Contains(got, "connection to node 2 lost") &&
+				!strings.Contains(got, "node 2 is unreachable")
+		})
+		return got
+	}
 	for _, c := range []struct{ command, want string }{
 		{"ask 2 echo 0 2000", "ok"},
-		{"ask 2 echo 4194304 5000", "ok"},
+		{"ask 2 echo 4194304 30000", "ok"},
 		{"ask 2 refuse 10 2000", "refused not here"},
 		{"ask 2 nothing 10 50", "timeout"},
 		{"ask 2 late 10 50", "timeout"},
 		{"ask 2 late 10 2000", "ok"},
 		{"ask 9 echo 10 50", "error"},
 	} {
-		if got := a.runCommand("%s", c.command); !strings.HasPrefix(got, c.want) {
+		if got := call(c.command); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
 	}
