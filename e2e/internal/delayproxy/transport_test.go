@@ -1,7 +1,10 @@
 package delayproxy
 
 import (
+	"io"
 	"log/slog"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,12 +19,10 @@ import (
 // A peer connection must deliver its full send window without waiting for acknowledgements. A
 // smaller flow control window in a lower layer would let latency limit replication throughput.
 func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
-	const (
-		delay   = 250 * time.Millisecond
-		entries = 56 // 1 MiB each; the window is 64 MiB
-	)
+	const entries = 56 // 1 MiB each; the window is 64 MiB
 	arrived := make(chan int, entries)
-	sender := connectWithDelay(t, delay, receiver{arrived: arrived})
+	var blockAcks atomic.Bool
+	sender := connectPair(t, &blockAcks, receiver{arrived: arrived})
 	m := transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
 		Type:    raftpb.MsgApp.Enum(),
 		From:    new(uint64(1)),
@@ -32,8 +33,7 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 		Commit:  new(uint64(9)),
 		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
 	}}
-	send := func(n int) time.Duration {
-		begin := time.Now()
+	send := func(n int) {
 		for range n {
 			sender.Send(2, m)
 		}
@@ -45,18 +45,15 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 				t.Fatalf("%d of %d messages arrived", got, n)
 			}
 		}
-		return time.Since(begin)
 	}
 	send(1) // connects
-	elapsed := send(entries)
-	t.Logf("%d MiB in %v", entries, elapsed)
-	if trips := elapsed / (2 * delay); trips >= 4 {
-		t.Errorf("sending %d MiB took %v (%d round trips), want fewer than 4 round trips", entries, elapsed, trips)
-	}
+	blockAcks.Store(true)
+	send(entries)
 }
 
-// connectWithDelay connects two transports with the given one-way delay and returns the first.
-func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiver) transport.Transport {
+// connectPair connects two transports and returns the first. After blockAcks is set, gRPC window
+// updates on the bulk connections are discarded.
+func connectPair(t *testing.T, blockAcks *atomic.Bool, second transport.Receiver) transport.Transport {
 	t.Helper()
 	var nodes []*transport.GRPCTransport
 	var addrs []transport.Address
@@ -77,8 +74,8 @@ func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiv
 		t.Cleanup(node.Stop)
 		listens, _ := node.Addresses()
 		nodes, addrs = append(nodes, node), append(addrs, transport.Address{
-			Control: startRelay(t, listens.Control, delay),
-			Bulk:    startRelay(t, listens.Bulk, delay),
+			Control: listens.Control,
+			Bulk:    startOneWayProxy(t, listens.Bulk, blockAcks),
 		})
 	}
 	nodes[0].SetPeer(2, addrs[1])
@@ -95,15 +92,43 @@ func connectWithDelay(t *testing.T, delay time.Duration, second transport.Receiv
 	return nodes[0]
 }
 
-// startRelay runs a relay for the duration of the test and returns its address.
-func startRelay(t *testing.T, to string, delay time.Duration) string {
+// startOneWayProxy returns the address of a proxy that discards the server's data once block is set.
+func startOneWayProxy(t *testing.T, to string, block *atomic.Bool) string {
 	t.Helper()
-	r, err := Listen("127.0.0.1:0", to, delay)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(r.Close)
-	return r.Addr()
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			server, err := net.Dial("tcp", to)
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			go func() { defer server.Close(); _, _ = io.Copy(server, client) }()
+			go func() { defer client.Close(); _, _ = io.Copy(blockableWriter{client, block}, server) }()
+		}
+	}()
+	return l.Addr().String()
+}
+
+// blockableWriter discards writes while block is set.
+type blockableWriter struct {
+	w     io.Writer
+	block *atomic.Bool
+}
+
+func (b blockableWriter) Write(p []byte) (int, error) {
+	if b.block.Load() {
+		return len(p), nil
+	}
+	return b.w.Write(p)
 }
 
 // receiver counts raft messages.
