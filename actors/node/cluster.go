@@ -117,6 +117,11 @@ func (n *Node) Authorizer() authz.Authorizer {
 	return n.guard.RulesFor(n.nodeCtx.Image().ACLs)
 }
 
+// isSuperUser reports whether an authorizer is configured and p is one of its super users.
+func (n *Node) isSuperUser(p authz.Principal) bool {
+	return n.guard != nil && n.guard.RulesFor(n.nodeCtx.Image().ACLs).IsSuperUser(p)
+}
+
 // Audit implements handler.ClientServices.
 func (n *Node) Audit() *audit.Log { return n.config.Audit }
 

@@ -52,6 +52,7 @@ func (n *Node) openServer() error {
 		Logger:          n.nodeCtx.Log,
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
+		IsAdmin:         n.isSuperUser,
 		DiskBacklogged:  n.isWriteBacklogFull,
 		AllowConnection: n.admitConnection,
 		ResponseBytes:   n.config.Memory / responseMemoryDivisor,

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // Config configures a transaction coordinator.
@@ -26,15 +27,15 @@ type Config struct {
 // coordination.StateMachine.
 type Coordinator struct {
 	coordination.Uncommitted
-	writer         coordination.Writer
-	memory         coordination.Account
-	config         Config
-	transactions   map[string]*transaction
-	open           map[string]*transaction // incomplete transactions, by transactional ID
-	deadlines      deadlineHeap
-	waiters        waitQueue
-	pendingMarkers []*PendingMarkers
-	evictionLists
+	writer             coordination.Writer
+	memory             coordination.Account
+	config             Config
+	transactions       map[string]*transaction
+	open               map[string]*transaction // incomplete transactions, by transactional ID
+	deadlines          deadlineHeap
+	waiters            waitQueue
+	pendingMarkers     []*PendingMarkers
+	evictable          evictionIndex
 	partitionBytes     int64 // memory used by the partition lists of all transactions
 	lastExpirationScan int64 // time of the last complete scan for expired IDs, or 0
 }
@@ -50,6 +51,7 @@ type transaction struct {
 	// lruList and lruElement locate the ID in evictionLists. They are nil if it is not evictable.
 	lruList    *list.List
 	lruElement *list.Element
+	lruOwner   fairshare.ID // key of lruList in evictionIndex
 	// cause is the reason for ending the transaction. It is lost on coordinator failover.
 	cause EndCause
 	// markers is the latest marker request issued to the host. It is cleared on completion.
@@ -62,11 +64,15 @@ func New(config Config) *Coordinator {
 		config:       config,
 		memory:       coordination.NewAccount(config.Budget),
 		transactions: make(map[string]*transaction),
+		evictable:    make(evictionIndex),
 		open:         make(map[string]*transaction),
 	}
-	c.writer = coordination.NewWriter(&c.Uncommitted, c.decode, 0)
+	c.writer = coordination.NewWriter(&c.Uncommitted, &c.memory, c.decode, 0)
 	return c
 }
+
+// RunAs calls f and attributes the memory that it allocates to caller.
+func (c *Coordinator) RunAs(caller fairshare.Tenant, f func()) { c.memory.RunAs(caller, f) }
 
 // Replay implements coordination.StateMachine.
 func (c *Coordinator) Replay(producer coordination.Producer, r coordination.Record) error {
@@ -104,23 +110,25 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 	case t == nil:
 		t = &transaction{id: id, txnMetadata: metadata, heapIndex: None}
 		c.transactions[id] = t
+		c.chargeMemory(t, 1)
 	case metadata == nil:
 		c.deadlines.set(t, 0)
-		c.evictionLists.remove(t)
+		c.evictable.remove(t)
 		delete(c.transactions, id)
 		delete(c.open, id)
 		c.chargeMemory(t, -1)
 		return
-	default:
-		c.chargeMemory(t, -1)
 	}
 	keepDeadline := t.heapIndex != None && t.state == ongoing // the deadline may already be adjusted to this clock
+	before := t.partitionBytes()
 	t.txnMetadata = metadata
-	c.chargeMemory(t, 1)
+	growth := t.partitionBytes() - before
+	c.memory.Charge(id, growth)
+	c.partitionBytes += growth
 	if delete(c.open, id); !metadata.isIdle() {
 		c.open[id] = t
 	}
-	c.evictionLists.update(t)
+	c.evictable.update(t, c.memory.Owner(id))
 	switch {
 	case metadata.state != ongoing:
 		c.deadlines.set(t, 0)
@@ -131,7 +139,7 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 
 // chargeMemory charges the memory of t if sign is 1 and releases it if sign is -1.
 func (c *Coordinator) chargeMemory(t *transaction, sign int64) {
-	c.memory.Charge(sign * t.memoryBytes())
+	c.memory.Charge(t.id, sign*t.memoryBytes())
 	c.partitionBytes += sign * t.partitionBytes()
 }
 

@@ -68,12 +68,12 @@ func (s *fetchSessions) fetch(c *Call) {
 }
 
 // releaseRequestMemory frees the request's memory before a wait whose duration the client controls.
-// The session retains the partition list.
+// The session retains the partition list, and fetchWaiters accounts for the remainder.
 func (f *fetchState) releaseRequestMemory() {
 	r := f.request
 	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags =
 		nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
-	f.call.releaseRequestMemory()
+	f.call.pending.ShrinkRequest(0)
 }
 
 // openSession resumes or creates the fetch session. A sessionless fetch uses an uncached session
@@ -95,6 +95,7 @@ func (f *fetchState) openSession() *protocol.Error {
 	f.session.update(r)
 	if r.Version >= 7 && r.SessionEpoch == 0 {
 		f.sessions.removeOnDisconnect(f.call)
+		f.session.tenant = f.call.Tenant
 		f.sessions.tryInsert(f.session, f.call.Connection.Closed)
 	}
 	f.captureSessionState()
@@ -105,7 +106,7 @@ func (f *fetchState) openSession() *protocol.Error {
 // shared, the caller must hold f.session.mu.
 func (f *fetchState) captureSessionState() {
 	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, f.session.order.Len()
-	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack))
+	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack)+len(f.call.ClientID))
 }
 
 // countFetchPartitions returns the number of partitions listed in r.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/coordination"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/group"
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
@@ -23,6 +25,17 @@ type Groups interface {
 	// DoAll calls run or reject once for each local coordinator, and returns the number of
 	// coordinators.
 	DoAll(run Command, reject func(*protocol.Error)) int
+}
+
+// tenantStateMachine is a coordinator that accounts for memory by tenant.
+type tenantStateMachine interface {
+	coordination.StateMachine
+	RunAs(caller fairshare.Tenant, f func())
+}
+
+// runAs wraps a command so that the coordinator memory that it allocates is charged to caller.
+func runAs[C tenantStateMachine](caller fairshare.Tenant, run coordinator.Command[C]) coordinator.Command[C] {
+	return func(now int64, coord C) { coord.RunAs(caller, func() { run(now, coord) }) }
 }
 
 // groupClient returns the client identity that is recorded for a group member.

@@ -74,7 +74,7 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 		err = protocol.Errorf(kerr.InvalidRequest,
 			"the first request of a share session must not contain acknowledgements")
 	default:
-		f.session, err = f.sessions.create(f.member, f.call.Connection.Closed)
+		f.session, err = f.sessions.create(f.call.Tenant, f.member, f.call.Connection.Closed)
 	}
 	if err == nil {
 		f.partitions, f.superseded, err = f.sessions.updatePartitions(f.session, added, removed)
@@ -301,7 +301,7 @@ func (r *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Tar
 	if err != nil {
 		return sharepartition.Target{}, l, err
 	}
-	target := sharepartition.Target{Replica: l.ref, Name: t.Name}
+	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: r.call.Tenant}
 	target.Group, target.Topic, target.Partition = r.member.group, p.topic, p.partition
 	return target, l, nil
 }

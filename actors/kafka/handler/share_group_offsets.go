@@ -210,9 +210,10 @@ func alterShareGroupOffsets(c *Call) {
 				})
 			}
 			command := sharestate.Command{
-				Op:    sharestate.Set,
-				Key:   sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition},
-				State: sharestate.State{Snapshot: sharedelivery.Snapshot{Start: want.StartOffset}},
+				Op:     sharestate.Set,
+				Key:    sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition},
+				State:  sharestate.State{Snapshot: sharedelivery.Snapshot{Start: want.StartOffset}},
+				Caller: c.Tenant,
 			}
 			updates = append(updates, func(all *resultCollector) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/latency"
 	"github.com/troupe-mq/troupe/actors/instrument/tracing"
 	"github.com/troupe-mq/troupe/actors/security/authn"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 )
 
@@ -65,6 +66,8 @@ type Options struct {
 	// SlowCheckInterval is the time that a request waits for memory between checks that close slow
 	// senders. The default is 500 ms.
 	SlowCheckInterval time.Duration
+	// IsAdmin, if set, reports whether a principal may use the administrative reserve of shared pools.
+	IsAdmin func(authz.Principal) bool
 	// DiskBacklogged, if set, reports whether too many records await the disk to accept more.
 	DiskBacklogged func() bool
 	// AllowConnection, if set, reports whether an IP address may open another connection, and
@@ -165,6 +168,9 @@ type Server struct {
 	connsByAddress map[string]int // connection count per client IP address
 	idle           evictionCandidates
 	closed         bool
+
+	connsByPrincipal tenantConns // authenticated connections; guarded by mu
+	connsBySource    tenantConns // unauthenticated connections; guarded by mu
 }
 
 // keepAlive detects unreachable clients within about two minutes.
@@ -257,6 +263,7 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 	}
 	if reason == "" && !s.closed {
 		s.conns[c] = struct{}{}
+		s.tenantIndexOf(c).add(c)
 		s.connsByAddress[c.address]++
 		s.metrics.accepted.Add(1)
 		s.running.Go(c.readLoop)
@@ -314,6 +321,7 @@ func (s *Server) removeConn(c *conn) {
 		return
 	}
 	delete(s.conns, c)
+	s.tenantIndexOf(c).remove(c)
 	if s.connsByAddress[c.address]--; s.connsByAddress[c.address] == 0 {
 		delete(s.connsByAddress, c.address)
 	}

@@ -50,10 +50,10 @@ var groupMutants = []Mutant{
 		Patches: []Patch{{
 			File: "protocol/group/offsets/commit.go",
 			Old: `
-				if !c.memory.HasCapacity(memoryDelta) {
+				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 					reply(`,
 			New: `
-				if !c.memory.HasCapacity(memoryDelta) {
+				if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 					if mutant.Enabled("rejected-commit-acked") {
 						reply(out)
 						return

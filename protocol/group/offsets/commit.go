@@ -80,7 +80,7 @@ func (c *Manager) commitOffsets(
 			}
 			return nil
 		})
-	if !c.memory.HasCapacity(memoryDelta) {
+	if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}

@@ -47,7 +47,7 @@ func (c *Manager) getOrCreateProducer(id int64) *producerState {
 		}
 		p = &producerState{coordinatorEpoch: -1}
 		c.producers[id] = p
-		c.memory.Charge(producerOverhead)
+		c.memory.Charge(producerAccountKey(id), producerOverhead)
 	}
 	return p
 }
@@ -72,7 +72,7 @@ func (c *Manager) expireProducers(now int64) {
 		case p.groups != nil:
 		case overLimit || p.idleSince > 0 && now-p.idleSince >= producerRetentionMS:
 			delete(c.producers, id)
-			c.memory.Charge(-producerOverhead)
+			c.memory.Charge(producerAccountKey(id), -producerOverhead)
 		case p.idleSince == 0 || p.idleSince > now:
 			p.idleSince = now
 		}
