@@ -199,8 +199,17 @@ func TestAllDisksFill(t *testing.T) {
 	}
 	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(),
 		kgo.ProduceRequestTimeout(5*time.Second))
-	produceErr := once.ProduceSync(timeoutContext(t, 20*time.Second),
-		&kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
+	// The first node to run out of space transfers its leaderships, which may still be in progress.
+	var produceErr error
+	cluster.Eventually(t, 60*time.Second, "a response from the leader", func(ctx context.Context) error {
+		produceErr = once.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
+		if errors.Is(produceErr, kerr.NotLeaderForPartition) || errors.Is(produceErr, kerr.LeaderNotAvailable) ||
+			errors.Is(produceErr, context.DeadlineExceeded) {
+			once.ForceMetadataRefresh()
+			return produceErr
+		}
+		return nil
+	})
 	if !errors.Is(produceErr, kerr.KafkaStorageError) || !kerr.IsRetriable(produceErr) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}
