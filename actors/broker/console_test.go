@@ -273,12 +273,15 @@ func TestConsoleEscapesRecordContent(t *testing.T) {
 		&kgo.Record{Topic: "t", Value: []byte(`{"id": 9007199254740993, "html": "` + `<b>` + `"}`)},
 		&kgo.Record{Topic: "t", Value: []byte{0xff, 0, 1, 2}},
 	)
-	produceRecords(t, client, &kgo.Record{Topic: "t", Value: large})
 	page := getPage(t, b, "/console/topics/t/messages")
 	checkContains(t, page, "a␛[2Jb␀c⟨202E⟩d⟨2028⟩e", "9007199254740993", "ff 00 01 02", "&lt;script")
+	// Reading the large record can use up the scan time of a page, so it is checked separately.
+	produceRecords(t, client, &kgo.Record{Topic: "t", Value: large})
+	withLarge := getPage(t, b, "/console/topics/t/messages")
+	checkContains(t, withLarge, "10.0 MiB", "Truncated.")
 	one := getPage(t, b, "/console/topics/t/0/4")
 	checkContains(t, one, "10.0 MiB", "Truncated.")
-	for _, p := range []string{page, one, getPage(t, b, "/console/topics/t/0/0")} {
+	for _, p := range []string{page, withLarge, one, getPage(t, b, "/console/topics/t/0/0")} {
 		if n := strings.Count(p, "<script"); n != 1 || strings.Contains(p, "<img src=x") {
 			t.Errorf("page contains injected markup (%d script tags, want 1)", n)
 		}
