@@ -10,7 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/group/member"
 )
 
-// Describe returns the ConsumerGroupDescribe result for id. Assignments omit deleted topics.
+// Describe returns the ConsumerGroupDescribe result for id. Assignments include partitions that
+// await revocation and omit deleted topics.
 func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
@@ -31,7 +32,8 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
 			m.ClientID, m.ClientHost, m.Topics, m.Regex
-		d.Assignment = member.DescribeAssignment(m.Assigned, topicName)
+		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
+		d.Assignment = member.DescribeAssignment(owned, topicName)
 		if t := g.targets[m.id]; t != nil {
 			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
 		}
