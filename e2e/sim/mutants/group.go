@@ -115,7 +115,7 @@ var groupMutants = []Mutant{
 				switch {
 				case m == nil:
 					return kerr.UnknownMemberID
-				case r.Generation ==`,
+				case m.Classic == nil`,
 			New: `
 				m := g.members[r.MemberID]
 				switch {
@@ -123,7 +123,7 @@ var groupMutants = []Mutant{
 					return nil
 				case m == nil:
 					return kerr.UnknownMemberID
-				case r.Generation ==`,
+				case m.Classic == nil`,
 		}},
 	},
 	{

@@ -158,9 +158,19 @@ func validateTxnCommit(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.E
 	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !isShareGroup {
 		return nil
 	}
-	err := validateCommit(g, now, coordination.NoProducer, r)
-	if err == kerr.RebalanceInProgress {
+	if g == nil {
+		return validateCommit(nil, now, coordination.NoProducer, r)
+	}
+	// Every TxnOffsetCommit version can carry a member epoch, but older clients do not recognize
+	// STALE_MEMBER_EPOCH.
+	withEpoch := *r
+	withEpoch.Version = MemberEpochCommitVersion
+	err := g.membership.ValidateOffsetCommit(now, &withEpoch)
+	switch {
+	case err == kerr.RebalanceInProgress:
 		return nil
+	case err == kerr.StaleMemberEpoch && r.Version < MemberEpochCommitVersion:
+		return kerr.IllegalGeneration
 	}
 	return err
 }

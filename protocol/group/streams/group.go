@@ -148,10 +148,10 @@ func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr
 	switch {
 	case m == nil:
 		return kerr.UnknownMemberID
+	case r.Version < offsets.MemberEpochCommitVersion:
+		return kerr.UnsupportedVersion
 	case r.Generation == m.epoch, r.Generation < m.epoch && g.ownedSinceEpoch(m, r):
 		return nil
-	case r.Version < 9:
-		return kerr.IllegalGeneration
 	}
 	return kerr.StaleMemberEpoch
 }
