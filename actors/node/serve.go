@@ -190,6 +190,7 @@ func (n *Node) groupConfig() group.Config {
 	}
 	return group.Config{
 		Offsets: offsets.Config{
+			InitialEpoch:     1,
 			MaxMetadataBytes: int(n.settings().Number("offset.metadata.max.bytes")),
 			RetentionMS:      n.settings().Number("offsets.retention.minutes") * time.Minute.Milliseconds(),
 		},

@@ -34,6 +34,7 @@ func TestStreamsGroupInvariants(t *testing.T) {
 			"interval"))
 		w.config.Offsets.MaxWriteBytes = rapid.SampledFrom([]int{0, 2000}).Draw(t, "write")
 		w.config.Streams.InitialDelay = member.FixedInterval(rapid.SampledFrom([]int64{0, 3000}).Draw(t, "delay"))
+		w.config.Offsets.InitialEpoch = rapid.Int32Range(0, 1).Draw(t, "initial epoch")
 		w.coordinator = New(w.config, w.newID)
 		w.partitionCounts["in"], w.partitionCounts["between"], w.partitionCounts["state"] =
 			rapid.IntRange(0, 4).Draw(t, "partitions"), 0, 0

@@ -46,7 +46,8 @@ func (g *group) updateSubscription(
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 	if found != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
-		records = append(records, g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}))
+		records = append(records,
+			g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}))
 	}
 	if err := g.WriteUpdate(ctx.Version, hasUpdates, append(records, g.unusedRegexTombstones(all)...)); err != nil {
 		return err

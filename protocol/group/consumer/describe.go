@@ -27,6 +27,9 @@ func (c *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 	}
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName =
 		g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
+	if g.IsEmpty() { // no assignment is pending
+		out.AssignmentEpoch = g.Epoch
+	}
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch

@@ -46,6 +46,11 @@ func (g *Group) MarkTombstoned() {
 	g.manager.groupTypes.ResetMembership(g, 0)
 }
 
+// NextEpoch returns the group epoch that follows current, which is 0 if no epoch has been persisted.
+func (g *Group) NextEpoch(current int32) int32 {
+	return max(current, g.manager.config.InitialEpoch) + 1
+}
+
 // Writable reports whether the log accepts writes.
 func (g *Group) Writable() bool { return g.manager.Writable() }
 

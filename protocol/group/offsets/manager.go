@@ -19,6 +19,9 @@ type Config struct {
 	// MaxWriteBytes limits the total record size of one request. Zero selects
 	// coordination.MaxWriteBytes.
 	MaxWriteBytes int
+	// InitialEpoch is the epoch of a new consumer, share or streams group before its first member
+	// joins. Kafka uses 1. Logs written with any value are compatible.
+	InitialEpoch int32
 	// Budget limits the memory used by groups. Nil means unlimited.
 	Budget coordination.Budget
 }

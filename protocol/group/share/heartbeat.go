@@ -169,7 +169,7 @@ func (g *group) updateSubscription(
 	}
 	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
 		records = append(records,
-			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: hash}}))
+			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}}))
 	}
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
