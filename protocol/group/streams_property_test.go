@@ -487,8 +487,12 @@ func TestStreamsTasksMigrateAfterWarmup(t *testing.T) {
 		if round(two, one); n%2 == 1 {
 			two.restore(changelogEnd / 2)
 		}
-		if done := one.owned.count("active") + two.owned.count("active"); done < 7 {
-			t.Fatalf("round %d: %d of 8 tasks active, want at least 7: %#v, %#v", n, done, one, two)
+		want := 7
+		if n < 2 {
+			want = 6 // two stateless tasks move together, which takes two rounds
+		}
+		if done := one.owned.count("active") + two.owned.count("active"); done < want {
+			t.Fatalf("round %d: %d of 8 tasks active, want at least %d: %#v, %#v", n, done, want, one, two)
 		}
 		for j := range two.owned {
 			if j.role == "active" && j.subtopology == "1" && !before[j] &&
@@ -523,8 +527,8 @@ func TestStreamsTasksMigrateImmediatelyWithoutWarmups(t *testing.T) {
 		}
 	}
 	two := w.clients[1]
-	if two.owned.count("active") != 0 || two.owned.count("warm-up") != 2 {
-		t.Fatalf("got %#v, want 0 active and 2 warm-up tasks", two)
+	if two.owned.count("active") != 2 || two.owned.count("warm-up") != 2 {
+		t.Fatalf("got %#v, want 2 stateless active and 2 warm-up tasks", two)
 	}
 	w.warmups.MaxTasks, w.previousMaxWarmups = 0, 2
 	for range 5 {
