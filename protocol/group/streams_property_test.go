@@ -171,8 +171,9 @@ type streamsClient struct {
 	sendFullRequest bool // the next heartbeat includes all fields
 	requestSeq      int  // only the response to the latest heartbeat is processed
 
-	reportsOffsets bool
-	restored       map[int32]int64 // restored offset of each stateful task
+	reportsOffsets  bool
+	omitsEndOffsets bool            // as with an empty changelog
+	restored        map[int32]int64 // restored offset of each stateful task
 }
 
 // changelogEnd is the end offset of every changelog.
@@ -259,6 +260,9 @@ func (w *streamsModel) sendHeartbeat(r *streamsClient, dropResponse bool) {
 	}
 	if r.reportsOffsets {
 		q.TaskOffsets, q.TaskEndOffsets = r.taskOffsets()
+	}
+	if r.omitsEndOffsets {
+		q.TaskEndOffsets = nil
 	}
 	r.requestSeq++
 	id, seq := r.id, r.requestSeq

@@ -56,6 +56,7 @@ type groupMember struct {
 	senderDigest   digest // last group topology sent and its sender; see digestWithSender
 	taskOffsets    []taskOffset
 	reporting      offsetReporting
+	progress       map[task]restoreProgress // migrating tasks whose lag is unknown
 }
 
 // Config holds the Kafka settings for streams groups.
