@@ -213,6 +213,7 @@ func (n *Node) groupConfig() group.Config {
 			SessionTimeoutMS:   groupSetting("share.session.timeout.ms"),
 			MaxSize:            int(n.settings().Number("group.share.max.size")),
 			AssignmentInterval: groupSetting("share.assignment.interval.ms"),
+			Topics:             func(name string) ([16]byte, int) { return coordinator.TopicLookup(n.Image())(name) },
 		},
 		Streams: streams.Config{
 			SessionTimeoutMS:   groupSetting("streams.session.timeout.ms"),

@@ -312,8 +312,10 @@ func deleteShareGroupOffsets(c *Call) {
 			return
 		}
 		byName := make(map[string]*sharegroup.InitializedTopic, len(initialized))
-		for i := range initialized {
-			byName[initialized[i].Name] = &initialized[i]
+		for i, t := range initialized {
+			if byName[t.Name] == nil || c.topicIDExists(t.ID) { // A recreated topic may be listed twice.
+				byName[t.Name] = &initialized[i]
+			}
 		}
 		var deleted []sharegroup.InitializedTopic
 		for _, t := range topics {
