@@ -108,6 +108,7 @@ func (n *Node) run() {
 		n.replicaMgr.ReplaceLost, n.replicaMgr.ReportMembershipChanges, n.replicaMgr.ServeMemberRefreshes,
 		n.members.WatchForRemoval, n.controller.Supervise, n.logMgr.RunRetention, n.logMgr.RunCompaction,
 		n.observer.WatchStalls, n.observer.WatchOutOfService, n.logMgr.RunScrubber, n.transactions.RunCoordinators,
+		n.runGroupCoordinators,
 	} {
 		n.nodeCtx.StartTask(f)
 	}

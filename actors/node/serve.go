@@ -183,6 +183,13 @@ func (c coordinators) StopRaftGroup(s storage.RaftGroupID) {
 	c.n.shares.StopRaftGroup(s)
 }
 
+// runGroupCoordinators periodically starts the group coordinators of newly led partitions. A
+// coordinator treats its load time as the time of failover, when sessions restart and the initial
+// rebalance delay is skipped, so loading must not wait for the first request.
+func (n *Node) runGroupCoordinators() {
+	n.nodeCtx.Every(time.Second, func(time.Time) { n.groups.StartCoordinators() })
+}
+
 func (n *Node) groupConfig() group.Config {
 	migration := n.Setting("group.consumer.migration.policy").Text()
 	groupSetting := func(setting string) func(group string) int64 {
