@@ -120,6 +120,7 @@ func (n *Node) initMembership() error {
 		Describe: n.registration,
 		Serve: func() {
 			n.warnMalformedSettings()
+			n.warnIgnoredSettings()
 			n.server.Start()
 			close(n.ready)
 		},

@@ -53,7 +53,13 @@ func (n *Node) TransferLeadership(ctx context.Context, s storage.RaftGroupID, to
 
 // Drain transfers all leaderships away and declines new ones, so that the node can stop without
 // downtime. It returns when no transferable leadership remains or ctx is done.
-func (n *Node) Drain(ctx context.Context) error { return n.leaders.Drain(ctx) }
+// It does nothing if controlled.shutdown.enable is false.
+func (n *Node) Drain(ctx context.Context) error {
+	if !n.Setting("controlled.shutdown.enable").Bool() {
+		return nil
+	}
+	return n.leaders.Drain(ctx)
+}
 
 // JoinTransaction implements handler.TxnParticipant.
 func (n *Node) JoinTransaction(j txn.JoinRequest, done func(*protocol.Error)) {

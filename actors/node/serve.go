@@ -56,13 +56,12 @@ func (n *Node) openServer() error {
 		DiskBacklogged:  n.isWriteBacklogFull,
 		AllowConnection: n.admitConnection,
 		ResponseBytes:   n.config.Memory / responseMemoryDivisor,
-		MaxConnections:  int(n.settings().Number("max.connections")),
-		MaxPerAddress:   int(n.settings().Number("max.connections.per.ip")),
 		Counters:        &n.counters,
 		Stages:          &n.stages,
 		Tracer:          n.config.Tracer,
 		IdleTimeout:     n.settings().Millis("connections.max.idle.ms"),
 	}
+	o.ConnectionLimits = n.connectionLimits
 	for _, l := range n.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}

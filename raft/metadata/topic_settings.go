@@ -17,6 +17,7 @@ type TopicSettings struct {
 	BeforeMS        int64 // message.timestamp.before.max.ms
 	AfterMS         int64 // message.timestamp.after.max.ms
 	Codec           int8  // codec of stored batches; -1 retains the producer's
+	CodecLevel      int   // Kafka compression level for Codec; 0 if the codec has no levels
 	DeadLetters     bool  // share groups may write dead-letter records to the topic
 	Policy          partition.Policy
 }
@@ -36,10 +37,21 @@ func newTopicSettings(value func(name string) configdef.Value) *TopicSettings {
 		BeforeMS:        value("message.timestamp.before.max.ms").Int(),
 		AfterMS:         value("message.timestamp.after.max.ms").Int(),
 		Codec:           codecNumber(value("compression.type").Text()),
+		CodecLevel:      codecLevel(value),
 		DeadLetters:     value("errors.deadletterqueue.group.enable").Bool(),
 		Policy:          partition.PolicyOf(value),
 	}
 }
+
+func codecLevel(value func(name string) configdef.Value) int {
+	if s := configdef.Topic("compression." + value("compression.type").Text() + ".level"); s != nil {
+		return int(value(s.Name).Int())
+	}
+	return 0
+}
+
+// MinISR returns min.insync.replicas, capped at the partition's replication factor as in Kafka.
+func (t *Topic) MinISR(p *Partition) int { return min(t.Settings().MinInSync, p.ReplicationFactor()) }
 
 // codecNumber returns the codec of compression.type, -1 to keep the producer's.
 func codecNumber(name string) int8 {

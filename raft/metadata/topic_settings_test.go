@@ -113,6 +113,7 @@ func TestTopicSettingsParsing(t *testing.T) {
 		BeforeMS:        5,
 		AfterMS:         6,
 		Codec:           4,
+		CodecLevel:      3,
 	}
 	if want.Policy = got.Policy; got != want || !got.Policy.Compact || !got.Policy.Delete {
 		t.Errorf("%+v, want %+v", got, want)

@@ -90,7 +90,7 @@ func (d *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *pr
 	if codec == b.Codec() {
 		return b, nil
 	}
-	recompressed, err := b.Recompress(codec)
+	recompressed, err := b.RecompressLevel(codec, d.settings.CodecLevel)
 	if err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "%v", err)
 	}
@@ -166,7 +166,7 @@ func Append(c Cluster, t *metadata.Topic, partition int32, b batch.Batch, done f
 		done(err)
 		return
 	}
-	if minISR := t.Settings().MinInSync; len(l.view.InSync) < minISR {
+	if minISR := t.MinISR(l.partition); len(l.view.InSync) < minISR {
 		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR))
 		return

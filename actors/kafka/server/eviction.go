@@ -126,11 +126,11 @@ func (s *Server) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 // evictIfFull closes a connection if the server has no capacity for c or the next connection,
 // and reports whether it did. A non-empty reason means that a per-address limit rejects c
 // regardless of capacity.
-func (s *Server) evictIfFull(c *conn) (evicted bool, reason string) {
+func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, reason string) {
 	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
 	var active *conn
 	s.mu.Lock()
-	if reason = s.checkAddressLimits(c); reason == "" && (last || len(s.conns) >= s.options.MaxConnections) {
+	if reason = s.checkAddressLimits(c, limits); reason == "" && (last || len(s.conns) >= limits.Total) {
 		if victim = s.nextEvictionCandidate(); victim.c == nil {
 			active = s.victimForLogin(c)
 		}

@@ -46,6 +46,9 @@ type Options struct {
 	MaxConnections     int // default 100,000
 	MaxPerAddress      int // maximum connections per IP address; default MaxConnections
 	MaxUnauthenticated int // maximum unauthenticated connections; default 4,096
+	// ConnectionLimits, if set, replaces MaxConnections and MaxPerAddress. It is called for every new
+	// connection, so the limits can change at run time.
+	ConnectionLimits func(from netip.Addr) ConnectionLimits
 	// Descriptors is the open file limit, part of which is reserved for storage. It defaults to the
 	// OS limit.
 	Descriptors int
@@ -77,6 +80,19 @@ type Options struct {
 	Tracer          *tracing.Tracer    // nil while tracing is off
 	Counters        *inflight.Counters // in-flight counters; may be nil
 	Stages          *latency.Recorder  // records Produce latency by stage; may be nil
+}
+
+// ConnectionLimits contains the limits that apply to a new connection.
+type ConnectionLimits struct {
+	Total      int
+	PerAddress int // 0 blocks the address
+}
+
+func (o *Options) connectionLimits(from netip.Addr) ConnectionLimits {
+	if o.ConnectionLimits != nil {
+		return o.ConnectionLimits(from)
+	}
+	return ConnectionLimits{o.MaxConnections, o.MaxPerAddress}
 }
 
 func (o *Options) setDefaults() {
@@ -256,10 +272,11 @@ func (s *Server) accept(name string, l net.Listener) {
 // admitConn starts the connection's goroutines, or closes it if a limit is exceeded.
 func (s *Server) admitConn(listener string, nc net.Conn) {
 	c := s.newConn(listener, nc)
-	evicted, reason := s.evictIfFull(c)
+	limits := s.options.connectionLimits(c.state.From.Host)
+	evicted, reason := s.evictIfFull(c, limits)
 	s.mu.Lock()
 	if reason == "" {
-		reason = s.checkCapacity(c, evicted)
+		reason = s.checkCapacity(c, limits, evicted)
 	}
 	if reason == "" && !s.closed {
 		s.conns[c] = struct{}{}
@@ -281,11 +298,11 @@ func (s *Server) admitConn(listener string, nc net.Conn) {
 
 // checkAddressLimits returns the reason why a per-address limit rejects c, or "". The caller must
 // hold s.mu.
-func (s *Server) checkAddressLimits(c *conn) string {
+func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	o := &s.options
 	switch {
-	case o.MaxPerAddress < o.MaxConnections && s.connsByAddress[c.address] >= o.MaxPerAddress:
-		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", o.MaxPerAddress)
+	case limits.PerAddress < limits.Total && s.connsByAddress[c.address] >= limits.PerAddress:
+		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", limits.PerAddress)
 	case o.AllowConnection != nil && !o.AllowConnection(c.state.From.Host):
 		return "address has exceeded its connection_creation_rate quota"
 	}
@@ -294,15 +311,15 @@ func (s *Server) checkAddressLimits(c *conn) string {
 
 // checkCapacity returns the reason why a node-wide limit rejects c, or "". evicted indicates that a
 // connection was closed to admit c. The caller must hold s.mu.
-func (s *Server) checkCapacity(c *conn, evicted bool) string {
+func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) string {
 	o := &s.options
 	upperBound, last := maxClientDescriptor(o.Descriptors), maxClientDescriptor(o.Descriptors)
 	if evicted { // the connection count is unchanged, regardless of the descriptor number
 		last += descriptorSlack
 	}
 	switch {
-	case len(s.conns) >= o.MaxConnections:
-		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", o.MaxConnections)
+	case len(s.conns) >= limits.Total:
+		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", limits.Total)
 	case upperBound > 0 && descriptorOf(c.raw) > last:
 		return fmt.Sprintf("open file limit of %d nearly reached and the last %d descriptors are reserved for "+
 			"storage: raise the limit (ulimit -n, LimitNOFILE), or lower max.connections",

@@ -32,7 +32,7 @@ func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID) strin
 	rest := without(l.InSync, []metadata.NodeID{n})
 	minISR := 0
 	if t := p.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
-		minISR = t.Settings().MinInSync
+		minISR = t.MinISR(part)
 	}
 	switch {
 	case !l.Known:
