@@ -213,7 +213,8 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
 	s.hadScramCredential = s.listener.security.hasScramUser(o.User)
 	s.expires = o.Expires
-	if life := s.listener.maxSessionLifetime; life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
+	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
+	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)
 	}
 	return nil

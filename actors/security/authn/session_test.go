@@ -33,7 +33,7 @@ func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 		"delegation token removed": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
 	} {
 		l, advanceClock := newPasswordListener(t)
-		l.maxSessionLifetime = time.Minute
+		l.findMechanism(sasl.NamePlain).maxSessionLifetime = time.Minute
 		s := l.NewSession(netip.MustParseAddr("192.0.2.1"), nil)
 		s.mustLogIn(t)
 		end(s, advanceClock)
