@@ -129,6 +129,7 @@ func (n *Node) openCoordinators() error {
 // groups.
 func (n *Node) internalClient() sharemgr.Client {
 	return sharemgr.Client{
+		Authorizer: n.Authorizer,
 		Append: func(topic string, partition int32, b batch.Batch, done func(*protocol.Error)) {
 			t := n.Image().Topics[topic]
 			if t == nil {
