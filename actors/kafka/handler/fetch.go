@@ -83,10 +83,11 @@ func (f *fetchState) openSession() *protocol.Error {
 	if f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1; f.incremental {
 		return f.resumeSession()
 	}
-	if r.SessionID != 0 {
+	if r.SessionID != 0 && f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
 		f.sessions.close(r.SessionID)
 	}
 	f.session = newFetchSession()
+	f.session.creator = f.call.Principal()
 	if n := countFetchPartitions(r); n > f.sessions.maxPartitionsPerFetch() {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"fetch of %d partitions exceeds the memory-based limit of %d partitions",
@@ -121,6 +122,9 @@ func countFetchPartitions(r *kmsg.FetchRequest) (n int) {
 // limit, it is deleted and the client must create a new one.
 func (f *fetchState) resumeSession() (err *protocol.Error) {
 	r := f.request
+	if !f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
+		return errNoSession(r.SessionID)
+	}
 	f.sessions.removeOnDisconnect(f.call)
 	if f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -79,6 +80,14 @@ func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSessio
 		s.removeLocked(e)
 	}
 	return session, nil
+}
+
+// isCreatedBy reports whether the session exists and p created it.
+func (s *fetchSessions) isCreatedBy(id int32, p authz.Principal) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e, ok := s.byID[id]
+	return ok && e.Value.(*fetchSession).creator == p
 }
 
 // isClosed reports whether a connection has closed. A request can still be running after the
@@ -281,7 +290,8 @@ type cachedPartition struct {
 // fetchSession is one consumer's incremental fetch state. The partition order rotates so that the
 // response size limit starves no partition.
 type fetchSession struct {
-	id int32 // 0 if the session is not cached
+	id      int32           // 0 if the session is not cached
+	creator authz.Principal // the only principal that may use or close the session
 
 	// mu is held while reading the partitions, but never while waiting for records.
 	mu         sync.Mutex

@@ -281,7 +281,8 @@ func dispatchWithAudit(
 	table := NewTable(c, groups, transactions, noopShares{}, slog.New(slog.DiscardHandler))
 	switch a.Key {
 	case kmsg.ShareAcknowledge:
-		if _, err := table.shareSessions.create(fairshare.Tenant{}, shareMember{"t", "t"}, closed); err != nil {
+		id := shareMember{"t", sharepartition.MemberKey(authz.Principal{}, "t")}
+		if _, err := table.shareSessions.create(fairshare.Tenant{}, id, closed); err != nil {
 			t.Fatal(err)
 		}
 	case kmsg.DescribeShareGroupOffsets, kmsg.DeleteShareGroupOffsets:

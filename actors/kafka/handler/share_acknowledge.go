@@ -67,7 +67,8 @@ func (r *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	if err := (member.Identity{Group: *group, ID: *id}).Validate(); err != nil {
 		return err
 	}
-	r.member, r.settings = shareMember{*group, *id}, shareGroupSettings(r.call.Cluster, *group)
+	r.member = shareMember{*group, sharepartition.MemberKey(r.call.Principal(), *id)}
+	r.settings = shareGroupSettings(r.call.Cluster, *group)
 	allowRenew = allowRenew && groupValue(r.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 	for _, ack := range r.acks {
 		if err := sharedelivery.ValidateAcks(ack.batches, allowRenew); err != nil {

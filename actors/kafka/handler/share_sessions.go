@@ -44,7 +44,7 @@ func newShareSessions(
 	}
 }
 
-// shareMember is a member of a share group.
+// shareMember is a member of a share group. member is a sharepartition.MemberKey.
 type shareMember struct{ group, member string }
 
 func (s shareMember) compare(o shareMember) int {
@@ -104,7 +104,8 @@ func (s *shareSessions) resume(
 	switch {
 	case session == nil || session.owner != connClosed:
 		return nil, protocol.Errorf(kerr.ShareSessionNotFound,
-			"member %s of share group %s has no session on this connection", id.member, id.group)
+			"member %s of share group %s has no session on this connection", sharepartition.MemberID(id.member),
+			id.group)
 	case epoch != finalShareEpoch && epoch != session.epoch:
 		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
 			session.epoch, epoch)
