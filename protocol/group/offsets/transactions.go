@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -24,6 +25,9 @@ type producerState struct {
 	coordinatorEpoch int32
 	groups           map[string]struct{} // groups in the open transaction; nil without a transaction
 	idleSince        int64               // time at which retention first saw no open transaction, or 0
+	// verifiedID is the hash of the transactional ID that the transaction coordinator confirmed for
+	// this producer. It is not persisted, so a new group coordinator verifies the producer again.
+	verifiedID [sha256.Size]byte
 }
 
 // offsetsByProducer holds the pending offsets of one topic partition by producer ID.
