@@ -138,7 +138,7 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	}
 	s.post("/disk?node=1&full=false", 204)
 	mustProduce()
-	s.post("/drop?node=all&api=Produce&next=1&what=answer", 204)
+	s.post("/drop?node=all&api=Produce&next=1&what=response", 204)
 	mustProduce()
 	s.post("/pause?node=1", 204)
 	if _, err := s.produceOne(time.Second); err == nil {

@@ -39,7 +39,7 @@ func (w *partitionMetrics) testNodeMetrics(t *testing.T) {
 		return float64(m.Count("troupe_produce_stage_ms", "stage", stage) - before.Count("troupe_produce_stage_ms",
 			"stage", stage))
 	}
-	for _, stage := range []string{"check", "answer", "request"} {
+	for _, stage := range []string{"check", "response", "request"} {
 		w.waitEqual(leader, "produce requests in the stage "+stage, func(m cluster.Metrics) (got, want float64) {
 			return stageCount(m, stage), 1
 		})

@@ -90,7 +90,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 	// Use the start of the response span: the client may receive the response before the write
 	// returns.
-	if total := got.Named("answer")[0].Begin.Sub(root.Begin); total > took {
+	if total := got.Named("response")[0].Begin.Sub(root.Begin); total > took {
 		t.Errorf("response span starts after %s, but the client waited only %s", total, took)
 	}
 	if n := receiver.TraceCount(); n != 1 {
@@ -124,8 +124,8 @@ func checkParents(t *testing.T, got otlp.Trace) {
 	t.Helper()
 	allowedParents := map[string][]string{
 		"read": {"produce"}, "check": {"produce"}, "queue": {"produce"}, "propose": {"produce"}, "commit": {"produce"},
-		"answer": {"produce", "fetch"},
-		"fetch":  {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
+		"response": {"produce", "fetch"},
+		"fetch":    {"produce"}, "find": {"fetch"}, "replicate": {"commit"}, "receive": {"replicate"},
 		"append": {"commit", "replicate"}, "sync": {"commit", "replicate"}, "apply": {"produce", "commit"},
 	}
 	commit := got.Named("commit")[0].Attributes
@@ -152,8 +152,9 @@ func checkParents(t *testing.T, got otlp.Trace) {
 		} else if ok && s.Attributes["troupe.term"] != term {
 			t.Errorf("span %s: got term %q, want %s", s.Name, s.Attributes["troupe.term"], term)
 		}
-		if s.Attributes["troupe.shard"] == "" || s.Attributes["messaging.kafka.offset"] == "" && s.Name != "read" &&
-			s.Name != "check" {
+		if s.Attributes["troupe.raft_group"] == "" ||
+			s.Attributes["messaging.kafka.offset"] == "" && s.Name != "read" &&
+				s.Name != "check" {
 			t.Errorf("span %s lacks the Raft group or offset attribute: %v", s.Name, s.Attributes)
 		}
 	}

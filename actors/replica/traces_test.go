@@ -204,7 +204,7 @@ func TestTraceContinuesAfterRequestTimeout(t *testing.T) {
 	proposed := latency.Now()
 	wg.Wait()
 	leader.onApplied(11, proposed+1)
-	for _, want := range []string{"answer", "produce", "commit"} {
+	for _, want := range []string{"response", "produce", "commit"} {
 		at := slices.IndexFunc(all, func(s tracing.Span) bool { return s.Name == want })
 		if at < 0 || want == "commit" && (all[at].Begin < 2 || all[at].Begin > proposed) {
 			t.Errorf("span %s is missing or has the wrong start time: %+v", want, all)

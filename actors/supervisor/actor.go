@@ -247,11 +247,24 @@ func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reaso
 	case c.RemoveNode != nil:
 		a.log.Info("removed drained node from the cluster", "removed", c.RemoveNode.Node)
 	case c.AlterReplicas != nil:
-		name, targets := a.node.RaftGroupName(c.AlterReplicas.RaftGroup), c.AlterReplicas.Targets
-		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok {
-			a.log.Info("reassigning partition", "partition", name, "targets", targets, "reason", reason)
-		} else { // the metadata partition has no reason
-			a.log.Info("reassigning partition", "partition", name, "targets", targets)
+		attrs := []any{"partition", a.node.RaftGroupName(c.AlterReplicas.RaftGroup)}
+		attrs = append(attrs, targetAttrs(c.AlterReplicas.Targets)...)
+		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok { // the metadata partition has no reason
+			attrs = append(attrs, "reason", reason)
 		}
+		a.log.Info("reassigning partition", attrs...)
 	}
+}
+
+// targetAttrs returns log attributes that list the target nodes by role.
+func targetAttrs(targets []metadata.Target) []any {
+	nodes := make(map[metadata.Role][]metadata.NodeID)
+	for _, t := range targets {
+		nodes[t.Role] = append(nodes[t.Role], t.Node)
+	}
+	attrs := []any{"voters", nodes[metadata.Voter]}
+	if learners := nodes[metadata.Reader]; len(learners) > 0 {
+		attrs = append(attrs, "learners", learners)
+	}
+	return attrs
 }

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,5 +30,12 @@ func TestCommitAllContinuesAfterRejection(t *testing.T) {
 	if len(results) != 2 || results[0].rejection == nil || results[1].rejection != nil ||
 		results[1].command.AlterReplicas.RaftGroup != 2 {
 		t.Errorf("%+v", results)
+	}
+}
+
+func TestTargetAttrsNameRoles(t *testing.T) {
+	got := fmt.Sprint(targetAttrs([]metadata.Target{{Node: 2}, {Node: 3, Role: metadata.Reader}, {Node: 1}}))
+	if want := "[voters [2 1] learners [3]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -209,7 +209,7 @@ func TestDecommissionWait(t *testing.T) {
 		wantOutput string
 		err        string
 	}{
-		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions and - remaining, -/s node 7 was removed",
+		{[]supervisor.NodeStatus{before, during, gone}, "node 7: 3 partitions to move node 7 was removed",
 			""},
 		{[]supervisor.NodeStatus{during, before, gone}, "node 7: 3 partitions",
 			"node 7 is no longer being decommissioned"},
@@ -222,13 +222,23 @@ func TestDecommissionWait(t *testing.T) {
 	}
 }
 
+func TestMovesOmitUnknownValues(t *testing.T) {
+	for bytes, want := range map[int64]string{0: "planned 0\n", 2 << 20: "planned 0, 2 MiB remaining\n"} {
+		var out strings.Builder
+		printMoves(&out, supervisor.Status{BytesLeft: bytes})
+		if !strings.HasSuffix(out.String(), want) {
+			t.Errorf("got %q, want suffix %q", out.String(), want)
+		}
+	}
+}
+
 func TestMovesAreShown(t *testing.T) {
 	out, err := runAdmin(t, &fakeCluster{}, "cluster", "moves")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"node 7: 3 partitions and 30 MiB remaining, 3 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0",
+		"node 7: 3 partitions to move, 30 MiB remaining at 3.0 MiB/s, about 10s", "t-4", "50 %", "moving 1, planned 0",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("output does not contain %q:\n%s", want, out)

@@ -138,12 +138,25 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 }
 
 func formatDrainProgress(n supervisor.NodeStatus, rate float64) string {
-	line := fmt.Sprintf("node %d: %d partitions and %s remaining, %s/s",
-		n.ID, n.Drain.Partitions, formatMiB(n.Drain.Bytes), formatMiB(int64(rate)))
+	line := fmt.Sprintf("node %d: %d partitions to move%s",
+		n.ID, n.Drain.Partitions, formatTransfer(n.Drain.Bytes, rate))
 	if n.Drain.Seconds > 0 {
 		line += fmt.Sprintf(", about %s", (time.Duration(n.Drain.Seconds) * time.Second).Round(time.Second))
 	}
 	return line
+}
+
+// formatTransfer returns a line suffix with the remaining bytes and the rate in bytes per second.
+// It omits zero and unknown values.
+func formatTransfer(bytes int64, rate float64) string {
+	if bytes <= 0 {
+		return ""
+	}
+	text := fmt.Sprintf(", %s remaining", formatMiB(bytes))
+	if rate >= 1 {
+		text += fmt.Sprintf(" at %.1f MiB/s", rate/(1<<20))
+	}
+	return text
 }
 
 // printMoves prints the supervisor's plan.
@@ -176,8 +189,8 @@ func printMoves(out io.Writer, s supervisor.Status) {
 	for _, r := range s.Rejected {
 		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.Seconds, r.Subject, r.Reason)
 	}
-	fmt.Fprintf(out, "\nmoving %d, planned %d, %s remaining at %s/s\n",
-		len(s.Running), len(s.Planned), formatMiB(s.BytesLeft), formatMiB(int64(s.BytesPerSec)))
+	fmt.Fprintf(out, "\nmoving %d, planned %d%s\n",
+		len(s.Running), len(s.Planned), formatTransfer(s.BytesLeft, s.BytesPerSec))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.

@@ -72,7 +72,7 @@ var produceStages = []struct {
 		"troupe self-test --brokers OTHERS   # measure network latency",
 	}},
 	{"queue", "writes are waiting for CPU", []string{"add CPUs, or move partitions to other nodes"}},
-	{"answer", "responses are delayed by slow clients or a slow network",
+	{"response", "responses are delayed by slow clients or a slow network",
 		[]string{"troupe cluster connections   # list connected clients"}},
 }
 

@@ -67,7 +67,7 @@ func TestKafkaTransactions(t *testing.T) {
 		t.Errorf("till-2 incorrectly reported as hanging: %s", out)
 	}
 	waitForHealthProblems(ctx, t, c, `"till-2"`, "in paid-0 is open", "blocked groups: auditors",
-		"producer 987654, epoch 0, has a hanging transaction at offset 0 that no coordinator knows")
+		"producer 987654, epoch 0, has a hanging transaction at offset 0 that is unknown to all coordinators")
 	expect(nil, "abort", "--topic", "paid", "--partition", "2", "--start-offset", "0")
 	expect([]string{fmt.Sprint(hanging), " None"}, "describe-producers", "--topic", "paid", "--partition", "2")
 	if out := expect(nil, "find-hanging", "--topic", "paid"); strings.Contains(out, "paid") {

@@ -36,7 +36,7 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 		var reasons []string
 		for _, x := range c.Broker(1).Node().Health(ctx).Problems {
 			if x.Kind == health.ConsumersBlocked &&
-				strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, has yet to revoke work-`) {
+				strings.Contains(x.Reason, `of group "workers", client "dozer" at 127.0.0.1, must still revoke work-`) {
 				return
 			}
 			reasons = append(reasons, x.Reason)

@@ -13,7 +13,7 @@ import (
 )
 
 // Handler returns POST endpoints that set faults: /slow?by=300ms, /disk?full=true,
-// /drop?api=Produce&next=1&what=answer and /cut?from=2&from=3. The caller is responsible for
+// /drop?api=Produce&next=1&what=response and /cut?from=2&from=3. The caller is responsible for
 // authorization.
 func (f *Faults) Handler() http.Handler {
 	m := http.NewServeMux()
@@ -65,10 +65,10 @@ func (f *Faults) handleDrop(r *http.Request) error {
 	switch target := r.FormValue("what"); target {
 	case "", "request":
 		f.Drops.DropRequests(key, next)
-	case "answer":
+	case "response", "answer": // "answer" is a deprecated alias
 		f.Drops.DropResponses(key, next)
 	default:
-		return fmt.Errorf("invalid drop target %q: must be \"request\" or \"answer\"", target)
+		return fmt.Errorf("invalid drop target %q: must be \"request\" or \"response\"", target)
 	}
 	return nil
 }

@@ -25,8 +25,9 @@ func TestHandler(t *testing.T) {
 	}()
 	for path, want := range map[string]int{
 		"/slow?by=300ms": 204, "/disk?full=true": 204, "/drop?api=produce&next=2": 204,
-		"/drop?api=Produce&next=1&what=answer": 204,
-		"/slow":                                400, "/slow?by=-1s": 400, "/disk?full=maybe": 400,
+		"/drop?api=Produce&next=1&what=response": 204,
+		"/drop?api=Produce&next=1&what=answer":   204,
+		"/slow":                                  400, "/slow?by=-1s": 400, "/disk?full=maybe": 400,
 		"/drop?api=Nothing&next=1": 400,
 		"/drop?api=&next=1":        400,
 		"/drop?api=Produce":        400, "/drop?api=Produce&next=1&what=all": 400, "/other": 404,
@@ -39,8 +40,8 @@ func TestHandler(t *testing.T) {
 		}
 	}
 	if time.Duration(f.responseDelay.Load()) != 300*time.Millisecond || !f.diskFull.Load() ||
-		f.Drops.Remaining(int16(kmsg.Produce)) != 3 {
-		t.Errorf("got delay %v, disk full %v and %d drops, want 300ms, true and 3",
+		f.Drops.Remaining(int16(kmsg.Produce)) != 4 {
+		t.Errorf("got delay %v, disk full %v and %d drops, want 300ms, true and 4",
 			f.responseDelay.Load(), f.diskFull.Load(), f.Drops.Remaining(int16(kmsg.Produce)))
 	}
 	if blocked := f.blocklist.blockedPeers(); len(blocked) != 2 || !f.blocklist.isBlocked(3) {

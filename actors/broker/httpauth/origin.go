@@ -30,10 +30,10 @@ func RequireLocal(next http.HandlerFunc) http.HandlerFunc {
 // for proxies.
 func NonLocalReason(r *http.Request) string {
 	if !isLoopbackRequest(r) {
-		return "access is allowed only from this machine"
+		return "access is allowed only from the server's own host"
 	}
 	if !isLocalHostName(r.Host) {
-		return "invalid Host header: " + r.Host + " is not a name or address of this machine"
+		return "invalid Host header: " + r.Host + " is not a name or address of the server"
 	}
 	return crossSiteReason(r)
 }
@@ -44,7 +44,7 @@ func isLoopbackRequest(r *http.Request) bool {
 }
 
 // ProxiedReason is the denial message for a request forwarded by a local proxy.
-const ProxiedReason = "access is allowed only from this machine, not through a proxy"
+const ProxiedReason = "access is allowed only from the server's own host, not through a proxy"
 
 // IsForwarded reports whether r has a header that proxies add.
 func IsForwarded(r *http.Request) bool {

@@ -119,10 +119,10 @@ var requestFamilies = []metricFamily{
 		}},
 	{"troupe_produce_stage_ms", histogram, "ms", []string{"stage"},
 		"Produce latency by stage, in milliseconds. In order, the stages are check, queue, " +
-			"stage, wait, sync, replicate, apply and answer; request is the total.", func(r *scrapeData, p *pointSet) {
+			"stage, wait, sync, replicate, apply and response; request is the total.", func(r *scrapeData, p *pointSet) {
 			c := r.Stages.Read()
 			for _, stage := range []string{
-				"check", "queue", "stage", "wait", "sync", "replicate", "apply", "answer", "request",
+				"check", "queue", "stage", "wait", "sync", "replicate", "apply", "response", "request",
 			} {
 				p.addHistogram(c[stage], millisBuckets, stage)
 			}

@@ -121,7 +121,7 @@ func (d *spanPipeline) exportSpan(s *tracing.Span) {
 func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	p := &s.Location
 	all := []attribute.KeyValue{
-		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.shard", int64(p.RaftGroup)),
+		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.raft_group", int64(p.RaftGroup)),
 	}
 	if p.Topic != "" {
 		all = append(all, attribute.String("messaging.destination.name", p.Topic),

@@ -75,7 +75,7 @@ func TestShareDeliverySpanAttributes(t *testing.T) {
 		"messaging.operation.name": "release", "messaging.operation.type": "settle",
 		"messaging.consumer.group.name": "crew",
 		"messaging.batch.message_count": "2", "troupe.offset.last": "9", "troupe.member": "a",
-		"troupe.delivery.count": "4", "troupe.shard": "0",
+		"troupe.delivery.count": "4", "troupe.raft_group": "0",
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)

@@ -29,7 +29,7 @@ const (
 )
 
 var names = [numResources]string{
-	"requests", "request_bytes", "answer_bytes", "buffers", "fetches", "sessions", "session_bytes", "records", "waits",
+	"requests", "request_bytes", "response_bytes", "buffers", "fetches", "sessions", "session_bytes", "records", "waits",
 	"instance_bytes",
 }
 

@@ -1,6 +1,9 @@
 package latency
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 // Recorder holds a node's produce latency histograms, in nanoseconds. The stages, in brackets, are:
 //
@@ -39,6 +42,20 @@ type Recorder struct {
 // Snapshot holds the contents of a Recorder's histograms, keyed by name.
 type Snapshot map[string]Counts
 
+// UnmarshalJSON implements json.Unmarshaler. It accepts the name that older nodes use for the
+// response stage.
+func (r *Snapshot) UnmarshalJSON(data []byte) error {
+	const legacyResponseStage = "answer"
+	if err := json.Unmarshal(data, (*map[string]Counts)(r)); err != nil {
+		return err
+	}
+	if c, ok := (*r)[legacyResponseStage]; ok {
+		(*r)["response"] = c
+		delete(*r, legacyResponseStage)
+	}
+	return nil
+}
+
 // Read returns a snapshot of all histograms. It is empty if the receiver is nil.
 func (c *Recorder) Read() Snapshot {
 	if c == nil {
@@ -47,7 +64,7 @@ func (c *Recorder) Read() Snapshot {
 	return Snapshot{
 		"check": c.Check.Read(), "queue": c.Queue.Read(), "stage": c.Stage.Read(), "wait": c.Wait.Read(),
 		"sync":      c.Sync.Read(),
-		"replicate": c.Replicate.Read(), "apply": c.Apply.Read(), "answer": c.Response.Read(),
+		"replicate": c.Replicate.Read(), "apply": c.Apply.Read(), "response": c.Response.Read(),
 		"request":      c.Request.Read(),
 		"group_writes": c.GroupWrites.Read(), "group_bytes": c.GroupBytes.Read(),
 		"proposal_bytes": c.ProposalBytes.Read(),

@@ -228,7 +228,7 @@ func (t *RequestTrace) recordStageLocked(c Context, name string, end latency.Tim
 func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "answer", end)
+	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "response", end)
 	t.Tracer.Record(Span{
 		Context:  t.Context,
 		Parent:   t.Parent,

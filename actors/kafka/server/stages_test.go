@@ -37,7 +37,7 @@ func TestStagesOfProduceRequests(t *testing.T) {
 	c.receive()
 	eventually(t, "latency recorded", func() bool { return clock.Request.Read().Count == 1 })
 	r := clock.Read()
-	if r["check"].Count != 2 || r["answer"].Count != 1 || r["answer"].Sum > r["request"].Sum {
+	if r["check"].Count != 2 || r["response"].Count != 1 || r["response"].Sum > r["request"].Sum {
 		t.Fatalf("got %+v, want two checks and one response", r)
 	}
 }

@@ -296,9 +296,31 @@ func (p Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	}
 	if part.IsReconfiguring() {
 		c.Partitions.Moving++
-		m := part.Reassignment()
-		problem(Moving, "to nodes %v, adding %v, removing %v", without(m.Replicas, m.Removing), m.Adding, m.Removing)
+		problem(Moving, "%s", describeMove(part))
 	}
+}
+
+// describeMove lists a reconfiguring partition's target voters and its replica changes.
+func describeMove(part *metadata.Partition) string {
+	m := part.Reassignment()
+	var rebuilding, readers []metadata.NodeID
+	for _, r := range part.Replicas {
+		switch {
+		case !r.Pending || r.Reinstated:
+		case r.Role == metadata.Reader:
+			readers = append(readers, r.Node)
+		case !slices.Contains(m.Adding, r.Node):
+			rebuilding = append(rebuilding, r.Node)
+		}
+	}
+	clause := func(action string, nodes []metadata.NodeID) string {
+		if len(nodes) == 0 {
+			return ""
+		}
+		return fmt.Sprintf(", %s %v", action, nodes)
+	}
+	return fmt.Sprintf("to nodes %v", without(m.Replicas, m.Removing)) + clause("adding", m.Adding) +
+		clause("removing", m.Removing) + clause("rebuilding", rebuilding) + clause("adding learners", readers)
 }
 
 // votersUp returns the nodes of a partition's voters that are up.

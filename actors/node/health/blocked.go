@@ -13,8 +13,8 @@ const maxListedGroups = 10
 
 // hangingReason describes a transaction that is unknown to all coordinators, including the remedy.
 func (l OverdueTxn) hangingReason() string {
-	return fmt.Sprintf("producer %d, epoch %d, has a hanging transaction at offset %d that no coordinator "+
-		"knows: read_committed consumers are blocked until you abort it with `troupe txn "+
+	return fmt.Sprintf("producer %d, epoch %d, has a hanging transaction at offset %d that is unknown to all "+
+		"coordinators: read_committed consumers are blocked until you abort it with `troupe txn "+
 		"hanging TOPIC --abort`", l.Producer, l.Epoch, l.Offset)
 }
 

@@ -43,12 +43,12 @@ func (p Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID) strin
 	for _, voters := range sets {
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
-			return fmt.Sprintf("%d of %d voters are in sync without it, %d are needed; not in sync: %s",
+			return fmt.Sprintf("%d of %d voters would remain in sync, %d are needed; not in sync: %s",
 				len(remaining), len(voters), need, p.formatNodes(without(voters, append(remaining, n))))
 		}
 	}
 	if len(rest) < minISR {
-		return fmt.Sprintf("%d replicas are in sync without it and min.insync.replicas is %d: writes with "+
+		return fmt.Sprintf("%d replicas would remain in sync and min.insync.replicas is %d: writes with "+
 			"acks=all would be rejected", len(rest), minISR)
 	}
 	return ""

@@ -39,7 +39,7 @@ func shrinkingSnapshot() Snapshot {
 func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	p := shrinkingSnapshot()
 	checkLines(t, p.StopBlockers(1),
-		"t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+		"t-0: 2 of 5 voters would remain in sync, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 
 	reportVoters := func(sets ...[]metadata.NodeID) {
 		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []VoterSets{{RaftGroup: 300, Sets: sets}}}}
@@ -49,10 +49,10 @@ func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	checkLines(t, p.StopBlockers(4))
 	reportVoters([]metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 3, 4, 5}) // joint: both need a majority
 	checkLines(t, p.StopBlockers(2),
-		"t-0: 2 of 5 voters are in sync without it, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+		"t-0: 2 of 5 voters would remain in sync, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 	reportVoters([]metadata.NodeID{1, 2, lostVoter})
 	checkLines(t, p.StopBlockers(2),
-		"t-0: 1 of 3 voters are in sync without it, 2 are needed; not in sync: a lost replica")
+		"t-0: 1 of 3 voters would remain in sync, 2 are needed; not in sync: a lost replica")
 }
 
 // A node outside any cluster is unhealthy and reports the reason.
@@ -106,4 +106,16 @@ func TestAssessSuggestsRecoveryForLostReplica(t *testing.T) {
 	s.leaders[p.RaftGroup] = Leader{}
 	checkLines(t, s.problems()[:1],
 		`leaderless -1 t-0: no quorum: 2 voters, 1 up, 2 required: a lost replica; to continue without it, run: troupe cluster recover --lost ""`)
+}
+
+func TestDescribeMoveOmitsEmptyLists(t *testing.T) {
+	p := &metadata.Partition{
+		Replicas: []metadata.Replica{{Node: 1}, {Node: 2, Pending: true}},
+		Leaving:  []metadata.Replica{{Node: 2, Lost: true}},
+	}
+	checkLines(t, []string{describeMove(p)}, "to nodes [1 2], rebuilding [2]")
+	p.Leaving = []metadata.Replica{{Node: 3}}
+	checkLines(t, []string{describeMove(p)}, "to nodes [1 2], adding [2], removing [3]")
+	p.Leaving, p.Replicas[1].Role = nil, metadata.Reader
+	checkLines(t, []string{describeMove(p)}, "to nodes [1], adding learners [2]")
 }

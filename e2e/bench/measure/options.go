@@ -40,7 +40,7 @@ The latency breakdown aggregates /debug/stages over all runs of a workload:
   sync       write and sync (group_writes and group_bytes give the group commit size)
   replicate  wait for a quorum after the local sync
   apply      apply the entries and reply from the replica
-  answer     write the response to the socket
+  response   write the response to the socket
   request    total server-side latency`
 
 // Options holds the benchmark flags.

@@ -63,7 +63,7 @@ func (r *Report) printResults(w io.Writer) {
 // stageOrder lists the produce stages in request order. sizeHistograms lists the histograms that
 // are not durations.
 var (
-	stageOrder     = []string{"check", "queue", "stage", "wait", "sync", "replicate", "apply", "answer", "request"}
+	stageOrder     = []string{"check", "queue", "stage", "wait", "sync", "replicate", "apply", "response", "request"}
 	sizeHistograms = []string{"proposal_bytes", "group_writes", "group_bytes"}
 )
 

@@ -256,7 +256,7 @@ func (t Trace) Print(w io.Writer) {
 func (t Trace) print(w io.Writer, s Span, depth int) {
 	attrs := ""
 	for _, name := range []string{
-		"messaging.destination.name", "troupe.shard", "troupe.term", "troupe.index", "messaging.kafka.offset",
+		"messaging.destination.name", "troupe.raft_group", "troupe.term", "troupe.index", "messaging.kafka.offset",
 	} {
 		if v, ok := s.Attributes[name]; ok {
 			attrs += fmt.Sprintf(" %s=%s", name[strings.LastIndex(name, ".")+1:], v)

@@ -124,7 +124,7 @@ func (c *compactionWorker) compactPartition(
 			"topic", p.Topic, "partition", p.Index, "error", err)
 	default:
 		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "upto", t.Compaction.Upto,
-			"bytes_read", read, "bytes_kept", kept, "elapsed", elapsed)
+			"bytes_read", read, "bytes_retained", kept, "elapsed", elapsed)
 	}
 }
 

@@ -111,7 +111,7 @@ func errPeerListMismatch(self, other handshake) error {
 type errForeignDisk struct{ node, peer metadata.NodeID }
 
 func (e errForeignDisk) Error() string {
-	return fmt.Sprintf("node %d knows node %d with a different data directory, and this directory is empty: "+
+	return fmt.Sprintf("node %d recorded node %d with a different data directory, and this directory is empty: "+
 		"a node that lost its data must not vote under its old ID",
 		e.peer, e.node)
 }

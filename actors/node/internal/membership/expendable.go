@@ -122,6 +122,6 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 		more = fmt.Sprintf(" and %d more", n)
 	}
 	return fmt.Sprintf("the retired disk of node %d may hold the only copy of some data: no in-sync majority "+
-		"without it for %s%s. Restart the other nodes or restore the disk; if it is "+
+		"on other nodes for %s%s. Restart the other nodes or restore the disk; if it is "+
 		"permanently lost, run troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
 }

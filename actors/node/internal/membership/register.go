@@ -64,7 +64,7 @@ func (m *Manager) maintainRegistration() {
 		if backoff = min(2*backoff, maxReregisterBackoff); backoff > 2*minReregisterBackoff {
 			m.nodeCtx.Log.Warn(
 				"node registration is incomplete because the metadata leader ran an older version; retrying",
-				"next_try", backoff)
+				"backoff", backoff)
 		}
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		_, err := m.Submit(ctx, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: m.Describe()}})

@@ -193,7 +193,7 @@ var (
 	errNoRemoteLeader = errors.New(
 		"the partition has no known leader on another node to confirm that the replica is not needed")
 	errReplicaNeeded = errors.New(
-		"the replica may hold the only copy of some data: no majority is in sync without it. " +
+		"the replica may hold the only copy of some data: the other replicas have no in-sync majority. " +
 			"Start all nodes; if that does not help, see troupe cluster recover --lost \"\"")
 )
 

@@ -101,17 +101,17 @@ func (o *Observer) CheckReady() error {
 	case s.MetaLeader < 0:
 		return errors.New("the metadata has no leader")
 	case s.LeaderlessWithQuorum > 0:
-		return fmt.Errorf("%d of %d local replicas know no leader, although a majority is up",
+		return fmt.Errorf("%d of %d local replicas have no leader, although a quorum is available",
 			s.LeaderlessWithQuorum, s.Replicas)
 	case s.Behind > 0:
-		return fmt.Errorf("%d of %d local replicas have yet to catch up with their leaders", s.Behind, s.Replicas)
+		return fmt.Errorf("%d of %d local replicas are not yet in sync with their leaders", s.Behind, s.Replicas)
 	}
 	return nil
 }
 
 // Digest summarizes a replica's log for comparison between nodes.
 type Digest struct {
-	RaftGroup     uint64 `json:"shard"`
+	RaftGroup     uint64 `json:"raft_group"`
 	Replica       uint64 `json:"replica"`
 	Applied       uint64 `json:"applied"`
 	LogStart      int64  `json:"log_start"`

@@ -51,7 +51,7 @@ curl -X POST 'http://%[1]s/heal?node=all'               # restore peer connectio
 curl -X POST 'http://%[1]s/slow?node=2&by=300ms'        # delay every response; 0s resets
 curl -X POST 'http://%[1]s/disk?node=2&full=true'       # simulate a full disk; false resets
 curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1'              # drop the next request on each node
-curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1&what=answer'  # process the request but drop the response
+curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1&what=response'  # process the request but drop the response
 `
 
 // serveFaultAPI starts the fault injection HTTP server and returns a function that stops it.
