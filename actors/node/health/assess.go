@@ -333,15 +333,21 @@ func (p Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	return up
 }
 
-// notInSync returns the nodes of a partition's voters that are not in sync.
+// notInSync returns the nodes of a partition's voters that are not in sync. It omits pending
+// voters while leaving voters keep the ISR at the replication factor, as in a normal reassignment.
 func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
+	var pending []metadata.NodeID
 	for _, r := range part.Replicas {
-		if r.Role != metadata.Voter {
-			continue
-		}
-		if !slices.Contains(l.InSync, r.Node) && !r.Pending {
+		switch {
+		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
+		case r.Pending:
+			pending = append(pending, r.Node)
+		default:
 			lagging = append(lagging, r.Node)
 		}
+	}
+	if len(l.InSync)+len(lagging) < part.ReplicationFactor() {
+		lagging = append(lagging, pending...)
 	}
 	return lagging
 }
