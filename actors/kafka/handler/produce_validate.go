@@ -63,6 +63,7 @@ func (d *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error) 
 		compressionSlots <- struct{}{}
 		defer func() { <-compressionSlots }()
 	}
+	b.LimitZstdWindow()
 	v, err := b.Verify(d.recordConstraints())
 	if err == nil {
 		err = d.rejectInvalidRecords(v.Invalid)
