@@ -116,6 +116,7 @@ func (n *newTopic) command() *metadata.CreateTopic {
 		Placement:    n.placement,
 		Configs:      n.configs,
 		TargetVoters: n.targetReplicas,
+		Pin:          n.placement != nil,
 	}
 }
 
