@@ -112,7 +112,7 @@ func (n *Node) Setting(name string) configdef.Value {
 
 // localConfig returns the inputs for resolving this node's effective settings.
 func (n *Node) localConfig() metadata.LocalConfig {
-	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static}
+	return metadata.LocalConfig{Node: n.nodeCtx.ID, Static: n.static, Memory: n.config.Memory}
 }
 
 // Authorizer implements handler.ClientServices.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
@@ -29,9 +30,9 @@ type BrokerSettings struct {
 }
 
 // newTopicSettings builds TopicSettings from a topic's effective values.
-func newTopicSettings(value func(name string) configdef.Value) *TopicSettings {
+func newTopicSettings(value func(name string) configdef.Value, maxBatchBytes int64) *TopicSettings {
 	return &TopicSettings{
-		MaxMessageBytes: int(min(value("max.message.bytes").Int(), partition.MaxBatchBytes)),
+		MaxMessageBytes: int(min(value("max.message.bytes").Int(), maxBatchBytes)),
 		MinInSync:       int(value("min.insync.replicas").Int()),
 		AppendTime:      value("message.timestamp.type").Text() == "LogAppendTime",
 		BeforeMS:        value("message.timestamp.before.max.ms").Int(),
@@ -84,6 +85,22 @@ func (i *Image) Broker() *BrokerSettings {
 type LocalConfig struct {
 	Node   NodeID
 	Static configdef.Values // broker settings that the node was started with
+	Memory int64            // the node's memory limit in bytes; 0 means unlimited
+}
+
+// batchMemoryDivisor limits a batch to a fraction of the node's memory. A leader holds several copies of a batch while
+// it receives, stores and replicates it.
+const batchMemoryDivisor = 20
+
+// maxBatchBytes returns the node's upper bound for max.message.bytes.
+func (l LocalConfig) maxBatchBytes(i *Image) int64 {
+	switch {
+	case !i.AtLevel6():
+		return batch.BaseMaxBytes
+	case l.Memory == 0:
+		return batch.MaxBytes
+	}
+	return min(max(l.Memory/batchMemoryDivisor, batch.BaseMaxBytes), batch.MaxBytes)
 }
 
 // ExplicitSetting returns a broker setting's per-node, cluster-wide or static value, in that order
@@ -143,7 +160,7 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 }
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
-	return newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) })
+	return newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes(i))
 }
 
 func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {

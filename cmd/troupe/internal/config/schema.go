@@ -236,7 +236,7 @@ var Settings = []Setting{
 		Name:  "message.max.bytes",
 		Group: "Kafka",
 		Kafka: true,
-		Doc:   "Maximum record batch size in bytes. Must not exceed 33554408.",
+		Doc:   "Maximum record batch size in bytes. Must not exceed 62914536.",
 	},
 	{Name: "socket.request.max.bytes", Group: "Kafka", Kafka: true, Doc: "Maximum request size in bytes."},
 	{Name: "authorizer.class.name", Group: "Kafka", Kafka: true,
