@@ -109,8 +109,13 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 }
 
 // isInternalTopicName reports whether name is reserved for a topic that Troupe creates itself.
-func isInternalTopicName(name string) bool {
-	return name == metadata.ConsumerOffsets || name == metadata.TransactionState || name == metadata.ShareGroupState
+func isInternalTopicName(name string) bool { return coordinatorsByTopic[name] != nil }
+
+// coordinatorsByTopic maps each internal topic to the coordinators that store their state in it.
+var coordinatorsByTopic = map[string]*coordinatorType{
+	metadata.ConsumerOffsets:  &groupCoordinators,
+	metadata.TransactionState: &transactionCoordinators,
+	metadata.ShareGroupState:  &shareCoordinators,
 }
 
 // isIsolated reports whether this node cannot reach a majority of the nodes. An isolated node lists
