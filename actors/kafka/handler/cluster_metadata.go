@@ -245,9 +245,22 @@ func (c *Call) describeTopic(
 		authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
-		out.Partitions = append(out.Partitions, describePartition(c.Cluster, p))
+		described := describePartition(c.Cluster, p)
+		if request.Version == 0 {
+			omitOfflineReplicas(&described)
+		}
+		out.Partitions = append(out.Partitions, described)
 	}
 	return out
+}
+
+// omitOfflineReplicas adapts p to Metadata version 0, whose clients expect every replica to be in the broker list.
+func omitOfflineReplicas(p *kmsg.MetadataResponseTopicPartition) {
+	isOffline := func(id int32) bool { return slices.Contains(p.OfflineReplicas, id) }
+	p.Replicas, p.ISR = slices.DeleteFunc(p.Replicas, isOffline), slices.DeleteFunc(p.ISR, isOffline)
+	if p.ErrorCode == 0 && len(p.OfflineReplicas) > 0 {
+		p.ErrorCode = kerr.ReplicaNotAvailable.Code
+	}
 }
 
 // brokerIDs converts node IDs to Kafka broker IDs. It preserves nil.

@@ -36,12 +36,13 @@ func describeShareGroupOffsets(c *Call) {
 			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
 		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
-			if err := coord.Share.CheckGroupExists(want.GroupID); err != nil {
-				reject(err)
+			missing := coord.Share.CheckGroupExists(want.GroupID)
+			if missing != nil && want.Topics == nil { // As in Kafka, named topics receive per-partition results.
+				reject(missing)
 				return
 			}
 			initialized, _ := coord.Share.InitializedTopics(want.GroupID)
-			c.readShareOffsets(want, initialized, out, lags, func() { all.collect(func() {}) })
+			c.readShareOffsets(want, missing == nil, initialized, out, lags, func() { all.collect(func() {}) })
 		}, reject)
 	}
 	all.collect(func() {})
@@ -50,7 +51,7 @@ func describeShareGroupOffsets(c *Call) {
 // readShareOffsets stores one group's start offsets in out, then calls done. If the topic list is
 // null, it reads all initialized topics that the client may describe.
 func (c *Call) readShareOffsets(
-	want kmsg.DescribeShareGroupOffsetsRequestGroup, initialized []sharegroup.InitializedTopic,
+	want kmsg.DescribeShareGroupOffsetsRequestGroup, groupExists bool, initialized []sharegroup.InitializedTopic,
 	out *kmsg.DescribeShareGroupOffsetsResponseGroup, lags *shareLags, done func(),
 ) {
 	topics := want.Topics
@@ -82,8 +83,8 @@ func (c *Call) readShareOffsets(
 				p.ErrorCode, p.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 				continue
 			}
-			if _, missing := partitionOf(topic, n); missing != nil {
-				continue // A nonexistent partition has no state to read.
+			if _, missing := partitionOf(topic, n); missing != nil || !groupExists {
+				continue // A nonexistent partition or group has no state to read.
 			}
 			added := sharegroup.FindTopic(initialized, topic.ID).IsAdded(n)
 			all.expectOneMore()
