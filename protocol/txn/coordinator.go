@@ -16,6 +16,8 @@ import (
 type Config struct {
 	MaxTimeoutMS int32 // transaction.max.timeout.ms
 	ExpirationMS int64 // transactional.id.expiration.ms
+	// ExpirationIntervalMS is the minimum interval between scans for expired IDs.
+	ExpirationIntervalMS int64
 	// NextProducerID allocates a unique producer ID. It returns false if no ID is currently
 	// available.
 	NextProducerID func() (int64, bool)
@@ -186,18 +188,15 @@ func (c *Coordinator) Expire(now int64) {
 	c.waiters.expire(now)
 }
 
-const (
-	expirationIntervalMS = 3_600_000 // interval between scans for expired IDs
-	// maxExpirationsPerScan is the maximum number of IDs deleted per ApplyRetention call. The next
-	// call continues the deletion.
-	maxExpirationsPerScan = 10_000
-)
+// maxExpirationsPerScan is the maximum number of IDs deleted per ApplyRetention call. The next
+// call continues the deletion.
+const maxExpirationsPerScan = 10_000
 
 // ApplyRetention implements coordination.StateMachine. It deletes IDs that have no open transaction
 // and have not been updated for Config.ExpirationMS.
 func (c *Coordinator) ApplyRetention(now int64) {
-	if c.lastExpirationScan != 0 && now >= c.lastExpirationScan && now-c.lastExpirationScan < expirationIntervalMS ||
-		!c.Writable() {
+	elapsed := now - c.lastExpirationScan
+	if c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS || !c.Writable() {
 		return
 	}
 	var expired []string

@@ -72,13 +72,14 @@ func newScript() *script {
 }
 
 func (s *script) newCoordinator() *Coordinator {
-	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, NextProducerID: func() (int64, bool) {
-		if s.noProducerIDs {
-			return 0, false
-		}
-		s.lastProducerID++
-		return s.lastProducerID, true
-	}})
+	return New(Config{MaxTimeoutMS: 900_000, ExpirationMS: 10_000_000, ExpirationIntervalMS: 3_600_000,
+		NextProducerID: func() (int64, bool) {
+			if s.noProducerIDs {
+				return 0, false
+			}
+			s.lastProducerID++
+			return s.lastProducerID, true
+		}})
 }
 
 func (s *script) printf(format string, args ...any) {
