@@ -53,7 +53,7 @@ func (n *Node) openServer() error {
 		MaxRequestBytes: int(n.settings().Number("socket.request.max.bytes")),
 		InFlightBytes:   n.requestBytes(),
 		IsAdmin:         n.isSuperUser,
-		DiskBacklogged:  n.isWriteBacklogFull,
+		DiskBacklogged:  n.shouldDelayRequests,
 		AllowConnection: n.admitConnection,
 		ResponseBytes:   n.config.Memory / responseMemoryDivisor,
 		Counters:        &n.counters,

@@ -96,6 +96,8 @@ const (
 	OutOfService     Kind = "quarantined"
 	NodeDown         Kind = "node-down"
 	NodeUnresponsive Kind = "node-silent"
+	NodeImpaired     Kind = "node-impaired"
+	NodeFenced       Kind = "node-fenced"
 	Waiting          Kind = "waiting"
 	UnderReplicated  Kind = "under-replicated"
 	Lagging          Kind = "lagging"
@@ -107,9 +109,12 @@ const (
 )
 
 var kindsBySeverity = []Kind{
-	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, Waiting, UnderReplicated, Lagging,
-	ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, Waiting,
+	UnderReplicated, Lagging, ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving,
 }
+
+// kindsByPhase lists the stall phases that have their own problem kind.
+var kindsByPhase = map[Phase]Kind{Impaired: NodeImpaired, Fenced: NodeFenced}
 
 // informationalKinds are reported but do not mark the cluster unhealthy.
 var informationalKinds = []Kind{ConsumersBlocked, StoreQuarantined, NotActive, TooFewReplicas, Moving}
@@ -463,6 +468,9 @@ func (p Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		if w.Detail != "" {
 			x.Reason += ": " + w.Detail
+		}
+		if kind, ok := kindsByPhase[w.Phase]; ok {
+			x.Kind, x.Reason = kind, w.Detail
 		}
 		c.Problems = append(c.Problems, x)
 	}
