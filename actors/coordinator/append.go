@@ -32,9 +32,7 @@ func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 	var records []batch.Record
 	for _, w := range writes {
 		for _, r := range w.Records {
-			records = append(records, batch.Record{
-				Timestamp: timestamp, Key: r.Key, Value: r.Value, Headers: encodeOwner(r.Owner),
-			})
+			records = append(records, batch.Record{Timestamp: timestamp, Key: r.Key, Value: r.Value})
 		}
 	}
 	b := batch.Build(records)

@@ -77,7 +77,6 @@ type Ref struct {
 	idle          atomic.Pointer[idleState]
 	lastIdle      *idleState // accessed only by StayedIdle
 	transferring  atomic.Bool
-	stalled       atomic.Bool
 	followerReads followerReadTracker
 	viewPublisher
 }

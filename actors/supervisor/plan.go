@@ -33,9 +33,6 @@ var reasonNames = [...]string{"restore", "drain", "redirect", "fill", "spread", 
 
 func (r Reason) String() string { return reasonNames[r] }
 
-// isOptional reports whether the move only improves the distribution, as opposed to repairing a partition.
-func (r Reason) isOptional() bool { return r >= ReasonSpread }
-
 // MarshalText implements encoding.TextMarshaler.
 func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
@@ -60,8 +57,7 @@ type Move struct {
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
 // nodes differ by at most one. Plan is deterministic and minimizes the number of moved replicas.
 //
-// Unusable nodes receive no replicas, and lose replicas only if they are draining. Pinned partitions
-// count toward node load, but are only repaired.
+// Unusable nodes receive no replicas, and lose replicas only if they are draining.
 func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 	return computePlan(planInput{image: image, usable: usable})
 }
@@ -155,7 +151,7 @@ func (h *planNode) addLeaders(p *planPartition, n int) {
 type planPartition struct {
 	current      *metadata.Partition
 	targets      []metadata.Target
-	stable       bool // not reconfiguring
+	stable       bool // not reconfiguring, so optional moves are allowed
 	changed      bool
 	internal     bool // belongs to an internal topic
 	targetVoters int  // 0 retains the current count
@@ -220,11 +216,6 @@ func (p *planPartition) toMove() Move {
 
 func (p *planPartition) hasTargetOn(n metadata.NodeID) bool {
 	return slices.ContainsFunc(p.targets, func(t metadata.Target) bool { return t.Node == n })
-}
-
-// allowsOptionalMoves reports whether the plan may change p to improve the distribution.
-func (p *planPartition) allowsOptionalMoves() bool {
-	return (p.stable || p.changed) && !p.current.Pinned
 }
 
 // markChanged marks p as modified. Only the first reason is recorded.
@@ -299,7 +290,7 @@ func (s *planState) countInRack(p *planPartition, i int, rack string) (n int) {
 
 // spreadAcrossRacks moves replicas that share a rack to unused racks.
 func (s *planState) spreadAcrossRacks(p *planPartition) {
-	if !p.allowsOptionalMoves() {
+	if !p.stable && !p.changed {
 		return
 	}
 	for i, t := range slices.Backward(p.targets) { // Move followers before the leader.

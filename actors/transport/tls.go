@@ -37,7 +37,8 @@ type Security struct {
 	Stage    Stage
 }
 
-// Limits on unauthenticated connections. The handshake takes a legitimate peer two round trips.
+// Limits on unauthenticated connections. Legitimate peers abandon a dial after the shorter
+// dialAttemptTimeout.
 const (
 	handshakeTimeout        = 5 * time.Second
 	maxUnauthenticatedConns = 256

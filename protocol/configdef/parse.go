@@ -98,9 +98,6 @@ func ParseBroker(configs map[string]string) (Values, error) {
 			values[name] = v
 		}
 	}
-	if err := CheckAddressLimits(func(name string) string { return values[name].text }); err != nil {
-		errs = append(errs, err)
-	}
 	return values, errors.Join(errs...)
 }
 

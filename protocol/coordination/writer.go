@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // MaxWriteBytes is the default maximum size of a Write. It is well above typical coordinator writes
@@ -31,26 +29,24 @@ type Decode func(producer Producer, r Record) (Change, error)
 // Writer applies both new and replayed records to a state machine.
 type Writer struct {
 	uncommitted *Uncommitted
-	memory      *Account
 	decode      Decode
 	maxBytes    int
 }
 
-// NewWriter returns a Writer that queues writes in u, and persists and restores the owners in memory.
-// limit is the maximum size of a Write in bytes; 0 selects MaxWriteBytes.
-func NewWriter(u *Uncommitted, memory *Account, decode Decode, limit int) Writer {
+// NewWriter returns a Writer that queues writes in u. limit is the maximum size of a Write in
+// bytes; 0 selects MaxWriteBytes.
+func NewWriter(u *Uncommitted, decode Decode, limit int) Writer {
 	if limit == 0 {
 		limit = MaxWriteBytes
 	}
-	return Writer{u, memory, decode, limit}
+	return Writer{u, decode, limit}
 }
 
 // Replay applies a record from the log. See StateMachine.Replay.
 func (w *Writer) Replay(producer Producer, r Record) error {
 	change, err := w.decode(producer, r)
 	if change != nil {
-		w.memory.setOwner(change.Key(), r.Owner)
-		w.memory.RunAs(fairshare.Tenant{ID: r.Owner}, change.Apply)
+		change.Apply()
 	}
 	return err
 }
@@ -73,13 +69,13 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 	if !w.FitsInWrite(write.Bytes()) {
 		return kerr.RecordListTooLarge
 	}
-	changes, owner := make([]Change, len(records)), w.memory.Owner(key)
+	changes := make([]Change, len(records))
 	for i, r := range records {
 		change, err := w.verifyRoundTrip(producer, key, r)
 		if err != nil {
 			return kerr.UnknownServerError
 		}
-		changes[i], records[i].Owner = change, owner
+		changes[i] = change
 	}
 	for _, change := range changes {
 		change.Apply()

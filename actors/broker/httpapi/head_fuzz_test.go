@@ -97,8 +97,7 @@ func (v fuzzRequest) policyAllows(route string, r *http.Request) bool {
 		}
 		return v.local && !isProxied(r) && !isRebindableHost(r.Host)
 	}
-	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r) &&
-		hasAdminCredentials(authorization)
+	return v.local && !isProxied(r) && !isRebindableHost(r.Host) && isSameOrigin(r)
 }
 
 // hasAdminCredentials reports whether an Authorization header contains the admin token or password.
@@ -106,8 +105,7 @@ func hasAdminCredentials(authorization string) bool {
 	scheme, rest, _ := strings.Cut(authorization, " ")
 	pair, err := base64.StdEncoding.DecodeString(rest)
 	return authorization == "Bearer operators" ||
-		strings.EqualFold(scheme, "Basic") && err == nil &&
-			(string(pair) == "admin:secret" || string(pair) == "admin.token:operators")
+		strings.EqualFold(scheme, "Basic") && err == nil && string(pair) == "admin:secret"
 }
 
 func isSameOrigin(r *http.Request) bool {

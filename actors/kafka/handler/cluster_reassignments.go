@@ -74,26 +74,9 @@ func (c *Call) reassignPartition(
 	return out
 }
 
-// maxReassignmentAttempts limits the retries after concurrent changes to a partition's replicas.
-const maxReassignmentAttempts = 3
-
-// submitReassignment validates and commits the reassignment of one partition, and pins the result. A nil replica list
-// cancels the reassignment in progress. The request overrides a move that the supervisor started concurrently.
+// submitReassignment validates and commits the reassignment of one partition. A nil replica list
+// cancels the reassignment in progress.
 func submitReassignment(
-	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
-	allowResize bool,
-) (err error) {
-	for range maxReassignmentAttempts {
-		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
-		if err = tryReassignment(ctx, c, topic, want, allowResize); protocol.Code(err) != kerr.InvalidRequest.Code {
-			break
-		}
-	}
-	return err
-}
-
-// tryReassignment is one attempt of submitReassignment, based on the current image.
-func tryReassignment(
 	ctx context.Context, c MetadataStore, topic string, want kmsg.AlterPartitionAssignmentsRequestTopicPartition,
 	allowResize bool,
 ) error {
@@ -125,7 +108,6 @@ func tryReassignment(
 			ExpectedReplicas: replicaIDs(p),
 			Targets:          p.TargetsForVoters(nodes),
 			TargetVoters:     len(nodes),
-			Pin:              true,
 		},
 	})
 }
@@ -179,8 +161,7 @@ func replicaIDs(p *metadata.Partition) []storage.ReplicaID {
 }
 
 // listPartitionReassignments returns the reassignments in progress for the requested partitions, or
-// for all partitions if Topics is nil. The latter omits automatic moves of unpinned partitions, because
-// kafka-reassign-partitions.sh does not execute a plan unless that list is empty.
+// for all partitions if Topics is nil.
 func listPartitionReassignments(c *Call) {
 	request := c.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	r := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
@@ -203,7 +184,7 @@ func listPartitionReassignments(c *Call) {
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
 			p, unknown := partitionByName(image, t.topic, n)
-			if unknown != nil || request.Topics == nil && image.AtLevel6() && !p.Pinned {
+			if unknown != nil {
 				continue
 			}
 			m := p.Reassignment()

@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/instrument/inflight"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/sharestate"
 )
 
@@ -44,7 +43,7 @@ func newShareSessions(
 	}
 }
 
-// shareMember is a member of a share group. member is a sharepartition.MemberKey.
+// shareMember is a member of a share group.
 type shareMember struct{ group, member string }
 
 func (s shareMember) compare(o shareMember) int {
@@ -65,7 +64,6 @@ type shareSession struct {
 	superseded chan struct{} // closed by the next request or session removal, to cancel a waiting fetch
 	partitions []topicIDPartition
 	owner      <-chan struct{} // Closed channel of the session's connection
-	tenant     fairshare.Tenant
 }
 
 // The request epochs that open and close a share session.
@@ -75,18 +73,16 @@ const (
 )
 
 // create opens a session, replacing the member's existing session.
-func (s *shareSessions) create(
-	t fairshare.Tenant, id shareMember, connClosed <-chan struct{},
-) (*shareSession, *protocol.Error) {
+func (s *shareSessions) create(id shareMember, connClosed <-chan struct{}) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeLocked(s.byMember[id])
-	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed, tenant: t}
 	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
-	if isClosed(connClosed) || !s.evictForLocked(session, 1, unitCost, fits) {
+	if isClosed(connClosed) || !s.evictForLocked(connClosed, 1, unitCost, fits) {
 		return nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"this node has reached its limit of %d share sessions", len(s.byMember))
 	}
+	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed}
 	s.byMember[id] = session
 	s.counters.Acquire(inflight.Sessions, 1)
 	s.shares.AddMember(id.group, id.member)
@@ -104,8 +100,7 @@ func (s *shareSessions) resume(
 	switch {
 	case session == nil || session.owner != connClosed:
 		return nil, protocol.Errorf(kerr.ShareSessionNotFound,
-			"member %s of share group %s has no session on this connection", sharepartition.MemberID(id.member),
-			id.group)
+			"member %s of share group %s has no session on this connection", id.member, id.group)
 	case epoch != finalShareEpoch && epoch != session.epoch:
 		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
 			session.epoch, epoch)
@@ -146,7 +141,7 @@ func (s *shareSessions) updatePartitions(
 	partitions, fits := func(other *shareSession) int {
 		return len(other.partitions)
 	}, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
-	if deltaBytes > 0 && !s.evictForLocked(session, len(next)-len(session.partitions), partitions, fits) {
+	if deltaBytes > 0 && !s.evictForLocked(session.owner, len(next)-len(session.partitions), partitions, fits) {
 		s.removeLocked(session)
 		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"insufficient memory for a share session with %d partitions", len(next))
@@ -205,32 +200,26 @@ func (s *shareSessions) addBytesLocked(bytes int64) {
 	s.counters.Acquire(inflight.SessionBytes, bytes)
 }
 
-// evictForLocked evicts sessions from the largest connection of the largest tenant until fits returns
-// true. It returns false if the requesting connection, including the added cost, would itself be
-// selected. The caller must hold s.mu.
+// evictForLocked evicts sessions from the connection with the highest total cost until fits returns
+// true. It returns false if the requesting connection, including the added cost, would itself have
+// the highest total. The caller must hold s.mu.
 func (s *shareSessions) evictForLocked(
-	requester *shareSession, added int, cost func(*shareSession) int, fits func() bool,
+	connClosed <-chan struct{}, added int, cost func(*shareSession) int, fits func() bool,
 ) bool {
 	usage := make(map[<-chan struct{}]int)
 	for !fits() {
 		clear(usage)
-		var tenants fairshare.Usage
 		for _, session := range s.byMember {
 			usage[session.owner] += cost(session)
-			tenants.Add(session.tenant, int64(cost(session)))
 		}
-		largest := tenants.Victim(requester.tenant, int64(added))
 		var victim *shareSession
 		for _, session := range s.byMember {
-			if session.tenant.ID != largest {
-				continue
-			}
 			if victim == nil || cmp.Or(usage[session.owner]-usage[victim.owner], cost(session)-cost(victim),
 				session.compare(victim.shareMember)) > 0 {
 				victim = session
 			}
 		}
-		if victim == nil || largest == requester.tenant.ID && usage[victim.owner] <= usage[requester.owner]+added {
+		if victim == nil || usage[victim.owner] <= usage[connClosed]+added {
 			return false
 		}
 		s.removeLocked(victim)

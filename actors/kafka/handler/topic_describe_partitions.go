@@ -11,6 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
+// maxPartitionsPerPage is the maximum number of partitions in one response (Kafka's
+// max.request.partition.size.limit).
+const maxPartitionsPerPage = 2000
+
 // describeTopicPartitions returns one page of partition metadata, sorted by topic name (KIP-966).
 func describeTopicPartitions(c *Call) {
 	request := c.Body.(*kmsg.DescribeTopicPartitionsRequest)
@@ -29,8 +33,7 @@ func describeTopicPartitions(c *Call) {
 		c.Respond(r)
 		return
 	}
-	pageLimit := int(intSetting(c.Cluster, "max.request.partition.size.limit"))
-	image, remaining := c.Cluster.Image(), max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
+	image, remaining := c.Cluster.Image(), min(max(int(request.ResponsePartitionLimit), 1), maxPartitionsPerPage)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
 		from := int32(0)
 		if name == first.Topic {

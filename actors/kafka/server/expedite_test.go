@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // backlogFillingRequests have responses that together exceed maxConnBacklogBytes.
@@ -56,7 +54,7 @@ func fillBacklog(
 	for _, c := range clients {
 		c.send(following)
 	}
-	eventually(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(fairshare.Tenant{}, 0) })
+	eventually(t, "backlog budget full", func() bool { return !s.backlogBudget.reserve(0) })
 	close(full)
 	return s, address, logged, clients, produced
 }
@@ -235,7 +233,7 @@ func TestBacklogReclaimsReservations(t *testing.T) {
 			s.create(c)
 			s.create(c)
 		}
-		if s.backlogBudget.reserve(fairshare.Tenant{}, 0) {
+		if s.backlogBudget.reserve(0) {
 			t.Fatalf("%d clients did not fill the backlog budget", clients)
 		}
 		requirePipelining(t, s.address, s.pending)

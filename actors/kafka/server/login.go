@@ -72,14 +72,10 @@ func (c *conn) beginAuthentication() error {
 }
 
 // leavePreauthIfAuthenticated removes an authenticated connection from the pre-authentication
-// limiter and charges it to its principal.
+// limiter.
 func (c *conn) leavePreauthIfAuthenticated() {
-	if !c.state.Session.IsAuthenticated() {
-		return
-	}
-	c.server.preauthConns.Remove(c)
-	if !c.authenticated {
-		c.server.assignToPrincipal(c)
+	if c.state.Session.IsAuthenticated() {
+		c.server.preauthConns.Remove(c)
 	}
 }
 
@@ -169,7 +165,7 @@ func (c *conn) exchangeRawSASLToken() error {
 	if n < 0 || int(n) > c.maxRequestBytes() {
 		return authError{fmt.Errorf("invalid SASL token size: got %d bytes, maximum is %d", n, c.maxRequestBytes())}
 	}
-	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
+	grant := &requestGrant{budget: c.currentBudget(), onTooSlow: c.closeSlow}
 	defer grant.release()
 	grant.budget.beginReceive(grant)
 	if err := c.acquireMemory(grant, int(n)); err != nil {

@@ -23,5 +23,4 @@ type Mutant struct {
 }
 
 // All lists every mutant.
-var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants,
-	livenessMutants)
+var All = slices.Concat(replicationMutants, partitionMutants, groupMutants, shareMutants, transactionMutants)

@@ -13,7 +13,11 @@ const maxTagComparisons = 5_000_000
 // task's holders. Ties prefer existing local state, then the lowest load.
 func (s *taskAssigner) assignStandbysByTags() {
 	tasks := s.listTasks(true)
-	fairLoad := s.quotaWith(len(tasks) * s.Standbys).perWorker
+	total := len(tasks) * s.Standbys
+	for _, n := range s.loads {
+		total += n
+	}
+	fairLoad := newTaskQuota(total, len(s.Workers)).perWorker
 	for _, t := range tasks {
 		for range s.Standbys {
 			if w := s.mostDiverseWorker(t, fairLoad); w >= 0 {

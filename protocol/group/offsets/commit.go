@@ -13,9 +13,6 @@ import (
 // records.
 const MaxGroupIDBytes = 1024
 
-// MemberEpochCommitVersion is the first OffsetCommit version that supports member epochs (KIP-848).
-const MemberEpochCommitVersion = 9
-
 // offsetKey identifies the topic partition of an offset.
 type offsetKey struct {
 	topic     string
@@ -83,7 +80,7 @@ func (c *Manager) commitOffsets(
 			}
 			return nil
 		})
-	if !c.memory.AdmitGrowth(r.Group, memoryDelta) {
+	if !c.memory.HasCapacity(memoryDelta) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
@@ -182,13 +179,13 @@ func validateCommit(g *Group, now int64, producer coordination.Producer, r *kmsg
 	switch {
 	case producer.Transactional:
 		return validateTxnCommit(g, now, r)
-	case r.Group == "" && r.Generation < 0, len(r.Group) > MaxGroupIDBytes:
+	case r.Group == "" || len(r.Group) > MaxGroupIDBytes:
 		return kerr.InvalidGroupID
 	case g != nil:
 		return g.membership.ValidateOffsetCommit(now, r)
 	case r.Generation < 0:
 		return nil
-	case r.Version >= MemberEpochCommitVersion:
+	case r.Version >= 9:
 		return kerr.GroupIDNotFound
 	}
 	return kerr.IllegalGeneration
@@ -261,14 +258,13 @@ func (c *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 }
 
 // CheckFetch validates the member ID and epoch of an OffsetFetch request (KIP-447; version 9). It
-// returns nil if the request specifies neither, or if the group does not exist.
+// returns nil if the request specifies no member.
 func (c *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
-	g, id := c.groups[group], ""
-	if member != nil {
-		id = *member
-	}
-	if g == nil || id == "" && epoch < 0 {
+	if member == nil || *member == "" || epoch < 0 {
 		return nil
 	}
-	return g.membership.ValidateOffsetFetch(id, epoch)
+	if g := c.groups[group]; g != nil {
+		return g.membership.ValidateOffsetFetch(*member, epoch)
+	}
+	return kerr.UnknownMemberID
 }

@@ -138,9 +138,6 @@ func (g *group) handleLeave(
 	if err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
-	if r.ShutdownApplication && !g.IsEmpty() {
-		g.shutdownRequester = m.id
-	}
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch = r.MemberID, r.MemberEpoch
 	return out, nil

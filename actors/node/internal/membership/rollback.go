@@ -159,11 +159,6 @@ func (m *Manager) PreventDowngrade() {
 		m.nodeCtx.Identity().Extended {
 		return
 	}
-	m.RewriteRecord()
-}
-
-// RewriteRecord persists the node record with the peers' latest runs. A failure is fatal.
-func (m *Manager) RewriteRecord() {
 	if err := m.updateRecord(func(*storage.Node) {}); err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)
 	}
@@ -199,8 +194,8 @@ var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "run", AllowUnve
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet.
 func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
-	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
-	defer end()
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, handshakeTimeout)
+	defer cancel()
 	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())
 	if err != nil {
 		return "", err
@@ -354,7 +349,9 @@ func (m *Manager) SendRunReports() {
 			m.nodeCtx.Transport.Notify(peer, RunReportKind, body)
 		}
 		if m.shouldPersistPeerRuns() {
-			m.RewriteRecord()
+			if err := m.updateRecord(func(*storage.Node) {}); err != nil {
+				m.nodeCtx.FatalUnlessStopping(err)
+			}
 		}
 	})
 }

@@ -44,6 +44,7 @@ func TestConfigReferenceUpToDate(t *testing.T) {
 
 func renderReference() string {
 	var b strings.Builder
+	var unused []string
 	b.WriteString(`# Configuration
 
 Generated from the schema (` + "`cmd/troupe/internal/config`, `protocol/configdef`" + `) by ` +
@@ -77,11 +78,14 @@ You can also use a Kafka ` + "`server.properties`" + ` file. Supported settings 
 		"| Setting | Default | Description |\n" +
 		"|---|---|---|\n")
 	for _, c := range configdef.BrokerSettings {
-		if _, ok := config.Find(c.Name); !ok && c.Support == configdef.Implemented {
+		if c.Unused {
+			unused = append(unused, "`"+c.Name+"`")
+		} else if _, ok := config.Find(c.Name); !ok {
 			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", c.Name, inlineCode(c.Default), escapeCell(c.Doc))
 		}
 	}
-	b.WriteString("\nSee [kafka-settings.md](kafka-settings.md) for the settings that are ignored or rejected.\n")
+	fmt.Fprintf(&b, "\nThe following settings are accepted for Kafka compatibility but have no effect: %s.\n",
+		strings.Join(unused, ", "))
 	b.WriteString("\n" +
 		"## Topics\n" +
 		"Configure topics with CreateTopics and IncrementalAlterConfigs (`kafka-configs.sh`). " +
