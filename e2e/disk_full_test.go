@@ -213,10 +213,18 @@ func TestAllDisksFill(t *testing.T) {
 	if !errors.Is(produceErr, kerr.KafkaStorageError) || !kerr.IsRetriable(produceErr) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}
-	before := c.EndOffset("t", 0)
-	if got := readLog(t, c, "t"); int64(len(got)) != before {
-		t.Fatalf("read %d records, want %d", len(got), before)
-	}
+	// Writes that were accepted before the disks filled may still commit.
+	cluster.Eventually(t, 60*time.Second, "the log stops growing", func(context.Context) error {
+		before := c.EndOffset("t", 0)
+		got := int64(len(readLog(t, c, "t")))
+		if got < before {
+			t.Fatalf("read %d records, want %d", got, before)
+		}
+		if got > before {
+			return fmt.Errorf("the log grew from %d to %d records", before, got)
+		}
+		return nil
+	})
 	completed := producers.Completed()
 	alterTopicConfig(t, c, "t", map[string]string{"retention.bytes": strconv.Itoa(16 * mib)})
 	for _, n := range c.Nodes {
