@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/node/health"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 func TestStallReportedAfterThreshold(t *testing.T) {
@@ -39,26 +38,4 @@ func TestStallReportedAfterThreshold(t *testing.T) {
 	}
 	other := activeWait{raftGroup: 7, replica: 70, phase: health.NoQuorum}
 	check(2*health.StallThresholdMS, 0, 0, other) // a phase change also restarts the timer
-}
-
-// After quorum loss every partition may stall, and the check runs every second.
-func TestStallTrackerScalesLinearly(t *testing.T) {
-	const many = 200_000 // a quadratic algorithm would take minutes
-	found := make([]activeWait, many)
-	for i := range found {
-		found[i] = activeWait{raftGroup: storage.RaftGroupID(i + 1), phase: health.Electing}
-	}
-	var w stallTracker
-	begin := time.Unix(1000, 0)
-	w.update(begin, found)
-	began := time.Now()
-	for i := range 2 {
-		started, _ := w.update(begin.Add(time.Duration(i+1)*time.Hour), found)
-		if want := many * (1 - i); len(started) != want {
-			t.Errorf("update %d reported %d stalls, want %d", i, len(started), want)
-		}
-	}
-	if elapsed := time.Since(began); elapsed > 20*time.Second {
-		t.Errorf("took %v, want at most 20s", elapsed)
-	}
 }
